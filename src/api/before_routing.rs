@@ -13,9 +13,10 @@ use axum::{
 
 use super::{
     body::Json,
+    error_format::ErrorFormat,
     health::Health,
     metrics,
-    problem::{Code, Extension, Problem, with_problem_body},
+    problem::{Code, Extension, Problem},
     request_id::RequestId,
     schema::STARTING,
 };
@@ -63,8 +64,33 @@ pub fn starting<B>(request: &Request<B>) -> Response {
 /// Returns the response with `problem`, and counts it under `route`.
 pub fn refused<B>(request: &Request<B>, route: &str, problem: Problem) -> Response {
     let id = RequestId::from_headers(request.headers());
-    let mut response = with_problem_body(problem.into_response(), id.as_str());
+    let mut response = ErrorFormat::of(request).finish(problem, id.as_str());
     id.write_to(response.headers_mut());
     metrics::request(request.method(), route, response.status(), Duration::ZERO);
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_full_or_starting_node_gives_oauth_clients_the_errors_of_oauth() {
+        for (path, expected) in [
+            ("/oauth/token", Some("temporarily_unavailable")),
+            ("/o/org_1/live/oauth/revoke", Some("temporarily_unavailable")),
+            ("/v1/tokens", None),
+            ("/v1/forward-auth/oauth/token", None),
+        ] {
+            let request = Request::post(path).body(()).unwrap();
+            for response in [starting(&request), too_many_requests(&request, Full::Node)] {
+                assert_eq!(response.status(), 503);
+                let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+                let body: Value = serde_json::from_slice(&body).unwrap();
+                assert_eq!(body["error"].as_str(), expected, "{path}");
+            }
+        }
+    }
 }

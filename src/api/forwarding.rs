@@ -13,7 +13,7 @@ use axum::{
     extract::{ConnectInfo, Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri},
     middleware::Next,
-    response::{IntoResponse, Response},
+    response::Response,
 };
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
@@ -25,8 +25,9 @@ use super::{
     body::receive,
     budget::{self, BodyCharge},
     client::{Client, address_of_node},
+    error_format::ErrorFormat,
     malformed,
-    problem::{Code, Problem, internal_error, with_problem_body},
+    problem::{Code, Problem, internal_error},
     reply::LOG_INDEX,
     request::{may_be_large, unless_aborted},
     request_id::RequestId,
@@ -129,7 +130,8 @@ pub async fn forward_writes(
     next: Next,
 ) -> Response {
     let id = RequestId::from_headers(request.headers());
-    let failed = |problem: Problem| with_problem_body(problem.into_response(), id.as_str());
+    let format = ErrorFormat::of(&request);
+    let failed = |problem: Problem| format.finish(problem, id.as_str());
     let has_session = session::is_used(request.headers());
     let (request, has_assertion) = match find_assertion(&app, request).await {
         Ok(found) => found,

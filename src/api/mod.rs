@@ -24,6 +24,7 @@ mod cluster;
 mod dashboard;
 mod domains;
 mod error;
+mod error_format;
 mod examples;
 mod fields;
 mod forward_auth;

@@ -320,9 +320,18 @@ pub fn internal_error() -> Problem {
 
 /// Writes the body of an error answer: the problem that the response carries, or one for an error
 /// that axum itself answered. A page for people stays as it is.
-pub fn with_problem_body(mut response: Response, request_id: &str) -> Response {
+pub fn with_problem_body(response: Response, request_id: &str) -> Response {
+    with_converted_problem_body(response, request_id, std::convert::identity)
+}
+
+/// Does the same after `convert` has changed the problem.
+pub fn with_converted_problem_body(
+    mut response: Response,
+    request_id: &str,
+    convert: impl FnOnce(Problem) -> Problem,
+) -> Response {
     if let Some(Carried(problem)) = response.extensions_mut().remove::<Carried>() {
-        return problem.write_to(response, request_id);
+        return convert(Arc::unwrap_or_clone(problem)).write_to(response, request_id);
     }
     let status = response.status();
     let kind = response.headers().get(header::CONTENT_TYPE);
@@ -341,7 +350,7 @@ pub fn with_problem_body(mut response: Response, request_id: &str) -> Response {
         }
         _ => internal_error(),
     };
-    problem.write_to(response, request_id)
+    convert(problem).write_to(response, request_id)
 }
 
 /// Returns the 404 for a path without a route.

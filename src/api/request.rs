@@ -1,5 +1,5 @@
 //! The layer around all routes: it gives a request its id, limits its time, catches a panic, writes
-//! every error as a problem, sets the headers that every answer has, and counts the request.
+//! the body of every error, sets the headers that every answer has, and counts the request.
 //!
 //! Must not know any route.
 
@@ -14,7 +14,7 @@ use axum::{
     extract::{MatchedPath, Request, State},
     http::{HeaderValue, header},
     middleware::Next,
-    response::{IntoResponse, Response},
+    response::Response,
 };
 use futures_util::FutureExt;
 use tracing::{Instrument, Span};
@@ -25,9 +25,10 @@ use super::{
     budget::{self, BodyCharge},
     client::Client,
     error::shutting_down,
+    error_format::ErrorFormat,
     malformed, metrics,
     notes::Notes,
-    problem::{Code, Problem, internal_error, with_problem_body},
+    problem::{Code, Problem, internal_error},
     request_id::RequestId,
     session, trace,
     unknown_parameters::Parameterless,
@@ -42,6 +43,7 @@ pub async fn layer(
 ) -> Response {
     let started = Instant::now();
     let method = request.method().clone();
+    let format = ErrorFormat::of(&request);
     let session = session::authorize(&app, &mut request);
     let id = RequestId::from_headers(request.headers());
     request.extensions_mut().insert(id.clone());
@@ -77,12 +79,11 @@ pub async fn layer(
         span.in_scope(|| tracing::error!("a handler panicked"));
         Err(internal_error())
     });
-    let response = with_problem_body(response.into_response(), id.as_str());
+    let response = format.finish(response, id.as_str());
     let client = notes.as_ref().and_then(|notes| notes.client.get().copied());
     let client = client.unwrap_or(anonymous);
     let response = budget::charged(&app.budgets, client, &method, response);
-    let mut response =
-        response.unwrap_or_else(|problem| with_problem_body(problem.into_response(), id.as_str()));
+    let mut response = response.unwrap_or_else(|problem| format.finish(problem, id.as_str()));
     drop(body_charge);
 
     id.write_to(response.headers_mut());

@@ -13,7 +13,7 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 
 use crate::{
-    cluster::{Script, caller},
+    cluster::{Script, caller, signal},
     harness::{Answer, Caller, TestNode, text},
 };
 
@@ -368,4 +368,29 @@ async fn a_new_organisation_and_its_workloads_are_known_at_every_node_at_once() 
         api.post(&path, &identity).await.expect(201);
         ask("now").await.expect(200);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_a_leader_serves_the_metadata_and_the_errors_of_oauth() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let script = Script::new(dir.path());
+    let info = script.start_with("--nodes 1 --learners 1");
+    let client = Client::register(&caller(&info, 1, "api_key"), "client").await;
+    signal(&info, 0, "-KILL");
+
+    let document = "/.well-known/oauth-authorization-server";
+    let known = format!("{document}{}", split(&client.issuer).1);
+    let unknown = format!("{document}/o/org_01jzzzzzzzzzzzzzzzzzzzzzz3/live");
+    let assertion = client.assertion("1", &json!({}));
+    let (known, unknown, refused) = tokio::join!(
+        client.http.get(&known),
+        client.http.get(&unknown),
+        client.ask(&assertion, &[("scope", "a")]),
+    );
+    known.expect(200);
+    unknown.expect(404);
+    assert_error(&refused, 503, "temporarily_unavailable");
+    assert!(refused.header("retry-after").is_some());
+    assert_eq!(refused.header("cache-control"), Some("no-store"));
+    signal(&info, 1, "-KILL");
 }

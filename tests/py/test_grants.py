@@ -234,6 +234,13 @@ def test_only_one_way_to_authenticate_is_accepted(world):
         assert (answer.status_code, answer.json()["error"]) == (400, "invalid_request"), header
 
 
+def test_a_wrong_method_and_an_unknown_issuer_have_the_errors_of_oauth(world):
+    for method, path, status in (("GET", "/oauth/token", 405), ("POST", "/o/x/live/oauth/revoke", 404)):
+        answer = requests.request(method, world.node.url + path, timeout=TIMEOUT_S)
+        assert (answer.status_code, answer.json().get("error")) == (status, "invalid_request")
+        assert answer.headers["Pragma"] == "no-cache"
+
+
 def test_other_sites_can_call_the_endpoints_but_not_read_the_page_for_people(world):
     headers = {"Origin": "https://other.example"}
     for path, allowed in (("token", "*"), ("authorize", None)):

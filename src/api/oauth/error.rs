@@ -60,6 +60,8 @@ const TABLE: &[(u16, &str, &[Code])] = &[
             Code::EVENT_QUOTA_REACHED,
         ],
     ),
+    (404, "invalid_request", &[Code::NO_SUCH_ROUTE]),
+    (405, "invalid_request", &[Code::METHOD_NOT_ALLOWED]),
     (400, "invalid_scope", &[Code::INSUFFICIENT_SCOPE]),
     (
         503,

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{
     client_auth::bearer_of_basic,
-    error::{challenge_for, invalid_client, invalid_request, oauth_for},
+    error::{invalid_client, invalid_request},
     request::{self, read_form},
     server::Server,
     workload::Vouched,
@@ -103,34 +103,30 @@ pub async fn introspect(
     server: Server,
     request: Request,
 ) -> Result<Json<Value>, Problem> {
-    let challenge = challenge_for(request.headers());
-    let introspect = async {
-        let (form, asker) = read::<perm::TokensRead>(&app, &server, request).await?;
-        let token = token_in(&form)?;
-        // The question is whether the token is valid, and not whether it is for this caller.
-        let issued = app.views.without_lease().state.tokens.issued(&token::hash(token)).cloned();
-        let target_service = issued.and_then(|it| Some(it.grant?.target_service.to_string()));
-        let question = VerifyToken {
-            token: token.to_owned(),
-            target_service,
-            environment: Some(server.tenant.environment),
-            organization_id: Some(server.tenant.org),
-            ..VerifyToken::default()
-        };
-        let client = Client::Organization(server.tenant.org);
-        let verdict = verdict_on(&app, client, &question).await?;
-        Ok(match verdict {
-            Verdict::Valid(valid)
-                if asker
-                    .agent
-                    .is_none_or(|agent| sees(&app.views.without_lease().state, agent, &valid)) =>
-            {
-                describe(&valid, &server)
-            }
-            Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => json!({"active": false}),
-        })
+    let (form, asker) = read::<perm::TokensRead>(&app, &server, request).await?;
+    let token = token_in(&form)?;
+    // The question is whether the token is valid, and not whether it is for this caller.
+    let issued = app.views.without_lease().state.tokens.issued(&token::hash(token)).cloned();
+    let target_service = issued.and_then(|it| Some(it.grant?.target_service.to_string()));
+    let question = VerifyToken {
+        token: token.to_owned(),
+        target_service,
+        environment: Some(server.tenant.environment),
+        organization_id: Some(server.tenant.org),
+        ..VerifyToken::default()
     };
-    introspect.await.map(Json).map_err(|problem| oauth_for(challenge, problem))
+    let client = Client::Organization(server.tenant.org);
+    let verdict = verdict_on(&app, client, &question).await?;
+    Ok(Json(match verdict {
+        Verdict::Valid(valid)
+            if asker
+                .agent
+                .is_none_or(|agent| sees(&app.views.without_lease().state, agent, &valid)) =>
+        {
+            describe(&valid, &server)
+        }
+        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => json!({"active": false}),
+    }))
 }
 
 /// Returns the members of RFC 7662, section 2.2, and our own.
@@ -169,18 +165,14 @@ pub async fn revoke(
     server: Server,
     request: Request,
 ) -> Result<Response, Problem> {
-    let challenge = challenge_for(request.headers());
-    let revoke = async {
-        let (form, asker) = read::<perm::TokensRevoke>(&app, &server, request).await?;
-        let command = RevokeToken(TokenRef::Hash(token::hash(token_in(&form)?)));
-        match app.requests.propose(asker.context, command).await {
-            Ok(completed) => {
-                Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())
-            }
-            // The token has ended already, or never existed (RFC 7009, section 2.2).
-            Err(CommandError::Refused(Refusal::NotFound(_))) => Ok(StatusCode::OK.into_response()),
-            Err(error) => Err(error.into()),
+    let (form, asker) = read::<perm::TokensRevoke>(&app, &server, request).await?;
+    let command = RevokeToken(TokenRef::Hash(token::hash(token_in(&form)?)));
+    match app.requests.propose(asker.context, command).await {
+        Ok(completed) => {
+            Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())
         }
-    };
-    revoke.await.map_err(|problem| oauth_for(challenge, problem))
+        // The token has ended already, or never existed (RFC 7009, section 2.2).
+        Err(CommandError::Refused(Refusal::NotFound(_))) => Ok(StatusCode::OK.into_response()),
+        Err(error) => Err(error.into()),
+    }
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::server::Server;
 use crate::{
-    api::app::App,
+    api::{app::App, problem::no_such_route, reply::Answer},
     domain::{GrantType, IssuerKind, TrustedIssuer},
     limits,
 };
@@ -22,8 +22,10 @@ use crate::{
 /// `GET /.well-known/oauth-authorization-server/…`
 pub async fn document(
     State(app): State<App>,
-    server: Server,
-) -> ([(HeaderName, &'static str); 1], Json<Value>) {
+    server: Answer<Server>,
+) -> Answer<([(HeaderName, &'static str); 1], Json<Value>)> {
+    // A node that cannot ask the leader about an unknown organisation answers from its own state.
+    let server = server.map_err(|_| no_such_route())?;
     let issuer = &server.issuer;
     let public_url = app.public_url.trim_end_matches('/');
     let view = app.views.without_lease();
@@ -61,7 +63,7 @@ pub async fn document(
         body["authorization_grant_profiles_supported"] =
             json!(["urn:ietf:params:oauth:grant-profile:id-jag"]);
     }
-    ([(header::CACHE_CONTROL, "max-age=60")], Json(body))
+    Ok(([(header::CACHE_CONTROL, "max-age=60")], Json(body)))
 }
 
 /// `GET …/oauth/authorize`, to which a browser is sent by a client that expects people to log in.

@@ -2,8 +2,8 @@
 //!
 //! Each environment of an organisation is an authorization server of its own, with the issuer
 //! `{tokens.issuer}/o/{organisation}/{environment}`, except that one can have `tokens.issuer` itself. Its
-//! routes are not below `/v1`: they take forms
-//! and answer with the errors of RFC 6749, section 5.2. Must not know how a token is issued.
+//! routes are not below `/v1`: they take forms and answer with the errors of RFC 6749, section 5.2. Must
+//! not know how a token is issued.
 
 mod access;
 mod client_auth;
@@ -32,6 +32,7 @@ use crate::domain::Tenant;
 
 pub(super) use access::is_of_another;
 pub(super) use description::describe;
+pub(super) use error::{challenge_for, oauth_for};
 pub(super) use try_token::try_token;
 
 /// Returns the issuer of a tenant's tokens.
@@ -60,13 +61,14 @@ fn endpoints(base: &str) -> Router<App> {
         .route(&format!("{base}/oauth/token"), post(token::issue))
         .route(&format!("{base}/oauth/introspect"), post(inspect::introspect))
         .route(&format!("{base}/oauth/revoke"), post(inspect::revoke))
-        .layer(middleware::map_response(forbid_old_caches))
 }
 
-/// Adds the header that RFC 6749, section 5.1, requires beside `Cache-Control`.
-async fn forbid_old_caches(mut response: Response) -> Response {
-    response.headers_mut().insert(header::PRAGMA, HeaderValue::from_static("no-cache"));
-    response
+/// Returns whether the path is that of a token, introspection or revocation endpoint.
+pub(super) fn is_endpoint(path: &str) -> bool {
+    (path.starts_with("/oauth/") || path.starts_with("/o/"))
+        && ["/oauth/token", "/oauth/introspect", "/oauth/revoke"]
+            .iter()
+            .any(|end| path.ends_with(end))
 }
 
 /// Lets programs in browsers call these routes (CORS). They contain no cookie and no session, so no

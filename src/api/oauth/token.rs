@@ -17,7 +17,7 @@ use serde_json::json;
 use super::{
     access::Access,
     client_auth::AgentClient,
-    error::{as_error, as_grant, challenge_for, invalid_request, oauth_for},
+    error::{as_error, as_grant, invalid_request},
     exchange,
     request::{Request, read_form},
     server::Server,
@@ -52,12 +52,8 @@ pub async fn issue(
     State(app): State<App>,
     server: Server,
     request: HttpRequest,
-) -> Result<Response, Problem> {
-    let challenge = challenge_for(request.headers());
-    answer(&app, &server, request).await.map_err(|problem| oauth_for(challenge, problem))
-}
-
-async fn answer(app: &App, server: &Server, request: HttpRequest) -> Answer<Response> {
+) -> Answer<Response> {
+    let (app, server) = (&app, &server);
     let (parts, body) = request.into_parts();
     let form = read_form(&receive(&parts, body).await?)?;
     let (headers, extensions) = (&parts.headers, &parts.extensions);
