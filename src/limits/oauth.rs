@@ -11,6 +11,8 @@ pub const ASSERTION_TTL_MAX_AT_LEVEL_4_S: u64 = 600;
 pub const FORM_MAX_BYTES: usize = 64 * 1024;
 /// The longest client assertion.
 pub const ASSERTION_MAX_BYTES: usize = 16 * 1024;
+/// Most scopes that a token request or an assertion names. A node compares each of one with each of the other.
+pub const NAMED_SCOPES_MAX: usize = 256;
 
 /// Most tokens in a chain, in which each derives from the previous one.
 pub const CHAIN_TOKENS_MAX: usize = 8;

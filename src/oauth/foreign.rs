@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Jws;
+use super::{Jws, read_scope_list};
 use crate::{
     domain::{IssuerKind, TrustedIssuer},
     limits::{FOREIGN_SKEW_S, SINGLE_USE_TTL_MAX_S},
@@ -113,7 +113,7 @@ impl Bounds {
         let scope = match jws.claims.get("scope") {
             None => None,
             Some(Value::String(text)) => {
-                Some(text.split_ascii_whitespace().map(str::to_owned).collect())
+                Some(read_scope_list(text).map_err(|why| format!("scope {why}"))?)
             }
             Some(_) => return Err("scope is no text".into()),
         };

@@ -10,6 +10,7 @@ mod identity;
 mod jwk;
 mod jws;
 mod resource_uri;
+mod scope_list;
 
 pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, PersonAssertion, is_trust_domain, is_workload_grant, problems};
@@ -18,6 +19,7 @@ pub use identity::{check_width, matches};
 pub use jwk::{read_jwk, thumbprint, to_jwk};
 pub use jws::Jws;
 pub use resource_uri::resource_key;
+pub use scope_list::read_scope_list;
 
 /// Returns whether clients can find the authorization servers of a cluster. They compare the issuer with
 /// the URL at which they found it (RFC 8414, section 3.3).

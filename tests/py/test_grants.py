@@ -99,6 +99,7 @@ FAILURES = {
     "repeated parameter": ({"scope": ["a", "b"]}, (400, "invalid_request")),
     "unknown parameter": ({"color": "red"}, (200, None)),
     "malformed scope": ({"scope": "a,b"}, (400, "invalid_scope")),
+    "too many scopes": ({"scope": "a " * 257}, (400, "invalid_scope")),
     "relative resource": ({"resource": "/mcp"}, (400, "invalid_target")),
     "two targets": ({"resource": "https://a.example", "audience": "b"}, (400, "invalid_target")),
     "two resources": ({"resource": ["https://a.example", "https://b.example"]}, (400, "invalid_target")),
@@ -310,6 +311,7 @@ def test_an_assertion_limits_the_service_and_the_scopes(world):
         (None, {"resource": "https://a.example/#x"}, (400, "invalid_target")),
         # No spelling avoids a policy.
         (None, {"resource": "https://BANK.example", "scope": "pay"}, (400, "access_denied")),
+        (None, {"scope": "a " * 257}, (400, "invalid_grant")),
         (None, {"scope": ["a"]}, (400, "invalid_grant")),
         (None, {"authorization_details": []}, (400, "invalid_grant")),
     ]:

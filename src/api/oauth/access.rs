@@ -4,14 +4,14 @@
 //! scopes beyond those of the agent or of the service are left out, and the answer lists the granted
 //! ones. Must not know how the client has proved its identity.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::server::Server;
 use crate::{
     api::{problem::Problem, wire::token::check_scope},
     domain::{ANY_TARGET, Agent, ClientSettings, Exchange, OrgId, ProtectedResource, State},
     limits,
-    oauth::{Bounds, Form, resource_key},
+    oauth::{Bounds, Form, read_scope_list, resource_key},
     token::scope,
 };
 
@@ -164,13 +164,8 @@ fn scopes(
 ) -> Result<Vec<String>, Problem> {
     let refused = |message: String| Problem::invalid_field("scope", message);
     let requested = form.get("scope");
-    let mut scope: Vec<String> = Vec::new();
-    for one in requested.unwrap_or_default().split_ascii_whitespace() {
-        if !scope.iter().any(|known| known == one) {
-            check_scope(one).map_err(refused)?;
-            scope.push(one.to_owned());
-        }
-    }
+    let mut scope = read_scope_list(requested.unwrap_or_default()).map_err(refused)?;
+    scope.iter().try_for_each(|one| check_scope(one)).map_err(refused)?;
     let resource = target.resource.as_deref();
     if requested.is_none() {
         let of_resource = resource.and_then(|resource| resource.default_scope.as_deref());
@@ -197,12 +192,12 @@ const NO_SCOPE: &str = "is required, because neither the agent nor the service h
 /// Returns the requested scopes that are within `bound`. A wildcard that exceeds it is replaced by the
 /// scopes of `bound` that it covers.
 fn within(requested: &[String], bound: &[String]) -> Vec<String> {
-    let mut scopes: Vec<String> = Vec::new();
+    let (mut scopes, mut seen) = (Vec::new(), BTreeSet::new());
     for one in requested {
         let is_within = bound.iter().any(|known| scope::covers(known, one));
         let covered = bound.iter().filter(|known| !is_within && scope::covers(one, known));
         for new in is_within.then_some(one).into_iter().chain(covered) {
-            if !scopes.contains(new) {
+            if seen.insert(new) {
                 scopes.push(new.clone());
             }
         }
