@@ -6,6 +6,7 @@
 //! the keys have signed.
 
 use std::{
+    cmp::Reverse,
     collections::HashMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -38,10 +39,14 @@ pub enum KeysError {
 pub struct TrustedKeys {
     fetcher: Fetcher,
     waiting: Limiter<OrgId>,
-    /// By the URL of the keys, or of the issuer whose metadata names it.
-    issuers: Arc<Mutex<HashMap<Source, Entry>>>,
+    cache: Arc<Mutex<Cache>>,
 }
 
+/// The keys of at most [`limits::FETCHED_ISSUERS_MAX`] sources.
+#[derive(Default)]
+struct Cache(HashMap<Source, Entry>);
+
+/// The URL of the keys, or of the issuer whose metadata names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Source {
     Keys(String),
@@ -52,13 +57,15 @@ enum Source {
 struct Entry {
     keys: Arc<Keys>,
     used_at: Instant,
+    /// The first organisation that needed the keys.
+    owner: OrgId,
 }
 
 /// The keys from one source, and the turn to fetch them.
 #[derive(Default)]
 struct Keys {
     kept: Mutex<Kept>,
-    fetching: tokio::sync::Mutex<()>,
+    fetching: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// The result of the last fetches.
@@ -76,7 +83,7 @@ impl TrustedKeys {
     pub fn new(fetcher: Fetcher) -> Self {
         let of_one = limits::FETCHES_WAITING_PER_ORGANIZATION_MAX;
         let waiting = Limiter::new(Capacity::new(limits::FETCHES_WAITING_MAX, of_one));
-        Self { fetcher, waiting, issuers: Arc::default() }
+        Self { fetcher, waiting, cache: Arc::default() }
     }
 
     /// Returns whether private addresses and http URLs are allowed.
@@ -97,42 +104,30 @@ impl TrustedKeys {
         if !issuer.keys.is_empty() {
             return Ok(issuer.keys.as_slice().into());
         }
-        let source = self.entry(match &issuer.jwks_uri {
-            Some(url) => Source::Keys(url.clone()),
-            None => Source::Metadata(issuer.issuer.clone()),
-        });
+        let org = issuer.tenant.org;
+        let keys = self.cache().keys(Source::of(issuer), org);
         // A token with an unknown `kid` causes a fetch, which must not delay tokens with known ones.
-        if !source.kept().needs_fetch(key_id) {
-            return source.kept().result();
+        if !keys.kept().needs_fetch(key_id) {
+            return keys.kept().result();
         }
-        let _permit = self.waiting.enter(issuer.tenant.org).map_err(KeysError::Full)?;
-        let _turn = source.fetching.lock().await;
-        if source.kept().needs_fetch(key_id) {
-            let fetched = self.fetch(issuer).await;
-            source.kept().update(fetched);
+        let permit = self.waiting.enter(org).map_err(KeysError::Full)?;
+        let turn = Arc::clone(&keys.fetching).lock_owned().await;
+        if keys.kept().needs_fetch(key_id) {
+            let (store, keys, issuer) = (self.clone(), Arc::clone(&keys), issuer.clone());
+            // The fetch outlives its request. Otherwise, a client that disconnects could start any number
+            // of fetches, and let none finish.
+            let fetch = tokio::spawn(async move {
+                let fetched = store.fetch(&issuer).await;
+                keys.kept().update(fetched);
+                drop((turn, permit));
+            });
+            fetch.await.map_err(|error| KeysError::Fetch(error.to_string()))?;
         }
-        source.kept().result()
+        keys.kept().result()
     }
 
-    /// Returns the entry for a source. At the limit, the one that was not used for the longest time makes
-    /// room.
-    fn entry(&self, source: Source) -> Arc<Keys> {
-        let mut issuers = self.issuers();
-        let now = Instant::now();
-        if issuers.len() >= limits::FETCHED_ISSUERS_MAX && !issuers.contains_key(&source) {
-            let oldest = issuers.iter().min_by_key(|(_, entry)| entry.used_at);
-            if let Some(oldest) = oldest.map(|(source, _)| source.clone()) {
-                issuers.remove(&oldest);
-            }
-        }
-        let new = || Entry { keys: Arc::default(), used_at: now };
-        let entry = issuers.entry(source).or_insert_with(new);
-        entry.used_at = now;
-        Arc::clone(&entry.keys)
-    }
-
-    fn issuers(&self) -> MutexGuard<'_, HashMap<Source, Entry>> {
-        self.issuers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Fetches the keys of an issuer, and the seconds for which they can be kept. Without a `jwks_uri`,
@@ -158,6 +153,42 @@ impl TrustedKeys {
         let kept_s = fetched.max_age_s.unwrap_or(limits::FETCHED_KEPT_MIN_S);
         let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
         Ok((keys.take(limits::FETCHED_KEYS_MAX).collect(), kept_s))
+    }
+}
+
+impl Source {
+    fn of(issuer: &TrustedIssuer) -> Self {
+        match &issuer.jwks_uri {
+            Some(url) => Self::Keys(url.clone()),
+            None => Self::Metadata(issuer.issuer.clone()),
+        }
+    }
+}
+
+impl Cache {
+    /// Returns the keys from a source that `org` trusts. A new source has none yet.
+    fn keys(&mut self, source: Source, org: OrgId) -> Arc<Keys> {
+        if self.0.len() >= limits::FETCHED_ISSUERS_MAX && !self.0.contains_key(&source) {
+            self.make_room();
+        }
+        let now = Instant::now();
+        let new = || Entry { keys: Arc::default(), used_at: now, owner: org };
+        let entry = self.0.entry(source).or_insert_with(new);
+        entry.used_at = now;
+        Arc::clone(&entry.keys)
+    }
+
+    /// Removes the least recently used entry of the organisation that has the most entries.
+    fn make_room(&mut self) {
+        let mut counts = HashMap::<OrgId, usize>::new();
+        for entry in self.0.values() {
+            *counts.entry(entry.owner).or_default() += 1;
+        }
+        let rank = |entry: &Entry| (Reverse(counts.get(&entry.owner)), entry.used_at);
+        let first = self.0.iter().min_by_key(|(_, entry)| rank(entry));
+        if let Some(source) = first.map(|(source, _)| source.clone()) {
+            self.0.remove(&source);
+        }
     }
 }
 
@@ -209,6 +240,19 @@ mod tests {
 
     use super::*;
     use crate::domain::PublicKey;
+
+    #[test]
+    fn one_organisation_does_not_displace_the_keys_of_another() {
+        let [attacker, other] = [1, 2].map(OrgId::from_ulid);
+        let source = |n: usize| Source::Keys(n.to_string());
+        let mut cache = Cache::default();
+        let keys = cache.keys(source(0), other);
+        for n in 1..limits::FETCHED_ISSUERS_MAX + 10 {
+            cache.keys(source(n), attacker);
+        }
+        assert_eq!(cache.0.len(), limits::FETCHED_ISSUERS_MAX);
+        assert!(Arc::ptr_eq(&keys, &cache.keys(source(0), other)));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn keys_are_fetched_when_they_are_old_or_lack_the_wanted_one() {
