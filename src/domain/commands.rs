@@ -274,23 +274,24 @@ commands! { command;
     131 ChangePlan: api_key(BillingWrite) | operator() | setup(), Committed, Harmless, AtDouble, 1;
     150 Restore: setup(), Committed, Harmless, Never, 1;
     151 LiftSuspension: operator(), Everywhere, Harmless, Never, 1;
-    160 CreateResource: api_key(ResourcesWrite), Committed, Harmless, AtQuota, 5;
-    161 UpdateResource: api_key(ResourcesWrite), Committed, RestoresRight, AtQuota, 5;
-    162 DeleteResource: api_key(ResourcesWrite), Committed,
+    // A resource limits the scopes of its tokens, and only the node applies that limit.
+    160 CreateResource: api_key(ResourcesWrite), Everywhere, Harmless, AtQuota, 5;
+    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight, AtQuota, 5;
+    162 DeleteResource: api_key(ResourcesWrite), Everywhere,
             Deletes(Resource::ProtectedResource(command.0)), Never, 5;
-    // The core checks the trust again for each token, so no other node has to see a change at once.
+    // For introspection and revocation, only the node checks the token of a workload.
     170 CreateTrustedIssuer: api_key(TrustedIssuersWrite), Committed, Harmless, AtQuota, 5;
-    171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Committed, RestoresRight, AtQuota, 5;
-    172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Committed,
+    171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight, AtQuota, 5;
+    172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
             Deletes(Resource::TrustedIssuer(command.0)), Never, 5;
     175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;
-    176 RemoveIdentity: api_key(AgentsWrite), Committed,
+    176 RemoveIdentity: api_key(AgentsWrite), Everywhere,
             Deletes(Resource::Identity(command.id)), Never, 5;
     220 RecordClusterOperation: if command.operation.is_of_a_node() { node() } else { operator() },
             Committed, Harmless, Never, 2;
     230 RestrictOrganization: operator(), Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless }, Never, 3;
-    232 RequireResources: operator(), Committed, RestoresRight, Never, 5;
+    232 RequireResources: operator(), Everywhere, RestoresRight, Never, 5;
     231 DeleteOrganization: operator(), Everywhere, Harmless, Never, 3;
     240 SetOperatorPlans: node() | setup(), Committed, Harmless, Never, 2;
 }

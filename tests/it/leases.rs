@@ -144,6 +144,43 @@ async fn requests<'a>(api: &'a Caller, operator: &'a Caller, paused: usize) -> V
     ]
 }
 
+/// Does the same for the commands on protected resources and trusted issuers.
+async fn oauth_requests<'a>(api: &'a Caller, operator: &'a Caller) -> Vec<Request<'a>> {
+    let create = async |caller: &Caller, path: &str, body: Value| {
+        let id = text(&caller.post(path, &body).await.expect(201), "id");
+        (format!("{path}/{id}"), id)
+    };
+    let url = |name: &str| format!("https://{name}.example");
+    let resource = |name| json!({"identifier": url(name), "name": name, "scopes": [{"name": "a"}]});
+    let issuer = |name| json!({"issuer": url(name), "name": name, "kind": "workload"});
+    let (changed_resource, _) = create(api, "/v1/resources", resource("changed")).await;
+    let (deleted_resource, _) = create(api, "/v1/resources", resource("deleted")).await;
+    let (changed_issuer, id) = create(api, "/v1/trusted-issuers", issuer("changed")).await;
+    let (deleted_issuer, _) = create(api, "/v1/trusted-issuers", issuer("deleted")).await;
+    let identities = format!("/v1/agents/{}/identities", api.agent("workload").await);
+    let identity = json!({"trusted_issuer_id": id, "claims": {"sub": "job"}});
+    let (identity, _) = create(api, &identities, identity).await;
+    let (tenant, _) = create(operator, "/v1/organizations", json!({"name": "strict"})).await;
+    let (renamed, strict) = (json!({"name": "n"}), json!({"registered_resources_only": true}));
+    let rows = [
+        ("CreateResource", api, Method::POST, "/v1/resources".into(), Some(resource("new"))),
+        ("UpdateResource", api, Method::PATCH, changed_resource, Some(renamed.clone())),
+        ("DeleteResource", api, Method::DELETE, deleted_resource, None),
+        ("UpdateTrustedIssuer", api, Method::PATCH, changed_issuer, Some(renamed)),
+        ("DeleteTrustedIssuer", api, Method::DELETE, deleted_issuer, None),
+        ("RemoveIdentity", api, Method::DELETE, identity, None),
+        ("RequireResources", operator, Method::PATCH, tenant, Some(strict)),
+    ];
+    rows.map(|(command, caller, method, path, body)| Request {
+        command,
+        caller,
+        method,
+        path,
+        body,
+    })
+    .into()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -154,7 +191,8 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     let paused = (leads + 1) % 3;
     let api = caller(&cluster, leads, "api_key");
     let operator = caller(&cluster, leads, "operator_key");
-    let requests = requests(&api, &operator, paused).await;
+    let mut requests = requests(&api, &operator, paused).await;
+    requests.extend(oauth_requests(&api, &operator).await);
 
     let everywhere = Action::VISIBLE.iter().filter(|(_, visible)| *visible == Visible::Everywhere);
     // No request can give the command that replaces a lost operator key.

@@ -13,8 +13,8 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 
 use crate::{
-    cluster::{Script, caller, signal},
-    harness::{Answer, Caller, TestNode, text},
+    cluster::{Script, caller, leader, signal},
+    harness::{Answer, Caller, TestNode, text, until},
 };
 
 /// An agent with a key of its own, and the URL of its authorization server.
@@ -158,10 +158,12 @@ async fn an_agent_gets_checks_and_revokes_its_own_token() {
     let path = client.path("introspect");
     let by_other = post(&nobody, &path, &introspect, Some((&id, &key))).await.expect(200);
     assert_eq!(by_other, json!({"active": false}));
-    let too_far = request(&nobody, &path, &introspect, Some((&id, &key)));
-    let too_far = too_far.header("authrai-min-index", u64::MAX);
-    let too_far = Answer::to(too_far).await.expect("an answer");
-    assert_error(&too_far, 400, "invalid_request");
+    let form = [introspect[0], ("grant_type", "client_credentials"), ("scope", "a")];
+    for path in [path, client.path("token")] {
+        let too_far = request(&nobody, &path, &form, Some((&id, &key)));
+        let too_far = Answer::to(too_far.header("authrai-min-index", u64::MAX)).await;
+        assert_error(&too_far.expect("an answer"), 400, "invalid_request");
+    }
 
     // An agent cannot revoke the token of another one.
     let refused = post(&nobody, &client.path("revoke"), &introspect, Some((&id, &key))).await;
@@ -393,4 +395,47 @@ async fn a_node_without_a_leader_serves_the_metadata_and_the_errors_of_oauth() {
     assert!(refused.header("retry-after").is_some());
     assert_eq!(refused.header("cache-control"), Some("no-store"));
     signal(&info, 1, "-KILL");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_that_is_behind_accepts_a_new_token() {
+    const TYPE: &str = "urn:ietf:params:oauth:token-type:access_token";
+    let dir = tempfile::tempdir().expect("a directory");
+    let script = Script::new(dir.path());
+    let info = script.start();
+    let operator = caller(&info, 0, "operator_key");
+    let leads = until("a leader", || leader(&operator)).await;
+    let behind = (leads + 1) % 3;
+    let (api, follower) = (caller(&info, leads, "api_key"), caller(&info, behind, "api_key"));
+    let client = Client::register(&follower, "client").await;
+    let (subject, _) = api.token(&client.id, &["a"]).await;
+    let introspect = async |token: &str| {
+        post(&follower, &client.path("introspect"), &[("token", token)], None).await
+    };
+    let organization = text(&introspect(&subject).await.expect(200), "org");
+    let strict = json!({"verify_requires_target": true});
+    operator.patch(&format!("/v1/organizations/{organization}"), &strict).await.expect(200);
+
+    let new = json!({"agent_id": client.id, "scope": ["a"], "target_service": "files"});
+    let path = client.path("token");
+    for round in 0..10 {
+        signal(&info, behind, "-STOP");
+        let issued = api.post("/v1/tokens", &new).await;
+        signal(&info, behind, "-CONT");
+        let token = text(&issued.expect(201), "token");
+        let assertion = client.assertion(&round.to_string(), &json!({}));
+        let exchange = [
+            ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
+            ("client_assertion_type", CLIENT_ASSERTION),
+            ("client_assertion", &assertion),
+            ("subject_token", &subject),
+            ("subject_token_type", TYPE),
+            ("actor_token", &token),
+            ("actor_token_type", TYPE),
+        ];
+        let (found, exchanged) =
+            tokio::join!(introspect(&token), post(&client.http, &path, &exchange, None));
+        assert_eq!(found.expect(200)["active"], true, "round {round}");
+        exchanged.expect(200);
+    }
 }

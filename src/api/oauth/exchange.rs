@@ -25,14 +25,17 @@ pub async fn read(request: &Request<'_>, client: &Agent) -> Result<Hash, Problem
         return Err(invalid_request(format!("requested_token_type must be {}.", TYPES[0])));
     }
     let subject = token::hash(subject);
-    // Another node can have issued the token a moment ago.
-    if serve(request.app)?.view().state.tokens.issued(&subject).is_none() {
+    let actor = form.get("actor_token").map(token::hash);
+    // Another node can have issued either token a moment ago.
+    let is_unknown =
+        |hash: &Hash| request.app.views.without_lease().state.tokens.issued(hash).is_none();
+    if is_unknown(&subject) || actor.as_ref().is_some_and(is_unknown) {
         catch_up(request.app, request.client()).await?;
     }
-    if let Some(actor) = form.get("actor_token") {
+    if let Some(actor) = actor {
         let serving = serve(request.app)?;
         let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
-        let known = state.tokens.issued(&token::hash(actor));
+        let known = state.tokens.issued(&actor);
         let is_own = known.is_some_and(|known| {
             known.live.agent == client.id
                 && u64::from(known.live.expires_at) > now_s

@@ -35,7 +35,7 @@ use crate::{
     domain::{self, ANY_TARGET, AgentId, Lineage, Refusal, RevokeToken, TokenRef},
     oauth::Form,
     token,
-    verify::{Valid, Verdict},
+    verify::{Reason, Valid, Verdict},
 };
 
 /// The party that asks about a token.
@@ -105,28 +105,33 @@ pub async fn introspect(
 ) -> Result<Json<Value>, Problem> {
     let (form, asker) = read::<perm::TokensRead>(&app, &server, request).await?;
     let token = token_in(&form)?;
-    // The question is whether the token is valid, and not whether it is for this caller.
+    let verdict = match verify_for_own_target(&app, &server, token).await? {
+        // Another node issued the token a moment ago, and this one has only now learned its target.
+        Verdict::Invalid(Reason::WrongTarget) => {
+            verify_for_own_target(&app, &server, token).await?
+        }
+        verdict => verdict,
+    };
+    let view = app.views.without_lease();
+    let is_visible =
+        |valid: &Valid| asker.agent.is_none_or(|agent| sees(&view.state, agent, valid));
+    Ok(Json(match verdict {
+        Verdict::Valid(valid) if is_visible(&valid) => describe(&valid, &server),
+        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => json!({"active": false}),
+    }))
+}
+
+/// Verifies a token as its own service would. Introspection leaves the check of `aud` to the caller.
+async fn verify_for_own_target(app: &App, server: &Server, token: &str) -> Answer<Verdict> {
     let issued = app.views.without_lease().state.tokens.issued(&token::hash(token)).cloned();
-    let target_service = issued.and_then(|it| Some(it.grant?.target_service.to_string()));
     let question = VerifyToken {
         token: token.to_owned(),
-        target_service,
+        target_service: issued.and_then(|it| Some(it.grant?.target_service.to_string())),
         environment: Some(server.tenant.environment),
         organization_id: Some(server.tenant.org),
         ..VerifyToken::default()
     };
-    let client = Client::Organization(server.tenant.org);
-    let verdict = verdict_on(&app, client, &question).await?;
-    Ok(Json(match verdict {
-        Verdict::Valid(valid)
-            if asker
-                .agent
-                .is_none_or(|agent| sees(&app.views.without_lease().state, agent, &valid)) =>
-        {
-            describe(&valid, &server)
-        }
-        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => json!({"active": false}),
-    }))
+    verdict_on(app, Client::Organization(server.tenant.org), &question).await
 }
 
 /// Returns the members of RFC 7662, section 2.2, and our own.

@@ -28,6 +28,7 @@ use crate::{
     api::{
         app::App,
         body::receive,
+        catch_up::catch_up_for_min_index,
         error::{policy_denied, policy_throttled},
         problem::{Code, Extension, OAuthError, Problem},
         reply::{Answer, LOG_INDEX},
@@ -58,6 +59,7 @@ pub async fn issue(
     let form = read_form(&receive(&parts, body).await?)?;
     let (headers, extensions) = (&parts.headers, &parts.extensions);
     let request = Request { app, server, headers, extensions, form: &form };
+    catch_up_for_min_index(app, request.client(), headers).await?;
     let grant = match read_grant(&form) {
         Err(problem) if !request.has_credentials() => return Err(problem),
         // The assertion of the client is used up, even if its grant is wrong.
