@@ -9,17 +9,17 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AddIdentity, ApiKeyId, Approve, ChangePlan, CreateAgent, CreateApiKey, CreateClient,
-    CreateDomain, CreateOperatorKey, CreateOrganization, CreatePolicy, CreateResource,
-    CreateTrustedIssuer, CreateWebhook, Decide, Decided, DeleteApiKey, DeleteDomain,
-    DeleteOperatorKey, DeleteOrganization, DeletePolicy, DeleteResource, DeleteTrustedIssuer,
-    DeleteWebhook, DenyApproval, DenyToken, DenyTokenFrom, DomainId, IdempotencyClaim, IdentityId,
-    IssueToken, IssueTokenFrom, LiftSuspension, Millis, OperatorKeyId, Outcome, Permission,
-    PolicyId, RecordClusterOperation, RecordDeliveries, RecordDomainCheck, RegisterSigningKey,
-    RemoveIdentity, ReplaceOperatorKey, RequireResources, ResourceId, Restore,
-    RestrictOrganization, RetireSigningKey, RetryDelivery, RevokeAgent, RevokeAgentTokens,
-    RevokePerson, RevokeSigningKey, RevokeToken, RotateAgentKey, RotateApiKey, RotateWebhookSecret,
-    SetOperatorPlans, SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId, UpdateAgent,
-    UpdateApiKey, UpdateClient, UpdateOrganization, UpdatePolicy, UpdateResource,
+    CreateClientWithOwnKey, CreateDomain, CreateOperatorKey, CreateOrganization, CreatePolicy,
+    CreateResource, CreateTrustedIssuer, CreateWebhook, Decide, Decided, DeleteApiKey,
+    DeleteDomain, DeleteOperatorKey, DeleteOrganization, DeletePolicy, DeleteResource,
+    DeleteTrustedIssuer, DeleteWebhook, DenyApproval, DenyToken, DenyTokenFrom, DomainId,
+    IdempotencyClaim, IdentityId, IssueToken, IssueTokenFrom, LiftSuspension, Millis,
+    OperatorKeyId, Outcome, Permission, PolicyId, RecordClusterOperation, RecordDeliveries,
+    RecordDomainCheck, RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey, RequireResources,
+    ResourceId, Restore, RestrictOrganization, RetireSigningKey, RetryDelivery, RevokeAgent,
+    RevokeAgentTokens, RevokePerson, RevokeSigningKey, RevokeToken, RotateAgentKey, RotateApiKey,
+    RotateWebhookSecret, SetOperatorPlans, SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId,
+    UpdateAgent, UpdateApiKey, UpdateClient, UpdateOrganization, UpdatePolicy, UpdateResource,
     UpdateTrustedIssuer, UpdateWebhook, UseAssertion, Version, WebhookId,
     caller::{Actor, Caller, Callers, agent, api_key, node, operator, setup},
 };
@@ -122,7 +122,7 @@ pub(super) struct CommandRules {
 
 /// Returns the newest version of a command or of a changed rule.
 const fn newest(mut versions: &[u32]) -> Version {
-    let mut newest = Version::V5.0;
+    let mut newest = Version::V6.0;
     while let [version, rest @ ..] = versions {
         if *version > newest {
             newest = *version;
@@ -229,6 +229,7 @@ commands! { command;
     24  RevokeAgent: api_key(AgentsWrite), Everywhere, Harmless, Never, 1;
     25  CreateClient: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;
     26  UpdateClient: api_key(AgentsWrite), Everywhere, RestoresRight, AtQuota, 5;
+    27  CreateClientWithOwnKey: api_key(AgentsWrite), Committed, Harmless, AtQuota, 6;
     30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;
     31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never, 1;
     32  DenyToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;

@@ -23,4 +23,7 @@ impl Version {
     pub const V4: Self = Self(4);
     /// Lets agents exchange tokens, and adds protected resources and trusted issuers.
     pub const V5: Self = Self(5);
+    /// Accepts a single-use token of a platform once, and not once for each agent that it matches. Records
+    /// that an agent has supplied its own key.
+    pub const V6: Self = Self(6);
 }

@@ -279,6 +279,9 @@ contents! { state, no_other;
     76 OnlyRegisteredResources(org => OrgId): state.resources.required.iter().copied(),
         org.0, state.resources.required.insert(org),
         needs state.organizations.contains(org), "a setting of an unknown organisation";
+    77 AgentWithOwnKey(id => AgentId): state.agents.with_own_key.iter().copied(),
+        id.0, state.agents.with_own_key.insert(id),
+        needs state.agents.contains(id), "the own key of an unknown agent";
     200 EventDay((org, day) => (OrgId, EventDay)):
         state.usage.events.iter().map(|(org, day)| (*org, *day)),
         org.0, state.usage.events.insert(org, day),

@@ -8,8 +8,8 @@ use super::{Requests, WithSecret};
 use crate::{
     actors::{ProposalResult, RequestContext},
     domain::{
-        Action, Agent, AgentId, ClientChanges, CreateAgent, CreateClient, Decide, Environment,
-        RotateAgentKey, Tenant,
+        Action, Agent, AgentId, ClientChanges, CreateAgent, CreateClient, CreateClientWithOwnKey,
+        Decide, Environment, RotateAgentKey, Tenant, Version,
     },
     mint,
     secrets::{self, KeyKind, Secret},
@@ -73,13 +73,15 @@ impl Requests {
             public_key,
             require_signature: new.require_signature,
         };
-        // A cluster at an older level accepts only the command without settings.
-        match new.client.is_empty() {
-            true => self.propose_agent(context, create, secret).await,
-            false => {
-                let create = CreateClient { agent: create, client: new.client };
-                self.propose_agent(context, create, secret).await
-            }
+        let create = CreateClient { agent: create, client: new.client };
+        // A cluster at an older level accepts only the older commands.
+        let version = self.views().load().state.version;
+        if new.public_key.is_some() && version >= Version::V6 {
+            self.propose_agent(context, CreateClientWithOwnKey(create), secret).await
+        } else if create.client.is_empty() {
+            self.propose_agent(context, create.agent, secret).await
+        } else {
+            self.propose_agent(context, create, secret).await
         }
     }
 

@@ -226,6 +226,14 @@ def test_a_stranger_learns_neither_agents_nor_issuers_nor_the_urls_of_keys(world
     assert code == "issuer_unreachable" and "hidden" not in description
 
 
+def test_the_key_that_an_agent_has_supplied_is_no_client_secret(world):
+    form = world.grant("client_credentials")
+    agent = world.node.agent(public_key=world.other["public_key"])["id"]
+    assert world.ask(form, (agent, world.other["secret_key"])) == (401, "invalid_client")
+    rotated = world.node.post(f"/v1/agents/{agent}/rotate-key", {}, 200)
+    assert world.ask(form, (agent, rotated["secret_key"])) == (200, None)
+
+
 def test_only_one_way_to_authenticate_is_accepted(world):
     secret = {"client_id": world.id, "client_secret": world.agent["secret_key"]}
     for header in ("Basic !", f"Bearer {world.node.api_key}"):

@@ -59,3 +59,13 @@ def test_a_client_that_disconnects_causes_no_second_fetch(node):
     platform.released.set()
     assert ask(node, assertion=assertion) == (200, None)
     assert platform.fetches == 1
+
+
+def test_a_single_use_token_that_matches_two_agents_works_once(node):
+    platform = Platform()
+    issuer = trust(node, platform, single_use=True)
+    first, second = workload(node, issuer), workload(node, issuer)
+    assertion = platform.sign(node.url)
+    assert ask(node, assertion=assertion, client_id=first) == (200, None)
+    assert ask(node, assertion=assertion, client_id=second) == (400, "invalid_grant")
+    assert ask(node, assertion=platform.sign(node.url), client_id=second) == (200, None)

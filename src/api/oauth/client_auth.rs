@@ -193,7 +193,8 @@ impl Request<'_> {
         if !self.in_turn(|| is_secret_of(secret, &agent)).await? {
             return Err(unknown_agent());
         }
-        if agent.require_signature {
+        let has_own_key = serve(self.app)?.view().state.agents.with_own_key.contains(&agent.id);
+        if agent.require_signature || has_own_key {
             return Err(invalid_client(
                 "This agent must sign its requests. Use client_assertion instead of the secret key.",
             ));

@@ -95,6 +95,24 @@ impl Decide for CreateClient {
     }
 }
 
+/// Creates an agent that has supplied its public key. The private half must stay with the agent, so it is
+/// no client secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateClientWithOwnKey(pub CreateClient);
+
+impl Decide for CreateClientWithOwnKey {
+    type Reply = Arc<Agent>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let mut decision = self.0.decide(state, at, caller)?;
+        if let (Ok(agent), false) = (&decision.reply, decision.events.is_empty()) {
+            let fact = AgentEvent::KeySupplied(agent.id).into();
+            decision.events.push(Event { chain: agent.tenant, fact });
+        }
+        Ok(decision)
+    }
+}
+
 /// Changes an agent and its settings for OAuth.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateClient {

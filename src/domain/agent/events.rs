@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Agent, AgentStatus, ClientSettings, Data, State,
+    Agent, AgentId, AgentStatus, ClientSettings, Data, State,
     audited::{events, object, only},
     stored::Size,
 };
@@ -41,7 +41,10 @@ events! {
         SuspensionLifted(agent: Arc<Agent>) =
             "agent.suspension_lifted" about agent.id, status(agent);
     }
-    bookkeeping {}
+    bookkeeping {
+        /// The new agent has made its key itself.
+        KeySupplied(AgentId);
+    }
 }
 
 fn data(agent: &Agent) -> Data {
@@ -89,6 +92,7 @@ impl AgentEvent {
             }
             Self::Paused(_)
             | Self::Activated(_)
+            | Self::KeySupplied(_)
             | Self::KeyRotated(..)
             | Self::TokensRevoked(..)
             | Self::Revoked(..)
@@ -106,7 +110,11 @@ impl AgentEvent {
                 state.agents.insert(Arc::clone(agent));
                 state.agents.clients.insert(Arc::clone(settings));
             }
+            Self::KeySupplied(id) => {
+                state.agents.with_own_key.insert(*id);
+            }
             Self::KeyRotated(agent, old_key) => {
+                state.agents.with_own_key.remove(&agent.id);
                 state.agents.insert(Arc::clone(agent));
                 state.retire_secret(*old_key, agent.updated_at, Some(agent.tenant.org));
             }

@@ -12,7 +12,7 @@ mod records;
 #[cfg(test)]
 mod tests;
 
-pub use client::{ClientChanges, CreateClient, UpdateClient};
+pub use client::{ClientChanges, CreateClient, CreateClientWithOwnKey, UpdateClient};
 pub use commands::*;
 pub use events::AgentEvent;
 pub use records::{Agent, AgentConditions, AgentStatus, Agents, ClientSettings};

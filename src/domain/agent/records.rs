@@ -181,6 +181,8 @@ pub struct Agents {
     digests: OrdMap<AgentId, Hash>,
     /// The settings of the agents for which some were chosen.
     pub clients: Table<ClientSettings>,
+    /// Agents that have supplied their public key, until a rotation gives them a key from a node.
+    pub(crate) with_own_key: OrdSet<AgentId>,
     /// Agents that a restoration suspended, until an operator lifts that.
     pub(crate) suspended: OrdSet<AgentId>,
 }

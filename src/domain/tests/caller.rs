@@ -52,6 +52,7 @@ fn rows() -> Vec<Row> {
         row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),
         row(RevokeToken(TokenRef::Id(tok(1))), &[TokensRevoke], &[AGENT]),
         row(deny_token(1, 1, denied), &[TokensIssue], &[AGENT]),
+        row(CreateClientWithOwnKey(new_client(9)), &[AgentsWrite], &[]),
         row(new_client(9), &[AgentsWrite], &[]),
         row(update_client(1, ClientChanges::default()), &[AgentsWrite], &[]),
         row(exchanged(new_token(9, 1, S0, 300), hash(1)), &[TokensIssue], &[AGENT]),

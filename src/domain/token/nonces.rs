@@ -26,6 +26,8 @@ pub struct SignedRequest {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Nonces {
     pub(crate) used: Expiring<(AgentId, Hash), Millis>,
+    /// The number of agents that used each nonce.
+    pub(in crate::domain) users: Counts<Hash>,
     pub(super) of_agent: Counts<AgentId>,
     pub(in crate::domain) of_tenant: Counts<Tenant>,
 }
@@ -33,6 +35,7 @@ pub struct Nonces {
 impl Nonces {
     pub(crate) fn insert(&mut self, tenant: Tenant, agent: AgentId, nonce: Hash, until: Millis) {
         if self.used.insert((agent, nonce), until).is_none() {
+            self.users.add(nonce, 1);
             self.of_agent.add(agent, 1);
             self.of_tenant.add(tenant, 1);
         }
@@ -40,6 +43,7 @@ impl Nonces {
 
     pub(in crate::domain) fn remove(&mut self, tenant: Tenant, agent: AgentId, nonce: Hash) {
         if self.used.remove(&(agent, nonce)).is_some() {
+            self.users.subtract(nonce, 1);
             self.of_agent.subtract(agent, 1);
             self.of_tenant.subtract(tenant, 1);
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{IssuerKind, TrustedIssuer};
 use crate::{
-    domain::{Agent, Hash, IdentityId, Millis, Refusal, Seconds, State, TrustedIssuerId},
+    domain::{Agent, Hash, IdentityId, Millis, Refusal, Seconds, State, TrustedIssuerId, Version},
     limits,
 };
 
@@ -78,9 +78,11 @@ impl ForeignProof {
             let restored_s = (restored.at / 1000).saturating_add(limits::FOREIGN_SKEW_S);
             self.issued_s.is_some_and(|issued_s| issued_s > restored_s)
         });
-        is_new
-            && self.expires_s <= (at / 1000).saturating_add(most)
-            && state.nonces.used.get(&(agent.id, self.nonce)).is_none()
+        let is_used = match state.version >= Version::V6 {
+            true => state.nonces.users.get(&self.nonce) > 0,
+            false => state.nonces.used.get(&(agent.id, self.nonce)).is_some(),
+        };
+        is_new && self.expires_s <= (at / 1000).saturating_add(most) && !is_used
     }
 
     /// Returns the end of the state's memory of the nonce, if the token works once.

@@ -69,6 +69,20 @@ fn a_token_of_a_single_use_issuer_works_once() {
 }
 
 #[test]
+fn from_level_6_on_a_second_agent_cannot_use_a_single_use_token_again() {
+    let mut world = world_with_workload();
+    world.events(ALICE, new_agent(4).into());
+    world.events(ALICE, new_identity(2, 4, 1).into());
+    let once = |identity| ForeignProof { single_use: true, ..proof(1, Some(identity), 1) };
+    world.events(ALICE, from_workload(2, once(1)));
+    let source = TokenSource { workload: Some(once(2)), ..source() };
+    let again = Action::from(IssueTokenFrom { token: new_token(3, 4, S0, 300), source });
+    world.refuses("second agent", ALICE, again.clone(), Refusal::ProofRefused(()));
+    world.state.version = Version::V5;
+    assert_eq!(world.events(ALICE, again), ["token.issued", "-"]);
+}
+
+#[test]
 fn a_tenant_trusts_an_issuer_once_for_workloads_and_once_for_people() {
     let mut world = world_with_workload();
     let second = |id, kind| CreateTrustedIssuer { id: tis(id), ..new_issuer(1, kind) };

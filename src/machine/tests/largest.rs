@@ -121,7 +121,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
         Action::CreateApiKey(new) => fill.name(&mut new.name),
         Action::UpdateApiKey(change) => fill.name(change.name.get_or_insert_default()),
         Action::CreateAgent(new) => fill.agent(new),
-        Action::CreateClient(new) => {
+        Action::CreateClient(new) | Action::CreateClientWithOwnKey(CreateClientWithOwnKey(new)) => {
             fill.agent(&mut new.agent);
             client_fill::client(fill, &mut new.client);
         }

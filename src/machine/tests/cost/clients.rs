@@ -81,6 +81,7 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     let person = PersonId::of("https://i2.example", "job");
     vec![
         (ALICE, new_client(9).into()),
+        (ALICE, CreateClientWithOwnKey(new_client(9)).into()),
         (ALICE, update_client(4, keys).into()),
         (ALICE, IssueTokenFrom { token, source: source.clone() }.into()),
         (ALICE, DenyTokenFrom { request, source }.into()),
