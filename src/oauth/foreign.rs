@@ -110,6 +110,10 @@ impl Bounds {
         if jws.claims.contains_key("authorization_details") {
             return Err("authorization_details is not supported".into());
         }
+        // The grant is for the holder of a key (RFC 7800), and a bearer token would be for anybody.
+        if jws.claims.contains_key("cnf") {
+            return Err("cnf binds it to a key, and this server issues only bearer tokens".into());
+        }
         let scope = match jws.claims.get("scope") {
             None => None,
             Some(Value::String(text)) => {

@@ -321,9 +321,18 @@ def test_an_assertion_limits_the_service_and_the_scopes(world):
         (None, {"resource": "https://BANK.example", "scope": "pay"}, (400, "access_denied")),
         (None, {"scope": "a " * 257}, (400, "invalid_grant")),
         (None, {"scope": ["a"]}, (400, "invalid_grant")),
+        (None, {"cnf": {"jkt": "x"}}, (400, "invalid_grant")),
         (None, {"authorization_details": []}, (400, "invalid_grant")),
     ]:
         assert ask(target, **claims) == expected, claims
+
+
+def test_the_answer_names_the_service_that_the_assertion_has_chosen(world):
+    claims = {"sub": "alice", "client_id": world.id, "scope": "a", "resource": "https://a.example"}
+    assertion = world.platform.sign(world.node.url, typ="oauth-id-jag+jwt", **claims)
+    form = {"grant_type": GRANT + "jwt-bearer", "assertion": assertion, **world.authentication("post")[0]}
+    answer = requests.post(f"{world.node.url}/oauth/token", data=form, timeout=TIMEOUT_S)
+    assert answer.json().get("resource") == "https://a.example", answer.text
 
 
 def test_a_paused_agent_and_a_revoked_one_get_nothing(world):

@@ -169,6 +169,7 @@ fn token() -> Value {
             "scope": text("The granted scopes, separated by spaces."),
             "token_id": text("The id of the token."),
             "issued_token_type": text("The type of the token, after an exchange."),
+            "resource": text("The URL of the token's service, if the grant was an assertion."),
         },
     })
 }

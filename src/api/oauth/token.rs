@@ -39,7 +39,7 @@ use crate::{
         Hash, Lineage, Person, Refusal, TokenSource, TrustedIssuer, Version,
     },
     limits,
-    oauth::{Bounds, Form, ID_JAG, Jws, PersonAssertion},
+    oauth::{Bounds, Form, ID_JAG, Jws, PersonAssertion, resource_key},
 };
 
 /// Seconds between two attempts of a client that waits for an approval.
@@ -71,10 +71,10 @@ pub async fn issue(
         }
         _ => request.authenticate().await?,
     };
-    let is_bearer = matches!(grant, Ok((GrantType::JwtBearer, _)));
+    let kind = grant.as_ref().map_or(GrantType::None, |(kind, _)| *kind);
     let (agent, signed) = (client.agent.id, client.signed);
     let new = async {
-        let (kind, assertion) = grant?;
+        let (_, assertion) = grant?;
         let grant = Grant::read(&request, kind, client, assertion.as_ref()).await?;
         let new = grant.into_token(&request)?;
         new.check_size(&server.issuer, now_s(app, &app.views.without_lease().state))?;
@@ -87,9 +87,11 @@ pub async fn issue(
             return Err(problem);
         }
     };
-    let (asked, is_exchange) = (new.approval, form.get("subject_token").is_some());
+    let asked = new.approval;
     let completed = match app.requests.request_token(request.context(agent), new).await {
-        Err(error @ CommandError::Refused(Refusal::ProofRefused(()))) if is_bearer => {
+        Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
+            if kind == GrantType::JwtBearer =>
+        {
             return Err(as_grant(error.into()));
         }
         Err(CommandError::Refused(Refusal::ApprovalNot(ApprovalStatus::Pending))) => {
@@ -102,7 +104,7 @@ pub async fn issue(
         answer => answer?,
     };
     match completed.value {
-        TokenAnswer::Issued(issued) => Ok(success(&issued, is_exchange, completed.index)),
+        TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
         TokenAnswer::Denied(rule) => Err(policy_denied(rule)),
         TokenAnswer::Throttled(by) => Err(policy_throttled(&by)),
@@ -268,7 +270,7 @@ fn waits(approval: &Approval) -> Problem {
 }
 
 /// Returns a successful response (RFC 6749, section 5.1; RFC 8693, section 2.2.1).
-fn success(issued: &IssuedToken, is_exchange: bool, index: u64) -> Response {
+fn success(issued: &IssuedToken, kind: GrantType, index: u64) -> Response {
     let details = &issued.details;
     let mut body = json!({
         "access_token": issued.token.as_str(),
@@ -277,8 +279,13 @@ fn success(issued: &IssuedToken, is_exchange: bool, index: u64) -> Response {
         "scope": details.scope.join(" "),
         "token_id": details.id.to_string(),
     });
-    if is_exchange {
-        body["issued_token_type"] = ACCESS_TOKEN.into();
+    match kind {
+        GrantType::TokenExchange => body["issued_token_type"] = ACCESS_TOKEN.into(),
+        // The assertion can have chosen the service (draft-ietf-oauth-identity-assertion-authz-grant).
+        GrantType::JwtBearer if resource_key(&details.target_service).is_some() => {
+            body["resource"] = details.target_service.as_ref().into();
+        }
+        GrantType::JwtBearer | GrantType::ClientCredentials | GrantType::None => {}
     }
     ([(LOG_INDEX.clone(), HeaderValue::from(index))], Json(body)).into_response()
 }
