@@ -52,8 +52,9 @@ def test_a_protected_server_answers_only_agents_with_a_valid_token(server, node,
         assert json.loads(run_shell(node, helper, registered, **variables).stdout) == headers, "not kept"
         node.post("/v1/tokens/revoke", {"token": headers["Authorization"].removeprefix("Bearer ")}, 200)
         assert call(url, headers) == 401, "revoked in the middle of a session"
-        other = node.token(agent["id"], scope=["files.read"], target_service="https://other.example")["token"]
-        assert call(url, {"Authorization": f"Bearer {other}"}) == 401
+        for target in ("https://other.example", "any"):
+            other = node.token(agent["id"], scope=["files.read"], target_service=target)["token"]
+            assert call(url, {"Authorization": f"Bearer {other}"}) == 401, target
 
 
 def test_the_commands_for_other_hosts_print_a_token(node, registered):
