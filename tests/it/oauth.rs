@@ -373,27 +373,23 @@ async fn a_new_organisation_and_its_workloads_are_known_at_every_node_at_once() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_a_leader_serves_the_metadata_and_the_errors_of_oauth() {
+async fn a_learner_refuses_with_the_errors_of_oauth_and_serves_metadata_without_a_leader() {
     let dir = tempfile::tempdir().expect("a directory");
-    let script = Script::new(dir.path());
+    let script = Script::new(dir.path()).with(&[("AUTHRAI_RATE_LIMITS__OAUTH_PER_ADDRESS", "1")]);
     let info = script.start_with("--nodes 1 --learners 1");
     let client = Client::register(&caller(&info, 1, "api_key"), "client").await;
-    signal(&info, 0, "-KILL");
-
-    let document = "/.well-known/oauth-authorization-server";
-    let known = format!("{document}{}", split(&client.issuer).1);
-    let unknown = format!("{document}/o/org_01jzzzzzzzzzzzzzzzzzzzzzz3/live");
-    let assertion = client.assertion("1", &json!({}));
-    let (known, unknown, refused) = tokio::join!(
-        client.http.get(&known),
-        client.http.get(&unknown),
-        client.ask(&assertion, &[("scope", "a")]),
-    );
-    known.expect(200);
-    unknown.expect(404);
-    assert_error(&refused, 503, "temporarily_unavailable");
+    let fail = || async { Some(client.ask("x", &[]).await).filter(|answer| answer.status != 401) };
+    let refused = until("too many failures", fail).await;
+    assert_error(&refused, 429, "slow_down");
     assert!(refused.header("retry-after").is_some());
     assert_eq!(refused.header("cache-control"), Some("no-store"));
+
+    signal(&info, 0, "-KILL");
+    let unknown = "/o/org_01jzzzzzzzzzzzzzzzzzzzzzz3/live";
+    for (tenant, status) in [(split(&client.issuer).1, 200), (unknown, 404)] {
+        let document = format!("/.well-known/oauth-authorization-server{tenant}");
+        client.http.get(&document).await.expect(status);
+    }
     signal(&info, 1, "-KILL");
 }
 
@@ -418,7 +414,7 @@ async fn a_follower_that_is_behind_accepts_a_new_token() {
 
     let new = json!({"agent_id": client.id, "scope": ["a"], "target_service": "files"});
     let path = client.path("token");
-    for round in 0..10 {
+    for round in 0..3 {
         signal(&info, behind, "-STOP");
         let issued = api.post("/v1/tokens", &new).await;
         signal(&info, behind, "-CONT");

@@ -20,6 +20,7 @@ METHODS = ("key", "basic", "post", "workload")
 POLICY = [
     {"effect": "deny", "scopes": ["denied"]},
     {"effect": "deny", "scopes": ["pay"], "target_services": ["https://bank.example*"]},
+    {"effect": "deny", "scopes": ["bound"], "target_services": ["any"]},
     {"effect": "require_approval", "scopes": ["asked"]},
     {"effect": "throttle", "scopes": ["rare"], "limit": 1, "window_seconds": 3600, "per": "agent"},
 ]
@@ -333,6 +334,12 @@ def test_the_answer_names_the_service_that_the_assertion_has_chosen(world):
     form = {"grant_type": GRANT + "jwt-bearer", "assertion": assertion, **world.authentication("post")[0]}
     answer = requests.post(f"{world.node.url}/oauth/token", data=form, timeout=TIMEOUT_S)
     assert answer.json().get("resource") == "https://a.example", answer.text
+
+
+def test_a_policy_can_require_that_a_token_names_its_service(world):
+    form = {**world.grant("client_credentials"), **world.authentication("post")[0], "scope": "bound"}
+    assert world.ask(form, None) == (400, "access_denied")
+    assert world.ask({**form, "resource": "https://a.example"}, None) == (200, None)
 
 
 def test_a_paused_agent_and_a_revoked_one_get_nothing(world):
