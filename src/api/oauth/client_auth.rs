@@ -196,7 +196,8 @@ impl Request<'_> {
         let has_own_key = serve(self.app)?.view().state.agents.with_own_key.contains(&agent.id);
         if agent.require_signature || has_own_key {
             return Err(invalid_client(
-                "This agent must sign its requests. Use client_assertion instead of the secret key.",
+                "This agent must sign its requests, because it has require_signature or has supplied its own \
+                 public_key. Use client_assertion instead of the secret key.",
             ));
         }
         Ok(AgentClient { agent, auth: ClientAuth::Secret, signed: None, workload: None })

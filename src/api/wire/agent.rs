@@ -52,7 +52,7 @@ pub struct CreateAgent {
     #[schema(value_type = Option<schema::Metadata>)]
     pub metadata: Option<BTreeMap<String, String>>,
     /// The public part of your own Ed25519 key. If you send it, AuthRAI does not create a secret
-    /// key.
+    /// key, and the agent authenticates at the OAuth endpoints with signed assertions.
     #[schema(value_type = Option<schema::PublicKey>)]
     pub public_key: Option<[u8; 32]>,
     /// Whether the agent must sign its token requests with its secret key. Defaults to false.
