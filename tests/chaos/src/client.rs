@@ -14,6 +14,8 @@ const READ_MAX: Duration = Duration::from_secs(3);
 const WRITE_MAX: Duration = Duration::from_secs(8);
 /// Timeout for checking or sending a whole audit chain.
 const CHAIN_MAX: Duration = Duration::from_secs(600);
+/// The lifetime of the tokens in the history: longer than any run, because the checker expects no expiry.
+pub const TTL_S: u64 = 86_400;
 
 /// The result of a write: its outcome, and the answer of a successful one.
 pub struct Written {
@@ -135,7 +137,7 @@ impl Api {
         let kind = "urn:ietf:params:oauth:grant-type:token-exchange";
         let of_type = "urn:ietf:params:oauth:token-type:access_token";
         let mut form = format!(
-            "grant_type={kind}&subject_token_type={of_type}&subject_token={}",
+            "grant_type={kind}&ttl={TTL_S}&subject_token_type={of_type}&subject_token={}",
             exchange.token
         );
         if let Some(agent) = exchange.may_act {

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::World;
 use crate::{
-    client::Written,
+    client::{TTL_S, Written},
     history::{Credential, Event, Outcome, Span, Target},
 };
 
@@ -16,8 +16,6 @@ use crate::{
 const LIVE_TOKENS: usize = 800;
 const LIVE_AGENTS: usize = 20;
 const LIVE_KEYS: usize = 8;
-/// The lifetime of tokens: longer than any run.
-const TTL_S: u64 = 86_400;
 
 /// Writes at one node until the load stops.
 pub async fn write(world: World, place: usize, mut rng: fastrand::Rng) {
