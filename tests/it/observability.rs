@@ -10,15 +10,17 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::{
-    harness::{TestNode, text},
+    harness::text,
     process::{Node, authrai},
     receiver::{Receiver, register},
 };
 
+/// The node has its own process, because all nodes in one process share their counters.
 #[tokio::test]
 async fn every_series_exists_from_the_start() {
-    let node = TestNode::start().await;
-    let page = node.api.request(Method::GET, "/metrics").send().await.expect("an answer");
+    let folder = tempfile::tempdir().expect("a folder");
+    let node = Node::dev(&folder.path().join("data"), &[]).ready().await;
+    let page = node.api().request(Method::GET, "/metrics").send().await.expect("an answer");
     let page = page.text().await.expect("text");
     for route in route_table() {
         for status in &route.statuses {
