@@ -3,6 +3,7 @@
 //!
 //! Two variables make a longer run: `AUTHRAI_LEAVES=1000 AUTHRAI_RACES=100000 cargo test --test it chains::`.
 
+use authrai::limits::DERIVED_COUNTED_MAX;
 use futures_util::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -12,8 +13,10 @@ use crate::{
     harness::{Answer, Caller, text, until},
 };
 
-/// The number of leaves at depth 8.
-const DEEPEST_LEAVES: usize = 1_000;
+/// The number of tokens above a leaf.
+const ANCESTORS: usize = 7;
+/// The number of leaves that only the revocation of the root ends.
+const LEAVES_OF_ROOT: usize = 1_000;
 const AT_ONCE: usize = 24;
 
 /// Returns the number in an environment variable.
@@ -65,6 +68,16 @@ impl Holder {
 
     async fn child(&self, node: usize, token: &str) -> String {
         text(&self.exchange(node, token).await.expect(200), "access_token")
+    }
+
+    /// Returns `token`, and a chain of `more` tokens below it.
+    async fn chain(&self, token: String, more: usize) -> Vec<String> {
+        let mut chain = vec![token];
+        for place in 0..more {
+            let next = self.child(place, &chain[place]).await;
+            chain.push(next);
+        }
+        chain
     }
 
     async fn leaves(&self, token: &str, count: usize) -> Vec<String> {
@@ -128,15 +141,13 @@ async fn revoking_any_ancestor_ends_a_thousand_leaves_at_every_node() {
     let operator = caller(&info, 0, "operator_key");
     let holder = Holder::register(&info).await;
 
-    let mut chain = vec![holder.root(0).await];
-    while chain.len() < 7 {
-        let next = holder.child(chain.len(), &chain[chain.len() - 1]).await;
-        chain.push(next);
-    }
+    // Each ancestor has a branch of its own, whose leaves are the eighth tokens of their chains.
+    let chain = holder.chain(holder.root(0).await, ANCESTORS - 1).await;
     let mut leaves = Vec::new();
     for (place, token) in chain.iter().enumerate() {
-        let count = if place == 6 { DEEPEST_LEAVES } else { number("AUTHRAI_LEAVES", 20) };
-        leaves.push(holder.leaves(token, count).await);
+        let mut branch = holder.chain(token.clone(), ANCESTORS - 1 - place).await;
+        let count = if place == 0 { LEAVES_OF_ROOT } else { number("AUTHRAI_LEAVES", 20) };
+        leaves.push(holder.leaves(&branch.pop().expect("a token"), count).await);
     }
 
     // From the last ancestor to the first: each revocation is at another node, while a follower is paused.
@@ -147,7 +158,8 @@ async fn revoking_any_ancestor_ends_a_thousand_leaves_at_every_node() {
         signal(&info, paused, "-STOP");
         let answer = holder.revoke(at, token).await;
         signal(&info, paused, "-CONT");
-        assert_eq!(answer.expect(200)["delegated_tokens"], leaves[place].len());
+        let derived = ANCESTORS - 1 - place + leaves[place].len();
+        assert_eq!(answer.expect(200)["delegated_tokens"], derived.min(DERIVED_COUNTED_MAX));
         let below = leaves[place..].concat();
         for node in paused..paused + 3 {
             holder.assert_verdicts(node, &below, "origin_revoked").await;
