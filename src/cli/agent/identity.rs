@@ -1,8 +1,11 @@
 //! The proof of the agent's identity, from the environment of the process.
 
+use std::{fs, path::Path};
+
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer, SigningKey};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
 use crate::{
     cli::{Exit, Failure, output::unreadable},
@@ -18,7 +21,7 @@ const ASSERTION_TTL_S: u64 = 60;
 pub enum Identity {
     /// The agent's id, and its secret key, which signs and is not sent.
     Key(String, SigningKey),
-    /// The agent's id, if it is given, and a file with a token of the platform.
+    /// The agent's id, if it is given, and the path of a file with a token of the platform.
     File(Option<String>, String),
     /// The agent's id, if it is given, and the URL and the secret with which a job of GitHub Actions gets
     /// its token.
@@ -74,14 +77,26 @@ impl Identity {
     /// Returns a text that differs between agents. Contains no secret.
     pub fn name(&self) -> String {
         match self {
-            Self::Key(id, key) => {
-                format!("key {id} {}", thumbprint(&key.verifying_key().to_bytes()))
-            }
+            Self::Key(id, _) => format!("key {id}"),
             Self::File(id, path) => format!("file {} {path}", id.as_deref().unwrap_or_default()),
             Self::GitHub(id, url, _) => {
                 format!("github {} {url}", id.as_deref().unwrap_or_default())
             }
         }
+    }
+
+    /// Returns a hash that changes with the secret behind [`Identity::name`]: a file can contain the token of
+    /// another workload at the next call. Returns `None` for a missing file, and for a pipe, which can be read
+    /// only once.
+    pub fn fingerprint(&self) -> Option<String> {
+        Some(hex::encode(match self {
+            Self::Key(_, key) => Sha256::digest(key.verifying_key().to_bytes()),
+            Self::File(_, path) if Path::new(path).is_file() => {
+                Sha256::digest(fs::read(path).ok()?)
+            }
+            Self::File(..) => return None,
+            Self::GitHub(.., token) => Sha256::digest(token),
+        }))
     }
 
     /// Returns the parameters that prove the identity to the authorization server `issuer` (RFC 7523,
@@ -98,8 +113,7 @@ impl Identity {
         let (id, assertion) = match self {
             Self::Key(id, key) => (Some(id), sign(id, key, issuer)),
             Self::File(id, path) => {
-                let text = std::fs::read_to_string(path);
-                let text = text.map_err(|error| unreadable(&path, &error))?;
+                let text = fs::read_to_string(path).map_err(|error| unreadable(&path, &error))?;
                 (id.as_ref(), text.trim().to_owned())
             }
             Self::GitHub(id, url, token) => {

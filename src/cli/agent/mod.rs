@@ -102,7 +102,7 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
             let form = [("grant_type", "client_credentials".to_owned())];
             let answer = asker.ask(form.into_iter().chain(parameters).collect()).await?;
             if let Some(cache) = cache {
-                cache.write(&answer)?;
+                cache.write(&answer);
             }
             answer
         }
@@ -204,12 +204,12 @@ impl Asker {
             let answer = sent.map_err(|error| Failure::no_answer(&url, &error))?;
             let status = answer.status();
             let body: Value = answer.json().await.unwrap_or_default();
-            if status.is_success() {
+            if status.is_success() && has_token(&body) {
                 return Ok(body);
             }
             if body["error"] != "authorization_pending" {
                 let exit =
-                    if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
+                    if status.is_client_error() { Exit::Negative } else { Exit::Unavailable };
                 return Err(Failure::new(exit, refusal(&body, status.as_u16())));
             }
             let approval = body["approval_id"].as_str().unwrap_or_default();
@@ -229,12 +229,20 @@ impl Asker {
     }
 }
 
+/// Returns whether the answer has a token that is safe in a header and in a shell (RFC 6750, section 2.1).
+fn has_token(answer: &Value) -> bool {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~+/=".contains(c);
+    answer["access_token"].as_str().is_some_and(|it| !it.is_empty() && it.chars().all(is_plain))
+}
+
 /// Returns the sentence for an error of RFC 6749, section 5.2.
 fn refusal(body: &Value, status: u16) -> String {
     match (body["error_description"].as_str(), body["code"].as_str()) {
         // These two only say that the request is wrong, and the detail says how.
         (Some(detail), None | Some("validation_failed" | "bad_request")) => detail.to_owned(),
         (Some(detail), Some(code)) => format!("{detail} See: authrai explain {code}"),
-        _ => format!("the authorization server answered {status}. Check AUTHRAI_ISSUER"),
+        _ => format!(
+            "the authorization server answered {status} without a token. Check AUTHRAI_ISSUER"
+        ),
     }
 }

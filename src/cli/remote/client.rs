@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{ArgMatches, parser::ValueSource};
-use reqwest::{Certificate, Response};
+use reqwest::{Certificate, Response, redirect::Policy};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
@@ -118,7 +118,8 @@ pub fn http_client(url: &str, ca_file: Option<&str>) -> Result<reqwest::Client, 
         let message = format!("the URL {url} must begin with http:// or https://");
         return Err(Failure::new(Exit::Usage, message));
     }
-    let mut http = reqwest::Client::builder().read_timeout(PAUSE_MAX);
+    // A redirect could lead a body with a secret to another server.
+    let mut http = reqwest::Client::builder().read_timeout(PAUSE_MAX).redirect(Policy::none());
     if let Some(path) = ca_file {
         let pem = std::fs::read(path);
         let pem = pem.map_err(|error| crate::cli::output::unreadable(&path, &error))?;
