@@ -32,6 +32,9 @@ pub const PROPOSED_MAX_BYTES: usize = 1024 * 1024;
 
 /// Largest request body.
 pub const BODY_MAX_BYTES: usize = 1024 * 1024;
+/// Largest whole number that every JSON parser reads exactly (RFC 7493, section 2.2). The hash of an
+/// audit event relies on that.
+pub const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
 /// Most invalid fields that one error lists.
 pub const FAULTS_NAMED_MAX: usize = 100;
 /// How much of a body that is too large is read and discarded, so that the client can read the

@@ -23,9 +23,9 @@ use super::{
 };
 use crate::{
     domain::{
-        Approval, ApprovalId, DenyToken, DenyTokenFrom, Evaluation, IssueToken, IssueTokenFrom,
-        OrgId, PolicyDecision, Refusal, RuleRef, Throttled, TokenDetails, TokenId, TokenReply,
-        TokenSource, Version,
+        Approval, ApprovalId, DenyToken, DenyTokenFrom, Evaluation, GrantType, IssueToken,
+        IssueTokenFrom, OrgId, PolicyDecision, Refusal, RuleRef, Throttled, TokenDetails, TokenId,
+        TokenReply, TokenSource, Version,
     },
     fair::Permit,
     limits, mint, token,
@@ -162,7 +162,10 @@ impl AgentsState {
         let context = context.clone();
         let source = request.source.as_ref().map(|source| source.source.clone());
         let answered = match &source {
-            Some(source) if !is_granted => self.answered(request, source, &evaluation),
+            // An API key names its approval. Only OAuth clients repeat their requests instead.
+            Some(source) if !is_granted && source.grant != GrantType::None => {
+                self.answered(request, source, &evaluation)
+            }
             _ => None,
         };
         if is_granted || answered.is_some() {

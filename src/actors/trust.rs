@@ -1,9 +1,9 @@
 //! The keys of trusted issuers, which this node fetches and keeps for a while.
 //!
 //! A request whose keys are missing waits for one fetch, which all such requests share. If a fetch fails,
-//! the old keys stay in use for up to a day. The replicated state relies on nothing here: it has the
-//! record of each issuer, and a node that has no keys refuses the request. Must not know the tokens that
-//! the keys have signed.
+//! the old keys stay in use for up to a day after they have become stale. The replicated state relies on
+//! nothing here: it has the record of each issuer, and a node that has no keys refuses the request. Must
+//! not know the tokens that the keys have signed.
 
 use std::{
     cmp::Reverse,
@@ -12,14 +12,13 @@ use std::{
     time::Duration,
 };
 
-use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
     domain::{NamedKey, OrgId, TrustedIssuer},
     fair::{Capacity, Full, Limiter},
     limits,
-    oauth::read_jwk,
+    oauth::{is_for_signatures, read_jwk},
     outbound::{FetchError, Fetcher},
 };
 
@@ -72,7 +71,6 @@ struct Keys {
 #[derive(Default)]
 struct Kept {
     keys: Option<Arc<[NamedKey]>>,
-    fetched_at: Option<Instant>,
     fresh_until: Option<Instant>,
     tried_at: Option<Instant>,
     error: String,
@@ -148,8 +146,8 @@ impl TrustedKeys {
         let fetched = self.fetcher.get(&url).await?;
         let keys = fetched.document["keys"].as_array().ok_or(FetchError::Document)?;
         // Encryption keys, and kinds of keys that are unknown here, are no error.
-        let signs = |jwk: &&Value| jwk["use"].as_str().is_none_or(|purpose| purpose == "sig");
-        let keys = keys.iter().filter(signs).filter_map(|jwk| read_jwk(jwk).ok());
+        let keys =
+            keys.iter().filter(|jwk| is_for_signatures(jwk)).filter_map(|jwk| read_jwk(jwk).ok());
         let kept_s = fetched.max_age_s.unwrap_or(limits::FETCHED_KEPT_MIN_S);
         let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
         Ok((keys.take(limits::FETCHED_KEYS_MAX).collect(), kept_s))
@@ -200,7 +198,13 @@ impl Keys {
 
 impl Kept {
     fn result(&self) -> Result<Arc<[NamedKey]>, KeysError> {
-        self.keys.clone().ok_or_else(|| KeysError::Fetch(self.error.clone()))
+        match &self.keys {
+            None => Err(KeysError::Fetch(self.error.clone())),
+            Some(keys) if keys.is_empty() => {
+                Err(KeysError::Fetch("the issuer publishes no usable key for signatures".into()))
+            }
+            Some(keys) => Ok(Arc::clone(keys)),
+        }
     }
 
     fn needs_fetch(&self, key_id: Option<&str>) -> bool {
@@ -220,13 +224,12 @@ impl Kept {
         match fetched {
             Ok((keys, kept_s)) => {
                 self.keys = Some(keys);
-                self.fetched_at = Some(now);
                 self.fresh_until = Some(now + Duration::from_secs(kept_s));
             }
             Err(error) => {
                 self.error = error.to_string();
-                let longest = Duration::from_secs(limits::FETCHED_KEPT_MAX_S);
-                if self.fetched_at.is_none_or(|fetched_at| now >= fetched_at + longest) {
+                let grace = Duration::from_secs(limits::FETCHED_STALE_MAX_S);
+                if self.fresh_until.is_none_or(|until| now >= until + grace) {
                     self.keys = None;
                 }
             }
@@ -240,6 +243,18 @@ mod tests {
 
     use super::*;
     use crate::domain::PublicKey;
+
+    fn one_key() -> Arc<[NamedKey]> {
+        Arc::from([NamedKey { id: Some("1".into()), key: PublicKey::Ed25519([1; 32]) }])
+    }
+
+    #[test]
+    fn an_issuer_can_withdraw_all_its_keys() {
+        let mut kept = Kept::default();
+        kept.update(Ok((one_key(), 60)));
+        kept.update(Ok((Arc::from([]), 60)));
+        assert!(kept.result().is_err());
+    }
 
     #[test]
     fn one_organisation_does_not_displace_the_keys_of_another() {
@@ -256,20 +271,29 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn keys_are_fetched_when_they_are_old_or_lack_the_wanted_one() {
-        let key = NamedKey { id: Some("1".into()), key: PublicKey::Ed25519([1; 32]) };
         let mut kept = Kept::default();
         assert!(kept.needs_fetch(None) && kept.result().is_err());
-        kept.update(Ok((Arc::from([key]), 60)));
+        kept.update(Ok((one_key(), 60)));
         assert!(!kept.needs_fetch(Some("1")));
         assert!(!kept.needs_fetch(Some("2")), "a moment after the last time");
         advance(Duration::from_secs(limits::FETCH_AGAIN_S)).await;
         assert!(kept.needs_fetch(Some("2")) && !kept.needs_fetch(Some("1")));
         advance(Duration::from_secs(60)).await;
         assert!(kept.needs_fetch(Some("1")));
-        kept.update(Err(FetchError::Document));
-        assert!(kept.result().is_ok(), "the old keys stay in use");
-        advance(Duration::from_secs(limits::FETCHED_KEPT_MAX_S)).await;
-        kept.update(Err(FetchError::Document));
-        assert!(kept.result().is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stale_keys_outlast_a_day_of_failed_fetches_however_long_they_were_fresh() {
+        for fresh_s in [limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S] {
+            let mut kept = Kept::default();
+            kept.update(Ok((one_key(), fresh_s)));
+            for (later_s, has_keys) in
+                [(fresh_s, true), (limits::FETCHED_STALE_MAX_S - 1, true), (1, false)]
+            {
+                advance(Duration::from_secs(later_s)).await;
+                kept.update(Err(FetchError::Document));
+                assert_eq!(kept.result().is_ok(), has_keys, "fresh for {fresh_s} s");
+            }
+        }
     }
 }

@@ -16,6 +16,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     app::App,
+    caller_rate::{self, Rated},
     catch_up::{find, wait_for_min_index},
     client::Client,
     error::{api_key_suspended, not_found, organization_suspended},
@@ -23,7 +24,6 @@ use super::{
     notes::Notes,
     pagination::List,
     problem::{Code, Problem},
-    rate,
     reply::{Answer, PathId},
     request_id::RequestId,
     serving::serve,
@@ -267,7 +267,7 @@ pub fn client_of(app: &App, headers: &HeaderMap, extensions: &Extensions) -> Cli
     let has_key = headers.contains_key(header::AUTHORIZATION);
     let credential = has_key.then(|| Credential::read(headers).ok()).flatten();
     let key = credential.and_then(|credential| authenticate(app, &credential).ok());
-    key.map_or_else(|| Client::anonymous(extensions), |(key, _)| key.client())
+    key.map_or_else(|| Client::anonymous(extensions), |key| key.client())
 }
 
 /// Returns the key in `headers`, whatever it permits.
@@ -296,7 +296,7 @@ pub fn identify(
 /// count as a request.
 pub fn is_still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> bool {
     let key = Credential::read(headers).and_then(|credential| authenticate(app, &credential));
-    key.is_ok_and(|(key, _)| match key {
+    key.is_ok_and(|key| match key {
         ValidKey::ApiKey(key) => P::permissions().all(|needed| key.permissions.contains(needed)),
         ValidKey::Operator(_) => true,
     })
@@ -357,12 +357,6 @@ impl<'a> Credential<'a> {
     }
 }
 
-/// The first part of a [`super::rate::RateKey`], which keeps the rates of the three kinds apart.
-const API_KEY: u8 = 1;
-const OPERATOR_KEY: u8 = 2;
-const ORGANIZATION: u8 = 3;
-const AGENT: u8 = 4;
-
 /// A valid key.
 #[derive(Debug)]
 enum ValidKey {
@@ -379,62 +373,27 @@ impl ValidKey {
     }
 }
 
-/// Checks the rate limits of an agent that has authenticated itself: those of its plan, as for a key.
-///
-/// # Errors
-///
-/// [`Code::RATE_LIMITED`].
-pub fn admit_agent(app: &App, agent: &Agent) -> Result<(), Problem> {
-    let per_second = requests_per_second(&app.views.without_lease(), agent.tenant.org);
-    for (whose, key) in [
-        ("This agent", (AGENT, agent.id.0)),
-        ("All keys of this organisation together", (ORGANIZATION, agent.tenant.org.0)),
-    ] {
-        let taken = app.key_rates.take(&key, per_second);
-        taken.map_err(|status| rate::too_many_of(whose, status))?;
-    }
-    Ok(())
-}
-
 /// Checks the key, then its rate limit.
 fn admit(
     app: &App,
     credential: &Credential<'_>,
     extensions: &Extensions,
 ) -> Result<ValidKey, Problem> {
-    let (key, per_second) = authenticate(app, credential)?;
-    let (of_key, of_organization) = match &key {
-        ValidKey::ApiKey(key) => ((API_KEY, key.id.0), Some((ORGANIZATION, key.tenant.org.0))),
-        ValidKey::Operator(key) => ((OPERATOR_KEY, key.id.0), None),
-    };
-    let (mut keys, mut taken) = ("This key", app.key_rates.take(&of_key, per_second));
-    // A key over its limit takes nothing from the other keys of its organisation.
-    if let (Ok(status), Some(organization)) = (taken, of_organization) {
-        keys = "All keys of this organisation together";
-        taken = app.key_rates.take(&organization, per_second).map(|all| status.tighter(all));
-    }
-    let (Ok(status) | Err(status)) = taken;
+    let key = authenticate(app, credential)?;
     let notes = Notes::of(extensions);
-    let _ = notes.rate.set(status);
     let _ = notes.client.set(key.client());
-    taken.map(|_| key).map_err(|status| rate::too_many_of(keys, status))
-}
-
-/// Returns the valid key, and the requests a second that it can make.
-fn authenticate(app: &App, credential: &Credential<'_>) -> Result<(ValidKey, u32), Problem> {
-    let serving = serve(app)?;
-    let key = look_up(serving.view(), serving.now().latest_ms, credential)?;
-    let per_second = match &key {
-        ValidKey::ApiKey(key) => requests_per_second(serving.view(), key.tenant.org),
-        ValidKey::Operator(_) => limits::OPERATOR_REQUESTS_PER_SECOND_MAX,
+    let caller = match &key {
+        ValidKey::ApiKey(key) => Rated::ApiKey(key),
+        ValidKey::Operator(key) => Rated::Operator(key),
     };
-    Ok((key, per_second))
+    caller_rate::count(app, caller, &notes)?;
+    Ok(key)
 }
 
-/// Returns the requests a second that the plan of `org` allows.
-fn requests_per_second(view: &View, org: OrgId) -> u32 {
-    let plan = view.state.plan_of(org);
-    plan.map_or(limits::REQUESTS_PER_SECOND_MAX, |plan| plan.limits.requests_per_second)
+/// Returns the valid key, from a view with a lease.
+fn authenticate(app: &App, credential: &Credential<'_>) -> Result<ValidKey, Problem> {
+    let serving = serve(app)?;
+    look_up(serving.view(), serving.now().latest_ms, credential)
 }
 
 /// Returns the key of `view` that matches the credential and has not expired at `now_ms`.

@@ -93,4 +93,22 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn a_full_or_starting_node_answers_a_request_for_metadata_without_a_server_error() {
+        let document = "/.well-known/oauth-authorization-server";
+        for (path, status) in [
+            (document.to_owned(), 404),
+            (format!("{document}/o/org_1/live"), 404),
+            (format!("/o/org_1/live{document}"), 404),
+            (format!("/v1/forward-auth{document}"), 503),
+        ] {
+            let request = Request::get(&path).body(()).unwrap();
+            for response in [starting(&request), too_many_requests(&request, Full::Node)] {
+                assert_eq!(response.status(), status, "{path}");
+                assert_eq!(response.headers()["retry-after"], "1");
+                assert!(status == 503 || response.headers()["cache-control"] == "no-store");
+            }
+        }
+    }
 }

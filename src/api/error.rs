@@ -231,11 +231,11 @@ pub fn api_key_suspended() -> Problem {
     )
 }
 
-/// Returns the refusal of a key whose organisation an operator has suspended.
+/// Returns the refusal of a caller whose organisation an operator has suspended.
 pub fn organization_suspended() -> Problem {
     Code::ORGANIZATION_SUSPENDED.problem(
-        "An operator of this cluster has suspended the organisation of this key. Nothing was done. \
-         Ask the operator to activate the organisation again.",
+        "An operator of this cluster has suspended your organisation. Nothing was done. Ask the \
+         operator to activate the organisation again.",
     )
 }
 

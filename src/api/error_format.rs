@@ -9,7 +9,7 @@ use axum::{
 };
 
 use super::{
-    oauth::{challenge_for, is_endpoint, oauth_for},
+    oauth::{challenge_for, is_endpoint, is_metadata, oauth_for, without_server_error},
     problem::{with_converted_problem_body, with_problem_body},
 };
 
@@ -18,6 +18,8 @@ use super::{
 pub enum ErrorFormat {
     /// `application/problem+json`.
     Problem,
+    /// A problem that is never a server error, for the metadata of an authorization server.
+    Metadata,
     /// An object with `error` and `error_description`.
     OAuth {
         /// The `WWW-Authenticate` of a 401.
@@ -28,28 +30,41 @@ pub enum ErrorFormat {
 impl ErrorFormat {
     /// Returns the format that the sender of `request` expects.
     pub fn of<B>(request: &Request<B>) -> Self {
-        match is_endpoint(request.uri().path()) {
-            true => Self::OAuth { challenge: challenge_for(request.headers()) },
-            false => Self::Problem,
+        match request.uri().path() {
+            path if is_endpoint(path) => {
+                Self::OAuth { challenge: challenge_for(request.headers()) }
+            }
+            path if is_metadata(path) => Self::Metadata,
+            _ => Self::Problem,
         }
     }
 
-    /// Writes the body of an error. Adds the headers that every answer of an OAuth endpoint has: no cache
-    /// keeps it (RFC 6749, section 5.1), and programs in browsers can read it.
+    /// Writes the body of an error, and adds the headers that every answer in this format has.
     pub fn finish(self, answer: impl IntoResponse, request_id: &str) -> Response {
         let response = answer.into_response();
-        let Self::OAuth { challenge } = self else {
-            return with_problem_body(response, request_id);
-        };
-        let convert = |problem| oauth_for(challenge, problem);
-        let mut response = with_converted_problem_body(response, request_id, convert);
-        for (name, value) in [
-            (header::CACHE_CONTROL, "no-store"),
-            (header::PRAGMA, "no-cache"),
-            (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-        ] {
-            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        match self {
+            Self::Problem => with_problem_body(response, request_id),
+            Self::Metadata => with_oauth_headers(with_converted_problem_body(
+                response,
+                request_id,
+                without_server_error,
+            )),
+            Self::OAuth { challenge } => {
+                let convert = |problem| oauth_for(challenge, problem);
+                with_oauth_headers(with_converted_problem_body(response, request_id, convert))
+            }
         }
-        response
     }
+}
+
+/// Lets programs in browsers read the answer. Forbids caching (RFC 6749, section 5.1), unless the answer
+/// states how long caches can keep it.
+fn with_oauth_headers(mut response: Response) -> Response {
+    let headers = response.headers_mut();
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    if !headers.contains_key(header::CACHE_CONTROL) {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        headers.insert(header::PRAGMA, HeaderValue::from_static("no-cache"));
+    }
+    response
 }

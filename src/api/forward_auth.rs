@@ -238,9 +238,11 @@ async fn find_resource(
         .ok_or_else(|| refused("is not a registered resource: register it with POST /v1/resources"))
 }
 
-/// Returns the URL at which a service has its metadata (RFC 9728, section 3.1).
+/// Returns the URL at which a service has its metadata (RFC 9728, section 3.1); `None` if the service is
+/// not on the web.
 fn metadata_url(identifier: &str) -> Option<String> {
-    let url = Url::parse(identifier).ok().filter(Url::has_host)?;
+    let url = Url::parse(&resource_key(identifier)?).ok();
+    let url = url.filter(|url| matches!(url.scheme(), "http" | "https"))?;
     let path = Some(url.path()).filter(|path| *path != "/").unwrap_or_default();
     let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
     let origin = url.origin().ascii_serialization();

@@ -8,7 +8,7 @@ use super::{
     auth::{Caller, perm},
     body::Json,
     pagination::{List, Page},
-    problem::Code,
+    problem::{Code, Problem},
     query::Query,
     reply::{Answer, Id, Ids, PathId, Reply, Written},
     schema,
@@ -18,7 +18,7 @@ use super::{
     },
 };
 use crate::{
-    domain::{self, AgentId, IdentityId, RemoveIdentity, State, TrustedIssuerId},
+    domain::{self, AgentId, IdentityId, IssuerKind, RemoveIdentity, State, TrustedIssuerId},
     oauth::check_width,
 };
 
@@ -31,7 +31,8 @@ pub(super) fn router() -> OpenApiRouter<App> {
 /// A workload with a token of the trusted issuer that has these claims can then get tokens as the agent,
 /// without a secret.
 ///
-/// Fails with 422 `identity_too_wide` if the workloads of other owners could match.
+/// Fails with 422 `identity_too_wide` if the workloads of other owners could match, and with 409
+/// `agent_revoked` if the agent is revoked.
 #[utoipa::path(
     post, path = "/agents/{id}/identities", tag = "Agents", operation_id = "addAgentIdentity",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
@@ -48,6 +49,10 @@ async fn add(
     let tenant = caller.tenant();
     let find = |state: &State| state.trusted_issuers.find(tenant, issuer).cloned();
     let known = caller.find(TrustedIssuerId::KIND, find).await?;
+    if known.kind == IssuerKind::IdentityProvider {
+        let message = "is an identity provider, whose tokens identify people and not agents";
+        return Err(Problem::invalid_field("trusted_issuer_id", message));
+    }
     check_width(&known.issuer, &claims)
         .map_err(|why| Code::IDENTITY_TOO_WIDE.problem(format!("{why}.")))?;
     let context = caller.idempotent_context();

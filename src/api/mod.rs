@@ -18,6 +18,7 @@ mod before_routing;
 mod billing;
 mod body;
 mod budget;
+mod caller_rate;
 mod catch_up;
 mod client;
 mod cluster;

@@ -1,6 +1,7 @@
 //! Data about one request that its extractors leave for each other and for the request layer.
 //!
-//! Only a request with an `Authorization` header has notes; the others have no data to share.
+//! Only a request with an `Authorization` header, or to an OAuth endpoint, has notes; the others have no data
+//! to share.
 
 use std::sync::{Arc, OnceLock};
 
@@ -12,7 +13,7 @@ use crate::domain::Hash;
 /// The notes of one request.
 #[derive(Debug, Default)]
 pub struct Notes {
-    /// The status of the key's rate limit, if the key is valid.
+    /// The status of the caller's rate limit, if the caller has proved its identity.
     pub rate: OnceLock<RateStatus>,
     /// The client whose budget holds the answer, if the key is valid.
     pub client: OnceLock<Client>,

@@ -53,7 +53,9 @@ pub async fn layer(
     let path = request.uri().path();
     // The metadata of OAuth is public, and says itself how long caches keep it.
     let is_secret = path.starts_with("/v1/") || path.contains("/oauth/");
-    let notes = request.headers().contains_key(header::AUTHORIZATION).then(Arc::<Notes>::default);
+    let can_have_caller = request.headers().contains_key(header::AUTHORIZATION)
+        || matches!(format, ErrorFormat::OAuth { .. });
+    let notes = can_have_caller.then(Arc::<Notes>::default);
     if let Some(notes) = &notes {
         request.extensions_mut().insert(notes.clone());
     }

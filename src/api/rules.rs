@@ -13,6 +13,7 @@ use serde_json::Value;
 
 pub use super::fields::a_kind;
 use super::fields::{Checked, Faults, shortened};
+use crate::limits;
 
 /// A rule: any string.
 pub fn string(value: Value) -> Checked<String> {
@@ -97,8 +98,7 @@ pub fn integer(range: RangeInclusive<u64>, unit: &str) -> impl Fn(Value) -> Chec
 
 /// Returns the whole number that `float` represents exactly.
 fn whole_number(float: f64) -> Option<u64> {
-    const EXACT_MAX: f64 = 9_007_199_254_740_991.0;
-    (0.0..=EXACT_MAX).contains(&float).then_some(float as u64)
+    (0.0..=limits::JSON_INTEGER_MAX as f64).contains(&float).then_some(float as u64)
 }
 
 /// A rule: true or false.

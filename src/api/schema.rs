@@ -447,6 +447,8 @@ schemas! {
         .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(
             not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
                 .schema_type(SchemaType::Array(vec![Type::String, Type::Integer]))
+                .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
+                .maximum(Some(limits::JSON_INTEGER_MAX))
                 .into(),
         ))))
         .examples([json!({"sub": "system:serviceaccount:prod:crawler"})]);

@@ -124,6 +124,9 @@ async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> Answer<
 ///
 /// Returns the tokens of the environment that have neither expired nor been revoked, newest first.
 /// The list describes the tokens, but does not contain the tokens themselves.
+///
+/// A token that has ended with an ancestor is left out, but keeps its place and counts in `total` until
+/// it expires. So a page can be short or empty: continue until the offset reaches `total`.
 #[utoipa::path(
     get, path = "/tokens", tag = "Tokens", operation_id = "listTokens",
     params(Page, TokenFilter),

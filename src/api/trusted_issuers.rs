@@ -49,22 +49,12 @@ async fn create(
     Json(body): Json<CreateTrustedIssuer>,
 ) -> Written<TrustedIssuer> {
     caller.check_unread_answers()?;
-    let has_keys = body.jwks.is_some() || body.jwks_uri.is_some();
-    match body.kind {
-        IssuerKind::Spiffe if !is_trust_domain(&body.issuer) => {
-            let message = "must be spiffe:// and a trust domain, as in spiffe://example.org";
-            return Err(Problem::invalid_field("issuer", message));
-        }
-        IssuerKind::Spiffe if !has_keys => {
-            let message = "is required for a trust domain, unless you send jwks";
-            return Err(Problem::invalid_field("jwks_uri", message));
-        }
-        IssuerKind::Spiffe => {}
-        IssuerKind::Workload | IssuerKind::IdentityProvider => {
-            check_fetched(&caller.app, "issuer", Some(&body.issuer))?;
-        }
+    if body.kind == IssuerKind::Spiffe && !is_trust_domain(&body.issuer) {
+        let message = "must be spiffe:// and a trust domain, as in spiffe://example.org";
+        return Err(Problem::invalid_field("issuer", message));
     }
-    check_fetched(&caller.app, "jwks_uri", body.jwks_uri.as_deref())?;
+    let (has_keys, jwks_uri) = (body.jwks.is_some(), body.jwks_uri.as_deref());
+    check_source_of_keys(&caller.app, body.kind, &body.issuer, has_keys, jwks_uri)?;
     let audience = issuer_of(&caller.app, caller.tenant());
     let context = caller.idempotent_context();
     let new = |id| body.into_command(id, audience);
@@ -72,11 +62,38 @@ async fn create(
     Ok(Reply::created(completed.map(|issuer| issuer.as_ref().into())))
 }
 
-/// Checks a URL from which nodes fetch keys.
-fn check_fetched(app: &App, field: &'static str, url: Option<&str>) -> Result<(), Problem> {
-    let check = |url| check_url(url, app.trusted_keys.allows_private());
-    let checked = url.map(check).transpose();
-    checked.map(drop).map_err(|message| Problem::invalid_field(field, message))
+/// Checks that an issuer has exactly one source of keys, which the nodes can use.
+fn check_source_of_keys(
+    app: &App,
+    kind: IssuerKind,
+    issuer: &str,
+    has_keys: bool,
+    jwks_uri: Option<&str>,
+) -> Result<(), Problem> {
+    let allow_private = app.trusted_keys.allows_private();
+    let check = |field: &'static str, url, allow_private| {
+        check_url(url, allow_private).map(drop).map_err(|why| Problem::invalid_field(field, why))
+    };
+    let is_discovered = !has_keys && jwks_uri.is_none();
+    match kind {
+        IssuerKind::Spiffe if is_discovered => {
+            let message = "is required for a trust domain, unless you send jwks";
+            return Err(Problem::invalid_field("jwks_uri", message));
+        }
+        IssuerKind::Spiffe => {}
+        IssuerKind::Workload | IssuerKind::IdentityProvider => {
+            // Without discovery, no node connects to the issuer, so its address can be private.
+            let is_only_a_name = !is_discovered && issuer.starts_with("https://");
+            check("issuer", issuer, allow_private || is_only_a_name)?;
+        }
+    }
+    match jwks_uri {
+        Some(_) if has_keys => {
+            Err(Problem::invalid_field("jwks_uri", "and jwks exclude each other"))
+        }
+        Some(url) => check("jwks_uri", url, allow_private),
+        None => Ok(()),
+    }
 }
 
 /// List trusted issuers
@@ -134,16 +151,22 @@ async fn update(
     Json(body): Json<PatchTrustedIssuer>,
 ) -> Written<TrustedIssuer> {
     caller.check_unread_answers()?;
-    let jwks_uri = body.jwks_uri.as_ref().and_then(Option::as_deref);
-    check_fetched(&caller.app, "jwks_uri", jwks_uri)?;
-    let completed = caller.propose(body.into_update(id)).await?;
+    let update = body.into_update(id);
+    if update.keys.is_some() || update.jwks_uri.is_some() {
+        let find = |state: &State| state.trusted_issuers.find(caller.tenant(), id).cloned();
+        let old = caller.find(TrustedIssuerId::KIND, find).await?;
+        let has_keys = !update.keys.as_ref().unwrap_or(&old.keys).is_empty();
+        let jwks_uri = update.jwks_uri.as_ref().unwrap_or(&old.jwks_uri).as_deref();
+        check_source_of_keys(&caller.app, old.kind, &old.issuer, has_keys, jwks_uri)?;
+    }
+    let completed = caller.propose(update).await?;
     Ok(Reply::ok(completed.map(|issuer| issuer.as_ref().into())))
 }
 
 /// End the trust in an issuer
 ///
 /// Agents can no longer use the tokens of the issuer. Tokens that they got with them remain valid until
-/// they expire.
+/// they expire. The identities at the issuer no longer work, and stay listed until you remove them.
 #[utoipa::path(
     delete, path = "/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "deleteTrustedIssuer",

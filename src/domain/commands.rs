@@ -122,7 +122,7 @@ pub(super) struct CommandRules {
 
 /// Returns the newest version of a command or of a changed rule.
 const fn newest(mut versions: &[u32]) -> Version {
-    let mut newest = Version::V6.0;
+    let mut newest = Version::V7.0;
     while let [version, rest @ ..] = versions {
         if *version > newest {
             newest = *version;

@@ -26,4 +26,8 @@ impl Version {
     /// Accepts a single-use token of a platform once, and not once for each agent that it matches. Records
     /// that an agent has supplied its own key.
     pub const V6: Self = Self(6);
+    /// Lets an agent revoke an ended token without a look at its origin, which a snapshot can lack. Binds an
+    /// approval to the identities of its agent, and to their issuers. Refuses an identity for a revoked
+    /// agent, and a resource whose identifier is the key of another one.
+    pub const V7: Self = Self(7);
 }

@@ -80,8 +80,10 @@ pub const FETCHED_MAX_BYTES: usize = 256 * 1024;
 pub const FETCHED_KEYS_MAX: usize = 100;
 /// Shortest time for which a node keeps fetched keys.
 pub const FETCHED_KEPT_MIN_S: u64 = 60;
-/// Longest time for which a node keeps fetched keys, also while it cannot fetch them again.
+/// Longest time for which a node keeps fetched keys before it fetches them again.
 pub const FETCHED_KEPT_MAX_S: u64 = 86_400;
+/// Further time for which a node uses fetched keys while it cannot fetch them again.
+pub const FETCHED_STALE_MAX_S: u64 = 86_400;
 /// Shortest time between two attempts to fetch the keys of one issuer.
 pub const FETCH_AGAIN_S: u64 = 30;
 /// Most issuers whose keys a node keeps.

@@ -42,6 +42,8 @@ pub struct Assertion<'a> {
     pub expires_s: u64,
     /// Identifies the assertion, so that it works once.
     pub nonce: [u8; 32],
+    /// Its `iat`, or else the start of the longest lifetime that ends with its `exp`.
+    issued_s: u64,
     jws: Jws<'a>,
 }
 
@@ -73,11 +75,18 @@ impl<'a> Assertion<'a> {
         let begins = ["iat", "nbf"].into_iter().filter_map(|name| jws.time(name)).max();
         let lasts = expires_s.saturating_sub(now_s);
         let is_current = (1..=ttl_max_s + SKEW_S).contains(&lasts)
-            && begins.is_none_or(|begins| begins <= now_s + SKEW_S);
-        match is_current {
-            true => Ok(Self { subject: subject.to_owned(), expires_s, nonce: jws.nonce(), jws }),
-            false => Err(AssertionError::Time(ttl_max_s)),
+            && begins.is_none_or(|begins| begins <= now_s + SKEW_S)
+            && jws.unreadable_time().is_none();
+        if !is_current {
+            return Err(AssertionError::Time(ttl_max_s));
         }
+        let issued_s = jws.time("iat").unwrap_or(expires_s.saturating_sub(ttl_max_s));
+        Ok(Self { subject: subject.to_owned(), expires_s, nonce: jws.nonce(), issued_s, jws })
+    }
+
+    /// Returns whether no node can have accepted the assertion until `time_s`.
+    pub fn is_newer_than(&self, time_s: u64) -> bool {
+        self.issued_s > time_s.saturating_add(SKEW_S)
     }
 
     /// Returns whether the agent signed the assertion: with the private half of `own`, its Ed25519
@@ -137,11 +146,25 @@ mod tests {
             ("exp", json!(1e300), Err(AssertionError::Claims)),
             ("iat", json!(NOW + 61), Err(AssertionError::Time(600))),
             ("nbf", json!(NOW + 61), Err(AssertionError::Time(600))),
+            ("nbf", json!(1e17), Err(AssertionError::Time(600))),
             ("iat", json!(NOW as f64 - 0.5), Ok(NOW + 300)),
         ] {
             let mut claims = claims();
             claims[member] = value;
             assert_eq!(outcome(&header, &claims), expected, "{claims}");
+        }
+    }
+
+    #[test]
+    fn an_assertion_without_iat_is_as_old_as_it_can_be() {
+        for (iat, first_accepted) in [(json!(NOW), NOW - 60), (Value::Null, NOW + 300 - 660)] {
+            let mut claims = claims();
+            claims["iat"] = iat;
+            let text = sign(&json!({"alg": "EdDSA"}), &claims);
+            let jws = Jws::read(&text, 10_000).unwrap();
+            let assertion = Assertion::read(jws, &["I".into()], NOW, 600).unwrap();
+            assert!(assertion.is_newer_than(first_accepted - 1), "{claims}");
+            assert!(!assertion.is_newer_than(first_accepted), "{claims}");
         }
     }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Jws, read_scope_list};
 use crate::{
     domain::{IssuerKind, TrustedIssuer},
-    limits::{FOREIGN_SKEW_S, SINGLE_USE_TTL_MAX_S},
+    limits::{FOREIGN_SKEW_S, SINGLE_USE_TTL_MAX_S, SUBJECT_MAX_BYTES},
 };
 
 /// The `typ` of an assertion about a person: an Identity Assertion JWT Authorization Grant
@@ -48,8 +48,17 @@ pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String
         };
         add(format!("{name} is {found:?}, wanted {:?}", issuer.issuer));
     }
-    if subject.is_empty() {
+    // The API must be able to name every subject, to revoke its tokens.
+    if subject.trim().is_empty() {
         add("sub is missing".into());
+    } else if subject.len() > SUBJECT_MAX_BYTES || subject.contains(char::is_control) {
+        add(format!("sub has control characters, or more than {SUBJECT_MAX_BYTES} bytes"));
+    }
+    if let Some(name) = jws.unreadable_time() {
+        add(format!("{name} is not a number of seconds since 1970"));
+    }
+    if jws.typ.as_deref() == Some(ID_JAG) && issuer.kind != IssuerKind::IdentityProvider {
+        add(format!("typ is {ID_JAG}, which is about a person and identifies no agent"));
     }
     let audiences = jws.audiences();
     if !audiences.iter().any(|one| issuer.audiences.iter().any(|known| known == one)) {
@@ -100,6 +109,15 @@ pub struct Bounds {
 }
 
 impl Bounds {
+    /// Reads the limits in the token of a workload. Only a Workload Authorization Grant has any.
+    ///
+    /// # Errors
+    ///
+    /// As [`Bounds::read`].
+    pub fn of_workload(jws: &Jws<'_>) -> Result<Self, String> {
+        if is_workload_grant(jws) { Self::read(jws) } else { Ok(Self::default()) }
+    }
+
     /// Reads the limits in a grant.
     ///
     /// # Errors
@@ -226,6 +244,12 @@ mod tests {
             ("exp", json!(NOW - 59), ""),
             ("iss", json!("https://platform.example/"), "iss is "),
             ("sub", Value::Null, "sub is missing"),
+            ("sub", json!(" "), "sub is missing"),
+            ("sub", json!("a\tb"), "sub has control"),
+            ("sub", json!("a".repeat(SUBJECT_MAX_BYTES + 1)), "sub has control"),
+            ("iat", json!(-1), "iat is not a number"),
+            ("iat", json!("1"), "iat is not a number"),
+            ("nbf", json!(1e17), "nbf is not a number"),
             ("aud", json!([]), "aud is "),
             ("aud", json!("i"), "aud is "),
             ("exp", Value::Null, "exp is missing"),

@@ -3,7 +3,10 @@
 //! Some issuers serve many owners: everybody can run a job at GitHub and get a token of its issuer. An
 //! identity there must name the owner.
 
-use std::collections::BTreeMap;
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use serde_json::{Map, Value};
 
@@ -22,11 +25,16 @@ pub fn matches(required: &BTreeMap<String, ClaimValue>, claims: &Map<String, Val
 
 /// Returns the claim with this name, or at this JSON pointer (RFC 6901).
 fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
-    let Some(path) = name.strip_prefix('/') else { return claims.get(name) };
-    let (first, rest) =
-        path.split_once('/').map_or((path, None), |(first, rest)| (first, Some(rest)));
-    let found = claims.get(&first.replace("~1", "/").replace("~0", "~"))?;
-    rest.map_or(Some(found), |rest| found.pointer(&format!("/{rest}")))
+    let (first, rest) = split(name);
+    claims.get(&*first)?.pointer(rest)
+}
+
+/// Splits a name or a JSON pointer into the name of a claim, and a pointer into its value. So `sub` and `/sub`
+/// are the same.
+fn split(name: &str) -> (Cow<'_, str>, &str) {
+    let Some(path) = name.strip_prefix('/') else { return (name.into(), "") };
+    let (first, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
+    (first.replace("~1", "/").replace("~0", "~").into(), rest)
 }
 
 /// An issuer that serves many owners, with the claims that name the owner. A text must begin with the
@@ -51,7 +59,11 @@ const SHARED: &[Shared] = &[
         issuer: "https://gitlab.com",
         name: "GitLab.com",
         exact: &["project_id", "namespace_id", "namespace_path"],
-        owned: &[("project_path", "", '/'), ("sub", "project_path:", '/')],
+        owned: &[
+            ("namespace_path", "", '/'),
+            ("project_path", "", '/'),
+            ("sub", "project_path:", '/'),
+        ],
     },
     Shared {
         issuer: "https://accounts.google.com",
@@ -64,9 +76,66 @@ const SHARED: &[Shared] = &[
 /// The start of the `sub` of a Kubernetes service account.
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
 
-/// Returns the text before the first star of a pattern; `None` if there is no star.
-fn before_star(pattern: &str) -> Option<&str> {
-    pattern.split_once('*').map(|(start, _)| start)
+/// The required value of a claim, or of a part of it.
+struct Condition<'a> {
+    claim: Cow<'a, str>,
+    value: &'a ClaimValue,
+}
+
+impl Condition<'_> {
+    /// Returns the text with which every matching value begins.
+    fn start(&self) -> &str {
+        match self.value {
+            ClaimValue::Text(text) => text.split('*').next().unwrap_or_default(),
+            ClaimValue::Number(_) => "",
+        }
+    }
+
+    fn is_exact(&self) -> bool {
+        !matches!(self.value, ClaimValue::Text(text) if text.contains('*'))
+    }
+
+    /// Returns whether the condition tells workloads apart. All tokens of an issuer have the same `iss`, and
+    /// each workload chooses its `aud`.
+    fn is_narrow(&self) -> bool {
+        !matches!(&*self.claim, "iss" | "aud")
+            && (self.is_exact() || self.start().contains([':', '/']))
+    }
+
+    fn is_of_kubernetes(&self) -> bool {
+        let start = self.start();
+        let names_account = start.starts_with(SERVICE_ACCOUNT)
+            || start.contains(':') && SERVICE_ACCOUNT.starts_with(start);
+        self.claim.starts_with("kubernetes.io") || self.claim == "sub" && names_account
+    }
+}
+
+impl Shared {
+    fn is_at(&self, issuer: &str) -> bool {
+        issuer
+            .strip_prefix(self.issuer)
+            .is_some_and(|path| path.is_empty() || path.starts_with('/'))
+    }
+
+    fn is_owner_named_by(&self, condition: &Condition<'_>) -> bool {
+        let begins_with_owner = |(claim, prefix, end): &(&str, &str, char)| {
+            let owner =
+                condition.start().strip_prefix(prefix).and_then(|rest| rest.split_once(*end));
+            condition.claim == *claim && owner.is_some_and(|(owner, _)| !owner.is_empty())
+        };
+        self.exact.contains(&&*condition.claim) && condition.is_exact()
+            || self.owned.iter().any(begins_with_owner)
+    }
+
+    fn advice(&self) -> String {
+        let owned = self.owned.iter().map(|(name, ..)| *name);
+        let names: BTreeSet<&str> = self.exact.iter().copied().chain(owned).collect();
+        let names = Vec::from_iter(names).join(", ");
+        format!(
+            "Everybody can get tokens of {}, so one claim must name the owner: {names}",
+            self.name
+        )
+    }
 }
 
 /// Checks that the identity could not match the workloads of other owners.
@@ -75,56 +144,24 @@ fn before_star(pattern: &str) -> Option<&str> {
 ///
 /// What is missing, as a sentence without a full stop.
 pub fn check_width(issuer: &str, claims: &BTreeMap<String, ClaimValue>) -> Result<(), String> {
-    let is_exact = |value: &ClaimValue| match value {
-        ClaimValue::Text(text) => before_star(text).is_none(),
-        ClaimValue::Number(_) => true,
-    };
-    let is_narrow = |value: &ClaimValue| match value {
-        ClaimValue::Text(text) => before_star(text).is_none_or(|start| start.contains([':', '/'])),
-        ClaimValue::Number(_) => true,
-    };
-    // Every token of the issuer has these.
-    let is_common = |name: &str| matches!(name, "iss" | "aud");
-    if !claims.iter().any(|(name, value)| !is_common(name) && is_narrow(value)) {
+    let conditions: Vec<_> =
+        claims.iter().map(|(name, value)| Condition { claim: split(name).0, value }).collect();
+    if !conditions.iter().any(Condition::is_narrow) {
         return Err(
             "At least one claim must be exact, or have text up to a : or / before its *".into()
         );
     }
-    let subject = claims.get("sub");
-    let names_account = matches!(subject, Some(ClaimValue::Text(sub)) if {
-        let start = before_star(sub).unwrap_or(sub);
-        start.starts_with(SERVICE_ACCOUNT) || !start.is_empty() && SERVICE_ACCOUNT.starts_with(start)
-    });
-    let names_cluster = claims.keys().any(|name| name.starts_with("/kubernetes.io"));
-    if (names_account || names_cluster) && !subject.is_some_and(is_exact) {
+    let has_full_subject = conditions.iter().any(|it| it.claim == "sub" && it.is_exact());
+    if conditions.iter().any(Condition::is_of_kubernetes) && !has_full_subject {
         return Err(format!(
             "A Kubernetes service account needs its full sub: {SERVICE_ACCOUNT}NAMESPACE:NAME"
         ));
     }
-    let Some(shared) = SHARED.iter().find(|shared| issuer.starts_with(shared.issuer)) else {
-        return Ok(());
-    };
-    let names_owner = |(name, value): (&String, &ClaimValue)| {
-        let is_owned = |(claim, prefix, end): &(&str, &str, char)| {
-            let ClaimValue::Text(text) = value else { return false };
-            let start = before_star(text).unwrap_or(text);
-            let owner = start.strip_prefix(prefix).and_then(|rest| rest.split_once(*end));
-            name == claim && owner.is_some_and(|(owner, _)| !owner.is_empty())
-        };
-        shared.exact.contains(&name.as_str()) && is_exact(value)
-            || shared.owned.iter().any(is_owned)
-    };
-    match claims.iter().any(names_owner) {
-        true => Ok(()),
-        false => {
-            let owned = shared.owned.iter().map(|(name, ..)| *name);
-            let names: Vec<&str> = shared.exact.iter().copied().chain(owned).collect();
-            Err(format!(
-                "Everybody can get tokens of {}, so one claim must name the owner: {}",
-                shared.name,
-                names.join(", ")
-            ))
+    match SHARED.iter().find(|shared| shared.is_at(issuer)) {
+        Some(shared) if !conditions.iter().any(|it| shared.is_owner_named_by(it)) => {
+            Err(shared.advice())
         }
+        Some(_) | None => Ok(()),
     }
 }
 
@@ -175,7 +212,9 @@ mod tests {
             (github, json!({"repository_owner": "acme*", "ref": "refs/heads/main"}), false),
             (github, json!({"ref": "refs/heads/main"}), false),
             ("https://gitlab.com", json!({"project_path": "acme/web"}), true),
+            ("https://gitlab.com", json!({"namespace_path": "acme/*"}), true),
             ("https://gitlab.com", json!({"ref": "main"}), false),
+            ("https://gitlab.company.example", json!({"ref": "main"}), true),
             ("https://accounts.google.com", json!({"email": "a@acme.example"}), true),
             ("https://accounts.google.com", json!({"email": "*@acme.example", "hd": "x"}), false),
             ("https://k8s.example", json!({"sub": "system:serviceaccount:prod:web"}), true),
@@ -184,10 +223,17 @@ mod tests {
             ("https://k8s.example", json!({"sub": "system:*"}), false),
             ("https://own.example", json!({"sub": "*", "iss": "https://own.example"}), false),
             ("https://own.example", json!({"sub": "*", "aud": "a"}), false),
+            ("https://own.example", json!({"/aud/0": "a"}), false),
+            ("https://own.example", json!({"sub": "s*", "team": "x"}), true),
             ("https://own.example", json!({"sub": "w-*"}), false),
             ("https://own.example", json!({"sub": "team:w-*"}), true),
         ] {
-            assert_eq!(check_width(issuer, &identity(&claims)).is_ok(), is_narrow, "{claims}");
+            let by_name = identity(&claims);
+            let pointer = |name: &str| format!("/{}", name.trim_start_matches('/'));
+            let by_pointer = by_name.iter().map(|(name, value)| (pointer(name), value.clone()));
+            for claims in [&by_pointer.collect(), &by_name] {
+                assert_eq!(check_width(issuer, claims).is_ok(), is_narrow, "{claims:?}");
+            }
         }
     }
 }

@@ -13,13 +13,18 @@ use crate::{
 /// The members that only private keys have.
 const PRIVATE: [&str; 8] = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"];
 
+/// Returns whether a key has a private member.
+pub fn is_private(jwk: &Value) -> bool {
+    PRIVATE.iter().any(|member| jwk.get(member).is_some())
+}
+
 /// Reads a public key.
 ///
 /// # Errors
 ///
 /// The rule that the key breaks, as the end of a sentence that starts with the key.
 pub fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
-    if PRIVATE.iter().any(|member| jwk.get(member).is_some()) {
+    if is_private(jwk) {
         return Err("must not contain the private key: send only the public members".into());
     }
     let text = |name: &str| jwk.get(name).and_then(Value::as_str);
@@ -49,7 +54,12 @@ pub fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
                 Ok::<_, String>(bytes.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>())
             };
             let key = RsaKey { n: number("n")?, e: number("e")? };
-            if !limits::RSA_BYTES.contains(&key.n.len()) || !(1..=8).contains(&key.e.len()) {
+            let unused_bits = key.n.first().map_or(0, |first| first.leading_zeros() as usize);
+            let is_long_enough = key.n.len() * 8 - unused_bits >= limits::RSA_BYTES.start() * 8;
+            if !is_long_enough
+                || !limits::RSA_BYTES.contains(&key.n.len())
+                || !(1..=8).contains(&key.e.len())
+            {
                 return Err("must be an RSA key of 2048 to 4096 bits".into());
             }
             PublicKey::Rsa(key)
@@ -62,6 +72,14 @@ pub fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
         }
         id => Ok(NamedKey { id: id.map(str::to_owned), key }),
     }
+}
+
+/// Returns whether a key verifies JWTs (RFC 7517, sections 4.2 and 4.3; SPIFFE JWT-SVID, section 6.1). A JWK Set can also
+/// contain keys for encryption or for certificates.
+pub fn is_for_signatures(jwk: &Value) -> bool {
+    let (purpose, operations) = (&jwk["use"], jwk["key_ops"].as_array());
+    (purpose.is_null() || purpose == "sig" || purpose == "jwt-svid")
+        && operations.is_none_or(|all| all.is_empty() || all.contains(&"verify".into()))
 }
 
 /// Returns the JWK of a public key.
@@ -99,7 +117,7 @@ mod tests {
         let ec = json!({"kty": "EC", "crv": "P-256",
             "x": "MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4",
             "y": "4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM"});
-        let rsa = |bytes: usize| json!({"kty": "RSA", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode(vec![7; bytes])});
+        let rsa = |bytes: usize| json!({"kty": "RSA", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode(vec![0x87; bytes])});
         for good in [&ed, &ec, &rsa(256), &rsa(512)] {
             assert_eq!(to_jwk(&read_jwk(good).unwrap()), *good);
         }
@@ -107,8 +125,25 @@ mod tests {
         private["d"] = json!("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A");
         let small = json!({"kty": "OKP", "crv": "Ed25519", "x": URL_SAFE_NO_PAD.encode([0; 32])});
         let secret = json!({"kty": "oct", "k": "AQ"});
-        for bad in [private, small, secret, rsa(128), rsa(513), json!({"kty": "EC"}), json!(7)] {
+        let short = json!({"kty": "RSA", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode([0x7f; 256])});
+        for bad in
+            [private, short, small, secret, rsa(128), rsa(513), json!({"kty": "EC"}), json!(7)]
+        {
             assert!(read_jwk(&bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_key_for_another_purpose_verifies_nothing() {
+        for (jwk, verifies) in [
+            (json!({}), true),
+            (json!({"use": "jwt-svid"}), true),
+            (json!({"use": "sig", "key_ops": ["verify"]}), true),
+            (json!({"use": "x509-svid"}), false),
+            (json!({"use": ["enc"]}), false),
+            (json!({"key_ops": ["encrypt"]}), false),
+        ] {
+            assert_eq!(is_for_signatures(&jwk), verifies, "{jwk}");
         }
     }
 

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     domain::{PublicKey, RsaKey},
-    json,
+    json, limits,
 };
 
 /// A JWT whose signature is not checked yet.
@@ -75,8 +75,14 @@ impl<'a> Jws<'a> {
     /// Returns a claim that is a time (RFC 7519, section 2), in seconds, rounded up.
     pub fn time(&self, name: &str) -> Option<u64> {
         let seconds = self.claims.get(name)?.as_f64()?.ceil();
-        // A float has every whole number up to this one.
-        (0.0..=9_007_199_254_740_991.0).contains(&seconds).then_some(seconds as u64)
+        (0.0..=limits::JSON_INTEGER_MAX as f64).contains(&seconds).then_some(seconds as u64)
+    }
+
+    /// Returns the name of an optional time that the token has in another form. Ignoring it would remove a
+    /// limit.
+    pub fn unreadable_time(&self) -> Option<&'static str> {
+        let is_given = |name| self.claims.get(name).is_some_and(|value| !value.is_null());
+        ["iat", "nbf"].into_iter().find(|name| is_given(*name) && self.time(name).is_none())
     }
 
     /// Returns the values of `aud`, which is a text or a list of texts. Any other value is an empty text.

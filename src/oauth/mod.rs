@@ -16,7 +16,7 @@ pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, PersonAssertion, is_trust_domain, is_workload_grant, problems};
 pub use form::Form;
 pub use identity::{check_width, matches};
-pub use jwk::{read_jwk, thumbprint, to_jwk};
+pub use jwk::{is_for_signatures, is_private, read_jwk, thumbprint, to_jwk};
 pub use jws::Jws;
 pub use resource_uri::resource_key;
 pub use scope_list::read_scope_list;

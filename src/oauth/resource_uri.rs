@@ -9,8 +9,12 @@ use crate::limits;
 /// the text is an absolute URI without a fragment, of at most
 /// [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
 pub fn resource_key(text: &str) -> Option<String> {
-    let is_plain = text.chars().all(|c| c.is_ascii_graphic());
-    let mut url = Url::parse(text).ok().filter(|url| is_plain && url.fragment().is_none())?;
+    // The parser changes some `file:` URLs again, so two resources could share a name.
+    normalized(text).filter(|key| key == text || normalized(key).as_ref() == Some(key))
+}
+
+fn normalized(text: &str) -> Option<String> {
+    let mut url = Url::parse(text).ok().filter(|url| url.fragment().is_none())?;
     // The parser does this only for the schemes of the web.
     let host = url.host_str().map(str::to_ascii_lowercase);
     if host.as_deref() != url.host_str() {
@@ -21,8 +25,14 @@ pub fn resource_key(text: &str) -> Option<String> {
     if has_lone_slash {
         key.pop();
     }
-    let is_short = |text: &str| text.chars().count() <= limits::TARGET_SERVICE_MAX_CHARS;
-    (is_short(text) && is_short(&key)).then_some(key)
+    // The parser decodes the host, so the key can have other characters than the text.
+    (is_short_uri(text) && is_short_uri(&key)).then_some(key)
+}
+
+/// Returns whether the text is short enough, and has only the characters of a URI (RFC 3986, section 2).
+fn is_short_uri(text: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_graphic() && !r#""<>\^`{|}"#.contains(c);
+    text.len() <= limits::TARGET_SERVICE_MAX_CHARS && text.chars().all(is_allowed)
 }
 
 #[cfg(test)]
@@ -44,6 +54,21 @@ mod tests {
         }
         let long = format!("https://a.example/{}", "x".repeat(200));
         for bad in ["", "/mcp", "mcp.example", "https://a.example/#x", "https://a b", &long] {
+            assert_eq!(resource_key(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_key_is_its_own_key() {
+        for text in ["file://h//C:", "file://h/C:", "HTTPS://a.example:443/./b/../"] {
+            let key = resource_key(text);
+            assert!(key.is_none() || key.as_deref().and_then(resource_key) == key, "{text}");
+        }
+    }
+
+    #[test]
+    fn no_url_can_end_a_quoted_string_of_a_challenge() {
+        for bad in [r#"https://a",scope="admin/"#, "https://a%22b/", r"https://a.example/?q=\"] {
             assert_eq!(resource_key(bad), None, "{bad}");
         }
     }

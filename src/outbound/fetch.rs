@@ -73,10 +73,8 @@ impl Fetcher {
         if response.status() != 200 {
             return Err(FetchError::Status(response.status().as_u16()));
         }
-        let max_age_s = response.headers().get(header::CACHE_CONTROL).and_then(|value| {
-            let mut directives = value.to_str().ok()?.split(',');
-            directives.find_map(|one| one.trim().strip_prefix("max-age=")?.parse().ok())
-        });
+        let cache_control = response.headers().get(header::CACHE_CONTROL);
+        let max_age_s = cache_control.and_then(|value| max_age_s(value.to_str().ok()?));
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await? {
             body.extend_from_slice(&chunk);
@@ -86,5 +84,32 @@ impl Fetcher {
         }
         let document = json::parse(&body).map_err(|_| FetchError::Document)?;
         Ok(Fetched { document, max_age_s })
+    }
+}
+
+/// Returns the seconds for which a `Cache-Control` header allows to use a document without another fetch.
+fn max_age_s(cache_control: &str) -> Option<u64> {
+    let cache_control = cache_control.to_ascii_lowercase();
+    let ages = cache_control.split(',').filter_map(|directive| match directive.trim() {
+        "no-cache" | "no-store" => Some(0),
+        other => other.strip_prefix("max-age=")?.parse().ok(),
+    });
+    ages.min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_strictest_directive_limits_the_age_of_a_document() {
+        for (header, expected) in [
+            ("public, Max-Age=300", Some(300)),
+            ("max-age=86400, no-cache", Some(0)),
+            ("no-store", Some(0)),
+            ("public, max-age=x", None),
+        ] {
+            assert_eq!(max_age_s(header), expected, "{header}");
+        }
     }
 }

@@ -278,13 +278,26 @@ impl CompiledRule {
             })
     }
 
-    /// A token for any service can be used at every listed service.
+    /// A token for any service can be used at every listed service, and one for a URL at both its spellings.
     fn overlaps(&self, input: &PolicyInput<'_>) -> bool {
         let scopes = self.scopes.as_ref();
         any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
             && any(self.target_services.as_ref(), |glob| {
-                input.target_service == ANY_TARGET || glob.matches(input.target_service)
+                let target = input.target_service;
+                target == ANY_TARGET
+                    || glob.matches(target)
+                    || other_spelling(target).is_some_and(|other| glob.matches(&other))
             })
+    }
+}
+
+/// Returns a URL that has no path with a lone `/`, and the reverse. Both name the same service (RFC 3986, section
+/// 6.2.3).
+fn other_spelling(target: &str) -> Option<String> {
+    match target.split_once("://")?.1.split_once('/') {
+        None => Some(format!("{target}/")),
+        Some((_, "")) => target.strip_suffix('/').map(str::to_owned),
+        Some(_) => None,
     }
 }
 

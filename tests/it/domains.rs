@@ -304,6 +304,36 @@ async fn a_domain_is_verified_for_one_organisation_at_a_time() {
 }
 
 #[tokio::test]
+async fn only_the_holder_of_a_domain_registers_its_services_and_gets_oauth_tokens_for_them() {
+    let dns = DnsServer::start().await;
+    let node = start(&dns).await;
+    verified(&node.api, &dns).await;
+    let (organization, other) = node.tenant("Other", "live").await;
+    let issuer_of_other = format!("/o/{organization}/live");
+    for (api, issuer, url, is_allowed) in [
+        (&node.api, "", "https://mcp.acme.example/mcp", true),
+        (&other, &issuer_of_other, "https://mcp.acme.example/mcp", false),
+        (&other, &issuer_of_other, "https://ACME.example.:443", false),
+        (&other, &issuer_of_other, "https://notacme.example", true),
+    ] {
+        let agent = api.post("/v1/agents", &json!({"name": "a", "owner": "tests"})).await;
+        let agent = agent.expect(201);
+        for parameter in ["resource", "audience"] {
+            let path = format!("{issuer}/oauth/token");
+            let request = api.with_key(None).request(reqwest::Method::POST, &path);
+            let request = request.basic_auth(text(&agent, "id"), Some(text(&agent, "secret_key")));
+            let form = format!("grant_type=client_credentials&scope=a&{parameter}={url}");
+            let answer = Answer::to(request.body(form)).await.expect("an answer");
+            let expected = (!is_allowed).then_some("invalid_target");
+            assert_eq!(answer.json()["error"].as_str(), expected, "{parameter}={url}");
+        }
+        let resource = json!({"identifier": url, "name": "service", "scopes": [{"name": "a"}]});
+        api.post("/v1/resources", &resource).await.expect(if is_allowed { 201 } else { 422 });
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn token_verifications_show_the_verified_domains_of_the_organisation() {
     let dns = DnsServer::start().await;
     let node = start(&dns).await;

@@ -34,6 +34,10 @@ class Node:
         assert answer.status_code == status, answer.text
         return answer.json()
 
+    def log_index(self):
+        """Returns the index of the last log entry that the node has applied."""
+        return self.call("GET", "/v1/cluster", self.operator_key).json()["node"]["applied_index"]
+
     def organization(self, name):
         """Returns the same node with the key of a new organisation."""
         organization = self.call("POST", "/v1/organizations", self.operator_key, json={"name": name}).json()["id"]

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 
 class Platform:
-    """An issuer with one ES256 key. `claims` are those of the next token for a job."""
+    """An issuer with one ES256 key. `claims` are those of the next token for a job. `/moved` redirects to the keys."""
 
     def __init__(self):
         self.key = ec.generate_private_key(ec.SECP256R1())
@@ -23,7 +23,8 @@ class Platform:
             def do_GET(self):
                 url = urlparse(self.path)
                 body = json.dumps(platform.answer(url.path, parse_qs(url.query))).encode()
-                self.send_response(200)
+                self.send_response(302 if url.path == "/moved" else 200)
+                self.send_header("Location", "/keys")
                 self.send_header("Content-Length", str(len(body)))
                 self.end_headers()
                 self.wfile.write(body)

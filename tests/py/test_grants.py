@@ -102,6 +102,7 @@ FAILURES = {
     "malformed scope": ({"scope": "a,b"}, (400, "invalid_scope")),
     "too many scopes": ({"scope": "a " * 257}, (400, "invalid_scope")),
     "relative resource": ({"resource": "/mcp"}, (400, "invalid_target")),
+    "malformed URL as audience": ({"audience": "https://BANK.example/{x}"}, (400, "invalid_target")),
     "two targets": ({"resource": "https://a.example", "audience": "b"}, (400, "invalid_target")),
     "two resources": ({"resource": ["https://a.example", "https://b.example"]}, (400, "invalid_target")),
     "no lifetime": ({"ttl": "0"}, (400, "invalid_request")),
@@ -376,3 +377,100 @@ def test_every_client_inspects_and_revokes_its_own_tokens_only(world, method):
         headers = {"Authorization": f"Bearer {node.api_key}"} if login is None else {}
         found = requests.post(f"{node.url}/oauth/introspect", data={"token": foreign}, auth=login, headers=headers, timeout=TIMEOUT_S)
         assert found.json()["active"], found.text
+
+
+def test_a_replayed_assertion_writes_nothing_to_the_log(world):
+    form = {**world.grant("client_credentials"), **world.authentication("key")[0]}
+    assert world.ask(form, None) == (200, None)
+    before = world.node.log_index()
+    for endpoint in ("token", "introspect", "revoke") * 10:
+        assert world.ask({**form, "token": "x"}, None, endpoint) == (401, "invalid_client")
+    # The node itself writes now and then.
+    assert world.node.log_index() - before < 10
+
+
+def test_an_answer_shows_the_rate_limit_and_repeats_no_secret(world):
+    url, secret = f"{world.node.url}/oauth/token", world.agent["secret_key"]
+    form = {**world.grant("client_credentials"), **world.authentication("post")[0]}
+    assert "RateLimit" in requests.post(url, data=form, timeout=TIMEOUT_S).headers
+    refused = requests.post(url, data={secret: ["1", "2"]}, timeout=TIMEOUT_S)
+    assert refused.status_code == 400 and secret not in refused.text
+
+
+def test_an_exchange_at_a_registered_service_keeps_within_the_old_token(world):
+    node, service = world.node, world.other
+    resource = {"identifier": "https://files.example/", "name": "Files", "scopes": [{"name": "a"}], "agent_id": service["id"]}
+    node.post("/v1/resources", {**resource, "documentation": "javascript:alert(1)"}, 422)
+    node.post("/v1/resources", resource, 201)
+    token = node.token(world.id, scope=["a"], target_service="https://files.example")["token"]
+    exchange = {"grant_type": GRANT + "token-exchange", "subject_token": token, "subject_token_type": TOKEN}
+    for agent, changes, expected in (
+        (world.agent, {}, (200, None)),
+        (world.agent, {"scope": "a admin"}, (400, "invalid_scope")),
+        # The service must name the next one, however the old token spells its own URL.
+        (service, {}, (400, "invalid_target")),
+        (service, {"resource": "https://files.example/"}, (400, "invalid_target")),
+        (service, {"resource": "https://next.example"}, (200, None)),
+    ):
+        assert world.ask({**exchange, **changes}, (agent["id"], agent["secret_key"])) == expected, changes
+
+
+def approval_for(world, form, login):
+    """Sends a request that needs an approval, and returns the approval."""
+    answer = requests.post(f"{world.node.url}/oauth/token", data=form, auth=login, timeout=TIMEOUT_S).json()
+    return world.node.call("GET", f"/v1/approvals/{answer['approval_id']}").json()
+
+
+def test_the_approver_sees_every_party_of_the_request(world):
+    login = (world.id, world.agent["secret_key"])
+    for_person = approval_for(world, {**world.grant(GRANT + "jwt-bearer"), "scope": "asked"}, login)
+    assert for_person["request"]["subject"].startswith("usr_")
+    exchange = {**world.grant(GRANT + "token-exchange"), "scope": "asked", "may_act": world.other["id"]}
+    request = approval_for(world, exchange, login)["request"]
+    parent = world.node.post("/v1/tokens/verify", {"token": world.token}, 200)["token_id"]
+    assert (request["parent_token_id"], request["may_act"], request.get("subject")) == (parent, world.other["id"], None)
+
+
+@pytest.mark.parametrize("change", ["identity", "keys of the issuer"])
+def test_a_new_credential_does_not_collect_a_token_that_was_approved_before(world, change):
+    node, platform, thief, agent = world.node, Platform(), Platform(), world.node.agent()
+
+    def trust(issuer):
+        issuer = node.post("/v1/trusted-issuers", {"name": "new", "kind": "workload", "issuer": issuer.url}, 201)["id"]
+        node.post(f"/v1/agents/{agent['id']}/identities", {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}, 201)
+        return issuer
+
+    issuer, form = trust(platform), {"grant_type": "client_credentials", "scope": "asked"}
+    approval = approval_for(world, form, (agent["id"], agent["secret_key"]))
+    node.post(f"/v1/approvals/{approval['id']}/approve", {}, 200)
+    if change == "identity":
+        trust(thief)
+        assertion = thief.sign(node.url)
+    else:
+        node.call("PATCH", f"/v1/trusted-issuers/{issuer}", json={"jwks": thief.answer("/keys", {})})
+        assertion = thief.sign(node.url, iss=platform.url, sub="job")
+    login = {"client_assertion_type": ASSERTION, "client_assertion": assertion}
+    assert world.ask({**form, **login}, None) == (400, "authorization_pending")
+
+
+def test_an_agent_of_a_suspended_organisation_writes_nothing_to_the_log(world):
+    node = world.node.organization("suspended")
+    agent = node.agent()
+    organization = node.post("/v1/tokens/verify", {"token": node.token(agent["id"])["token"]}, 200)["organization_id"]
+    assert node.call("PATCH", f"/v1/organizations/{organization}", node.operator_key, json={"status": "suspended"}).ok
+    before = node.log_index()
+    for endpoint in ("token", "introspect", "revoke") * 10:
+        url, form = f"{node.url}/o/{organization}/live/oauth/{endpoint}", {**world.grant("client_credentials"), "token": "x"}
+        answer = requests.post(url, data=form, auth=(agent["id"], agent["secret_key"]), timeout=TIMEOUT_S).json()
+        assert (answer.get("error"), answer.get("code")) == ("unauthorized_client", "organization_suspended"), endpoint
+    assert node.log_index() - before < 10
+
+
+def test_an_api_key_collects_a_token_only_with_the_id_of_its_approval(world):
+    node = world.node
+    request = {"agent_id": node.agent()["id"], "scope": ["asked"], "may_act": world.id}
+    approval = node.post("/v1/tokens", request, 202)["approval_id"]
+    approver = node.post("/v1/api-keys", {"name": "approver", "environment": "live"}, 201)["key"]
+    assert node.call("POST", f"/v1/approvals/{approval}/approve", approver).status_code == 200
+    node.post("/v1/tokens", request, 202)
+    node.post("/v1/tokens", {**request, "approval_id": approval}, 201)

@@ -1,13 +1,14 @@
 """Runs docs/mcp.md and docs/agent-hosts.md: MCP servers in Python and TypeScript, and the clients of both SDKs."""
 
 import json
+import re
 import subprocess
 
 import pytest
 import requests
 
 from conftest import TIMEOUT_S, run_shell
-from mcp_server import LANGUAGES, blocks, program, register, serving
+from mcp_server import DOCS, LANGUAGES, blocks, program, register, serving
 
 
 @pytest.fixture(scope="module")
@@ -73,3 +74,15 @@ def test_the_commands_for_other_hosts_print_a_token(node, registered):
         request = request.replace("https://mcp.example.com/mcp", url).replace("curl -s", "curl -so /dev/null -w '%{http_code}'")
         # The server accepts the token, and misses the rest of an MCP request.
         assert run_shell(node, request, registered, **variables).stdout in ("400", "406")
+
+
+def test_the_client_of_a_revoked_agent_fails_with_invalid_client(node, tmp_path):
+    folder = register(node, tmp_path)
+    (revoke,) = re.findall(r"`(authrai agent revoke .*?)`", (DOCS / "mcp.md").read_text())
+    with serving(folder, "python"):
+        done = run_shell(node, revoke, folder)
+        assert done.returncode == 0, done.stderr
+        for client in LANGUAGES:
+            command = program(folder, client, "client")
+            done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
+            assert done.returncode != 0 and "invalid_client" in done.stderr, done.stderr

@@ -66,6 +66,18 @@ function Queue({ approvals }: { approvals: Approval[] }) {
   );
 }
 
+function Party({ label, id }: { label: string; id?: string }) {
+  if (!id) return null;
+  return (
+    <>
+      <dt>{label}</dt>
+      <dd>
+        <code>{id}</code>
+      </dd>
+    </>
+  );
+}
+
 function Waiting({ approval }: { approval: Approval }) {
   const mutation = useAction<Approval>();
   const { request, agent } = approval;
@@ -84,6 +96,9 @@ function Waiting({ approval }: { approval: Approval }) {
           ))}
           at {request.target_service === "any" ? "any service" : request.target_service}, for {request.ttl} s
         </dd>
+        <Party label="On behalf of" id={request.subject} />
+        <Party label="Derived from" id={request.parent_token_id} />
+        <Party label="Can be passed to" id={request.may_act} />
         <dt>Intent</dt>
         <dd>{request.intent ?? "not stated"}</dd>
         <dt>Owner</dt>

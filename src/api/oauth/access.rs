@@ -48,10 +48,12 @@ impl Access {
         let allowed: Vec<&[String]> = bounds.iter().filter_map(|it| it.scope.as_deref()).collect();
         let of_parent = exchange.map(|exchange| &*exchange.grant.scope);
         let default = of_parent.or(allowed.first().copied());
-        let scope = scopes(form, &state.agents.client(agent), &target, &allowed, default)?;
+        let settings = state.agents.client(agent);
+        let requested = requested_scopes(form, &settings, &target, default)?;
         if let Some(exchange) = exchange {
-            exchange.check(&scope, &target.name)?;
+            exchange.check(&requested, &target.name)?;
         }
+        let scope = granted_scopes(requested, &settings, &target, &allowed)?;
         Ok(Self { target, scope })
     }
 }
@@ -81,7 +83,7 @@ impl Target {
         let (name, is_url) = match (form.get("resource"), form.get("audience")) {
             (Some(_), Some(_)) => return Err(refused("and audience exclude each other")),
             (Some(resource), None) => (resource, true),
-            (None, Some(audience)) => (audience, false),
+            (None, Some(audience)) => (audience, audience.contains("://")),
             (None, None) => match (of_parent, claimed) {
                 (Some(of_parent), _) => (of_parent, false),
                 (None, Some(claimed)) => (claimed, true),
@@ -100,19 +102,18 @@ impl Target {
             return Err(refused("belongs to the verified domain of another organisation"));
         }
         let known = state.resources.named(tenant, key.as_deref().unwrap_or(name));
-        if let Some(resource) = known {
-            let name = resource.identifier.as_ref().to_owned();
-            return Ok(Self { name, resource: Some(Arc::clone(resource)) });
-        }
-        if state.resources.are_required(tenant.org) {
+        if known.is_none() && state.resources.are_required(tenant.org) {
             return Err(refused("must be a registered resource of this organisation"));
         }
-        let name = match of_parent.filter(|of_parent| is_same(of_parent, name)) {
-            // A token exchange keeps the spelling of the old token.
-            Some(of_parent) => of_parent.to_owned(),
-            None => key.and_then(|key| spelled(name, key)).unwrap_or_else(|| name.to_owned()),
+        let name = match (of_parent.filter(|of_parent| is_same(of_parent, name)), known) {
+            // An exchange keeps the spelling of the old token, because the core compares bytes.
+            (Some(of_parent), _) => of_parent.to_owned(),
+            (None, Some(resource)) => resource.identifier.as_ref().to_owned(),
+            (None, None) => {
+                key.and_then(|key| spelled(name, key)).unwrap_or_else(|| name.to_owned())
+            }
         };
-        Ok(Self { name, resource: None })
+        Ok(Self { name, resource: known.cloned() })
     }
 }
 
@@ -149,42 +150,58 @@ pub fn is_of_another(state: &State, org: OrgId, url: &str) -> bool {
     }
 }
 
-/// Returns the scopes to grant. `given` holds those that each assertion allows, and `default` is used if
-/// neither the request, nor the agent, nor the service names scopes.
+/// Returns the scopes that the request names, or else the first default: `default`, that of the agent, or that
+/// of the service.
+///
+/// # Errors
+///
+/// `invalid_scope` if there are none, or one is malformed.
+fn requested_scopes(
+    form: &Form,
+    settings: &ClientSettings,
+    target: &Target,
+    default: Option<&[String]>,
+) -> Result<Vec<String>, Problem> {
+    let refused = |message: String| Problem::invalid_field("scope", message);
+    let mut scope = match form.get("scope") {
+        Some(text) => {
+            let named = read_scope_list(text).map_err(refused)?;
+            named.iter().try_for_each(|one| check_scope(one)).map_err(refused)?;
+            named
+        }
+        None => {
+            let of_resource = target.resource.as_ref().and_then(|it| it.default_scope.as_deref());
+            let chosen = default.or(settings.default_scope.as_deref()).or(of_resource);
+            chosen.ok_or_else(|| refused(NO_SCOPE.into()))?.to_vec()
+        }
+    };
+    // Clients add it to get a refresh token, which does not exist here.
+    scope.retain(|one| one != "offline_access");
+    Ok(scope)
+}
+
+/// Returns the part of `scope` that the agent, the service and each assertion allow. `given` holds the scopes
+/// of the assertions.
 ///
 /// # Errors
 ///
 /// `invalid_scope` if none is left.
-fn scopes(
-    form: &Form,
+fn granted_scopes(
+    mut scope: Vec<String>,
     settings: &ClientSettings,
     target: &Target,
     given: &[&[String]],
-    default: Option<&[String]>,
 ) -> Result<Vec<String>, Problem> {
-    let refused = |message: String| Problem::invalid_field("scope", message);
-    let requested = form.get("scope");
-    let mut scope = read_scope_list(requested.unwrap_or_default()).map_err(refused)?;
-    scope.iter().try_for_each(|one| check_scope(one)).map_err(refused)?;
-    let resource = target.resource.as_deref();
-    if requested.is_none() {
-        let of_resource = resource.and_then(|resource| resource.default_scope.as_deref());
-        let chosen = default.or(settings.default_scope.as_deref()).or(of_resource);
-        let chosen = chosen.ok_or_else(|| refused(NO_SCOPE.into()))?;
-        scope = chosen.to_vec();
-    }
-    // Clients add it to get a refresh token, which does not exist here.
-    scope.retain(|one| one != "offline_access");
-    let of_resource = resource.map(|it| it.scopes.iter().map(|it| it.name.clone()).collect());
-    let of_resource: Option<Vec<String>> = of_resource;
+    let names = |it: &ProtectedResource| it.scopes.iter().map(|it| it.name.clone()).collect();
+    let of_resource: Option<Vec<String>> = target.resource.as_deref().map(names);
     let own = [settings.allowed_scope.as_deref(), of_resource.as_deref()];
     for bound in given.iter().copied().chain(own.into_iter().flatten()) {
         scope = within(&scope, bound);
     }
-    match scope.is_empty() {
-        true => Err(refused("has no scope that this agent can have for this service".into())),
-        false => Ok(scope),
-    }
+    let none = || {
+        Problem::invalid_field("scope", "has no scope that this agent can have for this service")
+    };
+    if scope.is_empty() { Err(none()) } else { Ok(scope) }
 }
 
 const NO_SCOPE: &str = "is required, because neither the agent nor the service has a default_scope";

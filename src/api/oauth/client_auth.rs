@@ -18,17 +18,19 @@ use super::{
     workload::{self, Vouched},
 };
 use crate::{
-    actors::RequestContext,
+    actors::{CommandError, RequestContext},
     api::{
-        auth::admit_agent,
+        caller_rate::{self, Rated},
         catch_up::find,
+        error::organization_suspended,
+        notes::Notes,
         problem::{Code, Problem},
         request_id::RequestId,
         serving::serve,
     },
     domain::{
-        Actor, Agent, AgentId, AgentStatus, ClientAuth, SignedRequest, UseAssertion, Version,
-        assertion_ttl_max_s,
+        Actor, Agent, AgentId, AgentStatus, ClientAuth, OrganizationStatus, Refusal, SignedRequest,
+        State, UseAssertion, Version, assertion_ttl_max_s,
     },
     limits,
     oauth::{Assertion, CLIENT_ASSERTION, Jws},
@@ -120,21 +122,38 @@ impl Request<'_> {
         self.admit(AgentClient { signed, ..client }).await
     }
 
-    /// Refuses an agent that sends too many requests, one that names another agent, and a paused one.
+    /// Refuses a client that has proved its identity, but cannot make this request.
     async fn admit(&self, client: AgentClient) -> Result<AgentClient, Problem> {
-        let id = client.agent.id;
-        admit_agent(self.app, &client.agent)?;
-        let named = self.form.get("client_id").map(|named| named.parse::<AgentId>().ok());
-        let refused = if named.is_some_and(|named| named != Some(id)) {
-            invalid_client("client_id is not the agent that authenticates itself.")
-        } else if client.agent.status == AgentStatus::Paused {
-            let problem = Code::AGENT_PAUSED.problem("The agent is paused, and gets no tokens.");
-            as_error(problem, 400, "unauthorized_client")
-        } else {
-            return Ok(client);
-        };
-        self.use_up(id, client.signed).await?;
+        // These two refusals leave the assertion unused: a write would defeat their purpose.
+        caller_rate::count(self.app, Rated::Agent(&client.agent), &Notes::of(self.extensions))?;
+        let org = client.agent.tenant.org;
+        let status = self.app.views.without_lease().state.organizations.restrictions(org).status;
+        if status == OrganizationStatus::Suspended {
+            return Err(organization_suspended());
+        }
+        let Some(refused) = self.refusal(&client) else { return Ok(client) };
+        self.use_up(client.agent.id, client.signed).await?;
         Err(refused)
+    }
+
+    /// Returns the refusal of an agent that names another agent, lacks a required signature, or is not active.
+    fn refusal(&self, client: &AgentClient) -> Option<Problem> {
+        let agent = &client.agent;
+        let named = self.form.get("client_id").map(|named| named.parse::<AgentId>().ok());
+        if named.is_some_and(|named| named != Some(agent.id)) {
+            Some(invalid_client("client_id is not the agent that authenticates itself."))
+        } else if agent.require_signature && client.signed.is_none() {
+            Some(invalid_client(
+                "This agent has require_signature, so the token of a platform is not enough. Send an \
+                 assertion that the agent has signed as client_assertion, or remove require_signature.",
+            ))
+        } else if self.app.views.without_lease().state.agents.suspended.contains(&agent.id) {
+            Some(CommandError::Refused(Refusal::AgentSuspended(())).into())
+        } else if agent.status == AgentStatus::Paused {
+            Some(Code::AGENT_PAUSED.problem("The agent is paused, and gets no tokens."))
+        } else {
+            None
+        }
     }
 
     /// Uses up the assertion of an agent whose request changes nothing else. Otherwise, somebody who has
@@ -232,6 +251,7 @@ impl Request<'_> {
         if !self.in_turn(|| assertion.is_signed_by(&agent.public_key, &keys)).await? {
             return Err(unknown_agent());
         }
+        check_unused(&serve(self.app)?.view().state, &agent, &assertion)?;
         let signed = SignedRequest {
             key_epoch: agent.key_epoch,
             created_s: now_s,
@@ -251,6 +271,21 @@ impl Request<'_> {
         };
         let agent = find(self.app, self.client(), search).await?;
         agent.filter(|agent| agent.status != AgentStatus::Revoked).ok_or_else(unknown_agent)
+    }
+}
+
+/// Refuses an assertion that was used, or that can have been used after the backup from which the cluster is
+/// restored. The core refuses a replay too, but anyone who has seen the assertion could then fill the log.
+fn check_unused(state: &State, agent: &Agent, assertion: &Assertion<'_>) -> Result<(), Problem> {
+    if state.nonces.is_used(agent.id, assertion.nonce) {
+        return Err(CommandError::Refused(Refusal::NonceUsed(())).into());
+    }
+    match state.restored.as_ref().is_none_or(|it| assertion.is_newer_than(it.at / 1000)) {
+        true => Ok(()),
+        false => Err(invalid_client(
+            "The cluster was restored from a backup, and this assertion can be older than that. Send one \
+             whose iat is more than a minute after the restore.",
+        )),
     }
 }
 

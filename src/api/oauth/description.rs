@@ -98,14 +98,14 @@ fn operation(
         for (status, description) in [
             (400, "The request is invalid or refused; `error` and `code` say why."),
             (401, "The client did not prove its identity."),
+            (404, "No authorization server has this path."),
+            (405, "The method is not POST."),
             (429, "A limit is reached."),
+            (500, "An error in AuthRAI."),
             (503, "This node cannot answer now."),
         ] {
             let schema = json!({"$ref": "#/components/schemas/OAuthError"});
             responses[status.to_string()] = json!({"description": description, "content": {"application/json": {"schema": schema}}});
-        }
-        for status in [408, 413, 500] {
-            responses[status.to_string()] = problem(status);
         }
         let content = json!({"application/x-www-form-urlencoded": {"schema": schema}});
         operation["requestBody"] = json!({"required": true, "content": content});

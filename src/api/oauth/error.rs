@@ -124,9 +124,9 @@ pub fn as_error(problem: Problem, status: u16, error: &'static str) -> Problem {
 /// Returns the problem of an assertion or a token that is itself the grant: a proof that fails is the
 /// fault of the grant, and not of the client.
 pub fn as_grant(problem: Problem) -> Problem {
-    match problem.code.status {
-        401 => as_error(Problem { extension: None, ..problem }, 400, "invalid_grant"),
-        _ => problem,
+    match problem.code == Code::ASSERTION_REFUSED {
+        true => as_error(Problem { extension: None, ..problem }, 400, "invalid_grant"),
+        false => problem,
     }
 }
 

@@ -153,9 +153,11 @@ fn describe(valid: &Valid, server: &Server) -> Value {
         "org": server.tenant.org.to_string(),
         "env": server.tenant.environment.as_str(),
         "owner": valid.agent.owner,
-        "intent": valid.intent.as_deref(),
         "verified_domains": domains.map(AsRef::as_ref).collect::<Vec<&str>>(),
     });
+    if let Some(intent) = valid.intent.as_deref() {
+        body["intent"] = intent.into();
+    }
     // The same members as in the token itself.
     let origin = lineage.map(|lineage| serde_json::to_value(lineage.claims(valid.may_act)));
     if let (Some(body), Some(Ok(Value::Object(origin)))) = (body.as_object_mut(), origin) {

@@ -1,6 +1,6 @@
 //! The metadata of an authorization server (RFC 8414), from which a client learns its endpoints.
 //!
-//! The document needs no lease: a client that gets a 5xx here gives up for good.
+//! The document needs no lease, and is never a 5xx: the MCP SDK for Python would stop its discovery.
 
 use std::sync::Arc;
 
@@ -14,7 +14,10 @@ use serde_json::{Value, json};
 
 use super::server::Server;
 use crate::{
-    api::{app::App, problem::no_such_route, reply::Answer},
+    api::{
+        app::App,
+        problem::{Code, Problem},
+    },
     domain::{GrantType, IssuerKind, TrustedIssuer},
     limits,
 };
@@ -22,10 +25,8 @@ use crate::{
 /// `GET /.well-known/oauth-authorization-server/…`
 pub async fn document(
     State(app): State<App>,
-    server: Answer<Server>,
-) -> Answer<([(HeaderName, &'static str); 1], Json<Value>)> {
-    // A node that cannot ask the leader about an unknown organisation answers from its own state.
-    let server = server.map_err(|_| no_such_route())?;
+    server: Server,
+) -> ([(HeaderName, &'static str); 1], Json<Value>) {
     let issuer = &server.issuer;
     let public_url = app.public_url.trim_end_matches('/');
     let view = app.views.without_lease();
@@ -58,12 +59,21 @@ pub async fn document(
         "protected_resources": resources,
         "service_documentation": format!("{public_url}/docs/"),
     });
-    let is_for_people = |issuer: &Arc<TrustedIssuer>| issuer.kind == IssuerKind::IdentityProvider;
+    let is_for_people =
+        |issuer: &Arc<TrustedIssuer>| issuer.enabled && issuer.kind == IssuerKind::IdentityProvider;
     if state.trusted_issuers.list(&tenant).any(is_for_people) {
         body["authorization_grant_profiles_supported"] =
             json!(["urn:ietf:params:oauth:grant-profile:id-jag"]);
     }
-    Ok(([(header::CACHE_CONTROL, "max-age=60")], Json(body)))
+    ([(header::CACHE_CONTROL, "max-age=60")], Json(body))
+}
+
+/// Turns the problem of a node that cannot answer now into a 404. Its `code` and `Retry-After` stay.
+pub fn without_server_error(problem: Problem) -> Problem {
+    match problem.code.status {
+        429 | 500.. => Problem { code: Code { status: 404, ..problem.code }, ..problem },
+        _ => problem,
+    }
 }
 
 /// `GET …/oauth/authorize`, to which a browser is sent by a client that expects people to log in.

@@ -33,7 +33,11 @@ use crate::domain::Tenant;
 pub(super) use access::is_of_another;
 pub(super) use description::describe;
 pub(super) use error::{challenge_for, oauth_for};
+pub(super) use metadata::without_server_error;
 pub(super) use try_token::try_token;
+
+/// The well-known path of the metadata (RFC 8414, section 3).
+const METADATA: &str = "/.well-known/oauth-authorization-server";
 
 /// Returns the issuer of a tenant's tokens.
 pub(super) fn issuer_of(app: &App, tenant: Tenant) -> String {
@@ -42,12 +46,11 @@ pub(super) fn issuer_of(app: &App, tenant: Tenant) -> String {
 
 /// Returns the routes of all authorization servers.
 pub(super) fn router() -> Router<App> {
-    let document = "/.well-known/oauth-authorization-server";
     let tenant = "/o/{organization}/{environment}";
     let of_tenant = endpoints(tenant)
-        .route(&format!("{document}{tenant}"), get(metadata::document))
-        .route(&format!("{tenant}{document}"), get(metadata::document));
-    let of_root = endpoints("").route(document, get(metadata::document));
+        .route(&format!("{METADATA}{tenant}"), get(metadata::document))
+        .route(&format!("{tenant}{METADATA}"), get(metadata::document));
+    let of_root = endpoints("").route(METADATA, get(metadata::document));
     let for_programs = of_root.merge(of_tenant).layer(middleware::from_fn(allow_browsers));
     // People visit these pages, so no other site can read them.
     for_programs
@@ -69,6 +72,11 @@ pub(super) fn is_endpoint(path: &str) -> bool {
         && ["/oauth/token", "/oauth/introspect", "/oauth/revoke"]
             .iter()
             .any(|end| path.ends_with(end))
+}
+
+/// Returns whether the path is that of the metadata of an authorization server.
+pub(super) fn is_metadata(path: &str) -> bool {
+    path.starts_with(METADATA) || path.starts_with("/o/") && path.ends_with(METADATA)
 }
 
 /// Lets programs in browsers call these routes (CORS). They contain no cookie and no session, so no

@@ -46,6 +46,10 @@ pub fn read_form(body: &[u8]) -> Result<Form, Problem> {
     }
     Form::read(body).map_err(|name| match name.as_str() {
         "resource" => Problem::invalid_field("resource", "can name only one service"),
-        _ => invalid_request(format!("{name} occurs more than once.")),
+        // Any other text can be a secret in the wrong place.
+        _ if name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_') => {
+            invalid_request(format!("{name} occurs more than once."))
+        }
+        _ => invalid_request("A parameter occurs more than once."),
     })
 }

@@ -3,18 +3,20 @@
 //! A client learns only the first thing that is wrong with its token. This shows all of them. Must not
 //! write anything.
 
+use std::sync::Arc;
+
 use serde_json::Map;
 
-use super::workload::{identified, is_signed, no_keys};
+use super::workload::{self, identified, is_signed, no_keys, proof};
 use crate::{
     actors::KeysError,
     api::{
         app::App, client::Client, problem::Problem, schema, serving::serve,
         wire::trust::CheckedToken,
     },
-    domain::{AgentId, IssuerKind, TrustedIssuer},
+    domain::{Agent, AgentStatus, IdentityId, IssuerKind, TrustedIssuer},
     limits,
-    oauth::{Jws, PersonAssertion, problems},
+    oauth::{Bounds, Jws, PersonAssertion, problems},
 };
 
 /// Returns everything that is wrong with a token of `issuer`, and the agent that could use it.
@@ -39,26 +41,59 @@ pub async fn try_token(
         Ok(Err(full @ KeysError::Full(_))) => return Err(no_keys(&full)),
         Err(problem) => return Err(problem),
     }
-    let agent = match issuer.kind {
-        IssuerKind::IdentityProvider => of_person(app, issuer, &jws, &mut problems)?,
+    let found = match issuer.kind {
+        IssuerKind::IdentityProvider => {
+            of_person(app, issuer, &jws, &mut problems)?.map(|agent| (agent, None))
+        }
         IssuerKind::Workload | IssuerKind::Spiffe => {
-            let found = identified(app, client, issuer, &jws, None).await?;
-            let mut agents: Vec<AgentId> = found.iter().map(|(agent, _)| agent.id).collect();
-            agents.dedup();
-            match agents.as_slice() {
-                [] => problems.push("no identity of an agent matches its claims".into()),
-                [_] => {}
-                _ => problems.push("several agents match it: send client_id with it".into()),
-            }
-            agents.first().copied()
+            let found = of_workload(app, client, issuer, &jws, &mut problems).await?;
+            found.map(|(agent, identity)| (agent, Some(identity)))
         }
     };
+    if let Some((agent, identity)) = &found {
+        if agent.status == AgentStatus::Paused {
+            problems.push("its agent is paused".into());
+        }
+        if agent.require_signature && identity.is_some() {
+            problems.push("its agent has require_signature".into());
+        }
+    }
+    if let Some((agent, identity)) = found.as_ref().filter(|_| problems.is_empty()) {
+        let serving = serve(app)?;
+        let (state, now_ms) = (&serving.view().state, serving.now().latest_ms);
+        let chosen = workload::issuer_of(state, issuer.tenant, &jws, identity.is_none());
+        if let Some(other) = chosen.filter(|chosen| chosen.id != issuer.id) {
+            problems.push(format!("its iss selects the trusted issuer {}", other.id));
+        } else if proof(issuer, &jws, *identity).check(state, now_ms, agent).is_err() {
+            problems.push("it works once, and was used or can be older than a restore".into());
+        }
+    }
     Ok(CheckedToken {
         ok: problems.is_empty(),
         claims: jws.claims,
-        agent_id: agent.map(|agent| schema::AgentId(agent.to_string())),
+        agent_id: found.map(|(agent, _)| schema::AgentId(agent.id.to_string())),
         problems,
     })
+}
+
+/// Returns the first agent that the token of a workload matches, with its identity.
+async fn of_workload(
+    app: &App,
+    client: Client,
+    issuer: &TrustedIssuer,
+    jws: &Jws<'_>,
+    problems: &mut Vec<String>,
+) -> Result<Option<(Arc<Agent>, IdentityId)>, Problem> {
+    problems.extend(Bounds::of_workload(jws).err());
+    let found = identified(app, client, issuer, jws, None).await?;
+    match found.first() {
+        None => problems.push("no identity of an agent matches its claims".into()),
+        Some((first, _)) if found.iter().any(|(other, _)| other.id != first.id) => {
+            problems.push("several agents match it: send client_id with it".into());
+        }
+        Some(_) => {}
+    }
+    Ok(found.into_iter().next())
 }
 
 /// Returns the agent that an assertion about a person names.
@@ -67,7 +102,7 @@ fn of_person(
     issuer: &TrustedIssuer,
     jws: &Jws<'_>,
     problems: &mut Vec<String>,
-) -> Result<Option<AgentId>, Problem> {
+) -> Result<Option<Arc<Agent>>, Problem> {
     let named = jws.text("client_id").unwrap_or_default();
     let audience = super::issuer_of(app, issuer.tenant);
     problems.extend(PersonAssertion::read(jws, &audience, named).err());
@@ -77,5 +112,5 @@ fn of_person(
     if agent.is_none() {
         problems.push(format!("client_id is {named:?}, which is no agent here"));
     }
-    Ok(agent.map(|agent| agent.id))
+    Ok(agent.cloned())
 }

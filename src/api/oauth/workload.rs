@@ -7,9 +7,12 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::{error::as_error, request::Request};
+use super::{
+    error::{as_error, invalid_client},
+    request::Request,
+};
 use crate::{
-    actors::KeysError,
+    actors::{CommandError, KeysError},
     api::{
         app::App,
         catch_up::{catch_up, find},
@@ -18,11 +21,11 @@ use crate::{
         serving::serve,
     },
     domain::{
-        Agent, AgentId, AgentStatus, ForeignProof, Identity, IdentityId, IssuerKind, NamedKey,
-        State, Tenant, TrustedIssuer,
+        Agent, AgentId, AgentStatus, ForeignProof, Hash, Identity, IdentityId, IssuerKind,
+        NamedKey, State, Tenant, TrustedIssuer,
     },
     limits,
-    oauth::{Bounds, ID_JAG, Jws, PersonAssertion, is_workload_grant, matches, problems},
+    oauth::{Bounds, Jws, PersonAssertion, is_workload_grant, matches, problems},
 };
 
 /// An agent for which a trusted issuer vouches.
@@ -44,7 +47,7 @@ impl Vouched {
     }
 }
 
-/// Returns the trusted issuer of a token in a request: one for people, or one for workloads.
+/// Returns the enabled issuer of a token in a request: one for people, or one for workloads.
 async fn find_issuer(
     request: &Request<'_>,
     jws: &Jws<'_>,
@@ -55,7 +58,7 @@ async fn find_issuer(
     find(request.app, request.client(), search).await
 }
 
-/// Does the same in one state.
+/// Does the same in one state. The issuer that `iss` names precedes a trust domain, which only `sub` names.
 pub fn issuer_of(
     state: &State,
     tenant: Tenant,
@@ -71,7 +74,8 @@ pub fn issuer_of(
             !is_for_people && path.is_some_and(|path| path.starts_with('/'))
         }
     };
-    state.trusted_issuers.list(&tenant).find(is_issuer).cloned()
+    let found = state.trusted_issuers.list(&tenant).filter(|known| known.enabled).filter(is_issuer);
+    found.min_by_key(|known| known.kind == IssuerKind::Spiffe).cloned()
 }
 
 /// Returns the agents, each with the identity that matches the token, that are not revoked. With a
@@ -138,9 +142,6 @@ pub async fn check(
     if !is_signed.map_err(|error| no_keys(&error))? {
         return Err(refused(NOT_TRUSTED));
     }
-    if !issuer.enabled {
-        return Err(refused(format!("The trusted issuer {} is disabled.", issuer.id)));
-    }
     let now_s = serve(request.app)?.now().latest_ms / 1000;
     let problems = problems(jws, issuer, now_s).join("; ");
     match problems.is_empty() {
@@ -191,9 +192,6 @@ pub async fn identify(
     jws: &Jws<'_>,
     named: Option<&str>,
 ) -> Result<Vouched, Problem> {
-    if jws.typ.as_deref() == Some(ID_JAG) {
-        return Err(refused("An assertion about a person does not identify an agent."));
-    }
     let issuer = find_issuer(request, jws, false).await?.ok_or_else(|| refused(NOT_TRUSTED))?;
     check(request, &issuer, jws).await?;
     let identified = || identified(request.app, request.client(), &issuer, jws, named);
@@ -206,15 +204,16 @@ pub async fn identify(
         return Err(refused("No identity of an agent matches the claims of the token."));
     };
     if others.iter().any(|(other, _)| other.id != agent.id) {
-        return Err(refused("Several agents match the token. Choose one with client_id."));
+        return Err(invalid_client("Several agents match the token. Choose one with client_id."));
     }
     let proof = proof(&issuer, jws, Some(*identity));
-    let bounds = match is_workload_grant(jws) {
-        true => {
-            Bounds::read(jws).map_err(|why| refused(format!("The grant is not valid: {why}.")))?
-        }
-        false => Bounds::default(),
-    };
+    // The core refuses a replay too, but anyone who has seen the token could then fill the log.
+    let serving = serve(request.app)?;
+    proof
+        .check(&serving.view().state, serving.now().latest_ms, agent)
+        .map_err(CommandError::Refused)?;
+    let bounds = Bounds::of_workload(jws);
+    let bounds = bounds.map_err(|why| refused(format!("The grant is not valid: {why}.")))?;
     Ok(Vouched { agent: Arc::clone(agent), issuer, proof, bounds })
 }
 
@@ -244,16 +243,24 @@ pub async fn identify_person(
     Ok((person, issuer, proof))
 }
 
-fn proof(issuer: &TrustedIssuer, jws: &Jws<'_>, identity: Option<IdentityId>) -> ForeignProof {
+/// Returns the facts about a checked token that a command carries to the core.
+pub fn proof(issuer: &TrustedIssuer, jws: &Jws<'_>, identity: Option<IdentityId>) -> ForeignProof {
     ForeignProof {
         issuer: issuer.id,
         epoch: issuer.epoch,
         identity,
         subject: jws.text("sub").unwrap_or_default().to_owned(),
-        // Issuers choose the `jti` of their tokens, and agents that of their own assertions.
-        nonce: Sha256::digest([issuer.id.0.as_slice(), &jws.nonce()].concat()).into(),
+        nonce: nonce(issuer, jws),
         issued_s: jws.time("iat"),
         expires_s: jws.time("exp").unwrap_or_default(),
         single_use: is_workload_grant(jws),
     }
+}
+
+/// Returns the hash that identifies a token in the cluster, also after its issuer is deleted and trusted again.
+/// Nobody else can cause the same hash: it contains the tenant, and the `jti` of an agent's own assertion is text,
+/// which never has the byte 0xff.
+fn nonce(issuer: &TrustedIssuer, jws: &Jws<'_>) -> Hash {
+    let name = issuer.tenant.issuer(&issuer.issuer);
+    Sha256::digest([&[0xff], name.as_bytes(), &jws.nonce()].concat()).into()
 }

@@ -46,6 +46,38 @@ pub struct ApprovalRequest {
     /// The stated purpose of the token.
     #[schema(required)]
     pub intent: Option<String>,
+    /// The id of the agent or the person on whose behalf the token would act. Only present if that is
+    /// not the agent itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub subject: Option<String>,
+    /// The id of the token that would be exchanged. Only present for an exchange, until that token has
+    /// expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub parent_token_id: Option<schema::TokenId>,
+    /// The id of an agent that could exchange the token. Only present if the request names one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub may_act: Option<schema::AgentId>,
+}
+
+impl ApprovalRequest {
+    fn new(state: &State, approval: &domain::Approval) -> Self {
+        let agent = approval.agent.to_string();
+        let source = state.approvals.sources.get(&approval.id);
+        let parent = source.and_then(|source| state.tokens.get(&source.parent?));
+        Self {
+            scope: approval.scope.clone(),
+            ttl: schema::TtlSeconds(approval.ttl_s),
+            target_service: approval.target_service.clone(),
+            intent: approval.intent.clone(),
+            subject: source.map(|source| source.subject.clone()).filter(|it| *it != agent),
+            parent_token_id: parent.map(|parent| schema::TokenId(parent.id.to_string())),
+            may_act: source.and_then(|it| it.may_act).map(|id| schema::AgentId(id.to_string())),
+            agent_id: schema::AgentId(agent),
+        }
+    }
 }
 
 /// The current data of the agent that would get the token.
@@ -119,13 +151,7 @@ impl Approval {
         Self {
             id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(approval.status_at(at).as_str()),
-            request: ApprovalRequest {
-                agent_id: schema::AgentId(approval.agent.to_string()),
-                scope: approval.scope.clone(),
-                ttl: schema::TtlSeconds(approval.ttl_s),
-                target_service: approval.target_service.clone(),
-                intent: approval.intent.clone(),
-            },
+            request: ApprovalRequest::new(state, approval),
             agent: agent.map(|agent| agent.as_ref().into()),
             stale: !state.is_approval_subject_same(approval),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),

@@ -33,8 +33,10 @@ fn claim(value: Value) -> Checked<ClaimValue> {
     match &value {
         Value::String(_) => rules::text(1..=limits::CLAIM_MAX_CHARS)(value).map(ClaimValue::Text),
         Value::Number(number) => match number.as_i64() {
-            Some(number) => Ok(ClaimValue::Number(number)),
-            None => Err("must be a whole number, or text".into()),
+            Some(number) if number.unsigned_abs() <= limits::JSON_INTEGER_MAX => {
+                Ok(ClaimValue::Number(number))
+            }
+            Some(_) | None => Err("must be text, or a whole number below 2^53".into()),
         },
         _ => Err(format!("must be text or a whole number; got {}", a_kind(&value)).into()),
     }

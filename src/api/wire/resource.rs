@@ -69,7 +69,11 @@ fn token_format(value: Value) -> Checked<TokenFormat> {
 }
 
 fn page_url(value: Value) -> Checked<String> {
-    rules::text(1..=limits::DOCUMENTATION_URL_MAX_CHARS)(value)
+    let text = rules::text(1..=limits::DOCUMENTATION_URL_MAX_CHARS)(value)?;
+    match url::Url::parse(&text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
+        true => Ok(text),
+        false => Err("must be an http or https URL".into()),
+    }
 }
 
 /// A new resource.

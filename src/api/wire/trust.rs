@@ -59,7 +59,7 @@ pub struct CreateTrustedIssuer {
     /// The public keys of the issuer (RFC 7517). By default, each node fetches them.
     #[schema(value_type = Option<schema::TrustedJwks>)]
     pub jwks: Option<Vec<NamedKey>>,
-    /// The URL of the keys. By default, the OpenID configuration of the issuer names it.
+    /// The URL of the keys, instead of `jwks`. By default, the OpenID configuration of the issuer names it.
     #[schema(value_type = Option<schema::IssuerUrl>)]
     pub jwks_uri: Option<String>,
     /// The accepted algorithms. Defaults to all.
@@ -131,10 +131,10 @@ pub struct PatchTrustedIssuer {
     /// The accepted values of `aud`.
     #[schema(value_type = schema::Audiences, required = false)]
     pub audiences: Option<Vec<String>>,
-    /// The public keys of the issuer. With null, each node fetches them.
+    /// The public keys of the issuer, which replace `jwks_uri`. With null, each node fetches them.
     #[schema(value_type = Option<schema::TrustedJwks>)]
     pub jwks: Option<Option<Vec<NamedKey>>>,
-    /// The URL of the keys.
+    /// The URL of the keys, which replaces `jwks`.
     #[schema(value_type = Option<schema::IssuerUrl>)]
     pub jwks_uri: Option<Option<String>>,
     /// The accepted algorithms.
@@ -167,14 +167,20 @@ impl FromFields for PatchTrustedIssuer {
 }
 
 impl PatchTrustedIssuer {
-    /// Returns the command for the trusted issuer with this id.
+    /// Returns the command for the trusted issuer with this id. A new source of keys removes the other one,
+    /// because old keys must not stay trusted.
     pub fn into_update(self, id: TrustedIssuerId) -> UpdateTrustedIssuer {
+        let (keys, jwks_uri) = match (self.jwks, self.jwks_uri) {
+            (Some(Some(keys)), None) => (Some(keys), Some(None)),
+            (None, Some(Some(url))) => (Some(Vec::new()), Some(Some(url))),
+            (keys, url) => (keys.map(Option::unwrap_or_default), url),
+        };
         UpdateTrustedIssuer {
             id,
             name: self.name,
             audiences: self.audiences,
-            keys: self.jwks.map(Option::unwrap_or_default),
-            jwks_uri: self.jwks_uri,
+            keys,
+            jwks_uri,
             algorithms: self.algorithms,
             max_age_s: self.max_age_seconds,
             single_use: self.single_use,

@@ -162,9 +162,16 @@ fn question(approval: &Value) -> String {
     let [scope, target, ttl, intent] =
         ["scope", "target_service", "ttl", "intent"].map(|field| text(&request[field]));
     let by = text(&approval["asked_by"]);
+    let parties = [
+        ("on behalf of", "subject"),
+        ("derived from", "parent_token_id"),
+        ("can be passed to", "may_act"),
+    ];
+    let line = |(label, field)| Some(format!("{label} {}\n  ", text(request.get(field)?)));
+    let parties: String = parties.into_iter().filter_map(line).collect();
     format!(
         "{agent} of {owner} requests {scope} at {target} for {ttl} s\n  intent: {intent}\n  \
-         requested by {by}\n[a]pprove, [d]eny, [s]kip? "
+         {parties}requested by {by}\n[a]pprove, [d]eny, [s]kip? "
     )
 }
 

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use sha2::{Digest, Sha256};
+
 use super::{Approval, ApprovalEvent, ApprovalStatus};
 use crate::{
+    codec,
     domain::{
-        AgentId, ApiKeyId, ApprovalId, ApprovalSource, Decided, Decision, Event, Hash, Millis,
-        Refusal, ResourceKind, State, Tenant, TokenId, TokenReply, Version,
+        Agent, AgentId, ApiKeyId, ApprovalId, ApprovalSource, Decided, Decision, Event, Hash,
+        Millis, Refusal, ResourceKind, State, Tenant, TokenId, TokenReply, Version,
         caller::Caller,
         shares::{self, Bound},
     },
@@ -170,10 +173,24 @@ pub(in crate::domain) fn collect(
 /// Returns the digest of the agent that a new approval is valid for.
 fn subject_now(state: &State, agent: AgentId) -> Option<Hash> {
     let agent = state.agents.get(&agent).filter(|_| state.version >= Version::V2);
-    agent.map(|agent| state.agents.approver_digest_of(agent))
+    agent.map(|agent| state.approval_subject(agent))
 }
 
 impl State {
+    /// Returns the digest of an agent, and of all its credentials: the holder of a new one must not collect a
+    /// token that a person has approved for somebody else.
+    fn approval_subject(&self, agent: &Agent) -> Hash {
+        let digest = self.agents.approver_digest_of(agent);
+        // The epoch of an issuer advances with its keys.
+        let epoch = |issuer| self.trusted_issuers.get(&issuer).map(|issuer| issuer.epoch);
+        let identities = self.identities.list(&agent.id);
+        let identities: Vec<_> = identities.map(|it| (it.id, epoch(it.issuer))).collect();
+        match self.version >= Version::V7 && !identities.is_empty() {
+            true => Sha256::digest(codec::encode(&(digest, identities))).into(),
+            false => digest,
+        }
+    }
+
     /// Returns whether the rule and the agent are the same as when the approval was requested.
     pub fn is_approval_current(&self, approval: &Approval) -> bool {
         let rule = self.policies.rule(approval.tenant, approval.rule);
@@ -186,6 +203,6 @@ impl State {
     pub fn is_approval_subject_same(&self, approval: &Approval) -> bool {
         let Some(then) = self.approvals.subjects.get(&approval.id) else { return true };
         let agent = self.agents.get(&approval.agent);
-        agent.is_some_and(|agent| self.agents.approver_digest_of(agent) == *then)
+        agent.is_some_and(|agent| self.approval_subject(agent) == *then)
     }
 }

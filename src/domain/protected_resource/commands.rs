@@ -8,7 +8,7 @@ use super::{ProtectedResource, ProtectedResourceEvent, ResourceScope, TokenForma
 use crate::{
     domain::{
         AgentId, Decide, Decided, Decision, Deleted, Millis, Refusal, ResourceId, ResourceKind,
-        State, agent,
+        State, Version, agent,
         audited::set,
         caller::Caller,
         text::{self, invalid},
@@ -71,7 +71,9 @@ impl Decide for CreateResource {
         text::filled("identifier", &self.identifier, limits::TARGET_SERVICE_MAX_CHARS)?;
         text::filled("identifier", &self.key, limits::TARGET_SERVICE_MAX_CHARS)?;
         check(state, caller, &resource)?;
-        if state.resources.named(tenant, &self.key).is_some() {
+        // The index of names has both spellings, and each must lead to one resource.
+        let is_taken = |name: &str| state.resources.named(tenant, name).is_some();
+        if is_taken(&self.key) || state.version >= Version::V7 && is_taken(&self.identifier) {
             return Err(Refusal::Exists(KIND));
         }
         let most = limits::RESOURCES_PER_TENANT_MAX;

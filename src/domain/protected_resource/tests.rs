@@ -14,6 +14,9 @@ fn a_url_is_registered_once_in_a_tenant() {
     assert_eq!(world.events(ALICE, new_resource(1).into()), [""; 0]);
     let same_url = |id| CreateResource { id: res(id), ..new_resource(1) };
     world.refuses("same URL", ALICE, same_url(2).into(), Refusal::Exists(KIND));
+    let identifier = new_resource(1).key;
+    let same_name = CreateResource { identifier, ..new_resource(2) };
+    world.refuses("identifier is the other's key", ALICE, same_name.into(), Refusal::Exists(KIND));
     for (actor, id) in [(ALICE_TEST, 2), (BOB, 3)] {
         world.events(actor, same_url(id).into());
     }

@@ -227,6 +227,26 @@ fn an_agent_can_revoke_what_derives_from_its_tokens_but_not_their_ancestors() {
 }
 
 #[test]
+fn from_level_7_on_revoking_the_ended_token_of_another_agent_changes_nothing() {
+    let mut world = world_with_chain();
+    world.events(ALICE, RevokeAgentTokens(agent(8)).into());
+    let revoke = || RevokeToken(TokenRef::Id(tok(9))).into();
+    for by in [4, 12] {
+        assert_eq!(world.events(Actor::Agent(agent(by)), revoke()), [""; 0]);
+    }
+    world.state.version = Version::V6;
+    assert_eq!(world.events(Actor::Agent(agent(4)), revoke()), ["token.revoked"]);
+}
+
+#[test]
+fn a_revocation_does_not_count_tokens_that_an_ancestor_has_ended() {
+    let mut world = world_with_chain();
+    world.events(ALICE, RevokeToken(TokenRef::Id(tok(8))).into());
+    let derived = |n| world.state.count_derived(hash_of(&world, n), S0, 1_000);
+    assert_eq!([4, 8, 9].map(derived), [3, 3, 0]);
+}
+
+#[test]
 fn tokens_are_found_by_their_relations() {
     let mut world = world_with_chain();
     issue(&mut world, 20, 4, 5, Some(4));

@@ -15,7 +15,7 @@ use crate::{
     domain::{
         Agent, AgentId, ApprovalId, Decide, Decided, Decision, Evaluation, Event, Hash, Millis,
         PolicyDecision, Quota, Refusal, ResourceKind, Seconds, SigningKeyId, State, Tenant,
-        TokenId, TokenReply, TokenRevoked, agent, approval, billing,
+        TokenId, TokenReply, TokenRevoked, Version, agent, approval, billing,
         caller::Caller,
         shares::{self, Bound},
         text::invalid,
@@ -416,28 +416,30 @@ impl Decide for RevokeToken {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenRevoked> {
         let tenant = caller.tenant()?;
-        let known = match &self.0 {
-            TokenRef::Id(id) => state.tokens.by_id(id),
-            TokenRef::Hash(hash) => state.tokens.get(hash).map(|record| (hash, record)),
+        let hash = match &self.0 {
+            TokenRef::Id(id) => state.tokens.by_id(id).map(|(hash, _)| hash),
+            TokenRef::Hash(hash) => Some(hash),
         };
-        let (hash, record) = known
-            .filter(|(_, record)| state.agents.tenant_of(record.agent) == Some(tenant))
+        let (hash, token) = hash
+            .and_then(|hash| Some((hash, state.tokens.issued(hash)?)))
+            .filter(|(_, token)| state.agents.tenant_of(token.live.agent) == Some(tenant))
             .ok_or(Refusal::NotFound(KIND))?;
-        // An agent can revoke its own tokens and all that derive from them, but never their ancestors.
-        let derives_from = |agent: &AgentId| {
-            let chain = state.tokens.issued(hash).into_iter();
-            chain
-                .flat_map(|token| state.tokens.ancestors(token).flatten())
-                .any(|ancestor| ancestor.live.agent == *agent)
-        };
-        match caller.agent().filter(|agent| derives_from(agent)) {
-            Some(_) => {}
-            None => caller.check_acts_for(record.agent)?,
-        }
-        let id = record.id;
-        if record.revoked {
+        let (record, id) = (&token.live, token.live.id);
+        let unchanged = || {
             let at = state.tokens.revoked_at.get(&id).copied().unwrap_or(at);
-            return Ok(Decision::unchanged(TokenRevoked { id, at }));
+            Ok(Decision::unchanged(TokenRevoked { id, at }))
+        };
+        // An agent can revoke its own tokens and all that derive from them, but never their ancestors.
+        if let Some(agent) = caller.agent().filter(|agent| *agent != record.agent) {
+            if state.version >= Version::V7 && state.has_ended(token, at / 1000) {
+                return unchanged();
+            }
+            if !state.tokens.ancestors(token).flatten().any(|it| it.live.agent == agent) {
+                caller.check_acts_for(record.agent)?;
+            }
+        }
+        if record.revoked {
+            return unchanged();
         }
         let event = TokenEvent::Revoked(id, record.agent, *hash, at);
         Ok(Decision::one(tenant, event, TokenRevoked { id, at }))

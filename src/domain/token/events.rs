@@ -264,7 +264,7 @@ impl State {
     }
 
     /// Returns whether no token from which this one derives was revoked.
-    fn has_valid_origin(&self, hash: &Hash) -> bool {
+    pub(super) fn has_valid_origin(&self, hash: &Hash) -> bool {
         let token = self.tokens.issued(hash);
         token.is_some_and(|token| self.origin_status(token) != OriginStatus::Ended)
     }

@@ -33,6 +33,11 @@ pub struct Nonces {
 }
 
 impl Nonces {
+    /// Returns whether the agent has used the nonce.
+    pub fn is_used(&self, agent: AgentId, nonce: Hash) -> bool {
+        self.used.get(&(agent, nonce)).is_some()
+    }
+
     pub(crate) fn insert(&mut self, tenant: Tenant, agent: AgentId, nonce: Hash, until: Millis) {
         if self.used.insert((agent, nonce), until).is_none() {
             self.users.add(nonce, 1);

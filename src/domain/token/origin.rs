@@ -9,7 +9,7 @@ use std::{iter, sync::Arc};
 
 use super::{IssuedToken, LiveToken, Tokens};
 use crate::{
-    domain::{AgentId, AgentStatus, Person, State, TokenId},
+    domain::{AgentId, AgentStatus, Person, Seconds, State, TokenId},
     limits,
     token::{Actor, OriginClaims, SubjectId},
 };
@@ -132,6 +132,14 @@ impl State {
     /// Returns whether a token is valid at its own origin and by itself, apart from its expiry.
     pub fn standing(&self, token: &IssuedToken) -> OriginStatus {
         self.status_apart(&token.live).max(self.origin_status(token))
+    }
+
+    /// Returns whether a token is invalid for ever at `now`.
+    ///
+    /// A snapshot omits the origin and the grant of every unlisted token, so replicas can differ in them. Such a
+    /// token has ended, and so have its descendants. The core must ask this before it reads an origin or a grant.
+    pub(super) fn has_ended(&self, token: &IssuedToken, now: Seconds) -> bool {
+        u64::from(token.live.expires_at) <= now || self.standing(token) == OriginStatus::Ended
     }
 
     /// Returns the parties of a token, and the tokens from which it derives.

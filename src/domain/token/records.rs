@@ -47,7 +47,7 @@ pub struct IssuedToken {
     pub grant: Option<Arc<Grant>>,
     /// The purpose that the request stated.
     pub intent: Option<Arc<str>>,
-    /// The origin; `None` for a token that is simply its agent's.
+    /// The origin; `None` for a token that is simply its agent's, and for one without a grant.
     pub origin: Option<Arc<Origin>>,
 }
 

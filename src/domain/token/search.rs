@@ -105,8 +105,11 @@ impl State {
     }
 
     /// Returns the number of live tokens that derive from the one whose bytes have this hash, up to
-    /// `most`.
+    /// `most`. There are none if that token has ended through its own origin.
     pub fn count_derived(&self, hash: Hash, now: Seconds, most: usize) -> usize {
+        if !self.has_valid_origin(&hash) {
+            return 0;
+        }
         let is_live = |token: &IssuedToken| {
             u64::from(token.live.expires_at) > now
                 && self.status_apart(&token.live) != OriginStatus::Ended

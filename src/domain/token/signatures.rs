@@ -49,7 +49,7 @@ pub(super) fn admit(
     if !is_current {
         return Err(Refusal::SignatureOutOfTime(now));
     }
-    if state.nonces.used.get(&(agent.id, signed.nonce)).is_some() {
+    if state.nonces.is_used(agent.id, signed.nonce) {
         return Err(Refusal::NonceUsed(()));
     }
     check_room(state, agent)?;

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{ClaimValue, Identity, TrustEvent};
 use crate::{
     domain::{
-        AgentId, Decide, Decided, Decision, Deleted, IdentityId, Millis, Refusal, ResourceKind,
-        State, TrustedIssuerId, agent,
+        AgentId, AgentStatus, Decide, Decided, Decision, Deleted, IdentityId, Millis, Refusal,
+        ResourceKind, State, TrustedIssuerId, Version, agent,
         caller::Caller,
         text::{self, invalid},
     },
@@ -47,7 +47,10 @@ impl Decide for AddIdentity {
         if let Some(known) = known {
             return Decision::repeated(known, **known == identity, KIND);
         }
-        agent::find(state, caller, self.agent)?;
+        let status = agent::find(state, caller, self.agent)?.status;
+        if state.version >= Version::V7 && status == AgentStatus::Revoked {
+            return Err(Refusal::AgentNotActive(status));
+        }
         if state.trusted_issuers.find(tenant, self.issuer).is_none() {
             return Err(Refusal::NotFound(ResourceKind::TrustedIssuer(())));
         }

@@ -21,7 +21,7 @@ pub struct ForeignProof {
     pub identity: Option<IdentityId>,
     /// The `sub` of the token.
     pub subject: String,
-    /// Identifies the token: SHA-256 of the issuer and the `jti`, or of the signed text without one.
+    /// Identifies the token: SHA-256 of the tenant, the issuer, and the `jti` or else the signed text.
     pub nonce: Hash,
     /// The `iat` of the token, if it has one.
     pub issued_s: Option<Seconds>,
@@ -37,7 +37,7 @@ impl ForeignProof {
     /// # Errors
     ///
     /// [`Refusal::ProofRefused`] if they have changed, or the token has expired or was used up.
-    pub(in crate::domain) fn check<'a>(
+    pub fn check<'a>(
         &self,
         state: &'a State,
         at: Millis,
@@ -80,7 +80,7 @@ impl ForeignProof {
         });
         let is_used = match state.version >= Version::V6 {
             true => state.nonces.users.get(&self.nonce) > 0,
-            false => state.nonces.used.get(&(agent.id, self.nonce)).is_some(),
+            false => state.nonces.is_used(agent.id, self.nonce),
         };
         is_new && self.expires_s <= (at / 1000).saturating_add(most) && !is_used
     }

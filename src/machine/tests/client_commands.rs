@@ -113,8 +113,10 @@ pub(super) fn clients() -> impl Strategy<Value = Action> {
         3 => (1u128..7, changes()).prop_map(|(id, client)| update_client(id, client).into()),
         6 => Just(RevokePerson(PersonId::of("a", "b")).into()),
         1 => (0u8..6).prop_map(|nonce| UseAssertion(signed(nonce, S0)).into()),
-        3 => (1u8..5, 1u8..4, text()).prop_map(|(id, url, name)| {
-            CreateResource { id: res(id.into()), name, ..new_resource(url) }.into()
+        3 => (1u8..5, 1u8..4, option::of(1u8..4), text()).prop_map(|(id, url, other, name)| {
+            // The core cannot check that the identifier fits the key.
+            let identifier = other.map_or(new_resource(url).identifier, |it| new_resource(it).key);
+            CreateResource { id: res(id.into()), identifier, name, ..new_resource(url) }.into()
         }),
         3 => (1u128..5, option::of(text()), option::weighted(0.2, option::of((1u128..7).prop_map(agent))))
             .prop_map(|(id, name, agent)| {

@@ -2,6 +2,7 @@
 //! meaning.
 
 mod agreement;
+mod chains;
 mod client_commands;
 mod commands;
 mod cost;

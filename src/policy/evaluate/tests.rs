@@ -163,6 +163,9 @@ fn a_token_for_any_target_overlaps_every_listed_target() {
         ("any", "any", true, true),
         ("*", "any", true, true),
         ("any", "payments", false, false),
+        ("https://bank.example", "https://bank.example/", true, false),
+        ("https://bank.example/*", "https://bank.example", true, false),
+        ("https://bank.example/pay", "https://bank.example/pay/", false, false),
     ] {
         let scope = ["x".to_owned()];
         let input = PolicyInput { target_service: requested, ..request(&agent, &scope) };

@@ -77,7 +77,7 @@ impl Largest<'_> {
                 return format!("{start}{}{end}", "9".repeat(most - start.len() - end.len()));
             }
             "url" => return padded("https://example.com/", most),
-            "identifier" | "issuer" | "jwks_uri" => {
+            "documentation" | "identifier" | "issuer" | "jwks_uri" => {
                 return padded(&format!("https://{}.example/", self.letter()), most);
             }
             "condition" => return self.condition(most),

@@ -1,0 +1,55 @@
+//! Random commands on chains of tokens. A snapshot omits the origins of tokens that have ended, so no decision
+//! can depend on them: a machine that is restored after every command must agree with one that never is.
+
+use proptest::{collection::vec, option, prelude::*};
+
+use super::{
+    agreement::Replicas,
+    commands::{Jump, Step},
+};
+use crate::domain::{tests::world::*, *};
+
+const AGENTS: std::ops::Range<u8> = 4..7;
+
+fn step() -> impl Strategy<Value = Step> {
+    let any_agent = || AGENTS.prop_map(u128::from);
+    let any_token = || any::<u8>().prop_map(hash);
+    let issue =
+        (1u128..1_000, any_agent(), any_agent(), 1u64..20, option::weighted(0.8, any_token()))
+            .prop_map(|(id, of, next, ttl_s, parent)| {
+                let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
+                command(
+                    ALICE,
+                    IssueTokenFrom { token: new_token(id, of, S0, ttl_s), source }.into(),
+                )
+            });
+    let revoke = (any_agent(), any_token()).prop_map(|(by, token)| {
+        command(Actor::Agent(agent(by)), RevokeToken(TokenRef::Hash(token)).into())
+    });
+    let commands = prop_oneof![
+        10 => issue,
+        5 => revoke,
+        1 => any_agent().prop_map(|of| command(ALICE, RevokeAgentTokens(agent(of)).into())),
+        2 => Just(command(NODE, Tick.into())),
+    ];
+    (0u64..500, commands).prop_map(|(by, command)| Step { jump: Jump::Forward(by), command })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_restored_machine_decides_on_ended_tokens_as_the_others_do(steps in vec(step(), 1..80)) {
+        let mut replicas = Replicas::new();
+        for n in AGENTS {
+            replicas.apply(&command(ALICE, new_client(n).into())).expect("a new agent");
+        }
+        for step in steps {
+            replicas.stamp = step.jump.from(replicas.stamp);
+            let command = step.command_in(replicas.first.state(), replicas.stamp);
+            let _ = replicas.apply(&command);
+            replicas.restore(1);
+        }
+        replicas.assert_agreement();
+    }
+}

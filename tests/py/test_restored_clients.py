@@ -1,0 +1,54 @@
+"""OAuth clients of a cluster that was restored from a backup, which knows nothing that happened after it."""
+
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+import requests
+
+from conftest import TIMEOUT_S, Node, run_shell, running_node, wait_until_ready
+from test_grants import ASSERTION, World
+
+
+@pytest.fixture(scope="module")
+def restored(tmp_path_factory):
+    """A restored node whose agents are suspended, and an assertion that was used after the backup."""
+    folder = tmp_path_factory.mktemp("restored")
+    with running_node(folder) as old:
+        world = World(old)
+        organization = old.post("/v1/tokens/verify", {"token": world.token}, 200)["organization_id"]
+        assert run_shell(old, "authrai backup create backup", folder, AUTHRAI_OPERATOR_KEY=old.operator_key).returncode == 0
+        used = {**world.grant("client_credentials"), "client_assertion_type": ASSERTION, "client_assertion": world.sign()}
+        assert world.ask(used, None) == (200, None)
+    (folder / "new").mkdir(mode=0o700)
+    shutil.copy(folder / "data/secrets.key", folder / "new")
+    address = old.url.removeprefix("http://")
+    settings = f'listen = "{address}"\npublic_url = "{old.url}"\ndata_dir = "{folder}/new"\n'
+    root = f'[oauth]\nroot_organization = "{organization}"\n'
+    (folder / "new.toml").write_text(settings + root + f'[metrics]\nlisten = "{address}"\n')
+    done = run_shell(old, "authrai backup restore backup --config new.toml", folder)
+    assert done.returncode == 0, done.stderr
+    world.node = Node(old.url, old.api_key, re.search(r"rai_op_[\w-]+", done.stdout).group())
+    with (folder / "log").open("w") as log:
+        process = subprocess.Popen([os.environ["AUTHRAI_BIN"], "serve", "--config", folder / "new.toml"], stderr=log)
+    try:
+        wait_until_ready(old.url, process, folder / "log")
+        yield world, used
+    finally:
+        process.kill()
+        process.wait()
+
+
+def test_a_suspended_agent_can_use_no_endpoint(restored):
+    world, _ = restored
+    form = {**world.grant("client_credentials"), **world.authentication("post")[0], "token": world.token}
+    for endpoint in ("token", "introspect", "revoke"):
+        assert world.ask(form, None, endpoint) == (400, "unauthorized_client"), endpoint
+
+
+def test_an_assertion_from_before_the_restore_is_refused_for_its_age(restored):
+    world, used = restored
+    answer = requests.post(f"{world.node.url}/oauth/token", data=used, timeout=TIMEOUT_S)
+    assert answer.status_code == 401 and "restored from a backup" in answer.json()["error_description"]
