@@ -306,9 +306,8 @@ const OTHER_EVENTS: [&str; 8] = [
     "cluster.node_removed",
 ];
 
-/// Refusals that need a full state or a chosen approval. The tests in `domain` cover them.
-const OTHER_REFUSALS: [&str; 4] =
-    ["ApprovalElsewhere", "EventsSpent", "PoliciesTooExpensive", "TooMany"];
+/// Refusals that need a full state. The tests in `domain` cover them.
+const OTHER_REFUSALS: [&str; 3] = ["EventsSpent", "PoliciesTooExpensive", "TooMany"];
 
 /// Without this coverage, the test above would prove little.
 #[test]

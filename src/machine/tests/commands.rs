@@ -92,7 +92,7 @@ fn make_issue_current(state: &State, at: Millis, new: &mut IssueToken) {
 }
 
 /// Replaces the approval of a command, if there is one, by an existing approval, and the request by
-/// that of the approval.
+/// that of the approval, in a few cases with another intent.
 fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     let Some(id) = new.approval else { return };
     let count = state.approvals.len().max(1);
@@ -101,7 +101,8 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     new.agent = chosen.agent;
     new.scope.clone_from(&chosen.scope);
     new.target_service.clone_from(&chosen.target_service);
-    new.intent.clone_from(&chosen.intent);
+    let is_other_request = new.id.0[15].is_multiple_of(8);
+    new.intent = if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
     new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
     new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
 }

@@ -98,6 +98,9 @@ pub(super) fn fit_to_state(state: &State, action: &mut Action) {
             }
         }
         Action::UpdateWebhook(change) if change.enabled.is_some() => {
+            // Prefers an endpoint with a delivery to retry, which is rare.
+            let logged = state.webhooks.outboxes.iter().find(|(_, outbox)| !outbox.log.is_empty());
+            change.id = logged.map_or(change.id, |(id, _)| *id);
             if let Some(webhook) = state.webhooks.get(&change.id) {
                 change.enabled = Some(webhook.disabled.is_some());
             }
@@ -111,8 +114,12 @@ pub(super) fn fit_to_state(state: &State, action: &mut Action) {
             for progress in &mut report.endpoints {
                 let Some(outbox) = state.webhooks.outboxes.get(&progress.webhook) else { continue };
                 let start = outbox.progress.position.saturating_sub(5);
-                for attempt in &mut progress.attempts {
-                    attempt.seq = attempt.seq.saturating_add(start);
+                for (place, attempt) in progress.attempts.iter_mut().enumerate() {
+                    // The first attempt is for the next event, because few others exist.
+                    attempt.seq = match place {
+                        0 => outbox.progress.position + 1,
+                        _ => attempt.seq.saturating_add(start),
+                    };
                     let open = outbox.open.get(&attempt.seq).map_or(0, |open| open.attempts);
                     if attempt.number < 3 {
                         attempt.number = open + 1;
