@@ -4,12 +4,14 @@
 //! between any two steps, crashes that lose memory, restarts in the same term, lost, late, repeated
 //! and reordered messages, partitions, suspended machines, and clocks that are off by a tenth. It
 //! checks the guarantee itself: no verification that was sent after the answer to a revoke returns
-//! `valid`. Then it disables each rule in turn, and must find a violation.
+//! `valid`, for the revoked key or for one that derives from it. Then it disables each rule in turn,
+//! and must find a violation.
 //!
 //! A failure prints its seed. `AUTHRAI_MODEL_SEED=<seed> [AUTHRAI_MODEL_WITHOUT=<rule>] cargo test
 //! -p authrai-cluster --lib lease_model::replay -- --nocapture` prints that run step by step.
 //! `AUTHRAI_MODEL_RUNS` and `AUTHRAI_MODEL_FIRST_SEED` set the number of runs and the first seed.
 
+mod chains;
 mod clocks;
 pub mod dice;
 mod mutant;
@@ -134,6 +136,7 @@ mod breaks_without {
         rule_9_covering_the_rate_error: Mutant::Code(Rule::DriftCovered),
         rule_10_leases_in_memory_only: Mutant::LeaseOnDisk,
         rule_10_stopping_verifications_before_the_release: Mutant::Code(Rule::ReleaseCloses),
+        checking_every_ancestor: Mutant::ParentOnly,
     }
 
     #[test]

@@ -21,17 +21,20 @@ pub enum Mutant {
     RepeatFromView,
     /// Rule 10: a lease survives its process.
     LeaseOnDisk,
+    /// A verification checks the parent of a key, and no further ancestor.
+    ParentOnly,
 }
 
 impl Mutant {
     /// Rules that the environment of the lease code enforces.
-    pub const OUTSIDE_LEASE_CODE: [Mutant; 6] = [
+    pub const OUTSIDE_LEASE_CODE: [Mutant; 7] = [
         Mutant::NoQuorumRound,
         Mutant::StaleClock,
         Mutant::ViewBeforeLease,
         Mutant::ReportBeforePublish,
         Mutant::RepeatFromView,
         Mutant::LeaseOnDisk,
+        Mutant::ParentOnly,
     ];
 
     pub fn all() -> impl Iterator<Item = Mutant> {

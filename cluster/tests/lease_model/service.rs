@@ -2,6 +2,7 @@
 
 use authrai_cluster::lease::{Action, Answer, EntryLeader, Report, RevokeDecision};
 
+use super::chains::nth_key;
 use super::mutant::Mutant;
 use super::node::{Body, Kind, Role, Task, Waiter};
 use super::world::World;
@@ -166,14 +167,14 @@ impl World {
         if !node.runs() || node.role != Role::Leader {
             return;
         }
-        let key = if again && self.next_key > 0 {
+        let key = nth_key(if again && self.next_key > 0 {
             self.dice.below(self.next_key as usize) as u32
         } else if self.next_key < KEYS {
             self.next_key += 1;
             self.next_key - 1
         } else {
             return;
-        };
+        });
         let node = &self.nodes[at];
         if self.mutant == Mutant::RepeatFromView && node.view.revoked & (1 << key) != 0 {
             self.acked |= 1 << key;

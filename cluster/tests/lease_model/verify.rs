@@ -2,6 +2,7 @@
 
 use authrai_cluster::lease::{Boot, Reading};
 
+use super::chains::{with_children, with_descendants};
 use super::mutant::Mutant;
 use super::node::View;
 use super::world::World;
@@ -25,7 +26,8 @@ pub struct Verification {
 pub struct Violation {
     pub node: usize,
     pub step: u64,
-    /// The keys that were answered as valid although their revoke had been answered before.
+    /// The keys that were answered as valid although their revoke, or that of an ancestor, had been
+    /// answered before.
     pub keys: u64,
 }
 
@@ -70,13 +72,13 @@ impl World {
             verification.usable = verification.now.map(|now| node.usable(now));
         } else {
             let view = verification.view.unwrap_or(node.view);
-            let valid = verification.acked & !view.revoked;
+            let acked = verification.acked;
             let answered = verification.usable == Some(true);
             let at = verification.at;
             self.verifications.swap_remove(which);
             if answered {
                 self.answered += 1;
-                self.check_answer(at, valid);
+                self.check_answer(at, acked, view);
             }
         }
     }
@@ -87,12 +89,18 @@ impl World {
             let node = &self.nodes[at];
             if node.runs() && node.usable(node.clocks.now()) {
                 self.answered += 1;
-                self.check_answer(at, self.acked & !node.view.revoked);
+                self.check_answer(at, self.acked, node.view);
             }
         }
     }
 
-    fn check_answer(&mut self, node: usize, keys: u64) {
+    /// Checks that a node with this view refuses the keys in `acked` and their descendants.
+    fn check_answer(&mut self, node: usize, acked: u64, view: View) {
+        let refused = match self.mutant {
+            Mutant::ParentOnly => with_children(view.revoked),
+            _ => with_descendants(view.revoked),
+        };
+        let keys = with_descendants(acked) & !refused;
         if keys != 0 && self.violation.is_none() {
             self.violation = Some(Violation { node, step: self.step, keys });
         }

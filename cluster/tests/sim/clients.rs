@@ -1,4 +1,4 @@
-//! Clients that issue, revoke, verify and read at any node, and record each answer.
+//! Clients that issue, derive, revoke, verify and read at any node, and record each answer.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::cluster::Cluster;
 use super::runs::Mutant;
-use super::vault::Command;
+use super::vault::{Command, DEPTH_MAX};
 
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Verifications choose among this many of the newest keys.
@@ -20,7 +20,8 @@ pub async fn client(cluster: Cluster, until: Instant) {
         });
         sleep(Duration::from_millis(pause as u64)).await;
         match action {
-            0..30 => issue(&cluster, node).await,
+            0..15 => issue(&cluster, node).await,
+            15..30 => derive(&cluster, node).await,
             30..50 => revoke(&cluster, node).await,
             50..56 => read(&cluster, node).await,
             56..57 => fill(&cluster, node).await,
@@ -38,8 +39,29 @@ fn recent_key(cluster: &Cluster) -> Option<u64> {
 async fn issue(cluster: &Cluster, node: u64) {
     let key = cluster.history().fresh_key();
     let counts = ["issues answered", "issues refused"];
-    if write(cluster, node, Command::Issue { key }, false, counts).await {
+    if write(cluster, node, Command::Issue { key }, false, counts).await.is_some() {
         cluster.history().issued.push(key);
+    }
+}
+
+async fn derive(cluster: &Cluster, node: u64) {
+    // Most children extend the newest chain while it is valid, so that chains grow deep.
+    let extends = cluster.simulation().chance(|dice| dice.chance(800));
+    let newest = cluster.history().newest_derived();
+    let newest = newest.filter(|key| extends && !cluster.history().is_revoked(*key));
+    let Some(parent) = newest.or_else(|| recent_key(cluster)) else { return };
+    let key = cluster.history().fresh_key();
+    let was_revoked = cluster.history().is_revoked(parent);
+    let counts = ["derivations answered", "derivations refused"];
+    if write(cluster, node, Command::Derive { key, parent }, false, counts).await != Some(true) {
+        return;
+    }
+    let mut history = cluster.history();
+    if was_revoked {
+        history.violates(format!("key {key} derives from key {parent} after its revoke"));
+    }
+    if history.derived(key, parent) == DEPTH_MAX {
+        history.count("chains of the greatest depth");
     }
 }
 
@@ -52,19 +74,19 @@ async fn revoke(cluster: &Cluster, node: u64) {
     let Some(key) = recent_key(cluster) else { return };
     let everywhere = cluster.mutant() != Some(Mutant::RevokeAnsweredEarly);
     let counts = ["revokes answered", "revokes refused"];
-    if write(cluster, node, Command::Revoke { key }, everywhere, counts).await {
+    if write(cluster, node, Command::Revoke { key }, everywhere, counts).await.is_some() {
         cluster.history().revoke_acked(key);
     }
 }
 
-/// Proposes a command and counts the answer. Returns whether the command was acknowledged.
+/// Proposes a command and counts the answer. Returns the reply if the command was acknowledged.
 async fn write(
     cluster: &Cluster,
     node: u64,
     command: Command,
     everywhere: bool,
     [answered, refused]: [&'static str; 2],
-) -> bool {
+) -> Option<bool> {
     let sent = cluster.history().now();
     let work = move |handle: authrai_cluster::Handle<_>, _| async move {
         if everywhere {
@@ -80,21 +102,33 @@ async fn write(
         Some(Err(_)) => refused,
         None => "calls to a node that was down",
     });
-    let Some(Ok(committed)) = answer else { return false };
+    let committed = answer?.ok()?;
     history.acked(sent, committed.index);
-    true
+    Some(committed.reply)
+}
+
+/// Returns a key whose revoke was acknowledged a moment ago, or in half of the cases one below it.
+fn recently_ended_key(cluster: &Cluster) -> Option<u64> {
+    let (nth, descends) = cluster.simulation().chance(|dice| (dice.below(4), dice.chance(500)));
+    let mut history = cluster.history();
+    let revoked = history.recently_revoked(nth)?;
+    let Some(below) = history.newest_below(revoked).filter(|_| descends) else {
+        return Some(revoked);
+    };
+    history.count("verifications below a revoked key");
+    Some(below)
 }
 
 async fn verify(cluster: &Cluster, node: u64) {
     // Half of the verifications test a recent revoke, where errors are most likely.
-    let lately = cluster.simulation().chance(|dice| (dice.chance(500), dice.below(4)));
-    let key = match lately {
-        (true, nth) => cluster.history().recently_revoked(nth),
-        (false, _) => recent_key(cluster),
+    let key = match cluster.simulation().chance(|dice| dice.chance(500)) {
+        true => recently_ended_key(cluster),
+        false => recent_key(cluster),
     };
     let Some(key) = key else { return };
     let revoked = cluster.history().is_revoked(key);
     let ignores_lease = cluster.mutant() == Some(Mutant::LeaseIgnored);
+    let ignores_ancestors = cluster.mutant() == Some(Mutant::AncestorsIgnored);
     let pauses = cluster.simulation().chance(|dice| [dice.below(2), dice.below(2)]);
     let work = move |handle: authrai_cluster::Handle<_>, view: super::vault::View| async move {
         let [before, between] = pauses;
@@ -109,7 +143,7 @@ async fn verify(cluster: &Cluster, node: u64) {
             tokio::task::yield_now().await;
         }
         let state = view.lock().expect("not poisoned").1.clone();
-        Some(state.keys.get(&key) == Some(&false))
+        Some(if ignores_ancestors { state.is_unrevoked(key) } else { state.is_valid(key) })
     };
     let answer = cluster.on(node, work).await;
     let mut history = cluster.history();

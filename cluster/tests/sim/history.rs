@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::vault::State;
+use super::vault::{State, lineage};
 
 /// An acknowledged write.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +23,8 @@ pub struct History {
     keys: u64,
     /// Keys whose issue was acknowledged.
     pub issued: Vec<u64>,
+    /// The parent of each of these keys that derives from another.
+    parents: BTreeMap<u64, u64>,
     /// Keys whose revoke was acknowledged.
     revoked: BTreeSet<u64>,
     /// The same keys in the order of their revokes.
@@ -49,8 +51,26 @@ impl History {
         self.keys
     }
 
+    /// Returns whether the revoke of a key, or of one of its ancestors, was acknowledged.
     pub fn is_revoked(&self, key: u64) -> bool {
-        self.revoked.contains(&key)
+        lineage(&self.parents, key).any(|key| self.revoked.contains(&key))
+    }
+
+    /// Records an acknowledged key that derives from `parent`. Returns the length of its chain.
+    pub fn derived(&mut self, key: u64, parent: u64) -> usize {
+        self.issued.push(key);
+        self.parents.insert(key, parent);
+        lineage(&self.parents, key).count()
+    }
+
+    pub fn newest_derived(&self) -> Option<u64> {
+        self.parents.keys().next_back().copied()
+    }
+
+    /// Returns the newest key that derives from this one, directly or not.
+    pub fn newest_below(&self, ancestor: u64) -> Option<u64> {
+        let mut later = self.parents.range(ancestor + 1..).map(|(key, _)| *key);
+        later.rfind(|key| lineage(&self.parents, *key).any(|above| above == ancestor))
     }
 
     /// Returns the `nth` newest key whose revoke was acknowledged, counted from 0.

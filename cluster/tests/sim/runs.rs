@@ -30,7 +30,8 @@ const CLIENTS: usize = 6;
 /// From this number of seeds on, every event of `MUST_HAPPEN` is certain to occur.
 const MANY_SEEDS: u64 = 100;
 /// The events without which many runs prove nothing.
-const MUST_HAPPEN: [&str; 16] = [
+const MUST_HAPPEN: [&str; 18] = [
+    "chains of the greatest depth",
     "died during a disk operation",
     "fault: all nodes killed",
     "fault: both directions cut",
@@ -46,6 +47,7 @@ const MUST_HAPPEN: [&str; 16] = [
     "snapshots installed",
     "stopped by a disk error",
     "unsynced writes lost",
+    "verifications below a revoked key",
     "writes torn",
 ];
 
@@ -56,6 +58,8 @@ pub enum Mutant {
     SyncsDoNothing,
     /// Verifications ignore the lease.
     LeaseIgnored,
+    /// Verifications ignore the keys from which a key derives.
+    AncestorsIgnored,
     /// Revokes are answered at their commit.
     RevokeAnsweredEarly,
     /// No node follows this lease rule.
@@ -65,7 +69,7 @@ pub enum Mutant {
 impl Mutant {
     /// Returns whether faults that endanger leases expose this error.
     pub fn is_about_leases(self) -> bool {
-        self != Mutant::SyncsDoNothing
+        !matches!(self, Mutant::SyncsDoNothing | Mutant::AncestorsIgnored)
     }
 }
 
@@ -297,6 +301,7 @@ fn deliberate_errors_are_found() {
     let mutants = [
         Mutant::SyncsDoNothing,
         Mutant::LeaseIgnored,
+        Mutant::AncestorsIgnored,
         Mutant::RevokeAnsweredEarly,
         Mutant::WithoutRule(Rule::Expiry),
         Mutant::WithoutRule(Rule::WaitsForBelow),

@@ -1,5 +1,5 @@
-//! The simulated state machine: keys that are issued and revoked, and chains of records. Each
-//! record contains the checksum of its predecessor.
+//! The simulated state machine: keys that are issued, derived from others and revoked, and chains
+//! of records. Each record contains the checksum of its predecessor.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,10 +8,13 @@ use std::sync::{Arc, Mutex};
 use authrai_cluster::{Applied, LogPosition, Machine, Record, Undecodable};
 
 pub const CHAINS: u64 = 2;
+/// The most keys from a root to a leaf.
+pub const DEPTH_MAX: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Command {
     Issue { key: u64 },
+    Derive { key: u64, parent: u64 },
     Revoke { key: u64 },
     Fill { records: u16 },
 }
@@ -21,6 +24,8 @@ pub enum Command {
 pub struct State {
     /// Maps each key to whether it is revoked.
     pub keys: BTreeMap<u64, bool>,
+    /// Maps each derived key to its parent.
+    pub parents: BTreeMap<u64, u64>,
     /// Maps each chain to its last position and the checksum of the record there.
     pub heads: BTreeMap<u8, (u64, u32)>,
     pub last_at_ms: u64,
@@ -34,7 +39,34 @@ pub struct Vault {
     pub view: View,
 }
 
+/// Returns a key and its ancestors, the nearest first.
+pub fn lineage(parents: &BTreeMap<u64, u64>, key: u64) -> impl Iterator<Item = u64> {
+    std::iter::successors(Some(key), |key| parents.get(key).copied())
+}
+
 impl State {
+    /// Returns whether a key is issued and not revoked, whatever its ancestors are.
+    pub fn is_unrevoked(&self, key: u64) -> bool {
+        self.keys.get(&key) == Some(&false)
+    }
+
+    /// Returns whether a key and all its ancestors are issued and not revoked.
+    pub fn is_valid(&self, key: u64) -> bool {
+        lineage(&self.parents, key).all(|key| self.is_unrevoked(key))
+    }
+
+    /// Adds a child of a valid key. Returns whether it did.
+    fn derive(&mut self, key: u64, parent: u64) -> bool {
+        let is_allowed =
+            self.is_valid(parent) && lineage(&self.parents, parent).count() < DEPTH_MAX;
+        if is_allowed {
+            // A command that is applied twice must not revive its key.
+            self.keys.entry(key).or_insert(false);
+            self.parents.insert(key, parent);
+        }
+        is_allowed
+    }
+
     pub fn bytes(&self) -> Vec<u8> {
         let mut out = self.last_at_ms.to_le_bytes().to_vec();
         out.push(self.heads.len() as u8);
@@ -46,6 +78,8 @@ impl State {
         for (key, revoked) in &self.keys {
             out.extend(key.to_le_bytes());
             out.push(u8::from(*revoked));
+            // No key has the number 0.
+            out.extend(self.parents.get(key).unwrap_or(&0).to_le_bytes());
         }
         out
     }
@@ -67,8 +101,11 @@ impl State {
             state.heads.insert(head[0], (position, sum));
             rest = after;
         }
-        while let Some((key, after)) = rest.split_first_chunk::<9>() {
-            state.keys.insert(u64::from_le_bytes(*key.first_chunk()?), key[8] == 1);
+        while let Some((record, after)) = rest.split_first_chunk::<17>() {
+            let [key, parent] = [record.first_chunk()?, record.last_chunk()?];
+            let [key, parent] = [*key, *parent].map(u64::from_le_bytes);
+            state.keys.insert(key, record[8] == 1);
+            state.parents.extend((parent != 0).then_some((key, parent)));
             rest = after;
         }
         rest.is_empty().then_some(state)
@@ -93,6 +130,7 @@ impl Machine for Vault {
             Command::Issue { key } => (1, *key),
             Command::Revoke { key } => (2, *key),
             Command::Fill { records } => (3, u64::from(*records)),
+            Command::Derive { key, parent } => (4, *parent << 32 | *key),
         };
         [&[kind], number.to_le_bytes().as_slice()].concat()
     }
@@ -105,6 +143,7 @@ impl Machine for Vault {
             1 => Ok(Command::Issue { key: number }),
             2 => Ok(Command::Revoke { key: number }),
             3 => Ok(Command::Fill { records: number as u16 }),
+            4 => Ok(Command::Derive { key: number & u64::from(u32::MAX), parent: number >> 32 }),
             _ => Err(wrong()),
         }
     }
@@ -123,6 +162,9 @@ impl Machine for Vault {
         let (reply, chain, count) = match command {
             Command::Issue { key } => {
                 (self.state.keys.insert(key, false).is_none(), (key % CHAINS) as u8, 1)
+            }
+            Command::Derive { key, parent } => {
+                (self.state.derive(key, parent), (key % CHAINS) as u8, 1)
             }
             Command::Revoke { key } => {
                 let before = self.state.keys.insert(key, true);
