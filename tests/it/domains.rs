@@ -327,6 +327,9 @@ async fn only_the_holder_of_a_domain_registers_its_services_and_gets_oauth_token
             let expected = (!is_allowed).then_some("invalid_target");
             assert_eq!(answer.json()["error"].as_str(), expected, "{parameter}={url}");
         }
+        // An API key can get tokens for the services of other organisations.
+        let token = json!({"agent_id": agent["id"], "scope": ["a"], "target_service": url});
+        api.post("/v1/tokens", &token).await.expect(201);
         let resource = json!({"identifier": url, "name": "service", "scopes": [{"name": "a"}]});
         api.post("/v1/resources", &resource).await.expect(if is_allowed { 201 } else { 422 });
     }
