@@ -291,8 +291,8 @@ impl CompiledRule {
     }
 }
 
-/// Returns a URL that has no path with a lone `/`, and the reverse. Both name the same service (RFC 3986, section
-/// 6.2.3).
+/// Turns `https://host` into `https://host/`, and the reverse. Both name the same service (RFC 3986,
+/// section 6.2.3).
 fn other_spelling(target: &str) -> Option<String> {
     match target.split_once("://")?.1.split_once('/') {
         None => Some(format!("{target}/")),

@@ -124,7 +124,7 @@ impl Request<'_> {
 
     /// Refuses a client that has proved its identity, but cannot make this request.
     async fn admit(&self, client: AgentClient) -> Result<AgentClient, Problem> {
-        // These two refusals leave the assertion unused: a write would defeat their purpose.
+        // A caller that is over its rate or suspended must cause no write, so its assertion stays unused.
         caller_rate::count(self.app, Rated::Agent(&client.agent), &Notes::of(self.extensions))?;
         let org = client.agent.tenant.org;
         let status = self.app.views.without_lease().state.organizations.restrictions(org).status;

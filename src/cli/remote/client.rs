@@ -118,7 +118,7 @@ pub fn http_client(url: &str, ca_file: Option<&str>) -> Result<reqwest::Client, 
         let message = format!("the URL {url} must begin with http:// or https://");
         return Err(Failure::new(Exit::Usage, message));
     }
-    // A redirect could lead a body with a secret to another server.
+    // Following a redirect could send a secret to another server.
     let mut http = reqwest::Client::builder().read_timeout(PAUSE_MAX).redirect(Policy::none());
     if let Some(path) = ca_file {
         let pem = std::fs::read(path);

@@ -134,10 +134,10 @@ impl State {
         self.status_apart(&token.live).max(self.origin_status(token))
     }
 
-    /// Returns whether a token is invalid for ever at `now`.
+    /// Returns whether a token has expired by `now`, or is revoked, by itself or through its origin.
     ///
-    /// A snapshot omits the origin and the grant of every unlisted token, so replicas can differ in them. Such a
-    /// token has ended, and so have its descendants. The core must ask this before it reads an origin or a grant.
+    /// Replicas can differ in the origin and the grant of such a token, because a snapshot has them only for
+    /// listed tokens. So a decision must rule this case out before it reads either.
     pub(super) fn has_ended(&self, token: &IssuedToken, now: Seconds) -> bool {
         u64::from(token.live.expires_at) <= now || self.standing(token) == OriginStatus::Ended
     }
