@@ -1,4 +1,4 @@
-//! The format of tokens: claims, compact JWS, signatures, JWKS and scopes.
+//! The format of tokens: claims, compact JWS, signatures, JWKS, scopes and targets.
 //!
 //! Without the prefix `rai_live_` or `rai_test_`, any JWT library can read a token (RFC 7519, RFC
 //! 8037, RFC 9068). This module depends on no other module, so an SDK can reuse it. It does not
@@ -11,6 +11,7 @@ mod jwk;
 mod parse;
 pub mod scope;
 mod sign;
+pub mod target;
 
 pub use claims::{Actor, Claims, OriginClaims, SubjectId, split_scopes};
 pub use jwk::{Jwk, Jwks};

@@ -6,7 +6,7 @@
 //! know how errors are shown.
 
 use cel::{
-    Value,
+    ExecutionError, Value,
     common::ast::{
         CallExpr, ComprehensionExpr, Expr, IdedExpr, ListExpr, LiteralValue, SelectExpr, operators,
     },
@@ -14,6 +14,8 @@ use cel::{
 
 use super::{
     call::{self, Patterns},
+    functions, re2,
+    rewrite::rewrite,
     shape::Shape,
     variables::bare_context,
 };
@@ -293,7 +295,8 @@ impl Checker {
         let literal = call.args.last().map(|argument| &argument.expr);
         match (call.func_name.as_str(), literal, text) {
             (call::MATCHES, Some(Expr::Literal(LiteralValue::String(pattern))), Some(text)) => {
-                let cost = call::match_cost(pattern.inner(), text.bytes());
+                let cost = re2::translate(pattern.inner())
+                    .and_then(|pattern| call::match_cost(&pattern, text.bytes()));
                 cost.map_err(|message| PartError { at: part.id, message })
             }
             _ => Ok(0),
@@ -310,16 +313,19 @@ impl Checker {
             else {
                 return error(part.id, "the regular expression must be a string literal");
             };
-            let class_cost = call::class_cost(text.inner());
+            let at_call = |message| PartError { at: part.id, message };
+            let pattern = re2::translate(text.inner()).map_err(at_call)?;
+            let class_cost = call::class_cost(&pattern);
             if class_cost > self.steps_max {
                 return error(part.id, too_expensive(class_cost));
             }
-            let compiled =
-                call::regex(text.inner()).map_err(|message| PartError { at: part.id, message })?;
+            let compiled = call::regex(&pattern).map_err(at_call)?;
             self.patterns.insert(text.inner().to_owned(), compiled);
         } else if call::is_accessor(name) && !call.args.is_empty() {
-            let zone_is_known = matches!(call.args[0].expr, Expr::Literal(_))
-                && Value::resolve(&at_the_epoch(call), &bare_context()).is_ok();
+            let zone_is_known = matches!(
+            &call.args[0].expr,
+            Expr::Literal(LiteralValue::String(zone)) if functions::is_time_zone(zone.inner())
+            ) && Value::resolve(&at_the_epoch(call), &bare_context()).is_ok();
             if !zone_is_known {
                 return error(
                     call.args[0].id,
@@ -329,9 +335,9 @@ impl Checker {
         } else if call.target.is_none()
             && call::is_function(name)
             && call.args.iter().all(|argument| matches!(argument.expr, Expr::Literal(_)))
-            && Value::resolve(part, &bare_context()).is_err()
+            && let Some(why) = failure(part.clone())
         {
-            return error(part.id, format!("this is not a valid {name}"));
+            return error(part.id, format!("this is not a valid {name}: {why}"));
         }
         Ok(())
     }
@@ -386,10 +392,19 @@ impl Checker {
     }
 }
 
+/// Evaluates a call without variables, and returns why it fails.
+fn failure(mut call: IdedExpr) -> Option<String> {
+    rewrite(&mut call);
+    Some(match Value::resolve(&call, &bare_context()).err()? {
+        ExecutionError::FunctionError { message, .. } => message,
+        other => other.to_string(),
+    })
+}
+
 fn too_expensive(steps: u64) -> String {
     format!(
         "can take {steps} steps, more than {}; use fewer loops, shorter strings or smaller regular \
-         expressions ([0-9] is smaller than \\d)",
+         expressions",
         limits::CONDITION_STEPS_MAX
     )
 }

@@ -6,12 +6,17 @@
 //! errors at run time (a missing metadata key, a division by zero, a panic in the crate) are
 //! returned as error values.
 //!
+//! Where the crate departs from the language definition of CEL, [`functions`] and [`re2`] correct it.
+//!
 //! This module does not know rules, or the effect of an error.
 
 mod call;
 mod check;
 mod error;
+mod functions;
 mod parse;
+mod re2;
+mod rewrite;
 mod shape;
 mod variables;
 
@@ -55,9 +60,10 @@ impl Condition {
                 ),
             });
         }
-        let (expression, source) = Source::parse(text)?;
+        let (mut expression, source) = Source::parse(text)?;
         let mut checker = Checker::new(steps_max);
         let checked = checker.root(&expression).map_err(|error| source.locate(error))?;
+        rewrite::rewrite(&mut expression);
         Ok(Self { expression, patterns: checker.into_patterns(), steps: checked })
     }
 
@@ -86,5 +92,7 @@ impl Condition {
     }
 }
 
+#[cfg(test)]
+mod definition_tests;
 #[cfg(test)]
 mod tests;

@@ -17,11 +17,11 @@ fn agent() -> Agent {
     Agent { model_name: Some("gpt-4".into()), metadata, ..fixtures::agent() }
 }
 
-fn compile(text: &str) -> Result<Condition, ConditionError> {
+pub(super) fn compile(text: &str) -> Result<Condition, ConditionError> {
     on_parser_stack(|| Condition::compile(text)).expect("the parser does not panic")
 }
 
-fn evaluate(condition: &Condition) -> Result<bool, String> {
+pub(super) fn evaluate(condition: &Condition) -> Result<bool, String> {
     let agent = agent();
     let scope = ["db.read".to_owned(), "secrets.*".to_owned()];
     let input = PolicyInput {

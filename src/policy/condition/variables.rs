@@ -8,16 +8,18 @@ use std::{
 use cel::{Context, Env, ExecutionError, Value, extractors::This};
 use chrono::DateTime;
 
-use super::{Patterns, call};
+use super::{Patterns, call, functions};
 use crate::policy::PolicyInput;
 
 /// CEL's own functions, except `matches`, which is replaced to use precompiled expressions.
 static ENVIRONMENT: LazyLock<Arc<Env>> =
     LazyLock::new(|| Arc::new(Env::default().with_optional_support(false).with_stdlib()));
 
-/// Returns a context with CEL's own functions and no variables.
+/// Returns a context with all functions except `matches`, and no variables.
 pub fn bare_context() -> Context<'static, 'static> {
-    Context::with_env(Arc::clone(&ENVIRONMENT))
+    let mut context = Context::with_env(Arc::clone(&ENVIRONMENT));
+    functions::add_to(&mut context);
+    context
 }
 
 /// The variables `agent`, `request` and `now` for one token request.

@@ -1,0 +1,146 @@
+//! The functions that the `cel` crate implements differently from the language definition
+//! (`doc/langdef.md` of cel-spec), as that document defines them.
+//!
+//! The crate cannot replace one of its functions, so these have names of their own, which no
+//! condition can spell. `rewrite` puts them into the syntax tree.
+
+use cel::{Context, ExecutionError, Value, extractors::This};
+use chrono::{DateTime, TimeDelta, Timelike};
+
+type Evaluated = Result<Value, ExecutionError>;
+
+/// A function of one operand: its name in conditions, its own name, and its code.
+type Replacement = (&'static str, &'static str, fn(Value) -> Evaluated);
+
+const REPLACEMENTS: [Replacement; 4] = [
+    ("duration", "@duration", duration),
+    ("timestamp", "@timestamp", timestamp),
+    ("double", "@double", double),
+    ("getMilliseconds", "@getMilliseconds", milliseconds),
+];
+
+/// The units of a duration in nanoseconds.
+const UNITS: [(&str, i128); 6] = [
+    ("h", 3_600_000_000_000),
+    ("m", 60_000_000_000),
+    ("s", 1_000_000_000),
+    ("ms", 1_000_000),
+    ("us", 1_000),
+    ("ns", 1),
+];
+
+/// Digits of a fraction that count. The others are far below a nanosecond in every unit.
+const FRACTION_DIGITS_MAX: usize = 18;
+
+/// The seconds of the years 1 to 9999, since the Unix epoch.
+const TIMESTAMP_SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
+
+/// Returns the name of the function that replaces `name` in a call with one operand.
+pub fn replacement(name: &str) -> Option<&'static str> {
+    REPLACEMENTS.iter().find(|(replaced, ..)| *replaced == name).map(|(_, own, _)| *own)
+}
+
+/// Adds the functions to `context`.
+pub fn add_to(context: &mut Context<'static, 'static>) {
+    for (_, name, function) in REPLACEMENTS {
+        // Fails only if the crate declares the name, which it does not.
+        let _ = context.add_function(name, move |This(operand): This<Value>| function(operand));
+    }
+}
+
+/// Converts a text only if all of it is a duration. The crate ignores the rest after a valid start.
+fn duration(operand: Value) -> Evaluated {
+    let Value::String(text) = operand else { return Ok(operand) };
+    let expected = "expected numbers with the units h, m, s, ms, us or ns, such as '1h30m', of \
+                    at most 292 years";
+    let nanoseconds = nanoseconds(&text).ok_or_else(|| failure("duration", expected))?;
+    Ok(Value::Duration(TimeDelta::nanoseconds(nanoseconds)))
+}
+
+fn nanoseconds(text: &str) -> Option<i64> {
+    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
+    if rest == "0" {
+        return Some(0);
+    }
+    let is_in_number = |c: char| c.is_ascii_digit() || c == '.';
+    let mut sum: i128 = 0;
+    loop {
+        let (number, after) = rest.split_at(rest.find(|c| !is_in_number(c))?);
+        let (unit, after) = after.split_at(after.find(is_in_number).unwrap_or(after.len()));
+        let (_, unit) = UNITS.iter().find(|(name, _)| *name == unit)?;
+        sum = sum.checked_add(times(number, *unit)?)?;
+        if after.is_empty() {
+            return i64::try_from(if text.starts_with('-') { -sum } else { sum }).ok();
+        }
+        rest = after;
+    }
+}
+
+/// Multiplies a decimal number by `unit`, without the rounding errors of a double.
+fn times(number: &str, unit: i128) -> Option<i128> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    if fraction.contains('.') {
+        return None;
+    }
+    let fraction = &fraction[..fraction.len().min(FRACTION_DIGITS_MAX)];
+    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    Some(digits.checked_mul(unit)? / 10_i128.pow(fraction.len() as u32))
+}
+
+/// Converts to a time in UTC. The crate keeps the offset of a text, and then returns local hours.
+fn timestamp(operand: Value) -> Evaluated {
+    let time = match operand {
+        Value::Int(seconds) => DateTime::from_timestamp(seconds, 0),
+        // The parser also accepts a space for the `T`, and a minus sign of Unicode.
+        Value::String(text) if text.is_ascii() && !text.contains(' ') => {
+            DateTime::parse_from_rfc3339(&text).ok().map(|time| time.to_utc())
+        }
+        Value::Timestamp(time) => Some(time.to_utc()),
+        _ => None,
+    };
+    // The timestamps of CEL have no leap seconds.
+    let time = time.filter(|time| {
+        TIMESTAMP_SECONDS.contains(&time.timestamp()) && time.nanosecond() < 1_000_000_000
+    });
+    let expected =
+        "expected an RFC 3339 time of the years 1 to 9999, such as '2026-07-01T14:00:00Z'";
+    time.map(|time| Value::Timestamp(time.into())).ok_or_else(|| failure("timestamp", expected))
+}
+
+/// Fails for a number beyond the range of a double. The crate returns infinity.
+fn double(operand: Value) -> Evaluated {
+    match operand {
+        Value::Int(whole) => Ok(Value::Float(whole as f64)),
+        Value::String(text) => {
+            let has_digits = text.contains(|c: char| c.is_ascii_digit());
+            let number = text.parse::<f64>().ok().filter(|it| it.is_finite() || !has_digits);
+            number
+                .map(Value::Float)
+                .ok_or_else(|| failure("double", "expected a number in its range"))
+        }
+        other => Ok(other),
+    }
+}
+
+/// Returns the milliseconds within the second. The crate converts a whole duration.
+fn milliseconds(operand: Value) -> Evaluated {
+    match operand {
+        Value::Duration(duration) => Ok(Value::Int(duration.num_milliseconds() % 1000)),
+        Value::Timestamp(time) => Ok(Value::Int(time.timestamp_subsec_millis().into())),
+        _ => Err(failure("getMilliseconds", "expected a timestamp or a duration")),
+    }
+}
+
+fn failure(function: &str, expected: &str) -> ExecutionError {
+    ExecutionError::function_error(function, expected)
+}
+
+/// Returns whether a time zone is a name, or an offset with two digits each for hours and minutes.
+/// The crate also accepts an empty name, and any number of digits.
+pub fn is_time_zone(text: &str) -> bool {
+    let is_pair = |digits: &str| digits.len() == 2 && digits.bytes().all(|it| it.is_ascii_digit());
+    match text.strip_prefix(['+', '-']).unwrap_or(text).split_once(':') {
+        Some((hours, minutes)) => is_pair(hours) && is_pair(minutes),
+        None => !text.is_empty(),
+    }
+}

@@ -1,0 +1,170 @@
+//! Translates a regular expression from the syntax of RE2, which CEL prescribes, to that of the `regex`
+//! crates.
+//!
+//! The two differ in `\d`, `\s`, `\w` and `\b`, which know only ASCII in RE2. Syntax that RE2 lacks, or
+//! reads in another way, is refused.
+
+use regex_syntax::ast::{
+    self, AssertionKind, Ast, ClassPerl, ClassPerlKind, ClassSetBinaryOp, ClassSetItem,
+    ClassUnicode, ClassUnicodeKind, Flag, HexLiteralKind, Literal, LiteralKind, Repetition,
+    RepetitionKind, RepetitionRange, Span, Visitor, parse::Parser,
+};
+
+/// The highest count of a repetition in RE2.
+const REPETITIONS_MAX: u32 = 1_000;
+
+/// Returns the expression that means for the `regex` crates what `text` means in RE2.
+///
+/// # Errors
+///
+/// The part of the text that is wrong.
+pub fn translate(text: &str) -> Result<String, String> {
+    let parsed = Parser::new()
+        .parse(text)
+        .map_err(|error| format!("this is not a regular expression: {}", error.kind()))?;
+    ast::visit(&parsed, Translator { text, copied: 0, translated: String::new() })
+}
+
+/// Copies the text from left to right, and replaces some of its parts.
+struct Translator<'a> {
+    text: &'a str,
+    /// The bytes of the text that are translated.
+    copied: usize,
+    translated: String,
+}
+
+type Checked = Result<(), String>;
+
+impl Translator<'_> {
+    fn part(&self, span: &Span) -> &str {
+        &self.text[span.start.offset..span.end.offset]
+    }
+
+    fn replace(&mut self, span: &Span, new: &str) {
+        self.translated += &self.text[self.copied..span.start.offset];
+        self.translated += new;
+        self.copied = span.end.offset;
+    }
+
+    fn require(&self, is_re2: bool, span: &Span, remedy: &str) -> Checked {
+        if is_re2 {
+            return Ok(());
+        }
+        let part = self.part(span);
+        Err(format!("`{part}` is not supported in the RE2 syntax of CEL; {remedy}"))
+    }
+
+    fn perl_class(&mut self, class: &ClassPerl) {
+        let members = match class.kind {
+            ClassPerlKind::Digit => "0-9",
+            ClassPerlKind::Space => r"\t\n\f\r ",
+            ClassPerlKind::Word => "0-9A-Za-z_",
+        };
+        let negation = if class.negated { "^" } else { "" };
+        self.replace(&class.span, &format!("[{negation}{members}]"));
+    }
+
+    fn unicode_class(&self, class: &ClassUnicode) -> Checked {
+        let is_re2 = !matches!(class.kind, ClassUnicodeKind::NamedValue { .. });
+        self.require(is_re2, &class.span, r"name a category or a script, as in \p{Greek}")
+    }
+
+    fn literal(&self, literal: &Literal) -> Checked {
+        let is_re2 = match &literal.kind {
+            LiteralKind::HexFixed(kind) | LiteralKind::HexBrace(kind) => *kind == HexLiteralKind::X,
+            _ => true,
+        };
+        self.require(is_re2, &literal.span, r"write \x{…}")
+    }
+
+    fn flags(&self, flags: &ast::Flags) -> Checked {
+        let others = [Flag::Unicode, Flag::CRLF, Flag::IgnoreWhitespace];
+        let is_re2 = others.into_iter().all(|flag| flags.flag_state(flag).is_none());
+        self.require(is_re2, &flags.span, "the flags are i, m, s and U")
+    }
+
+    fn repetition(&self, repetition: &Repetition) -> Checked {
+        let Repetition { span, op, ast, .. } = repetition;
+        let is_single = !matches!(**ast, Ast::Repetition(_));
+        self.require(is_single, span, "put the first repetition in parentheses")?;
+        let RepetitionKind::Range(
+            RepetitionRange::Exactly(count)
+            | RepetitionRange::AtLeast(count)
+            | RepetitionRange::Bounded(_, count),
+        ) = op.kind
+        else {
+            return Ok(());
+        };
+        // RE2 reads braces with a space or a leading zero as plain text.
+        let mut numbers = self.part(&op.span).split(['{', ',', '}', '?']);
+        let is_plain =
+            |it: &str| it.is_empty() || it.parse::<u32>().is_ok_and(|n| n.to_string() == it);
+        let is_re2 = count <= REPETITIONS_MAX && numbers.all(is_plain);
+        self.require(
+            is_re2,
+            &op.span,
+            "write counts of at most 1000, without spaces or leading zeros",
+        )
+    }
+
+    /// Refuses a class that begins with a range from `-` or `]`, which the crates read as three
+    /// characters.
+    fn bracketed_class(&self, span: &Span) -> Checked {
+        let members = &self.part(span)[1..];
+        let members = members.strip_prefix('^').unwrap_or(members);
+        let after_dash = members.strip_prefix("--").or_else(|| members.strip_prefix("]-"));
+        self.require(after_dash.is_none_or(|rest| rest == "]"), span, ESCAPE)
+    }
+}
+
+const ESCAPE: &str = r"in a class, write \[, \], \-, \& and \~ for these characters";
+
+impl Visitor for Translator<'_> {
+    type Output = String;
+    type Err = String;
+
+    fn finish(self) -> Result<String, String> {
+        Ok(self.translated + &self.text[self.copied..])
+    }
+
+    fn visit_pre(&mut self, part: &Ast) -> Checked {
+        match part {
+            Ast::ClassPerl(class) => self.perl_class(class),
+            Ast::Assertion(assertion) => match assertion.kind {
+                AssertionKind::WordBoundary => self.replace(&assertion.span, r"(?-u:\b)"),
+                AssertionKind::NotWordBoundary => self.replace(&assertion.span, r"(?-u:\B)"),
+                AssertionKind::StartLine
+                | AssertionKind::EndLine
+                | AssertionKind::StartText
+                | AssertionKind::EndText => {}
+                _ => self.require(false, &assertion.span, r"write \b, or < and > without \")?,
+            },
+            Ast::Flags(set) => self.flags(&set.flags)?,
+            Ast::Group(group) => group.flags().map_or(Ok(()), |flags| self.flags(flags))?,
+            Ast::Literal(literal) => self.literal(literal)?,
+            Ast::ClassUnicode(class) => self.unicode_class(class)?,
+            Ast::ClassBracketed(class) => self.bracketed_class(&class.span)?,
+            Ast::Repetition(repetition) => self.repetition(repetition)?,
+            Ast::Empty(_) | Ast::Dot(_) | Ast::Alternation(_) | Ast::Concat(_) => {}
+        }
+        Ok(())
+    }
+
+    fn visit_class_set_item_pre(&mut self, item: &ClassSetItem) -> Checked {
+        match item {
+            ClassSetItem::Perl(class) => self.perl_class(class),
+            ClassSetItem::Bracketed(class) => self.require(false, &class.span, ESCAPE)?,
+            ClassSetItem::Unicode(class) => self.unicode_class(class)?,
+            ClassSetItem::Literal(literal) => self.literal(literal)?,
+            ClassSetItem::Range(range) => {
+                self.literal(&range.start).and(self.literal(&range.end))?
+            }
+            ClassSetItem::Empty(_) | ClassSetItem::Ascii(_) | ClassSetItem::Union(_) => {}
+        }
+        Ok(())
+    }
+
+    fn visit_class_set_binary_op_pre(&mut self, operation: &ClassSetBinaryOp) -> Checked {
+        self.require(false, &operation.span, ESCAPE)
+    }
+}

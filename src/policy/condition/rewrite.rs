@@ -1,0 +1,78 @@
+//! Prepares a checked syntax tree for evaluation.
+//!
+//! Calls get the functions that follow the language definition. A URL that is compared with
+//! `request.target_service` gets the normal form, which that field has: otherwise, a rule with another
+//! spelling would silently match nothing.
+
+use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
+
+use super::functions;
+use crate::token::target::{normalised, normalised_pattern};
+
+/// Rewrites a part and all parts below it.
+pub fn rewrite(part: &mut IdedExpr) {
+    match &mut part.expr {
+        Expr::Call(call) => {
+            call.target.as_deref_mut().into_iter().chain(&mut call.args).for_each(rewrite);
+            let has_one_operand = usize::from(call.target.is_some()) + call.args.len() == 1;
+            if let Some(own) = functions::replacement(&call.func_name).filter(|_| has_one_operand) {
+                own.clone_into(&mut call.func_name);
+            }
+            normalise_urls(call);
+        }
+        Expr::Comprehension(of) => {
+            rewrite(&mut of.iter_range);
+            rewrite(&mut of.loop_step);
+        }
+        Expr::List(list) => list.elements.iter_mut().for_each(rewrite),
+        Expr::Select(select) => rewrite(&mut select.operand),
+        Expr::Literal(_) | Expr::Ident(_) | Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => {}
+    }
+}
+
+fn normalise_urls(call: &mut CallExpr) {
+    match (call.func_name.as_str(), call.target.as_deref_mut(), call.args.as_mut_slice()) {
+        (operators::EQUALS | operators::NOT_EQUALS | operators::IN, None, operands)
+            if operands.iter().any(is_target) =>
+        {
+            operands.iter_mut().for_each(normalise_literals);
+        }
+        ("startsWith", Some(target), [start]) if is_target(target) => {
+            normalise_start(target, start)
+        }
+        _ => {}
+    }
+}
+
+fn normalise_literals(part: &mut IdedExpr) {
+    match &mut part.expr {
+        Expr::Literal(LiteralValue::String(text)) => {
+            *text = normalised(text.inner()).into_owned().into();
+        }
+        Expr::List(list) => list.elements.iter_mut().for_each(normalise_literals),
+        _ => {}
+    }
+}
+
+/// Rewrites `target.startsWith(start)`.
+fn normalise_start(target: &mut IdedExpr, start: &mut IdedExpr) {
+    let Expr::Literal(LiteralValue::String(text)) = &mut start.expr else { return };
+    // The star stands for the rest of the URL, so that the end of the text stays as it is.
+    let whole = format!("{}*", text.inner());
+    let form = normalised_pattern(&whole);
+    let Some(normal) = form.strip_suffix('*') else { return };
+    let path = normal.split_once("://").and_then(|(_, rest)| rest.split_once('/'));
+    if matches!(path, Some((_, ""))) {
+        // `https://host` is the normal form of `https://host/`, which has this start.
+        let slash = IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::String("/".into())) };
+        let (func_name, args) = (operators::ADD.to_owned(), vec![target.clone(), slash]);
+        target.expr = Expr::Call(CallExpr { func_name, target: None, args });
+    }
+    *text = normal.to_owned().into();
+}
+
+fn is_target(part: &IdedExpr) -> bool {
+    let Expr::Select(select) = &part.expr else { return false };
+    select.field == "target_service"
+        && matches!(&select.operand.expr, Expr::Ident(name) if name == "request")
+}

@@ -1,0 +1,144 @@
+//! The one form in which the URLs of services are compared: by verification, by policies, and among
+//! registered resources.
+//!
+//! A token keeps the spelling that its service expects. Two spellings name the same service if their
+//! normal forms are equal (RFC 3986, sections 6.2.2 and 6.2.3). A name that is no URL is its own
+//! normal form.
+
+use std::{borrow::Cow, fmt::Write};
+
+use url::Url;
+
+/// Returns the normal form of a target.
+///
+/// Scheme and host are in lower case, and an international host is in its `xn--` form. The form has
+/// no dot at the end of the host, no default port, no `.` or `..` segments, no empty query, no lone
+/// `/` as its path, and no user in a URL of the web. Only characters that need it are
+/// percent-encoded, with upper-case digits.
+pub fn normalised(target: &str) -> Cow<'_, str> {
+    match target.contains(':').then(|| Url::parse(target)) {
+        Some(Ok(url)) => normal_form(&url).into(),
+        Some(Err(_)) | None => target.into(),
+    }
+}
+
+/// Returns whether two targets name the same service.
+pub fn is_same(one: &str, other: &str) -> bool {
+    one == other || normalised(one) == normalised(other)
+}
+
+/// Returns a pattern of targets, in which `*` is any text, as it matches their normal forms.
+pub fn normalised_pattern(pattern: &str) -> Cow<'_, str> {
+    match pattern.split_once("://") {
+        // A star in the scheme or the port makes the pattern no URL.
+        Some((scheme, rest)) if Url::parse(pattern).is_err() => {
+            let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+            let origin = format!("{scheme}://{authority}").to_ascii_lowercase();
+            (origin + &with_normal_escapes(path)).into()
+        }
+        Some(_) | None => normalised(pattern),
+    }
+}
+
+fn normal_form(url: &Url) -> String {
+    let mut form = format!("{}:", url.scheme());
+    if url.has_authority() {
+        form += "//";
+        let user = url.authority().rsplit_once('@').filter(|_| !url.is_special());
+        if let Some((user, _)) = user {
+            form += &with_normal_escapes(user);
+            form.push('@');
+        }
+        // The parser decodes the host and changes its case only for the schemes of the web.
+        let host = with_normal_escapes(url.host_str().unwrap_or_default()).to_ascii_lowercase();
+        form += host.trim_end_matches('.');
+        if let Some(port) = url.port() {
+            let _ = write!(form, ":{port}");
+        }
+    }
+    let mut rest = url.path().to_owned();
+    if url.scheme() == "urn" {
+        // RFC 8141, section 3.1.
+        let namespace = rest.find(':').unwrap_or(0);
+        rest[..namespace].make_ascii_lowercase();
+    }
+    for (mark, part) in [('?', url.query()), ('#', url.fragment())] {
+        if let Some(part) = part.filter(|part| !part.is_empty()) {
+            rest.push(mark);
+            rest += part;
+        }
+    }
+    if rest != "/" || !url.has_host() {
+        form += &with_normal_escapes(&rest);
+    }
+    form
+}
+
+/// Decodes the unreserved characters, and writes every other escape with upper-case digits. A `%`
+/// that begins no escape becomes one, so that decoding cannot create a new escape.
+fn with_normal_escapes(text: &str) -> String {
+    let mut pieces = text.split('%');
+    let mut normal = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let digits = piece.get(..2).filter(|it| it.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let (byte, rest) = match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
+            Some(byte) => (byte, &piece[2..]),
+            None => (b'%', piece),
+        };
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            normal.push(byte.into());
+        } else {
+            let _ = write!(normal, "%{byte:02X}");
+        }
+        normal += rest;
+    }
+    normal
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_spelling_of_a_url_has_the_same_normal_form() {
+        for (spelling, form) in [
+            ("HTTPS://Bank.example:443/", "https://bank.example"),
+            ("https://bank.example./?", "https://bank.example"),
+            ("https://good.example:x@bank.example/mcp", "https://bank.example/mcp"),
+            ("https://%62ank.example/%6dcp/%2f%7e", "https://bank.example/mcp/%2F~"),
+            ("https://bank.example/a/%2E%2e/./mcp", "https://bank.example/mcp"),
+            ("https://bank.example/%%32e", "https://bank.example/%252e"),
+            (r" https:\\bank.example\mcp", "https://bank.example/mcp"),
+            ("https://B\u{e4}nk\u{3002}example/\u{e4}", "https://xn--bnk-qla.example/%C3%A4"),
+            ("http://0x7f.1:8000", "http://127.0.0.1:8000"),
+            ("http://[0:0::1]:80/", "http://[::1]"),
+            ("grpc://Reader@%42ank.example./", "grpc://Reader@bank.example"),
+            ("URN:Example:Files", "urn:example:Files"),
+            ("Payments", "Payments"),
+        ] {
+            assert_eq!(normalised(spelling), form, "{spelling}");
+            assert_eq!(normalised(form), form, "a normal form is its own");
+        }
+    }
+
+    #[test]
+    fn different_services_stay_different() {
+        for other in ["/MCP", "/mcp/", "//mcp", "/mcp?a", "/mcp#a", ":8443/mcp", "%2Fmcp"] {
+            let other = format!("https://bank.example{other}");
+            assert!(!is_same("https://bank.example/mcp", &other), "{other}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_keeps_its_stars() {
+        for (pattern, form) in [
+            ("HTTPS://*.Bank.example.:443/%41*", "https://*.bank.example/A*"),
+            ("https://Bank.example*", "https://bank.example*"),
+            ("*://Bank.example/A*", "*://bank.example/A*"),
+            ("https://Bank.example:*/%41", "https://bank.example:*/A"),
+            ("Pay*", "Pay*"),
+        ] {
+            assert_eq!(normalised_pattern(pattern), form, "{pattern}");
+        }
+    }
+}
