@@ -58,6 +58,7 @@ fn set(size: usize, rule: impl Fn(usize) -> RuleDraft) -> PolicySet {
                 steps: checked.steps,
                 is_active: true,
                 created_at: 0,
+                revision: 1,
                 updated_at: 0,
             }))
         })

@@ -176,6 +176,10 @@ pub const ITEM_MAX_BYTES: usize = 256 * 1024;
 pub const POLICIES_PER_TENANT_MAX: usize = 1_000;
 /// Largest policy, in its encoded form.
 pub const POLICY_MAX_BYTES: usize = 64 * 1024;
+/// Most changes of policies in one request.
+pub const POLICY_CHANGES_MAX: usize = 1_000;
+/// Largest total size of the policies that one request changes, in their encoded form.
+pub const POLICY_CHANGES_MAX_BYTES: usize = 512 * 1024;
 /// Most rules in one policy.
 pub const RULES_MAX: usize = 100;
 /// Highest priority of a policy.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::{
     actors::{CommandError, ProposalResult, RequestContext},
     domain::{
-        Actor, ChangePlan, DefaultEffect, Environment, OperatorKeyId, OrgId, Permissions, Plan,
+        Actor, ChangePlan, Environment, OperatorKeyId, OrgId, Permissions, Plan,
         ReplaceOperatorKey, SetOperatorPlans, SetPlans,
     },
     mint,
@@ -110,7 +110,7 @@ pub async fn development(
         None => {
             let plan = plan.unwrap_or(default_plan).to_owned();
             let name = "development".to_owned();
-            let create = requests.create_organization(context(), name, DefaultEffect::Allow, plan);
+            let create = requests.create_organization(context(), name, plan);
             when_ready(create).await?
         }
     };

@@ -36,6 +36,8 @@ export function ActionForm<T>(props: {
   action: (values: Values) => Action<T>;
   done?: (result: T) => void;
   children?: ReactNode;
+  /** Renders a part after the form that depends on its present values. */
+  beside?: (values: Values) => ReactNode;
 }) {
   const initial = Object.fromEntries(props.fields.map(({ name, initial }) => [name, initial ?? ""]));
   const [texts, setTexts] = useState<Record<string, string>>(initial);
@@ -46,7 +48,7 @@ export function ActionForm<T>(props: {
     mutation.mutate(props.action(values));
   };
   const errors = mutation.error instanceof ApiError ? (mutation.error.problem.errors ?? []) : [];
-  return (
+  const form = (
     <form onSubmit={submit}>
       {props.fields.map((field) => (
         <Labelled
@@ -66,6 +68,13 @@ export function ActionForm<T>(props: {
         </button>
       </div>
     </form>
+  );
+  if (!props.beside) return form;
+  return (
+    <div className="beside">
+      {form}
+      {props.beside(values)}
+    </div>
   );
 }
 

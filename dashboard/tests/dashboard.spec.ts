@@ -104,6 +104,12 @@ test("a policy is written, simulated and switched off", async ({ page, node, api
   await dialog.getByLabel("Rules").fill('[{"effect": "never"}]');
   await expect(dialog.getByText("rule 1: effect must be one of")).toBeVisible();
   await dialog.getByLabel("Rules").fill('[{"effect": "deny", "scopes": ["ledger.write"]}]');
+  await dialog.getByLabel("Agent id").fill(agent.id ?? "");
+  await dialog.getByLabel("Scopes").fill("ledger.write");
+  await dialog.getByRole("button", { name: "Simulate" }).click();
+  await expect(dialog.getByRole("status")).toContainText("no writes, rule 1: deny");
+  await dialog.getByLabel("Priority").fill("7");
+  await expect(dialog.getByRole("status")).toBeHidden();
   await dialog.getByRole("button", { name: "Create" }).click();
   await expect(dialog).toBeHidden();
 

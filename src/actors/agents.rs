@@ -38,7 +38,7 @@ pub enum TokenAnswer {
     Issued(IssuedToken),
     /// The token needs this approval.
     Pending(Arc<Approval>),
-    /// This rule denies the token; without a rule, the organisation's default effect.
+    /// This rule denies the token; without a rule, the default.
     Denied(Option<RuleRef>),
     /// This throttle denies the token.
     Throttled(Throttled),
@@ -151,7 +151,8 @@ impl AgentsState {
         let AgentsMessage { permit, context, request, .. } = message;
         let proposals = &self.node.proposals;
         let now_ms = || proposals.now_ms();
-        let evaluation = self.policies.evaluate(request.to_policy_request(), now_ms).await?;
+        let evaluation =
+            self.policies.evaluate(request.to_policy_request(context.actor), now_ms).await?;
         let _turn = self.queue.turn(permit).await?;
         let is_granted = match evaluation.result.decision {
             PolicyDecision::Allow(_) => true,

@@ -2,8 +2,8 @@
 
 use crate::{
     domain::{
-        AgentId, ApprovalId, ClientAuth, GrantType, Lineage, Refusal, Seconds, SignedRequest,
-        SigningKeyId, Tenant, TokenId, TokenSource,
+        Actor, AgentId, ApprovalId, ClientAuth, GrantType, Lineage, Refusal, Seconds,
+        SignedRequest, SigningKeyId, Tenant, TokenId, TokenSource,
     },
     policy::RequestOrigin,
     token,
@@ -105,8 +105,15 @@ impl NewToken {
         }
     }
 
-    /// Returns the part of the request that policies can see.
-    pub(super) fn to_policy_request(&self) -> TokenRequest {
+    /// Returns whether the token would get its authority from another token, or from a person.
+    pub fn is_derived(&self) -> bool {
+        self.source
+            .as_ref()
+            .is_some_and(|it| it.source.parent.is_some() || it.source.person.is_some())
+    }
+
+    /// Returns the part of the request of `requester` that policies can see.
+    pub(super) fn to_policy_request(&self, requester: Actor) -> TokenRequest {
         TokenRequest {
             tenant: self.tenant,
             agent: self.agent,
@@ -115,6 +122,7 @@ impl NewToken {
             target_service: self.target_service.clone(),
             intent: self.intent.clone(),
             signed: self.signed.is_some(),
+            is_for_itself: matches!(requester, Actor::Agent(_)) && !self.is_derived(),
             origin: match &self.source {
                 Some(source) => source.to_policy(),
                 None => RequestOrigin {

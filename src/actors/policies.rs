@@ -7,7 +7,10 @@
 //! it. The same threads compile policies and check new rules. The core makes the final decision,
 //! and refuses an evaluation whose policies have changed.
 
+mod drafts;
+
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     io,
     ops::Bound,
@@ -27,8 +30,8 @@ use super::{
 use crate::{
     clock,
     domain::{
-        Agent, AgentId, CheckedRules, DefaultEffect, Evaluation, Millis, OrgId, Policy, PolicyId,
-        PolicyResult, Refusal, ResourceKind, Tenant,
+        Agent, AgentId, ApplyPolicies, CheckedRules, DefaultEffect, Evaluation, Millis, OrgId,
+        Policy, PolicyId, PolicyResult, Refusal, ResourceKind, Tenant,
     },
     fair::{Capacity, Limiter, Permit},
     limits,
@@ -36,6 +39,7 @@ use crate::{
         self, CompiledPolicy, Explanation, FieldFault, PolicyInput, PolicySet, RequestOrigin,
         RuleDraft,
     },
+    token::target,
     verify::{View, Views},
 };
 
@@ -56,6 +60,8 @@ pub struct TokenRequest {
     pub intent: Option<String>,
     /// Whether the agent signed the request.
     pub signed: bool,
+    /// Whether the agent itself asks, and neither exchanges a token nor acts for a person.
+    pub is_for_itself: bool,
     /// How the request arrived, and on whose behalf.
     pub origin: RequestOrigin,
 }
@@ -141,22 +147,26 @@ impl Policies {
         Ok(Evaluation { result, at: now_ms(), ..evaluation })
     }
 
-    /// Evaluates the tenant's policies, lists the rules that match, and converts the result with
-    /// `show`. Many rules can match, so `show` runs on a policy thread too.
+    /// Evaluates the tenant's policies as they would be after `changes`, lists the rules that match,
+    /// and converts the result with `show`. Many rules can match, so `show` runs on a policy thread too.
     ///
     /// # Errors
     ///
-    /// As `Policies::evaluate`.
+    /// As `Policies::evaluate`, and the refusal of the changes.
     pub async fn explain<T: Send + 'static>(
         &self,
         request: TokenRequest,
+        changes: ApplyPolicies,
         show: impl FnOnce(&Explained) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
         let resolved = self.resolve(request)?;
         let org = resolved.request.tenant.org;
-        let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.agent));
-        let explanation = self.request_evaluation(resolved, true).await?;
-        let explained = Explained { explanation, view, agent };
+        let explained = if changes.0.is_empty() {
+            let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.agent));
+            Explained { explanation: self.request_evaluation(resolved, true).await?, view, agent }
+        } else {
+            self.explain_draft(resolved, changes).await?
+        };
         let _permit = self.resources.limiter.enter(org)?;
         let cost = 1 + explained.explanation.matched.len() as u64 / limits::RULES_MAX as u64;
         self.resources.threads.run(org, cost, move || show(&explained)).await
@@ -180,15 +190,31 @@ impl Policies {
         checked.await?.map_err(CheckError::Faults)
     }
 
-    fn resolve(&self, request: TokenRequest) -> Result<ResolvedRequest, CommandError> {
+    fn resolve(&self, mut request: TokenRequest) -> Result<ResolvedRequest, CommandError> {
         let view = self.resources.views.load_full();
         let state = &view.state;
         let not_found = |kind| CommandError::Refused(Refusal::NotFound(kind));
         let agent = state.agents.get(&request.agent);
         let agent = agent.filter(|agent| agent.tenant == request.tenant).cloned();
         let agent = agent.ok_or(not_found(ResourceKind::Agent(())))?;
-        let org = state.organizations.get(&request.tenant.org);
-        let default = org.ok_or(not_found(ResourceKind::Organization(())))?.default_effect;
+        let client = state.agents.clients.get(&agent.id);
+        let has_allowed_scope = client.is_some_and(|client| client.allowed_scope.is_some());
+        // Otherwise, whoever has the key of any agent could choose its rights.
+        let default = match request.is_for_itself && !has_allowed_scope {
+            true => DefaultEffect::Deny,
+            false => state.organizations.settings(request.tenant).default_effect,
+        };
+        if let Cow::Owned(normal) = target::normalised(&request.target_service) {
+            // The cost of a condition is calculated for a target of this size.
+            if normal.len() > size_of::<char>() * limits::TARGET_SERVICE_MAX_CHARS {
+                let message = "is too long once it is percent-encoded; use a shorter URL".into();
+                return Err(CommandError::Refused(Refusal::Invalid((
+                    "target_service".into(),
+                    message,
+                ))));
+            }
+            request.target_service = normal;
+        }
         Ok(ResolvedRequest { request, agent, default, view })
     }
 

@@ -86,18 +86,22 @@ impl Actor for UpkeepActor {
         if !state.node.can_serve() {
             return Ok(());
         }
+        // The command exists only from this version on.
+        if state.operator_plans_are_due && state.node.views.load().state.version >= Version::V2 {
+            match state.set_operator_plans().await {
+                Ok(()) => state.operator_plans_are_due = false,
+                Err(error) => {
+                    // The plans wait: otherwise, tenants could choose a new one that is for operators.
+                    warn!(%error, "the configured plans and their self_service do not apply yet");
+                    return Ok(());
+                }
+            }
+        }
         // Only once after a start. Otherwise nodes with different plans would overwrite each other.
         if state.plans_are_due {
             match state.set_plans().await {
                 Ok(()) => state.plans_are_due = false,
                 Err(error) => warn!(%error, "the configured plans do not apply yet"),
-            }
-        }
-        // The command exists only from this version on.
-        if state.operator_plans_are_due && state.node.views.load().state.version >= Version::V2 {
-            match state.set_operator_plans().await {
-                Ok(()) => state.operator_plans_are_due = false,
-                Err(error) => warn!(%error, "self_service of the plans does not apply yet"),
             }
         }
         if state.rounds.is_multiple_of(ROUNDS_PER_REPORT)

@@ -162,6 +162,10 @@ impl From<Refusal> for Problem {
                      evaluate; use fewer conditions and patterns, or deactivate a policy"
                 ),
             ),
+            Refusal::PolicyChanged(id) => Code::POLICY_CHANGED.problem(format!(
+                "The policy {id} was changed or deleted since you read it. No change was made. Read \
+                 the policies again, and repeat the request if it still makes sense."
+            )),
             Refusal::WebhookDisabled(()) => Code::WEBHOOK_DISABLED.problem(
                 "The webhook is disabled, so nothing is sent to it. Enable it first: PATCH it with \
                  {\"enabled\": true}.",
@@ -362,7 +366,9 @@ pub fn policy_denied(rule: Option<RuleRef>) -> Problem {
              shows the rules that match."
         ),
         None => {
-            "No policy allows this token, and the default of the organisation is to deny.".into()
+            "No policy allows this token, and the default_effect of the environment is deny. Add \
+             an allow rule that covers the request."
+                .into()
         }
     };
     Code::POLICY_DENIED.problem(detail).with(rule.map(|rule| Extension::Policy(rule.policy)))

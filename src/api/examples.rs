@@ -45,6 +45,13 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "rules": [{"effect": "deny", "owners": ["sales"], "scopes": ["db.write"]}],
         }),
         "updatePolicy" => json!({"description": "Sales only reads the database"}),
+        "applyPolicies" => json!({
+            "changes": [{"action": "create", "policy": {
+                "name": "no exports", "rules": [{"effect": "deny", "scopes": ["db.export"]}],
+            }}],
+            "dry_run": true,
+        }),
+        "updateSettings" => json!({"default_effect": "allow"}),
         "createApiKey" => json!({
             "name": "issues tokens", "environment": "live",
             "permissions": ["agents:read", "tokens:issue"],

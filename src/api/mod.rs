@@ -57,6 +57,7 @@ mod schema;
 mod series;
 mod serving;
 mod session;
+mod settings;
 mod shedding;
 mod signature_checks;
 mod signed;
@@ -140,6 +141,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(tokens::router())
         .merge(verify)
         .merge(policies::router())
+        .merge(settings::router())
         .merge(approvals::router())
         .merge(audit::router())
         .merge(api_keys::router())

@@ -389,7 +389,7 @@ fn is_creating(path: &str, method: &str, operation: &Value) -> bool {
     let rotates = ["rotate-key", "rotate", "rotate-secret"]
         .iter()
         .any(|end| path.ends_with(&format!("{{id}}/{end}")));
-    method == "post" && (creates || rotates)
+    method == "post" && (creates || rotates || path == "/v1/policies/apply")
 }
 
 /// Routes that create a resource with a plan limit.
@@ -486,7 +486,7 @@ fn error_statuses(path: &str, method: &str, access: &Access, operation: &Value) 
     if path.contains('{') || is_write || has_body && !access.is_public() {
         statuses.push(404);
     }
-    if is_write {
+    if is_write || path.ends_with("/simulate") {
         statuses.extend([409, 413, 415, 429]);
     }
     if path == "/v1/domains/{id}/verify" || path.ends_with("/test") {

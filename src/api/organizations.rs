@@ -19,8 +19,8 @@ use super::{
     },
 };
 use crate::domain::{
-    ChangePlan, DefaultEffect, DeleteOrganization, OrgId, Permission, RequireResources,
-    RestrictOrganization, Restrictions, State, UpdateOrganization,
+    ChangePlan, DeleteOrganization, OrgId, Permission, RestrictOrganization, Restrictions, State,
+    UpdateOrganization,
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -39,11 +39,10 @@ pub(super) fn router() -> OpenApiRouter<App> {
     security(("operator_key" = [])),
 )]
 async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Written<Organization> {
-    let CreateOrganization { name, default_effect, plan } = body;
-    let effect = default_effect.unwrap_or(DefaultEffect::Allow);
+    let CreateOrganization { name, plan } = body;
     let (context, app) = (operator.idempotent_context(), &operator.app);
     let plan = plan.unwrap_or_else(|| app.default_plan.to_string());
-    let completed = app.requests.create_organization(context, name, effect, plan).await?;
+    let completed = app.requests.create_organization(context, name, plan).await?;
     Ok(Reply::created(completed.map(|new| Organization::new(&new, Restrictions::default()))))
 }
 
@@ -103,26 +102,13 @@ async fn update(
     Id(id): Id<OrgId>,
     Json(body): Json<PatchOrganization>,
 ) -> Written<Organization> {
-    let PatchOrganization {
-        name,
-        default_effect,
-        suspended,
-        verify_requires_target,
-        registered_resources_only,
-        plan,
-    } = body;
-    let update = UpdateOrganization { id, name, default_effect };
-    let completed = match (plan, registered_resources_only) {
-        (Some(plan), _) => operator.propose(ChangePlan { org: id, plan }).await,
-        (None, Some(required)) => operator.propose(RequireResources { id, required }).await,
+    let PatchOrganization { name, suspended, plan } = body;
+    let update = UpdateOrganization { id, name };
+    let completed = match plan {
+        Some(plan) => operator.propose(ChangePlan { org: id, plan }).await,
         // A cluster at an older level accepts only this command.
-        (None, None) if suspended.or(verify_requires_target).is_none() => {
-            operator.propose(update).await
-        }
-        (None, None) => {
-            let restrict = RestrictOrganization { update, suspended, verify_requires_target };
-            operator.propose(restrict).await
-        }
+        None if suspended.is_none() => operator.propose(update).await,
+        None => operator.propose(RestrictOrganization { update, suspended }).await,
     }?;
     let view = operator.app.views.without_lease();
     Ok(Reply::ok(completed.map(|organization| Organization::of(&organization, &view.state))))

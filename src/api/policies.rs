@@ -12,6 +12,8 @@ use super::{
     auth::{Caller, perm},
     body::Json,
     budget::ChangesNothing,
+    catch_up::catch_up,
+    client::Client,
     oauth::issuer_of,
     pagination::{List, Page},
     problem::{FieldError, Problem, internal_error},
@@ -21,13 +23,14 @@ use super::{
     wire::{
         Deleted,
         policy::{CreatePolicy, PatchPolicy, Policy, PolicyFilter},
+        policy_change::{AppliedChanges, ApplyPolicies},
         simulation::{Simulate, SimulatedRequest, Simulation},
     },
 };
 use crate::{
     actors::{CheckError, Explained},
     clock,
-    domain::{self, DeletePolicy, PolicyId, State, UpdatePolicy},
+    domain::{self, DeletePolicy, PolicyId, State},
     limits,
     policy::FieldFault,
 };
@@ -35,6 +38,7 @@ use crate::{
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(create, list))
+        .routes(routes!(apply))
         .routes(routes!(simulate))
         .routes(routes!(get, update, delete))
 }
@@ -68,13 +72,8 @@ async fn create(
     Json(body): Json<CreatePolicy>,
 ) -> Written<Policy> {
     caller.check_unread_answers()?;
-    let CreatePolicy { name, description, priority, rules, is_active } = body;
-    let priority = priority.unwrap_or(limits::PRIORITY_DEFAULT);
-    let is_active = is_active.unwrap_or(true);
-    let create =
-        |id, rules| domain::CreatePolicy { id, name, description, priority, rules, is_active };
     let context = caller.idempotent_context();
-    let completed = caller.app.requests.create_policy(context, rules, create).await?;
+    let completed = caller.app.requests.create_policy(context, body.into()).await?;
     Ok(Reply::created(completed.map(|policy| policy.as_ref().into())))
 }
 
@@ -134,9 +133,7 @@ async fn update(
     Json(body): Json<PatchPolicy>,
 ) -> Written<Policy> {
     caller.check_unread_answers()?;
-    let PatchPolicy { name, description, priority, rules, is_active } = body;
-    let update = |rules| UpdatePolicy { id, name, description, priority, rules, is_active };
-    let completed = caller.app.requests.update_policy(caller.context(), rules, update).await?;
+    let completed = caller.app.requests.update_policy(caller.context(), id, body.into()).await?;
     Ok(Reply::ok(completed.map(|policy| policy.as_ref().into())))
 }
 
@@ -154,11 +151,42 @@ async fn delete(caller: Caller<perm::PoliciesWrite>, Id(id): Id<PolicyId>) -> Wr
     Ok(Reply::deleted(caller.propose(DeletePolicy(id)).await?, id))
 }
 
+/// Change several policies
+///
+/// Creates, updates and deletes policies in one step: either all changes take effect, or none does.
+/// No token request sees only some of them. With `dry_run`, nothing is changed, and the request
+/// fails whenever the real one would.
+///
+/// Fails with 409 `policy_changed` if a policy no longer has the `revision` that its change names,
+/// with 404 `not_found` if a change without a revision names an unknown policy, and with 422
+/// `validation_failed` if a change is invalid.
+#[utoipa::path(
+    post, path = "/policies/apply", tag = "Policies", operation_id = "applyPolicies",
+    responses((status = 200, description = "The changes are made, or possible.", body = AppliedChanges)),
+    security(("api_key" = ["policies:write"])),
+)]
+async fn apply(
+    caller: Caller<perm::PoliciesWrite>,
+    Json(body): Json<ApplyPolicies>,
+) -> Written<AppliedChanges> {
+    caller.check_unread_answers()?;
+    let (app, dry_run) = (&caller.app, body.dry_run.unwrap_or(false));
+    let changes = app.requests.check_changes(caller.org(), body.changes).await?;
+    let completed = if dry_run {
+        // The real request would be decided after every earlier write.
+        catch_up(app, Client::Organization(caller.org())).await?;
+        app.policies.rehearse(caller.context(), changes).await?
+    } else {
+        app.requests.propose(caller.idempotent_context(), changes).await?
+    };
+    Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run))))
+}
+
 /// Simulate a decision
 ///
 /// Evaluates a token request without issuing a token. Returns the decision, the rule that
 /// determines it, and all matching rules. A simulation does not change any data and does not count
-/// towards throttles.
+/// towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
 ///
 /// Fails with 404 `not_found` if the environment has no such agent, and with 422
 /// `validation_failed` if the scopes would make the token longer than 8 KiB.
@@ -174,13 +202,18 @@ async fn simulate(
 ) -> Answer<Response> {
     let app = &caller.app;
     let issuer = issuer_of(app, caller.tenant());
-    let request = body.into_request(caller.tenant(), &issuer, clock::now_ms() / 1000)?;
+    let (request, changes) = body.into_request(caller.tenant(), &issuer, clock::now_ms() / 1000)?;
     caller.find_agent(request.agent).await?;
+    let changes = app.requests.check_changes(caller.org(), changes).await?;
+    if !changes.0.is_empty() {
+        // The changes can name a policy that another node has just written.
+        catch_up(app, Client::Organization(caller.org())).await?;
+    }
     let show = |explained: &Explained| {
         let at = clock::now_ms().max(explained.view.state.clock);
         serde_json::to_vec(&Simulation::new(explained, at))
     };
-    let shown = app.policies.explain(request, show).await?.map_err(|error| {
+    let shown = app.policies.explain(request, changes, show).await?.map_err(|error| {
         tracing::error!(%error, "cannot write a simulation as JSON: this is an error in AuthRAI");
         internal_error()
     })?;

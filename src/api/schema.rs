@@ -313,6 +313,8 @@ schemas! {
     Per(Word) = words(domain::Per::ALL.map(domain::Per::as_str));
     /// The priority of a rule. The highest decides.
     Priority(u16) = integer(0, limits::PRIORITY_MAX.into());
+    /// The revision of a policy.
+    Revision(u64) = integer(1, limits::JSON_INTEGER_MAX);
     /// The number of tokens that a throttle allows in a window.
     ThrottleLimit(u64) = integer(1, limits::THROTTLE_LIMIT_MAX);
     /// The length of a window, in seconds.

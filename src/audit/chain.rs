@@ -178,8 +178,7 @@ mod tests {
 
     use super::*;
     use crate::domain::{
-        AgentId, ApiKeyEvent, ApiKeyId, DefaultEffect, OrgId, Organization, OrganizationEvent,
-        TokenEvent, TokenId,
+        AgentId, ApiKeyEvent, ApiKeyId, OrgId, Organization, OrganizationEvent, TokenEvent, TokenId,
     };
 
     /// The examples of RFC 8785, and further I-JSON texts.
@@ -300,7 +299,6 @@ mod tests {
         let org = Organization {
             id: OrgId::from_ulid(1),
             name: "A".into(),
-            default_effect: DefaultEffect::Allow,
             plan: "free".into(),
             created_at: 0,
             updated_at: 0,

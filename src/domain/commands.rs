@@ -8,18 +8,18 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddIdentity, ApiKeyId, Approve, ChangePlan, CreateAgent, CreateApiKey, CreateClient,
-    CreateClientWithOwnKey, CreateDomain, CreateOperatorKey, CreateOrganization, CreatePolicy,
-    CreateResource, CreateTrustedIssuer, CreateWebhook, Decide, Decided, DeleteApiKey,
-    DeleteDomain, DeleteOperatorKey, DeleteOrganization, DeletePolicy, DeleteResource,
-    DeleteTrustedIssuer, DeleteWebhook, DenyApproval, DenyToken, DenyTokenFrom, DomainId,
-    IdempotencyClaim, IdentityId, IssueToken, IssueTokenFrom, LiftSuspension, Millis,
+    AddIdentity, ApiKeyId, ApplyPolicies, Approve, ChangePlan, CreateAgent, CreateApiKey,
+    CreateClient, CreateClientWithOwnKey, CreateDomain, CreateOperatorKey, CreateOrganization,
+    CreatePolicy, CreateResource, CreateTrustedIssuer, CreateWebhook, Decide, Decided,
+    DeleteApiKey, DeleteDomain, DeleteOperatorKey, DeleteOrganization, DeletePolicy,
+    DeleteResource, DeleteTrustedIssuer, DeleteWebhook, DenyApproval, DenyToken, DenyTokenFrom,
+    DomainId, IdempotencyClaim, IdentityId, IssueToken, IssueTokenFrom, LiftSuspension, Millis,
     OperatorKeyId, Outcome, Permission, PolicyId, RecordClusterOperation, RecordDeliveries,
-    RecordDomainCheck, RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey, RequireResources,
-    ResourceId, Restore, RestrictOrganization, RetireSigningKey, RetryDelivery, RevokeAgent,
-    RevokeAgentTokens, RevokePerson, RevokeSigningKey, RevokeToken, RotateAgentKey, RotateApiKey,
-    RotateWebhookSecret, SetOperatorPlans, SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId,
-    UpdateAgent, UpdateApiKey, UpdateClient, UpdateOrganization, UpdatePolicy, UpdateResource,
+    RecordDomainCheck, RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey, ResourceId, Restore,
+    RestrictOrganization, RetireSigningKey, RetryDelivery, RevokeAgent, RevokeAgentTokens,
+    RevokePerson, RevokeSigningKey, RevokeToken, RotateAgentKey, RotateApiKey, RotateWebhookSecret,
+    SetOperatorPlans, SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId, UpdateAgent,
+    UpdateApiKey, UpdateClient, UpdateOrganization, UpdatePolicy, UpdateResource, UpdateSettings,
     UpdateTrustedIssuer, UpdateWebhook, UseAssertion, Version, WebhookId,
     caller::{Actor, Caller, Callers, agent, api_key, node, operator, setup},
 };
@@ -255,6 +255,7 @@ commands! { command;
             }, 1;
     72  DeletePolicy: api_key(PoliciesWrite), Committed,
             Deletes(Resource::Policy(command.0)), Never, 1;
+    73  ApplyPolicies: api_key(PoliciesWrite), Committed, Harmless, AtQuota, 5;
     80  Approve: api_key(ApprovalsWrite), Committed, Harmless, AtQuota, 1;
     81  DenyApproval: api_key(ApprovalsWrite), Committed, Harmless, Never, 1;
     // A webhook receives the audit log.
@@ -292,7 +293,9 @@ commands! { command;
             Committed, Harmless, Never, 2;
     230 RestrictOrganization: operator(), Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless }, Never, 3;
-    232 RequireResources: operator(), Everywhere, RestoresRight, Never, 5;
+    232 UpdateSettings: api_key(PoliciesWrite), Everywhere,
+            if command.gives_right() { RestoresRight } else { Harmless },
+            if command.gives_right() { AtQuota } else { AtDouble }, 5;
     231 DeleteOrganization: operator(), Everywhere, Harmless, Never, 3;
     240 SetOperatorPlans: node() | setup(), Committed, Harmless, Never, 2;
 }

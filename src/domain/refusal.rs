@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{AgentStatus, ApprovalStatus, DomainId, PlanLimitReached, PlanTooSmall, Seconds};
+use super::{
+    AgentStatus, ApprovalStatus, DomainId, PlanLimitReached, PlanTooSmall, PolicyId, Seconds,
+};
 use crate::codec::stored_enum;
 
 stored_enum! {
@@ -107,6 +109,8 @@ stored_enum! {
         19 => ApprovalElsewhere(()),
         /// Evaluating all active policies would take more steps than this maximum.
         20 => PoliciesTooExpensive(u64),
+        /// The policy was changed or deleted since the caller read it.
+        21 => PolicyChanged(PolicyId),
         /// The webhook endpoint is disabled.
         30 => WebhookDisabled(()),
         /// The endpoint's secret was rotated during the request.

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Agent, AgentId, ApiKey, Approval, Delivery, DnsDomain, Identity, Millis, OperatorKey,
-    Organization, PersonId, Policy, ProtectedResource, Refusal, Restoration, RuleRef, Seconds,
-    SigningKey, StoredReply, TokenDetails, TokenId, TrustedIssuer, Webhook,
+    Organization, PersonId, Policy, PolicyId, ProtectedResource, Refusal, Restoration, RuleRef,
+    Seconds, Settings, SigningKey, StoredReply, TokenDetails, TokenId, TrustedIssuer, Webhook,
 };
 use crate::codec::{self, CodecError, stored_enum};
 
@@ -51,6 +51,10 @@ stored_enum! {
         15 => ApprovalPending(Arc<Approval>),
         /// The command is refused, but the nonce of its signed request is used up.
         16 => Refused(Refusal),
+        /// The settings of an environment after the command.
+        17 => Settings(Settings),
+        /// Several changes of policies are applied.
+        18 => PoliciesApplied(PoliciesApplied),
         /// The webhook endpoint after the command.
         30 => Webhook(Arc<Webhook>),
         /// The delivery after the command.
@@ -94,6 +98,8 @@ impl Outcome {
             | Self::Deleted(_)
             | Self::Done(())
             | Self::Policy(_)
+            | Self::PoliciesApplied(_)
+            | Self::Settings(_)
             | Self::Approval(_)
             | Self::ApprovalPending(_)
             | Self::Webhook(_)
@@ -144,6 +150,8 @@ replies! {
     Deleted => Deleted,
     Done => (),
     Policy => Arc<Policy>,
+    PoliciesApplied => PoliciesApplied,
+    Settings => Settings,
     Approval => Arc<Approval>,
     Webhook => Arc<Webhook>,
     Delivery => Arc<Delivery>,
@@ -189,6 +197,11 @@ pub struct PersonRevoked {
     pub at: Millis,
 }
 
+/// The reply to [`super::ApplyPolicies`]: the policy of each change, with its revision afterwards.
+/// A deleted policy has none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PoliciesApplied(pub Vec<(PolicyId, Option<u64>)>);
+
 /// A throttle that denied a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Throttled {
@@ -220,7 +233,7 @@ pub enum TokenReply {
     Issued(Arc<TokenDetails>),
     /// The token needs this approval.
     Pending(Arc<Approval>),
-    /// This rule denies the token; without a rule, the organisation's default effect.
+    /// This rule denies the token; without a rule, the default effect.
     Denied(Option<RuleRef>),
     /// This throttle denies the token.
     Throttled(Throttled),

@@ -15,7 +15,7 @@ use crate::{
         Delivery, DenialReason, DnsDomain, DomainStatus, EventDay, Hash, Head, IdempotencyRecord,
         Identity, KnownPerson, LiveToken, Millis, OpenRetry, OperatorKey, OrgId, Organization,
         Origin, Outbox, PersonId, Plan, Policy, Progress, ProtectedResource, RequestId,
-        Restoration, Restrictions, SigningKey, State, Tenant, ThrottleKey, TokenCount,
+        Restoration, Restrictions, Settings, SigningKey, State, Tenant, ThrottleKey, TokenCount,
         TokenDetails, TokenId, TrustedIssuer, Webhook, WebhookId, Window,
     },
 };
@@ -276,9 +276,11 @@ contents! { state, no_other;
         state.approvals.sources.iter().map(|(id, source)| (*id, Arc::clone(source))),
         id.0, state.approvals.insert_source(id, source),
         needs state.approvals.contains(id), "the source of an unknown approval";
-    76 OnlyRegisteredResources(org => OrgId): state.resources.required.iter().copied(),
-        org.0, state.resources.required.insert(org),
-        needs state.organizations.contains(org), "a setting of an unknown organisation";
+    76 Settings((tenant, settings) => (Tenant, Settings)):
+        state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, *settings)),
+        tenant.chain_key(), state.organizations.configure(tenant, settings),
+        needs state.organizations.contains(&tenant.org) && *settings != Settings::default(),
+        "settings of an unknown organisation, or the default ones";
     77 AgentWithOwnKey(id => AgentId): state.agents.with_own_key.iter().copied(),
         id.0, state.agents.with_own_key.insert(id),
         needs state.agents.contains(id), "the own key of an unknown agent";

@@ -2,11 +2,10 @@
 
 use url::Url;
 
-use crate::limits;
+use crate::{limits, token::target};
 
-/// Returns a form of a resource's URL that is the same for every equivalent spelling: with scheme and
-/// host in lower case, and without the default port and a lone `/` as the path. Returns `None` unless
-/// the text is an absolute URI without a fragment, of at most
+/// Returns the [normal form](target::normalised) of a resource's URL. Returns `None` unless the text is
+/// an absolute URI without a fragment, of at most
 /// [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
 pub fn resource_key(text: &str) -> Option<String> {
     // The parser changes some `file:` URLs again, so two resources could share a name.
@@ -14,17 +13,8 @@ pub fn resource_key(text: &str) -> Option<String> {
 }
 
 fn normalized(text: &str) -> Option<String> {
-    let mut url = Url::parse(text).ok().filter(|url| url.fragment().is_none())?;
-    // The parser does this only for the schemes of the web.
-    let host = url.host_str().map(str::to_ascii_lowercase);
-    if host.as_deref() != url.host_str() {
-        url.set_host(host.as_deref()).ok()?;
-    }
-    let has_lone_slash = url.path() == "/" && url.query().is_none();
-    let mut key = String::from(url);
-    if has_lone_slash {
-        key.pop();
-    }
+    Url::parse(text).ok().filter(|url| url.fragment().is_none())?;
+    let key = target::normalised(text).into_owned();
     // The parser decodes the host, so the key can have other characters than the text.
     (is_short_uri(text) && is_short_uri(&key)).then_some(key)
 }

@@ -19,6 +19,7 @@ use crate::{
         PolicyResult, Rule, RuleRef,
     },
     limits,
+    token::target::normalised_pattern,
 };
 
 /// A matching rule.
@@ -215,6 +216,16 @@ fn globs(list: Option<&Vec<String>>) -> Option<Vec<Glob>> {
     list.map(|list| list.iter().map(|pattern| Glob::new(pattern)).collect())
 }
 
+/// Returns the patterns of targets as they are written, and in their normal form. A star can stand for
+/// several parts of a URL, so neither replaces the other.
+fn target_globs(patterns: &[String]) -> Vec<Glob> {
+    let forms = |pattern: &String| {
+        let normal = normalised_pattern(pattern);
+        [Some(Glob::new(pattern)), (normal != pattern.as_str()).then(|| Glob::new(&normal))]
+    };
+    patterns.iter().flat_map(forms).flatten().collect()
+}
+
 /// Returns whether one of the patterns matches. A missing list matches everything.
 fn any<P>(list: Option<&Vec<P>>, matches: impl Fn(&P) -> bool) -> bool {
     list.is_none_or(|list| list.iter().any(matches))
@@ -241,7 +252,7 @@ impl CompiledRule {
             scopes: globs(rule.scopes.as_ref()),
             agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
             owners: globs(rule.owners.as_ref()),
-            target_services: globs(rule.target_services.as_ref()),
+            target_services: rule.target_services.as_deref().map(target_globs),
             model_providers: globs(rule.model_providers.as_ref()),
             model_names: globs(rule.model_names.as_ref()),
             frameworks: globs(rule.frameworks.as_ref()),
@@ -274,31 +285,25 @@ impl CompiledRule {
         input.scope.iter().all(|scope| any(self.scopes.as_ref(), |glob| glob.covers_scope(scope)))
             && any(self.target_services.as_ref(), |glob| match input.target_service {
                 ANY_TARGET => glob.matches_all() || glob.is_exactly(ANY_TARGET),
-                target => glob.matches(target),
+                target => matches_target(glob, target),
             })
     }
 
-    /// A token for any service can be used at every listed service, and one for a URL at both its spellings.
+    /// A token for any service can be used at every listed service.
     fn overlaps(&self, input: &PolicyInput<'_>) -> bool {
         let scopes = self.scopes.as_ref();
         any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
             && any(self.target_services.as_ref(), |glob| {
-                let target = input.target_service;
-                target == ANY_TARGET
-                    || glob.matches(target)
-                    || other_spelling(target).is_some_and(|other| glob.matches(&other))
+                input.target_service == ANY_TARGET || matches_target(glob, input.target_service)
             })
     }
 }
 
-/// Turns `https://host` into `https://host/`, and the reverse. Both name the same service (RFC 3986,
-/// section 6.2.3).
-fn other_spelling(target: &str) -> Option<String> {
-    match target.split_once("://")?.1.split_once('/') {
-        None => Some(format!("{target}/")),
-        Some((_, "")) => target.strip_suffix('/').map(str::to_owned),
-        Some(_) => None,
-    }
+/// Returns whether the pattern matches a normalised target. `https://host/*` includes `https://host`,
+/// whose normal form lacks the `/`.
+fn matches_target(glob: &Glob, target: &str) -> bool {
+    let is_origin = || target.split_once("://").is_some_and(|(_, rest)| !rest.contains('/'));
+    glob.matches(target) || is_origin() && glob.matches(&format!("{target}/"))
 }
 
 impl AgentPattern {

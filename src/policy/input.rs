@@ -28,7 +28,7 @@ pub struct PolicyInput<'a> {
     pub scope: &'a [String],
     /// The requested lifetime in seconds.
     pub ttl_s: u64,
-    /// The service that the token is for; `any` means every service.
+    /// The service that the token is for, in its normal form; `any` means every service.
     pub target_service: &'a str,
     /// The stated purpose of the token.
     pub intent: Option<&'a str>,

@@ -31,6 +31,7 @@ pub use agents::NewAgent;
 pub use api_keys::{NewApiKey, api_key_kind};
 pub use domains::DomainCheckError;
 pub use operator_keys::new_operator_key;
+pub use policies::{ChangeDraft, PolicyDraft, PolicyPatch};
 pub use webhooks::NewWebhook;
 
 /// Handles requests on this node. Clones share its limits.

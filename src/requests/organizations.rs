@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Requests;
 use crate::{
     actors::{ProposalResult, RequestContext},
-    domain::{CreateOrganization, DefaultEffect, OrgId, Organization},
+    domain::{CreateOrganization, OrgId, Organization},
     mint,
 };
 
@@ -19,10 +19,9 @@ impl Requests {
         &self,
         context: RequestContext,
         name: String,
-        default_effect: DefaultEffect,
         plan: String,
     ) -> ProposalResult<Arc<Organization>> {
         let id = OrgId::from_ulid(mint::ulid());
-        self.propose(context, CreateOrganization { id, name, default_effect, plan }).await
+        self.propose(context, CreateOrganization { id, name, plan }).await
     }
 }

@@ -21,7 +21,7 @@ use crate::{
         LiveToken, OrgId, OrganizationStatus, OriginStatus, PersonId, SigningKeyId, State, TokenId,
     },
     limits::{TOKEN_MAX_BYTES, TTL_MAX_S},
-    token::{self, Claims, ParsedToken, Prefix, scope},
+    token::{self, Claims, ParsedToken, Prefix, scope, target::is_same},
 };
 
 /// A token and the conditions that it must meet.
@@ -31,7 +31,7 @@ pub struct VerifyRequest<'a> {
     pub token: &'a str,
     /// Scopes that the token must cover.
     pub required_scope: &'a [String],
-    /// The service that receives the token. `None` skips the check, unless the organisation requires
+    /// The service that receives the token. `None` skips the check, unless the environment requires
     /// it. The value `any` is not special here: a token for one service does not match it.
     pub target_service: Option<&'a str>,
     /// The environment of the token; `None` skips the check.
@@ -166,9 +166,11 @@ fn check_issued(
     // Only a token that was revoked before a restore has no grant.
     let grant = issued.grant.as_ref().ok_or(Reason::Revoked)?;
     let target = &*grant.target_service;
-    let is_target =
-        request.target_service.map_or(!restrictions.verify_requires_target, |own| target == own);
-    if !is_target && target != ANY_TARGET {
+    let is_target = || match request.target_service {
+        Some(own) => is_same(target, own),
+        None => !state.organizations.settings(agent.tenant).verify_requires_target,
+    };
+    if target != ANY_TARGET && !is_target() {
         return Err(Reason::WrongTarget);
     }
     let is_granted = |required: &String| grant.scope.iter().any(|one| scope::covers(one, required));

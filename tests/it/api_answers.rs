@@ -214,9 +214,8 @@ async fn operators_manage_tenants_keys_and_the_cluster() {
     let node = TestNode::start().await;
     let operator = &node.operator;
     let made = operator.post("/v1/organizations", &json!({"name": "acme"})).await.expect(201);
-    assert_eq!(made["default_effect"], "allow");
     let path = format!("/v1/organizations/{}", text(&made, "id"));
-    let patched = operator.patch(&path, &json!({"default_effect": "deny"})).await.expect(200);
+    let patched = operator.patch(&path, &json!({"name": "Acme"})).await.expect(200);
     assert_eq!(patched, operator.get(&path).await.expect(200));
     assert_eq!(operator.get("/v1/organizations").await.expect(200)["data"][0], patched);
     operator.get("/v1/organizations/org_system").await.expect_problem(404, "not_found");

@@ -12,7 +12,7 @@ use crate::{
 
 /// Every operation with a body, in an order in which all succeed, with the operation that creates
 /// the resource in its path.
-const ORDER: [(&str, &str); 31] = [
+const ORDER: [(&str, &str); 33] = [
     ("createOrganization", ""),
     ("updateOrganization", "createOrganization"),
     ("createOrganizationApiKey", "createOrganization"),
@@ -32,6 +32,8 @@ const ORDER: [(&str, &str); 31] = [
     ("createPolicy", ""),
     ("updatePolicy", "createPolicy"),
     ("simulatePolicies", ""),
+    ("applyPolicies", ""),
+    ("updateSettings", ""),
     ("createApiKey", ""),
     ("updateApiKey", "createApiKey"),
     ("rotateApiKey", "createApiKey"),

@@ -316,8 +316,8 @@ async fn only_the_holder_of_a_domain_registers_its_services_and_gets_oauth_token
         (&other, &issuer_of_other, "https://ACME.example.:443", false),
         (&other, &issuer_of_other, "https://notacme.example", true),
     ] {
-        let agent = api.post("/v1/agents", &json!({"name": "a", "owner": "tests"})).await;
-        let agent = agent.expect(201);
+        let agent = json!({"name": "a", "owner": "tests", "allowed_scope": ["a"]});
+        let agent = api.post("/v1/agents", &agent).await.expect(201);
         for parameter in ["resource", "audience"] {
             let path = format!("{issuer}/oauth/token");
             let request = api.with_key(None).request(reqwest::Method::POST, &path);

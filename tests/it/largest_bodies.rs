@@ -63,10 +63,12 @@ fn case(route: &str) -> Option<Case> {
         | "POST /v1/subjects/revoke"
         | "POST /v1/domains"
         | "POST /v1/policies"
+        | "PATCH /v1/settings"
         | "POST /v1/tokens/verify"
         | "POST /v1/tokens/verify/batch"
         | "POST /v1/webhooks" => PLAIN,
-        "POST /v1/policies/simulate" => Case { names: &["agent_id"], ..PLAIN },
+        "POST /v1/policies/simulate" => Case { names: &["agent_id", "changes"], ..PLAIN },
+        "POST /v1/policies/apply" => Case { names: &["changes"], without: &["dry_run"], ..PLAIN },
         // A request for a token cannot use an approval at the same time.
         "POST /v1/tokens" => {
             Case { names: &["agent_id", "may_act"], without: &["approval_id"], ..PLAIN }
@@ -99,9 +101,8 @@ fn case(route: &str) -> Option<Case> {
         "PUT /v1/billing/plan" => Case { accepted: false, ..PLAIN },
         "POST /v1/organizations" => Case { names: &["plan"], ..OPERATOR },
         "PATCH /v1/organizations/{id}" => {
-            // These must be changed in separate requests.
-            let without = &["plan", "registered_resources_only"];
-            Case { of: Some(Kind::Organization), without, ..OPERATOR }
+            // The plan must be changed in a separate request.
+            Case { of: Some(Kind::Organization), without: &["plan"], ..OPERATOR }
         }
         "POST /v1/organizations/{id}/api-keys" => Case { of: Some(Kind::Organization), ..OPERATOR },
         "POST /v1/cluster/operator-keys" | "POST /v1/cluster/nodes" => OPERATOR,
@@ -157,6 +158,12 @@ impl Callers {
             "agent_id" | "may_act" => self.create(Kind::Agent).await.into(),
             "trusted_issuer_id" => self.create(Kind::TrustedIssuer).await.into(),
             "plan" => "unlimited".into(),
+            // A thousand of the largest policies would not fit into the memory of the test.
+            "changes" => {
+                let rule = json!({"effect": "deny", "owners": vec!["\"".repeat(200); 64]});
+                let policy = json!({"name": "p", "is_active": false, "rules": vec![rule; 4]});
+                vec![json!({"action": "create", "policy": policy}); 2].into()
+            }
             "token" => {
                 let agent = self.create(Kind::Agent).await;
                 // The largest possible token.

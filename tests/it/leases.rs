@@ -145,7 +145,7 @@ async fn requests<'a>(api: &'a Caller, operator: &'a Caller, paused: usize) -> V
 }
 
 /// Does the same for the commands on protected resources and trusted issuers.
-async fn oauth_requests<'a>(api: &'a Caller, operator: &'a Caller) -> Vec<Request<'a>> {
+async fn oauth_requests(api: &Caller) -> Vec<Request<'_>> {
     let create = async |caller: &Caller, path: &str, body: Value| {
         let id = text(&caller.post(path, &body).await.expect(201), "id");
         (format!("{path}/{id}"), id)
@@ -160,7 +160,6 @@ async fn oauth_requests<'a>(api: &'a Caller, operator: &'a Caller) -> Vec<Reques
     let identities = format!("/v1/agents/{}/identities", api.agent("workload").await);
     let identity = json!({"trusted_issuer_id": id, "claims": {"sub": "job"}});
     let (identity, _) = create(api, &identities, identity).await;
-    let (tenant, _) = create(operator, "/v1/organizations", json!({"name": "strict"})).await;
     let (renamed, strict) = (json!({"name": "n"}), json!({"registered_resources_only": true}));
     let rows = [
         ("CreateResource", api, Method::POST, "/v1/resources".into(), Some(resource("new"))),
@@ -169,7 +168,7 @@ async fn oauth_requests<'a>(api: &'a Caller, operator: &'a Caller) -> Vec<Reques
         ("UpdateTrustedIssuer", api, Method::PATCH, changed_issuer, Some(renamed)),
         ("DeleteTrustedIssuer", api, Method::DELETE, deleted_issuer, None),
         ("RemoveIdentity", api, Method::DELETE, identity, None),
-        ("RequireResources", operator, Method::PATCH, tenant, Some(strict)),
+        ("UpdateSettings", api, Method::PATCH, "/v1/settings".into(), Some(strict)),
     ];
     rows.map(|(command, caller, method, path, body)| Request {
         command,
@@ -192,7 +191,7 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     let api = caller(&cluster, leads, "api_key");
     let operator = caller(&cluster, leads, "operator_key");
     let mut requests = requests(&api, &operator, paused).await;
-    requests.extend(oauth_requests(&api, &operator).await);
+    requests.extend(oauth_requests(&api).await);
 
     let everywhere = Action::VISIBLE.iter().filter(|(_, visible)| *visible == Visible::Everywhere);
     // No request can give the command that replaces a lost operator key.

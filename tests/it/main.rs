@@ -36,6 +36,8 @@ mod observability;
 mod overload;
 mod pages;
 mod policies;
+mod policy_changes;
+mod policy_defaults;
 mod private_files;
 mod process;
 mod quick_verify;

@@ -33,7 +33,7 @@ impl Client {
     async fn register(api: &Caller, name: &str) -> Self {
         let key = new_key();
         let public_key = URL_SAFE_NO_PAD.encode(key.verifying_key().to_bytes());
-        let body = json!({"name": name, "owner": "tests", "public_key": public_key});
+        let body = json!({"name": name, "owner": "tests", "public_key": public_key, "allowed_scope": ["*"]});
         let id = text(&api.post("/v1/agents", &body).await.expect(201), "id");
         let (token, _) = api.token(&id, &["a"]).await;
         let claims = token.split('.').nth(1).expect("claims");
@@ -341,9 +341,10 @@ async fn a_new_organisation_and_its_workloads_are_known_at_every_node_at_once() 
         let api_key = json!({"name": "new", "environment": "live"});
         let api_key = text(&here.post(&path, &api_key).await.expect(201), "key");
         let api = here.with_key(Some(&api_key));
+        let agent = json!({"name": "workload", "owner": "tests", "allowed_scope": ["a"]});
         let workload = Client {
             http: there.with_key(None),
-            id: api.agent("workload").await,
+            id: text(&api.post("/v1/agents", &agent).await.expect(201), "id"),
             key: new_key(),
             issuer: text(&document, "issuer"),
         };
@@ -408,9 +409,9 @@ async fn a_follower_that_is_behind_accepts_a_new_token() {
     let introspect = async |token: &str| {
         post(&follower, &client.path("introspect"), &[("token", token)], None).await
     };
-    let organization = text(&introspect(&subject).await.expect(200), "org");
+    introspect(&subject).await.expect(200);
     let strict = json!({"verify_requires_target": true});
-    operator.patch(&format!("/v1/organizations/{organization}"), &strict).await.expect(200);
+    api.patch("/v1/settings", &strict).await.expect(200);
 
     let new = json!({"agent_id": client.id, "scope": ["a"], "target_service": "files"});
     let path = client.path("token");

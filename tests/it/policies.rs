@@ -342,13 +342,12 @@ async fn policies_and_their_counters_survive_a_restart_and_a_killed_actor() {
 }
 
 #[tokio::test]
-async fn the_default_effect_of_the_organisation_applies_without_a_matching_rule() {
+async fn the_default_effect_of_the_environment_applies_without_a_matching_rule() {
     let node = TestNode::start().await;
-    let (organization, api) = node.tenant("Strict", "live").await;
+    let (_, api) = node.tenant("Strict", "live").await;
     let agent = api.agent("x").await;
     ask(&api, &agent, "a").await.expect(201);
-    let path = format!("/v1/organizations/{organization}");
-    node.operator.patch(&path, &json!({"default_effect": "deny"})).await.expect(200);
+    api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
     let problem = ask(&api, &agent, "a").await.expect_problem(403, "policy_denied");
     assert_eq!(problem["policy_id"], Value::Null);
     policy(&api, json!({"effect": "allow", "scopes": ["a"], "max_ttl": 300})).await;

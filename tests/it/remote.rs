@@ -126,6 +126,14 @@ async fn a_file_of_policies_is_applied_once_and_leaves_others_alone() {
     assert_eq!(user.run(&["policy", "plan", "-f", &file]).await.status.code(), Some(1));
     assert!(user.get(&["policy", "apply", "-f", &file]).await.contains("+ slow"));
     assert!(user.get(&["policy", "plan", "-f", &file]).await.contains("as the file says"));
+    // A new name deletes the old policy, which must stay if the new one is refused.
+    write("\n  - name: renamed\n    rules: [{effect: deny, scope: [x]}]");
+    for verb in ["plan", "apply"] {
+        let refused = user.run(&["policy", verb, "-f", &file]).await;
+        let said = String::from_utf8_lossy(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(65), "{said}");
+        assert!(said.contains(r#"policy "renamed", rules[0].scope"#), "{said}");
+    }
     write(" []");
     assert!(user.get(&["policy", "apply", "-f", &file]).await.contains("- slow"));
     let left = node.api.get("/v1/policies").await.expect(200);

@@ -75,16 +75,15 @@ async fn a_deleted_organization_loses_its_access_for_ever_and_keeps_its_audit_lo
 #[tokio::test]
 async fn an_organization_can_require_that_verifications_name_their_target() {
     let node = TestNode::start().await;
-    let (organization, tenant) = node.tenant("Acme", "live").await;
+    let (_, tenant) = node.tenant("Acme", "live").await;
     let agent = tenant.agent("a").await;
     let request = json!({"agent_id": agent, "scope": ["a"], "target_service": "billing"});
     let token = text(&tenant.post("/v1/tokens", &request).await.expect(201), "token");
     let (for_any, _) = tenant.token(&agent, &["a"]).await;
     assert_eq!(tenant.verdict(&token).await, "valid");
 
-    let path = format!("/v1/organizations/{organization}");
     let body = json!({"verify_requires_target": true});
-    assert_fields(&node.operator.patch(&path, &body).await.expect(200), body);
+    assert_fields(&tenant.patch("/v1/settings", &body).await.expect(200), body);
     assert_eq!(tenant.verdict(&token).await, "wrong_target");
     assert_eq!(tenant.verdict(&for_any).await, "valid");
     for (target, valid) in [("billing", true), ("shipping", false)] {
@@ -128,7 +127,7 @@ async fn the_commands_on_tenants_print_the_documented_output() {
         [("AUTHRAI_URL", node.api.url.clone()), ("AUTHRAI_OPERATOR_KEY", operator_key)];
     let blocks = blocks(include_str!("../../docs/tenants.md"), "sh");
     let scripts: Vec<&str> = blocks.iter().map(|(script, _)| *script).collect();
-    assert_eq!(scripts.len(), 6);
+    assert_eq!(scripts.len(), 5);
     for ((script, shown), printed) in
         blocks.iter().zip(outputs(&scripts, folder.path(), &environment))
     {

@@ -41,7 +41,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("webhooks", &["descriptors", "dns", "domain", "outbound", "secrets"]),
     ("policy", &["domain", "token"]),
     ("signature", &[]),
-    ("oauth", &["domain", "policy"]),
+    ("oauth", &["domain", "policy", "token"]),
     ("outbound", &["dns"]),
     ("audit/chain", &["domain", "token"]),
     ("audit", &["domain", "token", "codec", "fair", "cluster"]),

@@ -47,8 +47,8 @@ class Node:
         return Node(self.url, created["key"], self.operator_key)
 
     def agent(self, **fields):
-        """Registers an agent."""
-        return self.post("/v1/agents", {"name": "tester", "owner": "tests", **fields}, 201)
+        """Registers an agent, which can ask for every scope unless the fields say otherwise."""
+        return self.post("/v1/agents", {"name": "tester", "owner": "tests", "allowed_scope": ["*"], **fields}, 201)
 
     def token(self, agent_id, **fields):
         """Issues a token."""

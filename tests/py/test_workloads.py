@@ -84,8 +84,22 @@ def test_a_grant_of_an_agent_platform_works_once_for_the_scopes_that_it_names(no
     assert (again.status_code, again.json()["error"]) == (400, "invalid_grant")
 
 
+def test_a_workload_gets_no_scope_by_default(node, platform):
+    agent = node.agent(allowed_scope=None)["id"]
+    issuer = node.post("/v1/trusted-issuers", {"name": "jobs", "kind": "workload", "issuer": platform.url}, 201)["id"]
+    node.post(f"/v1/agents/{agent}/identities", {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}, 201)
+    as_grant = {"grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer", "assertion": platform.sign(node.url)}
+    as_client = {
+        "grant_type": "client_credentials",
+        "client_assertion_type": "urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
+        "client_assertion": platform.sign(node.url),
+    }
+    for form in (as_grant, as_client):
+        assert ask(node, **form, scope="admin.*").json().get("error") == "access_denied"
+
+
 def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
-    agent = node.agent()
+    agent = node.agent(allowed_scope=None)
     provider = {"name": "login", "kind": "identity_provider", "issuer": platform.url}
     node.post("/v1/trusted-issuers", provider, 201)
 

@@ -9,6 +9,7 @@ import { ActionButton, CurlButton, Notice, Opener, Page, Status, useAction } fro
 
 type Policy = Schema<"Policy">;
 type Rule = Schema<"Rule">;
+type Change = Schema<"PolicyChange">;
 
 const EXAMPLE = [{ effect: "require_approval", scopes: ["db.write"] }];
 const EFFECTS = ["allow", "deny", "throttle", "require_approval"];
@@ -28,7 +29,7 @@ export function Policies() {
         queryKey={["policies"]}
         page={(query) => (api) => api.GET("/v1/policies", { params: { query } })}
         id={(policy) => policy.id}
-        empty="No policy. The default effect of the organisation decides on every token."
+        empty="No policy. The default effect of the environment decides on every token."
         columns={[
           ["Active", (policy) => <Active policy={policy} />],
           ["Name", (policy) => policy.name],
@@ -113,27 +114,31 @@ function Editor({ policy, done }: { policy?: Policy; done: () => void }) {
     priority: number(priority),
     rules: mistake(rules) ? [] : (JSON.parse(rules ?? "[]") as Rule[]),
   });
+  const draft = (values: Values): Change =>
+    policy ? { action: "update", id: policy.id, policy: body(values) } : { action: "create", policy: body(values) };
   return (
-    <div className="beside">
-      <ActionForm
-        fields={fields}
-        submit={policy ? "Save" : "Create"}
-        action={(values) => (api) =>
-          policy
-            ? api.PATCH("/v1/policies/{id}", { params: { path: { id: policy.id } }, body: body(values) })
-            : api.POST("/v1/policies", { body: body(values) })}
-        done={done}
-      />
-      <Simulator />
-    </div>
+    <ActionForm
+      fields={fields}
+      submit={policy ? "Save" : "Create"}
+      action={(values) => (api) =>
+        policy
+          ? api.PATCH("/v1/policies/{id}", { params: { path: { id: policy.id } }, body: body(values) })
+          : api.POST("/v1/policies", { body: body(values) })}
+      done={done}
+      beside={(values) => <Simulator changes={[draft({ ...values, name: values.name ?? "This draft" })]} />}
+    />
   );
 }
 
-function Simulator() {
-  const [result, setResult] = useState<Schema<"Simulation"> | null>(null);
+/** Simulates a decision as if `changes` had been saved. */
+function Simulator({ changes }: { changes?: Change[] }) {
+  const [last, setLast] = useState<{ draft: string; result: Schema<"Simulation"> } | null>(null);
+  const draft = JSON.stringify(changes ?? []);
+  // The decision on an earlier draft says nothing about this one.
+  const result = last?.draft === draft && last.result;
   return (
     <section className="card" aria-label="Simulator">
-      <h2>Simulate a decision</h2>
+      <h2>{changes ? "Simulate a decision with this draft" : "Simulate a decision"}</h2>
       <ActionForm
         fields={[
           { name: "agent", label: "Agent id", required: true },
@@ -145,9 +150,9 @@ function Simulator() {
         action={({ agent = "", scope, target, ttl }) =>
           (api) =>
             api.POST("/v1/policies/simulate", {
-              body: { agent_id: agent, scope: words(scope), target_service: target, ttl: number(ttl) },
+              body: { agent_id: agent, scope: words(scope), target_service: target, ttl: number(ttl), changes },
             })}
-        done={setResult}
+        done={(result) => setLast({ draft, result })}
       />
       {result && (
         <div role="status">

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::domain::DomainId;
+use crate::domain::{DomainId, PolicyId};
 
 #[test]
 fn every_refusal_has_a_status() {
@@ -27,6 +27,7 @@ fn every_refusal_has_a_status() {
         (Refusal::SignatureRequired(()), 401, "signature_required"),
         (Refusal::Stale(()), 503, "not_ready"),
         (Refusal::SignatureOutOfTime(1), 401, "invalid_signature"),
+        (Refusal::PolicyChanged(PolicyId::from_ulid(1)), 409, "policy_changed"),
         (Refusal::NonceUsed(()), 401, "nonce_used"),
         (Refusal::ApprovalStale(()), 409, "approval_stale"),
         (Refusal::ApprovalNot(ApprovalStatus::Pending), 409, "approval_pending"),

@@ -12,7 +12,7 @@ use crate::{
     domain::{ANY_TARGET, Agent, ClientSettings, Exchange, OrgId, ProtectedResource, State},
     limits,
     oauth::{Bounds, Form, read_scope_list, resource_key},
-    token::scope,
+    token::{scope, target::is_same},
 };
 
 /// The access that a token gives.
@@ -102,8 +102,8 @@ impl Target {
             return Err(refused("belongs to the verified domain of another organisation"));
         }
         let known = state.resources.named(tenant, key.as_deref().unwrap_or(name));
-        if known.is_none() && state.resources.are_required(tenant.org) {
-            return Err(refused("must be a registered resource of this organisation"));
+        if known.is_none() && state.organizations.settings(tenant).registered_resources_only {
+            return Err(refused("must be a registered resource of this environment"));
         }
         let name = match (of_parent.filter(|of_parent| is_same(of_parent, name)), known) {
             // An exchange keeps the spelling of the old token, because the core compares bytes.
@@ -117,12 +117,7 @@ impl Target {
     }
 }
 
-fn is_same(one: &str, other: &str) -> bool {
-    let key = |text: &str| resource_key(text).unwrap_or_else(|| text.to_owned());
-    key(one) == key(other)
-}
-
-/// Returns a URL as policies see it, so that no spelling of the host avoids them. A lone `/` stays as the
+/// Returns an unregistered URL as its token and its approver get it: in the normal form. A lone `/` stays as the
 /// client wrote it, because services compare the URL with their own. Returns `None` for other names.
 fn spelled(name: &str, key: String) -> Option<String> {
     let has_lone_slash = name.ends_with('/') && !key.ends_with('/');
@@ -227,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_spelling_of_a_host_avoids_a_policy() {
+    fn an_unregistered_url_is_normalised_except_for_a_lone_slash() {
         for (name, expected) in [
             ("HTTPS://Bank.example:443/x", Some("https://bank.example/x")),
             ("https://BANK.example/", Some("https://bank.example/")),

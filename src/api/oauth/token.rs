@@ -87,7 +87,7 @@ pub async fn issue(
             return Err(problem);
         }
     };
-    let asked = new.approval;
+    let (asked, is_derived) = (new.approval, new.is_derived());
     let completed = match app.requests.request_token(request.context(agent), new).await {
         Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
             if kind == GrantType::JwtBearer =>
@@ -106,9 +106,20 @@ pub async fn issue(
     match completed.value {
         TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
+        TokenAnswer::Denied(None) if !is_derived => Err(not_granted(agent)),
         TokenAnswer::Denied(rule) => Err(policy_denied(rule)),
         TokenAnswer::Throttled(by) => Err(policy_throttled(&by)),
     }
+}
+
+/// Returns the refusal of an agent that asks for itself, and that no rule matches.
+fn not_granted(agent: AgentId) -> Problem {
+    Code::POLICY_DENIED.problem(format!(
+        "Nothing grants these scopes to this agent, which gets none by default. Add a policy with an \
+         allow rule that covers the request. Unless the default_effect of the environment is deny, \
+         you can set the allowed_scope of the agent instead: authrai agent update {agent} \
+         --allowed-scope SCOPES."
+    ))
 }
 
 /// Reads the kind of the grant, and the assertion if that is the grant.

@@ -96,6 +96,8 @@ codes! {
         "Use one of the methods in the `Allow` header.";
     408 REQUEST_TOO_SLOW = "request_too_slow", "The request arrived too slowly",
         "Send the body faster, or in smaller requests. Nothing was done.";
+    409 POLICY_CHANGED = "policy_changed", "The policy has changed since it was read",
+        "Read the policies again, check your changes against them, and send them with the new revisions.";
     409 APPROVAL_STALE = "approval_stale", "The approval is outdated",
         "The agent or the policies have changed since the request. Request the token again.";
     409 APPROVAL_PENDING = "approval_pending", "The approval is still pending",

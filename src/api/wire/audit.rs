@@ -301,7 +301,6 @@ mod tests {
         let organization = Organization {
             id: OrgId::from_ulid(1),
             name: "acme".into(),
-            default_effect: crate::domain::DefaultEffect::Allow,
             plan: "free".into(),
             created_at: 0,
             updated_at: 0,

@@ -14,6 +14,7 @@ use crate::{
     domain::{self, Effect},
     limits,
     policy::RuleDraft,
+    requests::{PolicyDraft, PolicyPatch},
 };
 
 /// A rule of a policy. It matches a token request if each of its fields matches; an omitted field
@@ -34,7 +35,7 @@ pub struct Rule {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owners: Option<schema::Patterns>,
     /// Target services. A request for `any` overlaps with every service, but only `any` or `*`
-    /// covers it.
+    /// covers it. URLs are compared in their normal form.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_services: Option<schema::Patterns>,
     /// Model providers of agents.
@@ -177,6 +178,14 @@ impl FromFields for CreatePolicy {
     }
 }
 
+impl From<CreatePolicy> for PolicyDraft {
+    fn from(body: CreatePolicy) -> Self {
+        let CreatePolicy { name, description, priority, rules, is_active } = body;
+        let priority = priority.unwrap_or(limits::PRIORITY_DEFAULT);
+        Self { name, description, priority, rules, is_active: is_active.unwrap_or(true) }
+    }
+}
+
 /// Changes to a policy, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
 /// null removes a value.
 #[derive(Debug, PartialEq, Eq, ToSchema)]
@@ -211,6 +220,13 @@ impl FromFields for PatchPolicy {
     }
 }
 
+impl From<PatchPolicy> for PolicyPatch {
+    fn from(body: PatchPolicy) -> Self {
+        let PatchPolicy { name, description, priority, rules, is_active } = body;
+        Self { name, description, priority, rules, is_active }
+    }
+}
+
 /// A policy.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Policy {
@@ -234,6 +250,8 @@ pub struct Policy {
     pub created_at: schema::Timestamp,
     /// The time of the last change to the policy.
     pub updated_at: schema::Timestamp,
+    /// A number that grows with each change to the policy.
+    pub revision: schema::Revision,
 }
 
 impl From<&domain::Policy> for Policy {
@@ -248,6 +266,7 @@ impl From<&domain::Policy> for Policy {
             environment: schema::Environment(policy.tenant.environment.as_str()),
             created_at: time(policy.created_at),
             updated_at: time(policy.updated_at),
+            revision: schema::Revision(policy.revision),
         }
     }
 }

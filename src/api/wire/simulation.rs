@@ -3,7 +3,11 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{schema, token::IssueToken};
+use super::{
+    policy_change::{PolicyChange, changes},
+    schema,
+    token::IssueToken,
+};
 use crate::{
     actors::{Explained, NewToken, TokenRequest},
     api::{
@@ -14,6 +18,7 @@ use crate::{
     domain::{Effect, Millis, PolicyDecision, Refusal, Seconds, State, Tenant},
     limits,
     policy::{Matched, RequestOrigin},
+    requests::ChangeDraft,
 };
 
 /// A token request to simulate.
@@ -33,14 +38,19 @@ pub struct Simulate {
     intent: Option<schema::Intent>,
     /// Whether the agent would sign the request. Defaults to false.
     signed: Option<bool>,
+    /// Changes of policies, as for `POST /v1/policies/apply`. The simulation decides as if they had
+    /// been made. The id that it shows for a new policy is never used.
+    #[schema(max_items = 1000)]
+    changes: Option<Vec<PolicyChange>>,
 }
 
-/// The token request in a body, and whether the agent would sign the request.
-pub struct SimulatedRequest(IssueToken, bool);
+/// The token request in a body, whether the agent would sign it, and the changes to assume.
+pub struct SimulatedRequest(IssueToken, bool, Vec<ChangeDraft>);
 
 impl FromFields for SimulatedRequest {
     fn read(fields: &mut Fields) -> Option<Self> {
         let signed = fields.optional("signed", rules::boolean);
+        let changes = fields.optional("changes", changes);
         let request = IssueToken::read(fields)?;
         let (approval, may_act) = (request.approval_id.is_some(), request.may_act.is_some());
         for (name, is_sent) in [("approval_id", approval), ("may_act", may_act)] {
@@ -48,12 +58,12 @@ impl FromFields for SimulatedRequest {
                 fields.fault(name, "is not allowed in a simulation: leave it out");
             }
         }
-        Some(Self(request, signed.unwrap_or(false)))
+        Some(Self(request, signed.unwrap_or(false), changes.unwrap_or_default()))
     }
 }
 
 impl SimulatedRequest {
-    /// Returns the request for the evaluation of the policies of `tenant`.
+    /// Returns the request for the evaluation of the policies of `tenant`, and the changes.
     ///
     /// # Errors
     ///
@@ -63,13 +73,24 @@ impl SimulatedRequest {
         tenant: Tenant,
         issuer: &str,
         now_s: Seconds,
-    ) -> Result<TokenRequest, Refusal> {
-        let Self(request, signed) = self;
+    ) -> Result<(TokenRequest, Vec<ChangeDraft>), Refusal> {
+        let Self(request, signed, changes) = self;
         let new_token = request.into_new_token(tenant, String::new(), None);
         new_token.check_size(issuer, now_s)?;
         let NewToken { agent, scope, ttl_s, target_service, intent, .. } = new_token;
         let origin = RequestOrigin { client_auth: "api_key", ..RequestOrigin::default() };
-        Ok(TokenRequest { tenant, agent, scope, ttl_s, target_service, intent, signed, origin })
+        let request = TokenRequest {
+            tenant,
+            agent,
+            scope,
+            ttl_s,
+            target_service,
+            intent,
+            signed,
+            is_for_itself: false,
+            origin,
+        };
+        Ok((request, changes))
     }
 }
 
@@ -99,7 +120,7 @@ pub struct MatchedRule {
 pub struct Simulation {
     /// The decision. `throttle` means that a matching throttle has reached its limit.
     pub decision: schema::Effect,
-    /// The id of the policy that decides, or null if no rule matches and the organisation's default
+    /// The id of the policy that decides, or null if no rule matches and the environment's default
     /// applies.
     #[schema(required)]
     pub policy_id: Option<schema::PolicyId>,

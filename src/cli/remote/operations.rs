@@ -28,10 +28,11 @@ macro_rules! operations {
 }
 
 /// The help texts of the nouns.
-pub const ABOUT: [(&str, &str); 10] = [
+pub const ABOUT: [(&str, &str); 11] = [
     ("agent", "Register agents, pause and revoke them"),
     ("token", "Issue, verify and revoke tokens"),
     ("policy", "Decide which tokens agents get"),
+    ("settings", "Show and change the settings of the environment"),
     ("approval", "Answer token requests that wait for a person"),
     ("webhook", "Send events to your services"),
     ("resource", "Register the services that accept tokens"),
@@ -80,6 +81,8 @@ pub const OPERATIONS: &[Operation] = operations! {
     policy "update" updatePolicy [];
     policy "delete" deletePolicy [];
     policy "simulate" simulatePolicies ("agent_id") [];
+    settings "show" getSettings [];
+    settings "update" updateSettings [];
     approval "list" listApprovals [id status request agent created_at];
     approval "get" getApproval [];
     approval "approve" approve [];

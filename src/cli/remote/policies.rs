@@ -2,10 +2,9 @@
 //!
 //! A file owns a set of policies, which it names. The last line of a policy's description names the
 //! set, so these commands never touch policies of other files, or those that people have created.
-//! Applying a file twice changes nothing.
+//! All changes of a file take effect together, or none does. Applying a file twice changes nothing.
 
 use clap::{ArgMatches, Command};
-use reqwest::Method;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -46,22 +45,41 @@ fn file() -> clap::Arg {
     file_flag("YAML or JSON file with the policies, or - for standard input").required(true)
 }
 
-/// A change that makes the policies of a set as its file says.
+/// A change that makes the policies of a set as its file says. `old` is the policy as it was read.
 enum Change {
     Create(Value),
-    Update { id: String, from: Value, to: Value },
-    Delete { id: String, name: String },
+    Update { old: Value, to: Value },
+    Delete { old: Value },
+}
+
+impl Change {
+    /// Returns the change as the API takes it.
+    fn body(&self) -> Value {
+        match self {
+            Self::Create(policy) => json!({"action": "create", "policy": policy}),
+            Self::Update { old, to } => {
+                json!({"action": "update", "id": old["id"], "revision": old["revision"], "policy": to})
+            }
+            Self::Delete { old } => {
+                json!({"action": "delete", "id": old["id"], "revision": old["revision"]})
+            }
+        }
+    }
+
+    fn name(&self) -> &Value {
+        let (Self::Create(policy)
+        | Self::Update { old: policy, .. }
+        | Self::Delete { old: policy }) = self;
+        &policy["name"]
+    }
 }
 
 /// Runs `authrai policy plan`.
 ///
 /// # Errors
-/// If there are changes, so that a script can test it.
+/// As [`apply`]; and if there are changes, so that a script can test it.
 pub async fn plan(flags: &ArgMatches) -> Result<(), Failure> {
-    let client = Client::new(flags, false)?;
-    let changes = changes(&client, flags).await?;
-    print(&changes.iter().map(describe).collect::<String>())?;
-    match changes.len() {
+    match send(flags, true).await? {
         0 => print("The policies are as the file says.\n"),
         number => Err(Failure::new(
             Exit::Negative,
@@ -75,25 +93,33 @@ pub async fn plan(flags: &ArgMatches) -> Result<(), Failure> {
 /// Runs `authrai policy apply`.
 ///
 /// # Errors
-/// If the node refuses a change. The changes before it were applied.
+/// If the node refuses the changes. It has then made none of them.
 pub async fn apply(flags: &ArgMatches) -> Result<(), Failure> {
+    print(&format!("Policies changed: {}\n", send(flags, false).await?))
+}
+
+/// Sends the changes that the file needs in one request, prints them, and returns their number.
+async fn send(flags: &ArgMatches, dry_run: bool) -> Result<usize, Failure> {
     let client = Client::new(flags, false)?;
     let changes = changes(&client, flags).await?;
-    for change in &changes {
-        let path = |id: &str| format!("/v1/policies/{id}");
-        let request = match change {
-            Change::Create(policy) => Request::post("/v1/policies", policy.clone()),
-            Change::Update { id, to, .. } => {
-                Request { method: Method::PATCH, ..Request::post(&path(id), to.clone()) }
-            }
-            Change::Delete { id, .. } => {
-                Request { method: Method::DELETE, ..Request::get(&path(id)) }
-            }
-        };
-        client.send(&request).await?;
-        print(&describe(change))?;
+    if !changes.is_empty() {
+        let all: Vec<Value> = changes.iter().map(Change::body).collect();
+        let body = json!({"changes": all, "dry_run": dry_run});
+        let sent = client.send(&Request::post("/v1/policies/apply", body)).await;
+        sent.map_err(|failure| refused(failure, &changes))?;
     }
-    print(&format!("Policies changed: {}\n", changes.len()))
+    print(&changes.iter().map(describe).collect::<String>())?;
+    Ok(changes.len())
+}
+
+/// Names the policies in a refusal as the file does. Its exit code differs from that of a plan with
+/// changes, so that a script can tell the two apart.
+fn refused(Failure { exit, mut message }: Failure, changes: &[Change]) -> Failure {
+    for (place, change) in changes.iter().enumerate() {
+        let field = format!("changes[{place}].policy.");
+        message = message.replace(&field, &format!("policy {}, ", change.name()));
+    }
+    Failure::new(if exit == Exit::Negative { Exit::Data } else { exit }, message)
 }
 
 async fn changes(client: &Client, flags: &ArgMatches) -> Result<Vec<Change>, Failure> {
@@ -131,6 +157,13 @@ fn read(document: &Value) -> Result<(String, Vec<Value>), String> {
         if wanted.iter().any(|other| other["name"] == name) {
             return Err(format!("two policies have the name {name:?}"));
         }
+        // Otherwise, an existing policy would keep rules that the file does not show.
+        if policy["rules"].is_null() {
+            return Err(format!("the policy {name:?} needs `rules`"));
+        }
+        if !policy["description"].is_null() && !policy["description"].is_string() {
+            return Err(format!("the `description` of the policy {name:?} must be a text"));
+        }
         let mut policy = policy.clone();
         let text = policy["description"].as_str().map(|text| text.trim_end().to_owned() + "\n");
         policy["description"] = json!(text.unwrap_or_default() + &mark(&set));
@@ -149,28 +182,25 @@ fn compare(set: &str, wanted: Vec<Value>, existing: &[Value]) -> Vec<Change> {
     let is_own = |policy: &&Value| {
         policy["description"].as_str().is_some_and(|text| text.lines().last() == Some(&mark(set)))
     };
-    let own: Vec<&Value> = existing.iter().filter(is_own).collect();
-    let gone = own.iter().filter(|old| wanted.iter().all(|new| new["name"] != old["name"]));
-    let gone = gone.map(|old| Change::Delete { id: text(&old["id"]), name: text(&old["name"]) });
-    let mut changes: Vec<Change> = gone.collect();
+    let mut own: Vec<&Value> = existing.iter().filter(is_own).collect();
+    let mut changes = Vec::new();
     for new in wanted {
-        let Some(old) = own.iter().find(|old| old["name"] == new["name"]) else {
+        let Some(place) = own.iter().position(|old| old["name"] == new["name"]) else {
             changes.push(Change::Create(new));
             continue;
         };
-        let (mut from, mut to) = (Map::new(), Map::new());
-        for (field, value) in new.as_object().into_iter().flatten() {
-            if normal(value) != normal(&old[field]) {
-                from.insert(field.clone(), old[field].clone());
-                to.insert(field.clone(), value.clone());
-            }
-        }
+        let old = own.remove(place);
+        let fields = new.as_object().into_iter().flatten();
+        let differing = fields.filter(|(field, value)| normal(value) != normal(&old[*field]));
+        let to: Map<_, _> =
+            differing.map(|(field, value)| (field.clone(), value.clone())).collect();
         if !to.is_empty() {
-            let id = text(&old["id"]);
-            changes.push(Change::Update { id, from: from.into(), to: to.into() });
+            changes.push(Change::Update { old: old.clone(), to: to.into() });
         }
     }
-    changes
+    // This includes the second policy of a name, which two runs at the same time can have created.
+    let gone = own.into_iter().map(|old| Change::Delete { old: old.clone() });
+    gone.chain(changes).collect()
 }
 
 /// Returns the value without nulls, and rules without the defaults that the API fills in.
@@ -193,11 +223,11 @@ fn normal(value: &Value) -> Value {
 fn describe(change: &Change) -> String {
     match change {
         Change::Create(policy) => format!("+ {}\n", text(&policy["name"])),
-        Change::Delete { name, .. } => format!("- {name}\n"),
-        Change::Update { id, from, to } => {
-            let mut lines = format!("~ {id}\n");
+        Change::Delete { old } => format!("- {}\n", text(&old["name"])),
+        Change::Update { old, to } => {
+            let mut lines = format!("~ {}\n", text(&old["id"]));
             for (field, value) in to.as_object().into_iter().flatten() {
-                lines += &format!("    {field}: {} -> {}\n", normal(&from[field]), normal(value));
+                lines += &format!("    {field}: {} -> {}\n", normal(&old[field]), normal(value));
             }
             lines
         }
@@ -229,6 +259,7 @@ mod tests {
         let own = |name| stored(name, "Managed by the file a.");
         assert_eq!(changes(&[own("new")]), "");
         assert_eq!(changes(&[own("new"), own("old")]), "- old\n");
+        assert_eq!(changes(&[own("new"), own("new")]), "- new\n");
         let mut changed = own("new");
         changed["priority"] = json!(5);
         assert_eq!(changes(&[changed]), "~ pol_new\n    priority: 5 -> 100\n");

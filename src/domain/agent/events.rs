@@ -106,7 +106,11 @@ impl AgentEvent {
             | Self::Updated(agent, _)
             | Self::Paused(agent)
             | Self::Activated(agent) => state.agents.insert(Arc::clone(agent)),
-            Self::ClientChanged(agent, settings, _) => {
+            Self::ClientChanged(agent, settings, changed) => {
+                // An evaluation can have granted a token because the agent had an `allowed_scope`.
+                if changed.contains(&"allowed_scope") && settings.allowed_scope.is_none() {
+                    state.policies.advance_epoch(agent.tenant);
+                }
                 state.agents.insert(Arc::clone(agent));
                 state.agents.clients.insert(Arc::clone(settings));
             }

@@ -8,7 +8,7 @@ use crate::{
     domain::{
         Decide, Decided, Decision, DefaultEffect, Deleted, DomainEvent, Event, Fact, Millis, OrgId,
         Organization, OrganizationEvent, OrganizationStatus, Refusal, ResourceKind, Restrictions,
-        State, Tenant, WebhookEvent, audited::set, billing, caller::Caller, text,
+        Settings, State, Tenant, WebhookEvent, audited::set, billing, caller::Caller, text,
     },
     limits,
 };
@@ -22,8 +22,6 @@ pub struct CreateOrganization {
     pub id: OrgId,
     /// 1 to 100 characters.
     pub name: String,
-    /// The effect on a token request that no policy matches.
-    pub default_effect: DefaultEffect,
     /// The name of an offered plan.
     pub plan: String,
 }
@@ -35,9 +33,7 @@ impl Decide for CreateOrganization {
         text::name("name", &self.name)?;
         if let Some(org) = state.organizations.get(&self.id) {
             let changed_since = org.updated_at != org.created_at;
-            let same = org.name == self.name
-                && org.default_effect == self.default_effect
-                && org.plan == self.plan;
+            let same = org.name == self.name && org.plan == self.plan;
             return Decision::repeated(org, changed_since || same, KIND);
         }
         if self.id == OrgId::SYSTEM {
@@ -50,7 +46,6 @@ impl Decide for CreateOrganization {
         let org = Arc::new(Organization {
             id: self.id,
             name: self.name.clone(),
-            default_effect: self.default_effect,
             plan: plan.name.clone(),
             created_at: at,
             updated_at: at,
@@ -66,15 +61,13 @@ pub struct UpdateOrganization {
     pub id: OrgId,
     /// A new name.
     pub name: Option<String>,
-    /// A new default effect.
-    pub default_effect: Option<DefaultEffect>,
 }
 
 impl Decide for UpdateOrganization {
     type Reply = Arc<Organization>;
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        self.decide_with(None, None, state, at)
+        self.decide_with(None, state, at)
     }
 }
 
@@ -83,7 +76,6 @@ impl UpdateOrganization {
     fn decide_with(
         &self,
         suspended: Option<bool>,
-        verify_requires_target: Option<bool>,
         state: &State,
         at: Millis,
     ) -> Decided<Arc<Organization>> {
@@ -95,9 +87,6 @@ impl UpdateOrganization {
             text::name("name", name)?;
         }
         set(&mut new.name, &self.name, "name", &mut changed);
-        set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
-        let requires_target = &mut restrictions.verify_requires_target;
-        set(requires_target, &verify_requires_target, "verify_requires_target", &mut changed);
         let status = suspended.map(|suspended| match suspended {
             true => OrganizationStatus::Suspended,
             false => OrganizationStatus::Active,
@@ -110,7 +99,7 @@ impl UpdateOrganization {
         let org = Arc::new(new);
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
-            facts.push(OrganizationEvent::Updated(Arc::clone(&org), changed, restrictions).into());
+            facts.push(OrganizationEvent::Updated(Arc::clone(&org), changed).into());
         }
         if let Some(status) = status {
             restrictions.status = status;
@@ -129,14 +118,12 @@ pub struct RestrictOrganization {
     pub update: UpdateOrganization,
     /// Whether the organisation's API keys and tokens are refused.
     pub suspended: Option<bool>,
-    /// Whether a token for one service is valid only if the verification names that service.
-    pub verify_requires_target: Option<bool>,
 }
 
 impl RestrictOrganization {
     /// Returns whether the command lifts a restriction.
     pub(in crate::domain) fn gives_right(&self) -> bool {
-        self.suspended == Some(false) || self.verify_requires_target == Some(false)
+        self.suspended == Some(false)
     }
 }
 
@@ -144,30 +131,46 @@ impl Decide for RestrictOrganization {
     type Reply = Arc<Organization>;
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        self.update.decide_with(self.suspended, self.verify_requires_target, state, at)
+        self.update.decide_with(self.suspended, state, at)
     }
 }
 
-/// Sets whether the agents of an organisation get tokens only for registered resources.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequireResources {
-    /// The organisation.
-    pub id: OrgId,
-    /// Whether they do.
-    pub required: bool,
+/// Changes the settings of the caller's environment. `None` leaves a field as it is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateSettings {
+    /// The effect on a token request that no policy matches.
+    pub default_effect: Option<DefaultEffect>,
+    /// Whether a token for one service is valid only if the verification names that service.
+    pub verify_requires_target: Option<bool>,
+    /// Whether agents get OAuth tokens only for registered resources.
+    pub registered_resources_only: Option<bool>,
 }
 
-impl Decide for RequireResources {
-    type Reply = Arc<Organization>;
+impl UpdateSettings {
+    /// Returns whether the command can make a setting less strict.
+    pub(in crate::domain) fn gives_right(&self) -> bool {
+        self.default_effect == Some(DefaultEffect::Allow)
+            || self.verify_requires_target == Some(false)
+            || self.registered_resources_only == Some(false)
+    }
+}
 
-    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = state.organizations.open(self.id)?;
-        if state.resources.are_required(self.id) == self.required {
-            return Ok(Decision::unchanged(Arc::clone(old)));
+impl Decide for UpdateSettings {
+    type Reply = Settings;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Settings> {
+        let tenant = caller.tenant()?;
+        let mut new = state.organizations.settings(tenant);
+        let mut changed = Vec::new();
+        set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
+        let target = &mut new.verify_requires_target;
+        set(target, &self.verify_requires_target, "verify_requires_target", &mut changed);
+        let resources = &mut new.registered_resources_only;
+        set(resources, &self.registered_resources_only, "registered_resources_only", &mut changed);
+        if changed.is_empty() {
+            return Ok(Decision::unchanged(new));
         }
-        let org = Arc::new(Organization { updated_at: at, ..Organization::clone(old) });
-        let event = OrganizationEvent::ResourcesRequired(Arc::clone(&org), self.required);
-        Ok(Decision::one(Tenant::SYSTEM, event, org))
+        Ok(Decision::one(tenant, OrganizationEvent::Configured(tenant, new, changed), new))
     }
 }
 
@@ -195,10 +198,7 @@ impl Decide for DeleteOrganization {
             .list(&org.id)
             .map(|domain| event(domain.chain(), DomainEvent::Deleted(Arc::clone(domain)).into()));
         let deleted = Arc::new(Organization { updated_at: at, ..Organization::clone(org) });
-        let restrictions = Restrictions {
-            status: OrganizationStatus::Deleted,
-            ..state.organizations.restrictions(org.id)
-        };
+        let restrictions = Restrictions { status: OrganizationStatus::Deleted };
         let deleted = OrganizationEvent::of_status(deleted, restrictions);
         let deleted = event(Tenant::SYSTEM, deleted.into());
         Ok(Decision::of(webhooks.chain(domains).chain([deleted]).collect(), Deleted))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Data, Environment, Organization, OrganizationStatus, Restrictions, State, Tenant,
+    Data, Organization, OrganizationStatus, Restrictions, Settings, State, Tenant,
     audited::{events, object, only},
     stored::Size,
 };
@@ -16,14 +16,11 @@ events! {
         /// The organisation was created.
         Created(org: Arc<Organization>) = "organization.created", data(org);
         /// The named fields were changed.
-        Updated(org: Arc<Organization>, changed: Vec<&'static str>, restrictions: Restrictions) =
-            "organization.updated", update(org, changed, *restrictions);
-        /// Whether the agents get tokens only for registered resources was changed.
-        ResourcesRequired(org: Arc<Organization>, required: bool) = "organization.updated",
-            object(json!({
-                "organization_id": org.id.to_string(),
-                "registered_resources_only": required,
-            }));
+        Updated(org: Arc<Organization>, changed: Vec<&'static str>) =
+            "organization.updated", only(data(org), changed, "organization_id");
+        /// The named settings of an environment were changed.
+        Configured(tenant: Tenant, settings: Settings, changed: Vec<&'static str>) =
+            "settings.updated", only(settings_data(*tenant, *settings), changed, "environment");
         /// An operator suspended the organisation.
         Suspended(org: Arc<Organization>, restrictions: Restrictions) =
             "organization.suspended", name(org);
@@ -41,15 +38,17 @@ fn data(org: &Organization) -> Data {
     object(json!({
         "organization_id": org.id.to_string(),
         "name": org.name,
-        "default_effect": org.default_effect.as_str(),
         "plan": org.plan,
     }))
 }
 
-fn update(org: &Organization, changed: &[&'static str], restrictions: Restrictions) -> Data {
-    let mut data = data(org);
-    data.insert("verify_requires_target".into(), restrictions.verify_requires_target.into());
-    only(data, changed, "organization_id")
+fn settings_data(tenant: Tenant, settings: Settings) -> Data {
+    object(json!({
+        "environment": tenant.environment.as_str(),
+        "default_effect": settings.default_effect.as_str(),
+        "verify_requires_target": settings.verify_requires_target,
+        "registered_resources_only": settings.registered_resources_only,
+    }))
 }
 
 fn name(org: &Organization) -> Data {
@@ -70,7 +69,7 @@ impl OrganizationEvent {
     pub(in crate::domain) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(org) | Self::Updated(org, ..) => Size::uncounted("name", org),
-            Self::ResourcesRequired(..)
+            Self::Configured(..)
             | Self::Suspended(..)
             | Self::Activated(..)
             | Self::Deleted(..) => None,
@@ -79,28 +78,20 @@ impl OrganizationEvent {
 
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(org) => state.organizations.insert(Arc::clone(org)),
-            Self::ResourcesRequired(org, required) => {
+            Self::Created(org) | Self::Updated(org, _) => {
                 state.organizations.insert(Arc::clone(org));
-                match required {
-                    true => state.resources.required.insert(org.id),
-                    false => state.resources.required.remove(&org.id),
-                };
+            }
+            Self::Configured(tenant, settings, changed) => {
+                state.organizations.configure(*tenant, *settings);
+                if changed.contains(&"default_effect") {
+                    state.policies.advance_epoch(*tenant);
+                }
             }
             Self::Suspended(org, restrictions)
             | Self::Activated(org, restrictions)
             | Self::Deleted(org, restrictions) => {
                 state.organizations.insert(Arc::clone(org));
                 state.organizations.restrict(org.id, *restrictions);
-            }
-            Self::Updated(org, changed, restrictions) => {
-                state.organizations.insert(Arc::clone(org));
-                state.organizations.restrict(org.id, *restrictions);
-                if changed.contains(&"default_effect") {
-                    for environment in Environment::ALL {
-                        state.policies.advance_epoch(Tenant { org: org.id, environment });
-                    }
-                }
             }
         }
     }

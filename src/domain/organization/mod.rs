@@ -9,4 +9,6 @@ mod tests;
 
 pub use commands::*;
 pub use events::OrganizationEvent;
-pub use records::{DefaultEffect, Organization, OrganizationStatus, Organizations, Restrictions};
+pub use records::{
+    DefaultEffect, Organization, OrganizationStatus, Organizations, Restrictions, Settings,
+};

@@ -8,15 +8,17 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codec::stored_tags,
     domain::{
-        Millis, OrgId, Refusal, ResourceKind,
+        Millis, OrgId, Refusal, ResourceKind, Tenant,
         collections::{Counts, Record, Table},
     },
 };
 
 stored_tags! {
     /// The effect on a token request that no policy matches.
+    #[derive(Default)]
     pub enum DefaultEffect {
         /// The token is issued.
+        #[default]
         1 => Allow = "allow",
         /// The token is denied.
         2 => Deny = "deny",
@@ -50,8 +52,6 @@ pub struct Organization {
     pub id: OrgId,
     /// A name for people.
     pub name: String,
-    /// The effect on a token request that no policy matches.
-    pub default_effect: DefaultEffect,
     /// The name of the plan.
     pub plan: String,
     /// The time of creation.
@@ -65,8 +65,17 @@ pub struct Organization {
 pub struct Restrictions {
     /// Whether the organisation can use the cluster.
     pub status: OrganizationStatus,
+}
+
+/// The settings that an organisation has chosen for one of its environments.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// The effect on a token request that no policy matches.
+    pub default_effect: DefaultEffect,
     /// Whether a token for one service is valid only if the verification names that service.
     pub verify_requires_target: bool,
+    /// Whether agents get OAuth tokens only for registered resources.
+    pub registered_resources_only: bool,
 }
 
 impl Record for Organization {
@@ -87,6 +96,8 @@ pub struct Organizations {
     on_plan: Counts<String>,
     /// The organisations with a restriction.
     pub(crate) restricted: OrdMap<OrgId, Restrictions>,
+    /// The environments whose settings differ from the default.
+    pub(crate) configured: OrdMap<Tenant, Settings>,
 }
 
 impl Deref for Organizations {
@@ -132,6 +143,20 @@ impl Organizations {
             self.restricted.remove(&id);
         } else {
             self.restricted.insert(id, restrictions);
+        }
+    }
+
+    /// Returns the settings of an environment.
+    pub fn settings(&self, tenant: Tenant) -> Settings {
+        self.configured.get(&tenant).copied().unwrap_or_default()
+    }
+
+    /// Replaces the settings of an environment.
+    pub(crate) fn configure(&mut self, tenant: Tenant, settings: Settings) {
+        if settings == Settings::default() {
+            self.configured.remove(&tenant);
+        } else {
+            self.configured.insert(tenant, settings);
         }
     }
 

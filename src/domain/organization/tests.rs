@@ -12,13 +12,13 @@ fn repeated_commands_neither_create_nor_change_an_organization() {
         ["organization.created"]
     );
     assert!(world.events(OPERATOR, Action::CreateOrganization(new_org(5))).is_empty());
-    let same = update_org(5, Some("Org 5"), Some(DefaultEffect::Allow));
+    let same = update_org(5, Some("Org 5"));
     assert!(world.events(OPERATOR, same).is_empty());
     let mut world = world.at(T0 + 1);
-    let change = update_org(5, Some("New"), Some(DefaultEffect::Deny));
+    let change = update_org(5, Some("New"));
     assert_eq!(world.events(OPERATOR, change), ["organization.updated"]);
     let updated = &world.state.organizations[&org(5)];
-    assert_eq!((updated.name.as_str(), updated.default_effect), ("New", DefaultEffect::Deny));
+    assert_eq!(updated.name, "New");
     assert_eq!((updated.created_at, updated.updated_at), (T0, T0 + 1));
     // The organisation has changed since, and is still the one that this command created.
     assert!(world.events(OPERATOR, Action::CreateOrganization(new_org(5))).is_empty());
@@ -34,11 +34,11 @@ fn invalid_commands_on_organizations_are_refused() {
     world.assert_refused(vec![
         ("same id, another name", OPERATOR, Action::CreateOrganization(renamed), taken.clone()),
         ("the id of the cluster", OPERATOR, Action::CreateOrganization(system), taken),
-        ("updating an unknown organisation", OPERATOR, update_org(99, None, None), unknown),
+        ("updating an unknown organisation", OPERATOR, update_org(99, None), unknown),
     ]);
     let nameless =
         Action::CreateOrganization(CreateOrganization { name: " ".into(), ..new_org(8) });
-    for action in [nameless, update_org(1, Some("a\0"), None)] {
+    for action in [nameless, update_org(1, Some("a\0"))] {
         let result = world.state.decide(T0, &command(OPERATOR, action));
         assert_eq!(invalid_field(result), "name");
     }
@@ -56,44 +56,63 @@ fn organizations_are_listed_newest_first() {
 #[test]
 fn each_change_of_a_restriction_has_its_event() {
     let mut world = World::new();
-    for (suspended, requires_target, expected) in [
-        (Some(false), Some(false), vec![]),
-        (Some(true), None, vec!["organization.suspended"]),
-        (Some(true), Some(true), vec!["organization.updated"]),
-        (Some(false), Some(false), vec!["organization.updated", "organization.activated"]),
+    for (suspended, expected) in [
+        (false, vec![]),
+        (true, vec!["organization.suspended"]),
+        (true, vec![]),
+        (false, vec!["organization.activated"]),
     ] {
-        let events = world.events(OPERATOR, restrict_org(1, suspended, requires_target));
-        assert_eq!(events, expected, "{suspended:?} {requires_target:?}");
+        assert_eq!(world.events(OPERATOR, restrict_org(1, Some(suspended))), expected);
     }
     assert!(world.state.organizations.restricted.is_empty());
-    let change = command(OPERATOR, restrict_org(1, None, Some(true)));
-    let decision = world.state.decide(T0, &change).expect("accepted");
-    let data = serde_json::Value::Object(decision.events[0].fact.data());
-    let id = org(1).to_string();
-    assert_eq!(data, json!({"organization_id": id, "verify_requires_target": true}));
 }
 
 #[test]
 fn other_changes_keep_the_restrictions_of_an_organization() {
     let mut world = World::new();
-    world.events(OPERATOR, restrict_org(1, Some(true), Some(true)));
-    world.events(OPERATOR, update_org(1, Some("New"), None));
+    world.events(OPERATOR, restrict_org(1, Some(true)));
+    world.events(OPERATOR, update_org(1, Some("New")));
     world.events(OPERATOR, ChangePlan { org: org(1), plan: "small".into() }.into());
     let restrictions = world.state.organizations.restrictions(org(1));
     assert_eq!(restrictions.status, OrganizationStatus::Suspended);
-    assert!(restrictions.verify_requires_target);
     assert_eq!(world.state.organizations.restrictions(org(2)), Restrictions::default());
 }
 
 #[test]
+fn settings_belong_to_one_environment_and_their_event_shows_the_change() {
+    let mut world = World::new();
+    let change = UpdateSettings { verify_requires_target: Some(false), ..deny_by_default() };
+    let decision = world.state.decide(T0, &command(ALICE, change.into())).expect("accepted");
+    let data = serde_json::Value::Object(decision.events[0].fact.data());
+    assert_eq!(data, json!({"environment": "live", "default_effect": "deny"}));
+    assert_eq!(world.events(ALICE, change.into()), ["settings.updated"]);
+    assert_eq!(world.events(ALICE, change.into()), [""; 0]);
+    let effects = org(1).tenants().map(|it| world.state.organizations.settings(it).default_effect);
+    assert_eq!(effects, [DefaultEffect::Deny, DefaultEffect::Allow]);
+}
+
+#[test]
 fn a_command_that_lifts_a_restriction_is_never_proposed_again() {
-    for (suspended, requires_target, expected) in [
-        (Some(true), Some(true), Repeat::Harmless),
-        (Some(false), None, Repeat::RestoresRight),
-        (None, Some(false), Repeat::RestoresRight),
+    let strict = deny_by_default();
+    for (action, expected) in [
+        (restrict_org(1, Some(true)), Repeat::Harmless),
+        (restrict_org(1, Some(false)), Repeat::RestoresRight),
+        (strict.into(), Repeat::Harmless),
+        (
+            UpdateSettings { default_effect: Some(DefaultEffect::Allow), ..strict }.into(),
+            Repeat::RestoresRight,
+        ),
+        (
+            UpdateSettings { verify_requires_target: Some(false), ..strict }.into(),
+            Repeat::RestoresRight,
+        ),
+        (
+            UpdateSettings { registered_resources_only: Some(false), ..strict }.into(),
+            Repeat::RestoresRight,
+        ),
     ] {
-        let command = command(OPERATOR, restrict_org(1, suspended, requires_target));
-        assert_eq!(command.repeat(), expected, "{suspended:?} {requires_target:?}");
+        let command = command(OPERATOR, action);
+        assert_eq!(command.repeat(), expected, "{command:?}");
     }
 }
 
@@ -109,8 +128,8 @@ fn a_deleted_organization_keeps_its_record_and_loses_its_webhooks_domains_and_ac
     assert!(world.state.webhooks.is_empty() && world.state.domains.is_empty());
     assert!(world.state.organizations.contains(&org(1)));
     for action in [
-        restrict_org(1, Some(false), None),
-        update_org(1, Some("New"), None),
+        restrict_org(1, Some(false)),
+        update_org(1, Some("New")),
         ChangePlan { org: org(1), plan: "small".into() }.into(),
         new_key(9, 1, Environment::Live).into(),
     ] {

@@ -11,7 +11,7 @@ use super::{CheckedRules, Rule, events::without_rules};
 use crate::{
     domain::{
         Decide, Decided, Decision, Deleted, Fact, Millis, Policy, PolicyEvent, PolicyId, Refusal,
-        ResourceKind, State, Version, audited::set, caller::Caller, text, text::invalid,
+        ResourceKind, State, Tenant, Version, audited::set, caller::Caller, text, text::invalid,
     },
     limits,
 };
@@ -40,6 +40,23 @@ impl Decide for CreatePolicy {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
+        let decision = self.decide_alone(state, at, tenant)?;
+        if let (Ok(policy), false) = (&decision.reply, decision.events.is_empty()) {
+            check_count(state.policies.count(&tenant) + 1)?;
+            check_steps(state, policy)?;
+        }
+        Ok(decision)
+    }
+}
+
+impl CreatePolicy {
+    /// Decides the command without the limits on all policies of `tenant` together.
+    pub(super) fn decide_alone(
+        &self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Decided<Arc<Policy>> {
         let known = state.policies.get(&self.id);
         let created_at = known.map_or(at, |known| known.created_at);
         let policy = Policy {
@@ -53,23 +70,28 @@ impl Decide for CreatePolicy {
             is_active: self.is_active,
             created_at,
             updated_at: created_at,
+            revision: 1,
         };
         check_fields(state.version, &policy)?;
         check_rules(&policy.rules)?;
         if let Some(known) = known {
-            let changed_since = known.updated_at != created_at;
+            let changed_since = known.revision != policy.revision;
             let is_same = known.tenant == tenant && (changed_since || **known == policy);
             return Decision::repeated(known, is_same, KIND);
         }
-        let most = limits::POLICIES_PER_TENANT_MAX;
-        if state.policies.count(&tenant) >= most {
-            return Err(Refusal::too_many("policies in this environment", most as u64));
-        }
         check_size(state, &policy)?;
-        check_steps(state, &policy)?;
         let policy = Arc::new(policy);
         Ok(Decision::one(tenant, PolicyEvent::Created(Arc::clone(&policy)), policy))
     }
+}
+
+/// Limits the number of policies that a tenant has after a change.
+pub(super) fn check_count(count: usize) -> Result<(), Refusal> {
+    let most = limits::POLICIES_PER_TENANT_MAX;
+    if count > most {
+        return Err(Refusal::too_many("policies in this environment", most as u64));
+    }
+    Ok(())
 }
 
 fn check_fields(version: Version, policy: &Policy) -> Result<(), Refusal> {
@@ -143,7 +165,12 @@ fn check_steps(state: &State, new: &Policy) -> Result<(), Refusal> {
         let others = others.filter(|policy| policy.is_active && policy.id != new.id);
         (others.fold(0u64, |sum, policy| sum.saturating_add(policy.steps)), new.steps)
     };
-    match others.saturating_add(own) {
+    check_all_steps(others.saturating_add(own))
+}
+
+/// Limits the steps that the active policies of a tenant have after a change.
+pub(super) fn check_all_steps(steps: u64) -> Result<(), Refusal> {
+    match steps {
         0..=limits::POLICY_STEPS_PER_TENANT_MAX => Ok(()),
         _ => Err(Refusal::PoliciesTooExpensive(limits::POLICY_STEPS_PER_TENANT_MAX)),
     }
@@ -195,18 +222,35 @@ impl Decide for UpdatePolicy {
     type Reply = Arc<Policy>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = state.policies.find(caller.tenant()?, self.id).ok_or(Refusal::NotFound(KIND))?;
+        let decision = self.decide_alone(state, at, caller.tenant()?)?;
+        if let Ok(policy) = &decision.reply {
+            check_steps(state, policy)?;
+        }
+        Ok(decision)
+    }
+}
+
+impl UpdatePolicy {
+    /// Decides the command without the limits on all policies of `tenant` together.
+    pub(super) fn decide_alone(
+        &self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Decided<Arc<Policy>> {
+        let old = state.policies.find(tenant, self.id).ok_or(Refusal::NotFound(KIND))?;
         let mut policy = Policy::clone(old);
         let mut facts: Vec<Fact> = Vec::new();
+        let revision = old.revision.saturating_add(1);
         let changed = self.change_fields(&mut policy);
         if !changed.is_empty() {
             check_size(state, &policy)?;
-            policy.updated_at = at;
+            (policy.updated_at, policy.revision) = (at, revision);
             facts.push(PolicyEvent::Updated(Arc::new(policy.clone()), changed).into());
         }
         if let Some(is_active) = self.is_active.filter(|is_active| *is_active != policy.is_active) {
             policy.is_active = is_active;
-            policy.updated_at = at;
+            (policy.updated_at, policy.revision) = (at, revision);
             let event = if is_active { PolicyEvent::Activated } else { PolicyEvent::Deactivated };
             facts.push(event(Arc::new(policy.clone())).into());
         }
@@ -215,7 +259,6 @@ impl Decide for UpdatePolicy {
         if self.rules.is_some() {
             check_rules(&policy.rules)?;
         }
-        check_steps(state, &policy)?;
         Ok(Decision::all(policy.tenant, facts, Arc::new(policy)))
     }
 }
@@ -228,7 +271,19 @@ impl Decide for DeletePolicy {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let known = state.policies.find(caller.tenant()?, self.0).ok_or(Refusal::NotFound(KIND))?;
+        self.decide_alone(state, at, caller.tenant()?)
+    }
+}
+
+impl DeletePolicy {
+    /// Decides the command for a policy of `tenant`.
+    pub(super) fn decide_alone(
+        self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Decided<Deleted> {
+        let known = state.policies.find(tenant, self.0).ok_or(Refusal::NotFound(KIND))?;
         let mut policy = Arc::clone(known);
         let mut facts: Vec<Fact> = Vec::new();
         if policy.is_active && state.version >= Version::V3 {

@@ -7,6 +7,7 @@
 //! result of the current epoch, so a place always means the same rule. Must not know patterns or
 //! conditions.
 
+mod changes;
 mod commands;
 mod evaluation;
 mod events;
@@ -17,6 +18,7 @@ mod tests;
 mod throttles;
 mod windows;
 
+pub use changes::{ApplyPolicies, ChangeOfPolicy, PolicyChange};
 pub use commands::*;
 pub use evaluation::{Evaluation, PolicyDecision, PolicyResult};
 pub use events::PolicyEvent;

@@ -38,15 +38,18 @@ pub struct Policy {
     pub created_at: Millis,
     /// The time of the last change.
     pub updated_at: Millis,
+    /// 1 for a new policy, and higher after each change.
+    pub revision: u64,
 }
 
 impl Policy {
     /// Returns the length of the stored form without a look at the rules.
     pub fn stored_bytes(&self) -> usize {
         let Self { id, tenant, name, description, priority, rules, steps, .. } = self;
-        let Self { is_active, created_at, updated_at, .. } = self;
+        let Self { is_active, created_at, updated_at, revision, .. } = self;
         let others = (id, tenant, name, description, priority, steps);
-        codec::encoded_len(&(others, is_active, created_at, updated_at)) + rules.stored_bytes()
+        codec::encoded_len(&(others, is_active, created_at, updated_at, revision))
+            + rules.stored_bytes()
     }
 
     /// Returns the number of steps that count towards the tenant's limit: none for an inactive
@@ -92,7 +95,7 @@ pub struct Policies {
     pub(in crate::domain) steps: Counts<Tenant>,
     /// The digests of each policy's rules, computed when the policy is written.
     rule_digests: OrdMap<PolicyId, Arc<[Hash]>>,
-    /// How often the policies of each tenant, or the default effect, have changed.
+    /// How often the policies of each tenant, or the decision on a request that none matches, have changed.
     pub(crate) epochs: OrdMap<Tenant, u64>,
     /// Open windows.
     pub(in crate::domain) windows: Windows,

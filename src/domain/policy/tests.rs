@@ -103,7 +103,7 @@ fn an_evaluation_is_stale_once_its_input_has_changed() {
             ALICE,
             Action::UpdatePolicy(UpdatePolicy { is_active: Some(false), ..update_policy(1) }),
         ),
-        ("default effect", OPERATOR, update_org(1, None, Some(DefaultEffect::Deny))),
+        ("default effect", ALICE, deny_by_default().into()),
         (
             "agent",
             ALICE,
@@ -118,6 +118,11 @@ fn an_evaluation_is_stale_once_its_input_has_changed() {
     let mut old = new.clone();
     old.evaluation.at = T0 - limits::EVALUATION_AGE_MAX_MS - 1;
     fresh.refuses("too old", ALICE, Action::IssueToken(old), Refusal::Stale(()));
+    let allow = |scope| ClientChanges { allowed_scope: Some(scope), ..ClientChanges::default() };
+    let mut world = fresh.clone();
+    world.events(ALICE, update_client(1, allow(Some(vec!["*".into()]))).into());
+    world.events(ALICE, update_client(1, allow(None)).into());
+    world.refuses("no allowed_scope", ALICE, Action::IssueToken(new.clone()), Refusal::Stale(()));
     // Neither counted tokens nor policies of another tenant make an evaluation stale.
     let counted = issue(&fresh, 11, 1, vec![rule_ref(1, 0)]);
     fresh.events(ALICE, Action::IssueToken(counted));

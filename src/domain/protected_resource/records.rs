@@ -2,7 +2,7 @@
 
 use std::{ops::Deref, sync::Arc};
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -86,8 +86,6 @@ pub struct ProtectedResources {
     /// By [`ProtectedResource::key`] and [`ProtectedResource::identifier`].
     by_name: OrdMap<(Arc<str>, Tenant), ResourceId>,
     of_agent: Counts<AgentId>,
-    /// The organisations whose agents get tokens only for registered resources.
-    pub(crate) required: OrdSet<OrgId>,
 }
 
 impl Deref for ProtectedResources {
@@ -111,11 +109,6 @@ impl ProtectedResources {
     /// Returns whether the service with this identifier is that of `agent`.
     pub fn is_of(&self, tenant: Tenant, identifier: &str, agent: AgentId) -> bool {
         self.named(tenant, identifier).is_some_and(|resource| resource.agent == Some(agent))
-    }
-
-    /// Returns whether the agents of `org` get tokens only for registered resources.
-    pub fn are_required(&self, org: OrgId) -> bool {
-        self.required.contains(&org)
     }
 
     /// Returns whether `agent` is that of any service.

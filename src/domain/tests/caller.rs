@@ -36,8 +36,8 @@ fn rows() -> Vec<Row> {
     let denied = evaluation(1, S0, PolicyDecision::Deny(None));
     vec![
         row(new_org(9), &[], &[OPERATOR, SETUP]),
-        row(update_org(1, Some("New"), None), &[], &[OPERATOR]),
-        row(restrict_org(1, Some(true), None), &[], &[OPERATOR]),
+        row(update_org(1, Some("New")), &[], &[OPERATOR]),
+        row(restrict_org(1, Some(true)), &[], &[OPERATOR]),
         row(DeleteOrganization(org(2)), &[], &[OPERATOR]),
         row(new_key(9, 1, Environment::Live), &[ApiKeysWrite], &[OPERATOR, SETUP]),
         row(update_key(2, Some("New"), None), &[ApiKeysWrite], &[OPERATOR]),
@@ -67,7 +67,7 @@ fn rows() -> Vec<Row> {
         row(DeleteTrustedIssuer(tis(1)), &[TrustedIssuersWrite], &[]),
         row(new_identity(1, 1, 1), &[AgentsWrite], &[]),
         row(RemoveIdentity { agent: agent(1), id: idn(1) }, &[AgentsWrite], &[]),
-        row(RequireResources { id: org(1), required: true }, &[], &[OPERATOR]),
+        row(deny_by_default(), &[PoliciesWrite], &[]),
         row(new_signing_key(9), &[], &[NODE]),
         row(RetireSigningKey(sig(1)), &[], &[OPERATOR, NODE]),
         row(RevokeSigningKey(sig(1)), &[], &[OPERATOR]),
@@ -78,6 +78,7 @@ fn rows() -> Vec<Row> {
         row(new_policy(1, Vec::new()), &[PoliciesWrite], &[]),
         row(update_policy(1), &[PoliciesWrite], &[]),
         row(DeletePolicy(pol(1)), &[PoliciesWrite], &[]),
+        row(apply_policies([]), &[PoliciesWrite], &[]),
         row(Approve(apr(1)), &[ApprovalsWrite], &[]),
         row(DenyApproval(apr(1)), &[ApprovalsWrite], &[]),
         row(new_webhook(1), &[WebhooksWrite, AuditRead], &[]),
@@ -254,7 +255,7 @@ fn a_caller_without_a_working_key_can_give_no_command() {
 #[test]
 fn the_keys_of_a_suspended_organization_can_give_no_command() {
     let mut world = World::new();
-    world.events(OPERATOR, restrict_org(1, Some(true), None));
+    world.events(OPERATOR, restrict_org(1, Some(true)));
     for Row { command, permissions, .. } in rows() {
         for actor in [ALICE, ALICE_TEST] {
             let result = check_caller(&world, actor, &command);

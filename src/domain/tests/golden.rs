@@ -78,14 +78,7 @@ fn agent_patch() -> UpdateAgent {
 }
 
 pub(crate) fn an_organization() -> Organization {
-    Organization {
-        id: org(1),
-        name: "a".into(),
-        default_effect: DefaultEffect::Deny,
-        plan: "b".into(),
-        created_at: 2,
-        updated_at: 3,
-    }
+    Organization { id: org(1), name: "a".into(), plan: "b".into(), created_at: 2, updated_at: 3 }
 }
 
 pub(crate) fn an_api_key() -> ApiKey {
@@ -198,15 +191,14 @@ fn every_stored_action_keeps_its_meaning() {
     let key_change = UpdateApiKey { id: key(1), name: Some("a".into()), enabled: Some(false) };
     let key_rotation =
         RotateApiKey { id: key(1), secret_hash: hash(2), last_four: "abcd".into(), grace_s: 3 };
-    let org_change =
-        UpdateOrganization { id: org(1), name: None, default_effect: Some(DefaultEffect::Allow) };
+    let org_change = UpdateOrganization { id: org(1), name: None };
     let agent_key = RotateAgentKey { id: agent(1), public_key: [2; 32] };
     check(&[
         (
             Action::CreateOrganization(new_org(1)),
-            "010100000000000000000000000000000001054f726720310103626967",
+            "010100000000000000000000000000000001054f7267203103626967",
         ),
-        (Action::UpdateOrganization(org_change), "010200000000000000000000000000000001000101"),
+        (Action::UpdateOrganization(org_change), "01020000000000000000000000000000000100"),
         (
             Action::CreateApiKey(new_key(1, 1, Environment::Test)),
             "010a000000000000000000000000000000010000000000000000000000000000000102054b65792031fcffff3f000101010101010101010101010101010101010101010101010101010101010101046b30303100",
@@ -266,7 +258,7 @@ fn every_stored_outcome_keeps_its_meaning() {
     check(&[
         (
             Outcome::Organization(Arc::new(an_organization())),
-            "01010000000000000000000000000000000101610201620203",
+            "010100000000000000000000000000000001016101620203",
         ),
         (
             Outcome::ApiKey(Arc::new(an_api_key())),

@@ -159,10 +159,6 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
             RemoveIdentity { agent: agent(1), id: idn(2) }.into(),
             "01b00000000000000000000000000000000100000000000000000000000000000002",
         ),
-        (
-            RequireResources { id: org(1), required: true }.into(),
-            "01e80000000000000000000000000000000101",
-        ),
     ]);
 }
 

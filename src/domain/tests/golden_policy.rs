@@ -29,6 +29,15 @@ pub(crate) fn a_policy() -> Policy {
         is_active: true,
         created_at: 3,
         updated_at: 4,
+        revision: 5,
+    }
+}
+
+pub(crate) fn some_settings() -> Settings {
+    Settings {
+        default_effect: DefaultEffect::Deny,
+        verify_requires_target: true,
+        registered_resources_only: false,
     }
 }
 
@@ -104,6 +113,25 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
             "0147000000000000000000000000000000010001000107010103010202010101610000000000000101010162030100",
         ),
         (DeletePolicy(PolicyId::from_ulid(1)).into(), "014800000000000000000000000000000001"),
+        (
+            ApplyPolicies(vec![PolicyChange {
+                command: ChangeOfPolicy::Delete(DeletePolicy(pol(1))),
+                revision: Some(2),
+            }])
+            .into(),
+            "01490103000000000000000000000000000000010102",
+        ),
+        (
+            apply_policies([
+                ChangeOfPolicy::Create(new_policy(1, Vec::new())),
+                ChangeOfPolicy::Update(update_policy(2)),
+            ]),
+            "014902010000000000000000000000000000000101700064000101000200000000000000000000000000000002000000000000",
+        ),
+        (
+            UpdateSettings { registered_resources_only: Some(true), ..deny_by_default() }.into(),
+            "01e80102000101",
+        ),
         (Approve(ApprovalId::from_ulid(1)).into(), "015000000000000000000000000000000001"),
         (DenyApproval(ApprovalId::from_ulid(1)).into(), "015100000000000000000000000000000001"),
     ]);
@@ -114,13 +142,18 @@ fn every_stored_outcome_of_policies_keeps_its_meaning() {
     check(&[
         (
             Outcome::Policy(Arc::new(a_policy())),
-            "010b00000000000000000000000000000001000000000000000000000000000000010101610064010301020201010161000000000000010101016202010304",
+            "010b0000000000000000000000000000000100000000000000000000000000000001010161006401030102020101016100000000000001010101620201030405",
         ),
         (
             Outcome::Approval(Arc::new(an_approval())),
             "010c0000000000000000000000000000000100000000000000000000000000000001010000000000000000000000000000000101016102016200000000000000000000000000000000010203030303030303030303030303030303030303030303030303030303030303030100000000000000000000000000000001050405010000000000000000000000000000000201060100000000000000000000000000000001",
         ),
         (Outcome::TokenDenied(Some(a_rule_ref())), "010d010000000000000000000000000000000102"),
+        (Outcome::Settings(some_settings()), "0111020100"),
+        (
+            Outcome::PoliciesApplied(PoliciesApplied(vec![(pol(1), Some(2))])),
+            "011201000000000000000000000000000000010102",
+        ),
         (Outcome::TokenDenied(None), "010d00"),
         (Outcome::TokenThrottled(a_throttled()), "010e00000000000000000000000000000001020304"),
         (
@@ -141,6 +174,7 @@ fn every_stored_outcome_of_policies_keeps_its_meaning() {
         (Refusal::ApprovalNot(ApprovalStatus::Denied), "011203"),
         (Refusal::ApprovalNot(ApprovalStatus::Expired), "011204"),
         (Refusal::ApprovalElsewhere(()), "0113"),
+        (Refusal::PolicyChanged(pol(1)), "011500000000000000000000000000000001"),
         (Refusal::PoliciesTooExpensive(1), "011401"),
     ]);
 }

@@ -60,6 +60,12 @@ pub(crate) fn update_policy(n: u128) -> UpdatePolicy {
     }
 }
 
+/// Returns the command that makes these changes, whatever the revisions of their policies are.
+pub(crate) fn apply_policies(commands: impl IntoIterator<Item = ChangeOfPolicy>) -> Action {
+    let changes = commands.into_iter().map(|command| PolicyChange { command, revision: None });
+    ApplyPolicies(changes.collect()).into()
+}
+
 /// Returns the command for a request of agent `of` that the policies do not grant.
 pub(crate) fn deny_token(n: u128, of: u128, evaluation: Evaluation) -> DenyToken {
     DenyToken {

@@ -51,30 +51,19 @@ pub(crate) const SETUP: Actor = Actor::Setup(());
 pub(crate) const ALICE_TENANT: Tenant = Tenant::live(OrgId::from_ulid(1));
 
 pub(crate) fn new_org(n: u128) -> CreateOrganization {
-    CreateOrganization {
-        id: org(n),
-        name: format!("Org {n}"),
-        default_effect: DefaultEffect::Allow,
-        plan: "big".into(),
-    }
+    CreateOrganization { id: org(n), name: format!("Org {n}"), plan: "big".into() }
 }
 
-pub(crate) fn update_org(
-    n: u128,
-    name: Option<&str>,
-    default_effect: Option<DefaultEffect>,
-) -> Action {
-    let (id, name) = (org(n), name.map(Into::into));
-    Action::UpdateOrganization(UpdateOrganization { id, name, default_effect })
+pub(crate) fn update_org(n: u128, name: Option<&str>) -> Action {
+    Action::UpdateOrganization(UpdateOrganization { id: org(n), name: name.map(Into::into) })
 }
 
-pub(crate) fn restrict_org(
-    n: u128,
-    suspended: Option<bool>,
-    verify_requires_target: Option<bool>,
-) -> Action {
-    let update = UpdateOrganization { id: org(n), name: None, default_effect: None };
-    RestrictOrganization { update, suspended, verify_requires_target }.into()
+pub(crate) fn restrict_org(n: u128, suspended: Option<bool>) -> Action {
+    RestrictOrganization { update: UpdateOrganization { id: org(n), name: None }, suspended }.into()
+}
+
+pub(crate) fn deny_by_default() -> UpdateSettings {
+    UpdateSettings { default_effect: Some(DefaultEffect::Deny), ..UpdateSettings::default() }
 }
 
 /// Returns a plan that allows `most` agents and webhooks, and twice as many tokens in a month.

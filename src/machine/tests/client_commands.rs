@@ -137,8 +137,5 @@ pub(super) fn clients() -> impl Strategy<Value = Action> {
         1 => (1u128..5, 1u128..7).prop_map(|(id, of)| {
             RemoveIdentity { agent: agent(of), id: idn(id) }.into()
         }),
-        1 => (1u128..4, any::<bool>()).prop_map(|(id, required)| {
-            RequireResources { id: org(id), required }.into()
-        }),
     ]
 }

@@ -198,16 +198,16 @@ fn organizations() -> impl Strategy<Value = Action> {
     let effect = || select(vec![DefaultEffect::Allow, DefaultEffect::Deny]);
     let restriction = || option::weighted(0.9, any::<bool>());
     prop_oneof![
-        1 => (0u128..4, text(), effect()).prop_map(|(id, name, default_effect)| {
-            Action::CreateOrganization(CreateOrganization { name, default_effect, ..new_org(id) })
+        1 => (0u128..5, text()).prop_map(|(id, name)| {
+            CreateOrganization { name, ..new_org(id) }.into()
         }),
-        1 => (1u128..4, option::of(text()), option::of(effect())).prop_map(
-            |(id, name, default_effect)| {
-                Action::UpdateOrganization(UpdateOrganization { id: org(id), name, default_effect })
+        1 => (1u128..4, option::of(text())).prop_map(|(id, name)| update_org(id, name.as_deref())),
+        3 => (1u128..4, restriction()).prop_map(|(id, suspended)| restrict_org(id, suspended)),
+        1 => (option::of(effect()), restriction(), restriction()).prop_map(
+            |(default_effect, verify_requires_target, registered_resources_only)| {
+                UpdateSettings { default_effect, verify_requires_target, registered_resources_only }
+                    .into()
             }
-        ),
-        3 => (1u128..4, restriction(), restriction()).prop_map(
-            |(id, suspended, requires_target)| restrict_org(id, suspended, requires_target)
         ),
         // Rarely, because nothing else can happen to a deleted organisation.
         1 => (3u128..5).prop_map(|id| DeleteOrganization(org(id)).into()),
@@ -312,12 +312,13 @@ fn issue() -> impl Strategy<Value = Action> {
     )
 }
 
-/// Returns commands that create an API key for answering approvals, an identity provider, an identity, and
-/// a policy that requires approvals and throttles tokens.
+/// Returns commands that create an organisation to delete, an API key for answering approvals, an identity
+/// provider, an identity, and a policy that requires approvals and throttles tokens.
 pub(super) fn policy_setup() -> Vec<Command> {
     let approval_rule = rule(Effect::RequireApproval(RequireApproval { approval_ttl_s: 3_600 }));
     let policy = new_policy(9, vec![throttle(2, Per::Agent), approval_rule]);
     vec![
+        command(OPERATOR, new_org(3).into()),
         command(ALICE, Action::CreateApiKey(new_key(5, 1, Environment::Live))),
         command(ALICE, new_issuer(1, IssuerKind::IdentityProvider).into()),
         command(ALICE, new_issuer(2, IssuerKind::Workload).into()),
@@ -327,6 +328,19 @@ pub(super) fn policy_setup() -> Vec<Command> {
 }
 
 fn policies() -> impl Strategy<Value = Action> {
+    let change = (change_of_policy(), option::weighted(0.2, 1u64..3))
+        .prop_map(|(command, revision)| PolicyChange { command, revision });
+    prop_oneof![
+        4 => change_of_policy().prop_map(|command| match command {
+            ChangeOfPolicy::Create(create) => create.into(),
+            ChangeOfPolicy::Update(update) => update.into(),
+            ChangeOfPolicy::Delete(delete) => delete.into(),
+        }),
+        1 => vec(change, 0..3).prop_map(|changes| ApplyPolicies(changes).into()),
+    ]
+}
+
+fn change_of_policy() -> impl Strategy<Value = ChangeOfPolicy> {
     let id = || (7u128..11).prop_map(PolicyId::from_ulid);
     let effect = prop_oneof![
         1 => Just(Effect::Allow(Allow { max_ttl_s: None })),
@@ -346,14 +360,14 @@ fn policies() -> impl Strategy<Value = Action> {
     prop_oneof![
         4 => (id(), text(), rules(), any::<bool>()).prop_map(|(id, name, rules, is_active)| {
             let sample = new_policy(0, Vec::new());
-            Action::CreatePolicy(CreatePolicy { id, name, rules, is_active, ..sample })
+            ChangeOfPolicy::Create(CreatePolicy { id, name, rules, is_active, ..sample })
         }),
         2 => (id(), option::of(rules()), option::of(any::<bool>())).prop_map(
             |(id, rules, is_active)| {
-                Action::UpdatePolicy(UpdatePolicy { id, rules, is_active, ..update_policy(0) })
+                ChangeOfPolicy::Update(UpdatePolicy { id, rules, is_active, ..update_policy(0) })
             }
         ),
-        1 => id().prop_map(|id| DeletePolicy(id).into()),
+        1 => id().prop_map(|id| ChangeOfPolicy::Delete(DeletePolicy(id))),
     ]
 }
 
@@ -419,7 +433,6 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
         | Action::RevokeSigningKey(_)
         | Action::CreateOperatorKey(_)
         | Action::DeleteOperatorKey(_)
-        | Action::RequireResources(_)
         | Action::LiftSuspension(_) => vec![OPERATOR],
         Action::RecordClusterOperation(_) => vec![OPERATOR, NODE],
         Action::Restore(_) | Action::ReplaceOperatorKey(_) => vec![SETUP],

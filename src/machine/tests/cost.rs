@@ -237,8 +237,9 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
     let retry = RetryDelivery { webhook: wh(1), delivery: DeliveryId::from_ulid(1) };
     vec![
         (OPERATOR, Action::CreateOrganization(new_org(9))),
-        (OPERATOR, update_org(1, None, Some(DefaultEffect::Deny))),
-        (OPERATOR, restrict_org(1, Some(true), Some(true))),
+        (OPERATOR, update_org(1, Some("New"))),
+        (ALICE, deny_by_default().into()),
+        (OPERATOR, restrict_org(1, Some(true))),
         // Deletes the webhooks and domains too, of which the other organisation has the most: 5 ms.
         (OPERATOR, DeleteOrganization(org(2)).into()),
         (ALICE, Action::CreateApiKey(new_key(9, 1, Environment::Live))),
@@ -263,6 +264,7 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
         (ALICE, Action::CreatePolicy(new_policy(9, rules()))),
         (ALICE, Action::UpdatePolicy(UpdatePolicy { name: Some("q".into()), ..update_policy(1) })),
         (ALICE, DeletePolicy(pol(1)).into()),
+        (ALICE, apply_policies([ChangeOfPolicy::Create(new_policy(9, rules()))])),
         (approver, Approve(apr(1)).into()),
         (approver, DenyApproval(apr(1)).into()),
         (NODE, Tick.into()),

@@ -32,7 +32,7 @@ fn every_snapshot_record_keeps_its_meaning() {
         ),
         (
             Record::Organization(Arc::new(an_organization())),
-            "01020000000000000000000000000000000101610201620203",
+            "010200000000000000000000000000000001016101620203",
         ),
         (
             Record::ApiKey(Arc::new(an_api_key())),
@@ -70,7 +70,7 @@ fn every_snapshot_record_keeps_its_meaning() {
         (Record::End(3), "010c03"),
         (
             Record::Policy(Arc::new(a_policy())),
-            "011400000000000000000000000000000001000000000000000000000000000000010101610064010301020201010161000000000000010101016202010304",
+            "01140000000000000000000000000000000100000000000000000000000000000001010161006401030102020101016100000000000001010101620201030405",
         ),
         (Record::PolicyEpoch((Tenant::SYSTEM, 2)), "0115000000000000000000000000000000000102"),
         (
@@ -145,14 +145,8 @@ fn every_snapshot_record_keeps_its_meaning() {
         ),
         (Record::SuspendedApiKey(key(1)), "013d00000000000000000000000000000001"),
         (
-            Record::Restricted((
-                org(1),
-                Restrictions {
-                    status: OrganizationStatus::Suspended,
-                    verify_requires_target: false,
-                },
-            )),
-            "01e6000000000000000000000000000000010200",
+            Record::Restricted((org(1), Restrictions { status: OrganizationStatus::Suspended })),
+            "01e60000000000000000000000000000000102",
         ),
         (Record::OperatorPlan("a".into()), "01f00161"),
         (Record::RecentOperation((2, [1; 16])), "01dc0201010101010101010101010101010101"),
@@ -201,7 +195,10 @@ fn every_snapshot_record_keeps_its_meaning() {
             Record::ApprovalSource((ApprovalId::from_ulid(1), Arc::new(an_approval_source()))),
             "014b0000000000000000000000000000000101010101010101010101010101010101010101010101010101010101010101010101610100000000000000000000000000000002",
         ),
-        (Record::OnlyRegisteredResources(org(1)), "014c00000000000000000000000000000001"),
+        (
+            Record::Settings((ALICE_TENANT, some_settings())),
+            "014c0000000000000000000000000000000101020100",
+        ),
         (Record::AgentWithOwnKey(agent(1)), "014d00000000000000000000000000000001"),
     ]);
 }

@@ -91,6 +91,20 @@ impl Fill {
         format!("{n:02}{text}")
     }
 
+    fn policy(self, new: &mut CreatePolicy) {
+        self.name(&mut new.name);
+        self.description(&mut new.description);
+        self.rules(&mut new.rules, limits::POLICY_MAX_BYTES - POLICY_FRAME_BYTES);
+    }
+
+    fn policy_changes(self, change: &mut UpdatePolicy) {
+        self.name(change.name.get_or_insert_default());
+        self.description(change.description.get_or_insert_default());
+        if let Some(rules) = &mut change.rules {
+            self.rules(rules, limits::POLICY_MAX_BYTES - POLICY_FRAME_BYTES);
+        }
+    }
+
     /// Sets as many rules as fit into `room` bytes, each as costly as a rule can be: with a long
     /// condition of characters that grow sixfold, or with many short patterns.
     fn rules(self, rules: &mut CheckedRules, room: usize) {
@@ -149,16 +163,15 @@ fn enlarge(action: &mut Action, fill: Fill) {
         Action::CreateTrustedIssuer(new) => client_fill::issuer(fill, new),
         Action::UpdateTrustedIssuer(change) => client_fill::issuer_changes(fill, change),
         Action::AddIdentity(new) => client_fill::identity(fill, new),
-        Action::CreatePolicy(new) => {
-            fill.name(&mut new.name);
-            fill.description(&mut new.description);
-            fill.rules(&mut new.rules, limits::POLICY_MAX_BYTES - POLICY_FRAME_BYTES);
-        }
-        Action::UpdatePolicy(change) => {
-            fill.name(change.name.get_or_insert_default());
-            fill.description(change.description.get_or_insert_default());
-            if let Some(rules) = &mut change.rules {
-                fill.rules(rules, limits::POLICY_MAX_BYTES - POLICY_FRAME_BYTES);
+        Action::CreatePolicy(new) => fill.policy(new),
+        Action::UpdatePolicy(change) => fill.policy_changes(change),
+        Action::ApplyPolicies(ApplyPolicies(changes)) => {
+            for change in changes {
+                match &mut change.command {
+                    ChangeOfPolicy::Create(new) => fill.policy(new),
+                    ChangeOfPolicy::Update(change) => fill.policy_changes(change),
+                    ChangeOfPolicy::Delete(_) => {}
+                }
             }
         }
         Action::CreateOperatorKey(new) => fill.name(&mut new.name),
@@ -213,7 +226,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::DeleteResource(_)
         | Action::DeleteTrustedIssuer(_)
         | Action::RemoveIdentity(_)
-        | Action::RequireResources(_)
+        | Action::UpdateSettings(_)
         | Action::RegisterSigningKey(_)
         | Action::RetireSigningKey(_)
         | Action::RevokeSigningKey(_)

@@ -16,6 +16,7 @@ fn policy(id: u128, priority: u16, rules: Vec<Rule>) -> CompiledPolicy {
         steps: 0,
         is_active: true,
         created_at: 0,
+        revision: 1,
         updated_at: 0,
     }))
 }
@@ -163,8 +164,10 @@ fn a_token_for_any_target_overlaps_every_listed_target() {
         ("any", "any", true, true),
         ("*", "any", true, true),
         ("any", "payments", false, false),
-        ("https://bank.example", "https://bank.example/", true, false),
-        ("https://bank.example/*", "https://bank.example", true, false),
+        ("https://bank.example/", "https://bank.example", true, true),
+        ("https://bank.example/*", "https://bank.example", true, true),
+        ("HTTPS://Bank.example.:443/*", "https://bank.example/pay", true, true),
+        ("https://*Pay*", "https://bank.example/Pay", true, true),
         ("https://bank.example/pay", "https://bank.example/pay/", false, false),
     ] {
         let scope = ["x".to_owned()];

@@ -10,7 +10,7 @@ use super::{Reason, Valid, Verdict, VerifyRequest, View, decide, decide_settled}
 use crate::{
     domain::{
         Agent, AgentStatus, Environment, LiveToken, OrgId, OrganizationStatus, Restrictions,
-        SigningKey, State, Tenant, TokenDetails,
+        Settings, SigningKey, State, Tenant, TokenDetails,
     },
     token::{
         self, Claims, Prefix, Signer,
@@ -123,10 +123,13 @@ fn change_token(state: &mut State, token: &str, change: impl FnOnce(&mut LiveTok
     state.insert_token(hash, record);
 }
 
-/// Places these restrictions on the organisation of the agent.
+/// Places these restrictions on the organisation and the environment of the agent.
 fn restrict(state: &mut State, status: OrganizationStatus, verify_requires_target: bool) {
-    let org = agent_of(state).tenant.org;
-    state.organizations.restrict(org, Restrictions { status, verify_requires_target });
+    let tenant = agent_of(state).tenant;
+    state.organizations.restrict(tenant.org, Restrictions { status });
+    state
+        .organizations
+        .configure(tenant, Settings { verify_requires_target, ..Settings::default() });
 }
 
 /// Applies the same changes as the domain when it revokes an agent.

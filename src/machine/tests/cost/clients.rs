@@ -95,6 +95,5 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
         (ALICE, DeleteTrustedIssuer(tis(1)).into()),
         (ALICE, new_identity(9, 4, 1).into()),
         (ALICE, RemoveIdentity { agent: agent(4), id: idn(1) }.into()),
-        (OPERATOR, RequireResources { id: org(1), required: true }.into()),
     ]
 }

@@ -1,0 +1,82 @@
+//! Tries changes of policies on a copy of this node's state. Nothing is proposed, and no other request
+//! sees the copy.
+
+use std::sync::{Arc, PoisonError};
+
+use super::{CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, evaluate};
+use crate::{
+    actors::{CommandError, Completed, ProposalResult, RequestContext},
+    clock, codec,
+    domain::{ApplyPolicies, Command, PoliciesApplied, Reply},
+    limits,
+    verify::View,
+};
+
+/// Changes of policies that take as long to decide as one unit of the queue for the policy threads.
+const CHANGES_PER_COST_UNIT: u64 = 4;
+
+fn cost_of_deciding(changes: &ApplyPolicies) -> u64 {
+    1 + changes.0.len() as u64 / CHANGES_PER_COST_UNIT
+}
+
+impl Policies {
+    /// Returns the reply that `changes` would get if they were proposed now.
+    ///
+    /// # Errors
+    ///
+    /// The error that the proposal would have; or too many requests wait.
+    pub async fn rehearse(
+        &self,
+        context: RequestContext,
+        changes: ApplyPolicies,
+    ) -> ProposalResult<PoliciesApplied> {
+        let RequestContext { actor, org, request_id, .. } = context;
+        let _permit = self.resources.limiter.enter(org)?;
+        let (view, cost) = (self.resources.views.load_full(), cost_of_deciding(&changes));
+        let command = Command { actor, request_id, action: changes.into(), idempotency: None };
+        self.resources.threads.run(org, cost, move || decide(&view, &command)).await?
+    }
+
+    /// Evaluates the policies as they would be after `changes`.
+    pub(super) async fn explain_draft(
+        &self,
+        resolved: ResolvedRequest,
+        changes: ApplyPolicies,
+    ) -> Result<Explained, CommandError> {
+        let (tenant, threads) = (resolved.request.tenant, &self.resources.threads);
+        let _permit = self.resources.limiter.enter(tenant.org)?;
+        let (present, cost) = (Arc::clone(&resolved.view), cost_of_deciding(&changes));
+        let preview = move || {
+            let at = clock::now_ms().max(present.state.clock);
+            let (state, _) = changes.preview(&present.state, at, tenant)?;
+            Ok(Arc::new(View { index: present.index, state }))
+        };
+        let view = threads.run(tenant.org, cost, preview).await?.map_err(CommandError::Refused)?;
+        let active = view.state.policies.list(&tenant).filter(|policy| policy.is_active);
+        // The policies are compiled, and evaluated twice.
+        let cost = 3 * cost_of(active.map(|policy| policy.steps).sum());
+        let entry = self.resources.published.load().get(&tenant).cloned();
+        let explain = move || {
+            let older = entry.and_then(|entry| {
+                entry.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+            });
+            let (epoch, all) =
+                (view.state.policies.epoch(tenant), view.state.policies.list(&tenant));
+            let compiled = CompiledPolicies::new(epoch, all, older.as_deref());
+            let explanation = evaluate(&compiled.set, &resolved, true);
+            Explained { explanation, view, agent: resolved.agent }
+        };
+        threads.run(tenant.org, cost, explain).await
+    }
+}
+
+/// Makes the checks of the log and of the core.
+fn decide(view: &View, command: &Command) -> ProposalResult<PoliciesApplied> {
+    let too_large = |_| CommandError::DecodedTooLarge { limit: limits::PROPOSED_MAX_BYTES };
+    codec::decode_proposed::<Command>(&codec::encode(command)).map_err(too_large)?;
+    let decided = view.state.decide(clock::now_ms().max(view.state.clock), command);
+    let outcome = decided.and_then(|decision| decision.reply).map_err(CommandError::Refused)?;
+    let value = PoliciesApplied::read(outcome)
+        .ok_or_else(|| CommandError::Failed("the core gave a reply of the wrong type".into()))?;
+    Ok(Completed { index: view.index, value, replayed: false })
+}

@@ -1,0 +1,127 @@
+//! DTOs of several changes of policies in one request.
+
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use super::{
+    policy::{CreatePolicy, PatchPolicy},
+    schema,
+};
+use crate::{
+    api::{
+        fields::{self, Checked, Fields, FromFields},
+        rules,
+    },
+    domain::PoliciesApplied,
+    limits,
+    requests::ChangeDraft,
+};
+
+/// A change of one policy.
+#[derive(ToSchema)]
+#[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
+#[expect(dead_code, reason = "describes the object that ChangeDraft reads")]
+pub enum PolicyChange {
+    /// Creates a policy.
+    Create {
+        /// The new policy.
+        policy: CreatePolicy,
+    },
+    /// Changes the fields of a policy.
+    Update {
+        /// The id of the policy.
+        id: schema::PolicyId,
+        /// The `revision` of the policy when you read it. If it has another one now, the request
+        /// fails.
+        revision: Option<schema::Revision>,
+        /// The fields to change.
+        policy: PatchPolicy,
+    },
+    /// Deletes a policy.
+    Delete {
+        /// The id of the policy.
+        id: schema::PolicyId,
+        /// The `revision` of the policy when you read it. If it has another one now, the request
+        /// fails.
+        revision: Option<schema::Revision>,
+    },
+}
+
+impl FromFields for ChangeDraft {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        let actions = rules::one_of(["create", "update", "delete"], |word| word);
+        let action = fields.required("action", actions);
+        if action == Some("create") {
+            let policy = fields.required("policy", fields::object::<CreatePolicy>)?;
+            return Some(Self::Create(policy.into()));
+        }
+        let revision =
+            fields.optional("revision", rules::integer(1..=limits::JSON_INTEGER_MAX, ""));
+        let Some(action) = action else {
+            // The other fields depend on the action, so they are neither missing nor unknown.
+            fields.optional("id", Ok);
+            fields.optional("policy", Ok);
+            return None;
+        };
+        let id = fields.required("id", rules::parsed("a policy's id, pol_ and 26 characters"));
+        if action == "delete" {
+            return Some(Self::Delete(id?, revision));
+        }
+        let patch = fields.required("policy", fields::object::<PatchPolicy>)?;
+        Some(Self::Update(id?, revision, patch.into()))
+    }
+}
+
+/// The rule for a list of changes.
+pub(super) fn changes(value: Value) -> Checked<Vec<ChangeDraft>> {
+    rules::array(0..=limits::POLICY_CHANGES_MAX, fields::object)(value)
+}
+
+/// Changes of policies that take effect together.
+#[derive(Debug, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ApplyPolicies {
+    /// The changes, each of another policy. Their order does not matter.
+    #[schema(value_type = Vec<PolicyChange>, max_items = 1000)]
+    pub changes: Vec<ChangeDraft>,
+    /// Whether to check the changes without making them. Defaults to false.
+    pub dry_run: Option<bool>,
+}
+
+impl FromFields for ApplyPolicies {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        let dry_run = fields.optional("dry_run", rules::boolean);
+        Some(Self { changes: fields.required("changes", changes)?, dry_run })
+    }
+}
+
+/// The policy of a change.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AppliedChange {
+    /// The id of the policy. The id that a dry run shows for a new policy is never used.
+    pub id: schema::PolicyId,
+    /// The revision of the policy after the change, or null if it is deleted.
+    #[schema(required)]
+    pub revision: Option<schema::Revision>,
+}
+
+/// The result of changes of policies.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AppliedChanges {
+    /// Whether the changes were only checked.
+    pub dry_run: bool,
+    /// The result of each change, in the order of the request.
+    pub changes: Vec<AppliedChange>,
+}
+
+impl AppliedChanges {
+    /// Converts the reply of the core.
+    pub fn new(applied: PoliciesApplied, dry_run: bool) -> Self {
+        let changes = applied.0.into_iter().map(|(id, revision)| AppliedChange {
+            id: schema::PolicyId(id.to_string()),
+            revision: revision.map(schema::Revision),
+        });
+        Self { dry_run, changes: changes.collect() }
+    }
+}
