@@ -28,7 +28,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai_cluster::{Fatal, Handle, JoinTarget, Node, PeerConfig, SkipEntry, lease::Params};
+use authrai_cluster::{
+    Fatal, Handle, JoinTarget, Node, PeerConfig, SkipEntry, Timing, lease::Params,
+};
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -477,6 +479,7 @@ fn storage(config: &Config) -> Result<authrai_cluster::Config, StartError> {
     storage.log_keep_entries = config.storage.log_keep_entries;
     storage.cache_bytes = config.storage.cache_mib * 1024 * 1024;
     storage.peers = peers(&config.peers)?;
+    storage.timing = Timing::new(Duration::from_millis(config.peers.round_trip_max_ms));
     storage.voter = config.peers.voter;
     let config::Lease { length_ms, renew_ms } = config.lease;
     storage.lease = Params::default().shortened(length_ms * 1_000_000, renew_ms * 1_000_000)?;

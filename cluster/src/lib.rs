@@ -72,6 +72,7 @@ pub use node::config::Config;
 pub use node::membership::joining::JoinTarget;
 pub use node::not_ready::NotReady;
 pub use node::run::Node;
+pub use node::timing::Timing;
 pub use operator::MemberError;
 pub use peer::config::PeerConfig;
 pub use peer::tls::{certificate_name, parse_hex as parse_cluster_id};

@@ -1,6 +1,6 @@
 //! The status of this node and of every member.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::task::JoinSet;
 
@@ -98,6 +98,10 @@ pub struct MemberStatus {
     /// The name of the reason why the member is not ready; `unreachable` if the member does not
     /// answer.
     pub not_ready: Option<&'static str>,
+    /// The longest round trip that the member's timeouts allow for, in milliseconds.
+    pub round_trip_max_ms: Option<u64>,
+    /// The round trip that the member measures to each voter that answers it, in microseconds.
+    pub round_trips_us: BTreeMap<u64, u64>,
 }
 
 impl<M: Machine> Handle<M> {
@@ -150,6 +154,7 @@ impl<M: Machine> Handle<M> {
         while let Some(joined) = requests.join_next().await {
             // Leave out a member whose task panicked. The others are still useful.
             let Ok((target, status)) = joined else { continue };
+            let status = status.as_ref();
             members.push(MemberStatus {
                 id: target.node,
                 voter: cluster.is_voter(target.node),
@@ -164,6 +169,10 @@ impl<M: Machine> Handle<M> {
                 not_ready: status.map_or(Some(NotReady::UNREACHABLE), |status| {
                     NotReady::name_of(status.reasons.not_ready)
                 }),
+                round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
+                round_trips_us: status
+                    .map(|status| status.round_trips_us.clone())
+                    .unwrap_or_default(),
             });
         }
         members.sort_by_key(|member| member.id);

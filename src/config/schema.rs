@@ -104,6 +104,12 @@ settings! {
             /// vote (a learner, in the terms of Raft) verifies like any other and forwards writes,
             /// and no write waits for it. This setting does not take an existing vote away.
             voter: bool = "true";
+
+            /// The longest round trip between two voters, in milliseconds. The timeouts of heartbeats,
+            /// votes and elections follow from it: a smaller value replaces a dead leader sooner, and
+            /// a value below the real round trip stops the cluster. `authrai doctor` reports the
+            /// measured round trips.
+            round_trip_max_ms: u64, in (1..=300) = "200";
         }
 
         /// Leases: the time for which a node can answer without contact to the leader.
@@ -184,9 +190,9 @@ settings! {
         /// The server.
         section server: Server {
             /// The number of milliseconds for which a stopping node still accepts requests. In this
-            /// time `/readyz` answers 503 and every answer closes its connection, so that load
-            /// balancers and clients move to other nodes. Use more than the interval of the load
-            /// balancer's checks. The default of `authrai dev` is 300.
+            /// time `/readyz` and `/readyz/verify` answer 503 and every answer closes its connection, so
+            /// that load balancers and clients move to other nodes. Use more than the interval of the
+            /// load balancer's checks. The default of `authrai dev` is 300.
             drain_ms: u64, in (0..=600_000) = "1000";
 
             /// The number of seconds for which the node then waits for open requests. It does not

@@ -62,8 +62,9 @@ pub(crate) const LOG_ROW_MAX_BYTES: usize = 56 * 1024;
 pub(crate) const LOG_FILE_FULL_BYTES: u64 = 8 * 1024 * 1024;
 /// Bytes of the newest entries that stay in memory for replication and application.
 pub(crate) const LOG_CACHE_MAX_BYTES: usize = 64 * 1024 * 1024;
-/// Entries that one limited read of the log returns.
-pub(crate) const LOG_READ_MAX_ENTRIES: u64 = 1_024;
+/// Entries that one limited read of the log returns. A follower gets one such read in each round
+/// trip, so this number bounds the rate of writes between distant nodes.
+pub(crate) const LOG_READ_MAX_ENTRIES: u64 = 4_096;
 /// Bytes of entries that one limited read of the log returns, unless a single entry is larger. One
 /// message to a peer contains this much, which is below [`CODEC_MAX_BYTES`].
 pub(crate) const LOG_READ_MAX_BYTES: usize = 2 * 1024 * 1024;
@@ -115,6 +116,11 @@ pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 /// The shortest pause between two attempts at an operation.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
+/// The longest round trip between voters that can be configured. The renewal of a lease takes up to
+/// five round trips, and must arrive before the previous lease ends.
+pub const ROUND_TRIP_MAX: Duration = Duration::from_millis(300);
+/// The interval between the heartbeats of a leader.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// The largest message to or from a peer, except snapshots.
 pub(crate) const PEER_MESSAGE_MAX_BYTES: usize = CODEC_MAX_BYTES;
 /// Open connections from peers to one node.
@@ -165,8 +171,6 @@ pub(crate) const PEER_MESSAGE_MAX: Duration = Duration::from_secs(10);
 /// finished. The forwarding node waits much longer, so it receives the answer that the command was
 /// not proposed.
 pub(crate) const PEER_PROPOSE_ROOM_MAX: Duration = Duration::from_secs(1);
-/// How long a follower can take to store log entries and to answer.
-pub(crate) const APPEND_ANSWER_MAX: Duration = Duration::from_millis(2_000);
 /// Bytes of a snapshot that are sent at a time.
 pub(crate) const SNAPSHOT_FRAME_BYTES: usize = 256 * 1024;
 /// The longest pause while a snapshot is being received.
@@ -201,23 +205,19 @@ pub(crate) const LAG_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The pause between two requests for the current leader, while a node that is not a known voter
 /// claims to lead.
 pub(crate) const LEADER_QUERY_PAUSE: Duration = Duration::from_millis(500);
-/// The pause between two requests of a node without a lease to every voter. A voter can answer that
-/// the node was removed.
-pub(crate) const ISOLATED_QUERY_PAUSE: Duration = Duration::from_secs(2);
 /// The longest `host:port` of a member.
 pub(crate) const MEMBER_ADDRESS_MAX_BYTES: usize = 261;
 /// How recently a member must have answered the leader to count as reachable.
 pub(crate) const MEMBER_ANSWERS_WITHIN: Duration = Duration::from_millis(2_000);
-/// Entries that a learner can lack when it becomes a voter.
-pub(crate) const PROMOTE_LAG_MAX_ENTRIES: u64 = 256;
+/// Entries that a learner can lack when it becomes a voter, and a voter when it becomes the leader:
+/// those of one message, which a distant member lacks at any time under load.
+pub(crate) const PROMOTE_LAG_MAX_ENTRIES: u64 = LOG_READ_MAX_ENTRIES;
 /// How long one change of the membership can take.
 pub(crate) const CHANGE_MAX: Duration = Duration::from_secs(10);
 /// How long a successor can take to become the leader.
 pub(crate) const TRANSFER_MAX: Duration = Duration::from_millis(2_000);
-/// A leader that no quorum has answered for this long has lost its followers.
-pub(crate) const QUORUM_SILENT_MIN: Duration = Duration::from_millis(600);
 /// How long a leader that shuts down waits for its successor.
-pub(crate) const HANDOVER_MAX: Duration = Duration::from_millis(1_000);
+pub(crate) const HANDOVER_MAX: Duration = Duration::from_millis(1_500);
 /// How long a member can take to report its status.
 pub(crate) const STATUS_ANSWER_MAX: Duration = Duration::from_millis(1_000);
 /// The interval at which a leader checks whether the cluster can activate a newer version.
@@ -260,8 +260,8 @@ pub(crate) const BACKUP_STALL_MAX: Duration = Duration::from_secs(60);
 
 /// The interval at which a node stores the values of its clocks.
 pub(crate) const CLOCK_RECORD_INTERVAL: Duration = Duration::from_secs(1);
-/// The interval at which a node checks its readiness, to log changes and to detect that it is
-/// stuck.
+/// The interval at which a node asks the voters for their status and checks its readiness, to log
+/// changes and to detect that it is stuck.
 pub(crate) const READINESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that knows a leader can have no lease and apply nothing before it counts as
 /// stuck.
@@ -269,8 +269,8 @@ pub const STUCK_AFTER: Duration = Duration::from_secs(15);
 /// How long a machine can have been off before an operator must confirm its clock. A wall clock
 /// that is further ahead after a boot counts as wrong.
 pub(crate) const MACHINE_OFF_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
-/// How long the disk can take for a write before the node is not ready. On a busy disk, a write
-/// takes one or two seconds.
+/// How long the disk can take for a write before the node is not ready, and gives up leadership. On
+/// a busy disk, a write takes one or two seconds.
 pub(crate) const DISK_ANSWERS_WITHIN: Duration = Duration::from_secs(5);
 
 // The following checks relate the limits to each other. An item that passes the first limit must
@@ -281,6 +281,10 @@ pub(crate) const FRAME_MAX_BYTES: usize = 64 * 1024;
 /// Bytes of the frame of one entry in a message to a follower.
 const ENTRY_FRAME_MAX_BYTES: usize = 64;
 
+// Fixed timeouts allow for the longest round trip: TCP and TLS take one each, and so does an answer.
+const _: () = assert!(PEER_CONNECT_MAX.as_millis() > 2 * ROUND_TRIP_MAX.as_millis());
+const _: () = assert!(STATUS_ANSWER_MAX.as_millis() > 3 * ROUND_TRIP_MAX.as_millis());
+const _: () = assert!(HANDOVER_MAX.as_millis() > 4 * ROUND_TRIP_MAX.as_millis());
 // A record contains the text of its command, in which one byte can become six, and more data.
 const _: () = assert!(RECORD_MAX_BYTES > 7 * COMMAND_MAX_BYTES);
 // Every item fits the codec together with its frame.

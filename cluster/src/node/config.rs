@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 
+use super::timing::Timing;
 use crate::base::clock::WallClock;
 use crate::base::ids::ClusterId;
+use crate::base::limits::LOG_READ_MAX_ENTRIES;
 use crate::base::skip::SkipEntry;
 use crate::lease;
 use crate::peer::config::PeerConfig;
@@ -38,6 +40,8 @@ pub struct Config {
     pub scrub_pause: Duration,
     /// The settings for peers. A node without them is a cluster of one.
     pub peers: Option<PeerConfig>,
+    /// The timeouts between nodes.
+    pub timing: Timing,
     /// Whether this node requests a vote once it has caught up. Without a vote, it replicates the
     /// log and answers requests.
     pub voter: bool,
@@ -63,6 +67,7 @@ impl Config {
             scrub_bytes_per_second: 4 * 1024 * 1024,
             scrub_pause: Duration::from_secs(6 * 60 * 60),
             peers: None,
+            timing: Timing::default(),
             voter: true,
             wall_clock: WallClock::default(),
             skip_entries: Vec::new(),
@@ -72,13 +77,16 @@ impl Config {
 
     /// Returns the settings of the consensus engine.
     pub(crate) fn raft(&self) -> openraft::Config {
+        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
             cluster_name: "authrai".into(),
-            // A follower waits 0.6 s, and then another 0.3 to 0.6 s before it starts an election.
-            // So a new leader is elected before the leases of the old one end.
-            heartbeat_interval: 100,
-            election_timeout_min: 300,
-            election_timeout_max: 600,
+            // The engine uses this value as the timeout of a heartbeat too. Here it is only that:
+            // `node::leadership` triggers the heartbeats.
+            heartbeat_interval: ms(self.timing.heartbeat_timeout()),
+            enable_heartbeat: false,
+            election_timeout_min: ms(self.timing.election_timeout_min()),
+            election_timeout_max: ms(self.timing.election_timeout_max()),
+            max_payload_entries: LOG_READ_MAX_ENTRIES,
             // The default of 200 ms is too short to write a whole state.
             install_snapshot_timeout: 60_000,
             // See `node::snapshots`.

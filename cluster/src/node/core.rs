@@ -13,8 +13,10 @@ use super::leasing::handle::Leasing;
 use super::membership::members::Members;
 use super::membership::peer_roles::PeerRoles;
 use super::membership::waiting::WaitingNodes;
+use super::round_trips::RoundTrips;
 use super::stalls::Stalls;
 use super::timestamps::Timestamps;
+use super::timing::Timing;
 use crate::base::clock::{LeaseClock, Reading, WallClock};
 use crate::base::environment::Environment;
 use crate::base::error::Unavailable;
@@ -84,6 +86,8 @@ pub(crate) struct Core<M: Machine> {
     pub changes: tokio::sync::Mutex<()>,
     pub clock_file: ClockFile,
     pub stalls: Stalls,
+    pub timing: Timing,
+    pub round_trips: RoundTrips,
     pub data_dir: DataDir,
     /// Whether the other members are rebuilding this node.
     pub rebuilding: watch::Sender<bool>,

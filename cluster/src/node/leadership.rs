@@ -1,15 +1,17 @@
-//! Transfers leadership: on request, before a shutdown, and while this node is unfit to lead.
+//! Keeps leadership with heartbeats, and transfers it: on request, before a shutdown, and while this
+//! node is unfit to lead.
 
 use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, ServerState};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::core::Core;
 use crate::base::limits::{
-    MEMBER_ANSWERS_WITHIN, PROMOTE_LAG_MAX_ENTRIES, QUORUM_SILENT_MIN, TRANSFER_MAX,
+    HEARTBEAT_INTERVAL, MEMBER_ANSWERS_WITHIN, PROMOTE_LAG_MAX_ENTRIES, TRANSFER_MAX,
 };
+use crate::base::log_limit::should_log;
 use crate::base::machine::Machine;
 use crate::base::types::Metrics;
 
@@ -25,9 +27,13 @@ impl<M: Machine> Core<M> {
         if matches!(timeout(TRANSFER_MAX, taken_over).await, Ok(Ok(_))) {
             return true;
         }
-        tracing::warn!(node, "the node did not take over leadership in time");
-        // An error means that the engine has stopped, which `watch_consensus` handles.
-        let _ = self.raft.trigger().elect(false).await;
+        // An engine that waits for the disk does not notice its successor. It would start the
+        // election much later, and depose that successor.
+        if self.log.writing.hanging_secs().is_none() {
+            tracing::warn!(node, "the node did not take over leadership in time");
+            // An error means that the engine has stopped, which `watch_consensus` handles.
+            let _ = self.raft.trigger().elect(false).await;
+        }
         false
     }
 
@@ -36,54 +42,83 @@ impl<M: Machine> Core<M> {
     pub(crate) fn lacks_quorum(&self) -> bool {
         let metrics = self.metrics();
         let others = metrics.membership_config.membership().voter_ids().count() > 1;
-        let heard = metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < QUORUM_SILENT_MIN);
+        let silent_max = self.timing.election_timeout_max();
+        let heard = metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < silent_max);
         metrics.state == ServerState::Leader && others && !heard
     }
 
-    /// Transfers leadership to another voter, if this node leads and one can take over.
+    /// Transfers leadership to the voter with the longest log, if this node leads and that voter can
+    /// take over.
     pub(crate) async fn hand_over(&self) {
         let metrics = self.metrics();
         if metrics.state != ServerState::Leader {
             return;
         }
-        let mut voters = metrics.membership_config.membership().voter_ids();
-        let next = voters.find(|id| *id != self.identity.node && can_lead(&metrics, *id));
-        if let Some(next) = next {
+        let voters = metrics.membership_config.membership().voter_ids();
+        let able = voters.filter(|id| *id != self.identity.node && can_lead(&metrics, *id));
+        if let Some(next) = able.min_by_key(|id| lag(&metrics, *id)) {
             self.transfer_to(next).await;
+        }
+    }
+
+    /// Returns why another voter should lead in place of this node.
+    fn reason_to_hand_over(&self) -> Option<&'static str> {
+        if !self.is_leader() || !self.has_other_voters() {
+            None
+        } else if self.log.writing.hanging_secs().is_some() {
+            // This node cannot store a vote. If the successor needed that vote, no node would lead
+            // or verify, whereas this one still grants leases.
+            others_form_a_quorum(&self.metrics()).then_some("its disk hangs")
+        } else if *self.unfit.borrow() {
+            Some("its clock or state differs from most voters'")
+        } else {
+            self.journal.damage.get().map(|_| "its store is damaged")
         }
     }
 }
 
-/// Transfers leadership for as long as this node's clock or state differs from most voters'.
-pub(crate) async fn hand_over_while_unfit<M: Machine>(core: Arc<Core<M>>) {
-    let mut unfit = core.unfit.subscribe();
-    while unfit.wait_for(|unfit| *unfit).await.is_ok() {
-        tracing::error!(
-            "this node transfers leadership, because its clock or state differs from most voters'"
-        );
-        core.hand_over().await;
-        // The other voters can be down at the moment, so this is repeated.
-        let _ = timeout(TRANSFER_MAX, unfit.wait_for(|unfit| !*unfit)).await;
+/// Sends heartbeats at a fixed interval while this node leads other nodes.
+pub(crate) async fn send_heartbeats<M: Machine>(core: Arc<Core<M>>) {
+    while core.links.is_some() {
+        sleep(HEARTBEAT_INTERVAL).await;
+        if core.is_leader() {
+            // An error means that the engine has stopped, which `watch_consensus` handles.
+            let _ = core.raft.trigger().heartbeat().await;
+        }
     }
 }
 
-/// Transfers leadership for as long as the store has known damage, because this node then accepts
-/// no writes.
-pub(crate) async fn hand_over_while_damaged<M: Machine>(core: Arc<Core<M>>) {
-    let mut damage = core.journal.damage.subscribe();
-    while damage.wait_for(Option::is_some).await.is_ok() {
+/// Transfers leadership for as long as this node is unfit to lead.
+pub(crate) async fn hand_over_while_unfit<M: Machine>(core: Arc<Core<M>>) {
+    while core.links.is_some() {
+        sleep(HEARTBEAT_INTERVAL).await;
+        let Some(why) = core.reason_to_hand_over() else { continue };
+        if should_log(core.identity.node, why) {
+            tracing::error!("this node transfers leadership, because {why}");
+        }
         core.hand_over().await;
-        let _ = timeout(TRANSFER_MAX, damage.wait_for(Option::is_none)).await;
     }
 }
 
 /// Returns whether `node` answers and lacks few entries of the leader's log, as far as the leader
 /// knows.
 pub(in crate::node) fn caught_up(metrics: &Metrics, node: u64) -> bool {
+    let is_close = lag(metrics, node) <= PROMOTE_LAG_MAX_ENTRIES;
+    node == metrics.id || is_close && is_responsive(metrics, node)
+}
+
+/// Returns the number of entries of the leader's log that `node` lacks, as far as the leader knows.
+fn lag(metrics: &Metrics, node: u64) -> u64 {
     let next = metrics.last_log_index.map_or(0, |last| last + 1);
     let matched = metrics.replication.as_ref().and_then(|all| all.get(&node).copied().flatten());
-    let lag = next.saturating_sub(matched.map_or(0, |id| id.index() + 1));
-    node == metrics.id || lag <= PROMOTE_LAG_MAX_ENTRIES && is_responsive(metrics, node)
+    next.saturating_sub(matched.map_or(0, |id| id.index() + 1))
+}
+
+/// Returns whether the voters that answer the leader are a majority without it.
+fn others_form_a_quorum(metrics: &Metrics) -> bool {
+    let voters = || metrics.membership_config.membership().voter_ids();
+    let others = voters().filter(|id| *id != metrics.id && is_responsive(metrics, *id));
+    2 * others.count() > voters().count()
 }
 
 /// Returns whether `node` has answered the leader recently.

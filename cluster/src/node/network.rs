@@ -20,10 +20,11 @@ use openraft::raft::{TransferLeaderError, TransferLeaderResponse};
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 
 use super::membership::peer_roles::{PeerRoles, is_plausible_term};
+use super::timing::Timing;
 use crate::base::codec::Message;
 use crate::base::environment::network::CallError;
 use crate::base::environment::tasks::Tasks;
-use crate::base::limits::{APPEND_ANSWER_MAX, LAG_CHECK_INTERVAL, SNAPSHOT_TRANSFER_MAX};
+use crate::base::limits::{LAG_CHECK_INTERVAL, SNAPSHOT_TRANSFER_MAX};
 use crate::base::log_limit::should_log;
 use crate::base::types::{Member, Snapshot, SnapshotData, TypeConfig, Vote};
 use crate::peer::link::{ConnectionKind, Links, Target};
@@ -45,6 +46,7 @@ type Checked = Result<(), Unreachable<TypeConfig>>;
 pub(crate) struct EngineNetwork {
     pub tasks: Tasks,
     pub own: u64,
+    pub timing: Timing,
     /// `None` for a node without peers.
     pub links: Option<Links>,
     pub peer_roles: Arc<PeerRoles>,
@@ -203,8 +205,9 @@ impl Peer {
         Err(self.reject_answer(why))
     }
 
-    async fn ask_vote(&self, rpc: Rpc, ask: &AskVote, timeout: Duration) -> RpcResult<VoteAnswer> {
-        let kind = ConnectionKind::Heartbeat;
+    async fn ask_vote(&self, rpc: Rpc, ask: &AskVote) -> RpcResult<VoteAnswer> {
+        let (kind, timeout) =
+            (ConnectionKind::Heartbeat, self.network.timing.election_timeout_min());
         let answer: VoteAnswer = self.ask(kind, rpc, RPCTypes::Vote, ask, timeout).await?;
         self.check_vote(&ask.vote, &answer.vote)?;
         Ok(answer)
@@ -224,12 +227,10 @@ impl Peer {
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = SnapshotData;
 
-    async fn append_entries(&mut self, rpc: Append, option: RPCOption) -> RpcResult<AppendAnswer> {
-        // Storing entries can take longer than a heartbeat interval. A probe detects a dead
-        // connection.
+    async fn append_entries(&mut self, rpc: Append, _: RPCOption) -> RpcResult<AppendAnswer> {
         let timeout = match self.kind {
-            ConnectionKind::Heartbeat => option.soft_ttl(),
-            _ => APPEND_ANSWER_MAX,
+            ConnectionKind::Heartbeat => self.network.timing.heartbeat_timeout(),
+            _ => self.network.timing.append_timeout(),
         };
         if self.needs_snapshot(&rpc) {
             let slow = "the peer replicates too slowly, so it gets a snapshot";
@@ -241,12 +242,12 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         Ok(answer)
     }
 
-    async fn vote(&mut self, rpc: AskVote, option: RPCOption) -> RpcResult<VoteAnswer> {
-        self.ask_vote(Rpc::Vote, &rpc, option.soft_ttl()).await
+    async fn vote(&mut self, rpc: AskVote, _: RPCOption) -> RpcResult<VoteAnswer> {
+        self.ask_vote(Rpc::Vote, &rpc).await
     }
 
-    async fn pre_vote(&mut self, rpc: AskVote, option: RPCOption) -> RpcResult<VoteAnswer> {
-        self.ask_vote(Rpc::PreVote, &rpc, option.soft_ttl()).await
+    async fn pre_vote(&mut self, rpc: AskVote, _: RPCOption) -> RpcResult<VoteAnswer> {
+        self.ask_vote(Rpc::PreVote, &rpc).await
     }
 
     async fn full_snapshot(
@@ -289,7 +290,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         option: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
         let (kind, action) = (ConnectionKind::Heartbeat, RPCTypes::TransferLeader);
-        match self.ask(kind, Rpc::TransferLeader, action, &req, option.soft_ttl()).await? {
+        match self.ask(kind, Rpc::TransferLeader, action, &req, option.hard_ttl()).await? {
             TransferAnswer::Taken => Ok(Ok(())),
             TransferAnswer::Declined => {
                 let expected = req.last_log_id().copied();

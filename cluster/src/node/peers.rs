@@ -10,7 +10,7 @@ use crate::base::environment::network::CallError;
 use crate::base::limits::STATUS_ANSWER_MAX;
 use crate::base::machine::Machine;
 use crate::base::types::Metrics;
-use crate::peer::link::{ConnectionKind, Target};
+use crate::peer::link::{ConnectionKind, Links, Target};
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{AskStatus, StatusAnswer, StatusReasons};
 
@@ -57,17 +57,18 @@ impl<M: Machine> Core<M> {
         question: &Q,
         until: Instant,
     ) -> Result<A, CallError> {
-        let Some(links) = &self.links else {
-            return Err(CallError::NotSent("this node has no peers".into()));
-        };
         let deadline = until.saturating_duration_since(Instant::now());
-        links.ask(target, ConnectionKind::Request, rpc, question, deadline).await
+        self.links()?.ask(target, ConnectionKind::Request, rpc, question, deadline).await
     }
 
     /// Requests the status of `target`.
     pub(crate) async fn ask_status(&self, target: &Target) -> Result<StatusAnswer, CallError> {
-        let until = Instant::now() + STATUS_ANSWER_MAX;
-        self.ask(target, Rpc::Status, &AskStatus {}, until).await
+        let kind = ConnectionKind::Heartbeat;
+        self.links()?.ask(target, kind, Rpc::Status, &AskStatus {}, STATUS_ANSWER_MAX).await
+    }
+
+    fn links(&self) -> Result<&Links, CallError> {
+        self.links.as_ref().ok_or_else(|| CallError::NotSent("this node has no peers".into()))
     }
 
     /// Returns the status of this node.
@@ -84,6 +85,8 @@ impl<M: Machine> Core<M> {
                 not_ready: self.not_ready().map_or(0, |reason| reason.tag()),
             },
             newest_version: self.newest_version,
+            round_trip_max_ms: self.timing.round_trip_max().as_millis() as u64,
+            round_trips_us: self.round_trips.shortest_us(),
         }
     }
 }

@@ -9,7 +9,8 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
 use super::core::Core;
-use super::not_ready::{NotReady, REFUSES_WRITES};
+use super::not_ready::NotReady;
+use super::survey;
 use crate::base::clock::ClockFault;
 use crate::base::error::Fatal;
 use crate::base::limits::READINESS_CHECK_INTERVAL;
@@ -107,14 +108,6 @@ impl<M: Machine> Core<M> {
         }
     }
 
-    /// Returns the leader and the name of its reason, if it is another node and reports that it
-    /// rejects writes.
-    async fn leader_rejecting_writes(&self) -> Option<(u64, &'static str)> {
-        let leader = self.leader_elsewhere()?;
-        let reason = self.ask_status(&leader).await.ok()?.reasons.not_ready;
-        REFUSES_WRITES.contains(&reason).then_some((leader.node, NotReady::name_of(reason)?))
-    }
-
     /// Returns a voter that reports the removal of this node. Only a node with a vote in a
     /// membership that this node knows is trusted, and only for the readiness of this node.
     pub(crate) fn removed_by(&self) -> Option<u64> {
@@ -132,7 +125,7 @@ pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
     let (mut logged, mut refused) = (None, None);
     loop {
         let ((), refuses) =
-            tokio::join!(sleep(READINESS_CHECK_INTERVAL), core.leader_rejecting_writes());
+            tokio::join!(sleep(READINESS_CHECK_INTERVAL), survey::ask_voters(&core));
         // A single report can be out of date, so two in a row are required.
         let before = std::mem::replace(&mut refused, refuses);
         core.stalls.note_leader(refuses.filter(|_| refuses == before));

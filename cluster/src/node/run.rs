@@ -27,9 +27,10 @@ use super::membership::waiting::WaitingNodes;
 use super::membership::{rolled_back, unfinished, voters_file};
 use super::network::EngineNetwork;
 use super::open::{NewDirectory, Opened, Parts, open};
+use super::round_trips::RoundTrips;
 use super::stalls::Stalls;
 use super::timestamps::Timestamps;
-use super::{isolated, leadership, readiness, rebuild, repair, snapshots, version};
+use super::{leadership, readiness, rebuild, repair, snapshots, version};
 use crate::base::environment::Environment;
 use crate::base::environment::tasks::{Task, Worker};
 use crate::base::error::Fatal;
@@ -150,6 +151,7 @@ impl<M: Machine> Node<M> {
         let network = EngineNetwork {
             tasks: tasks.clone(),
             own: identity.node,
+            timing: config.timing,
             links: endpoint.links(identity.directory),
             peer_roles: Arc::new(PeerRoles::new(parts.members.clone())),
             log: parts.log.shared.clone(),
@@ -209,6 +211,8 @@ impl<M: Machine> Node<M> {
             answerer: Mutex::default(),
             clock_file: parts.clock_file,
             stalls: Stalls::default(),
+            timing: config.timing,
+            round_trips: RoundTrips::default(),
             waiting: WaitingNodes::default(),
             changes: tokio::sync::Mutex::new(()),
             rebuilding: watch::Sender::new(rebuilding),
@@ -225,12 +229,11 @@ impl<M: Machine> Node<M> {
             tasks.spawn(snapshots::write_on_request(core.clone())),
             tasks.spawn(joining::keep_membership(core.clone(), join_targets.clone())),
             tasks.spawn(joining::find_leader(core.clone(), join_targets)),
-            tasks.spawn(isolated::ask_voters(core.clone())),
+            tasks.spawn(leadership::send_heartbeats(core.clone())),
             tasks.spawn(version::activate_or_remind(core.clone())),
             tasks.spawn(leadership::hand_over_while_unfit(core.clone())),
             tasks.spawn(readiness::watch(core.clone())),
             tasks.spawn(keep_clock(core.clone())),
-            tasks.spawn(leadership::hand_over_while_damaged(core.clone())),
             tasks.spawn(voters_file::keep(core.clone(), opened.writer.clone())),
             tasks.spawn(rolled_back::watch_logs(core.clone())),
             tasks.spawn(unfinished::finish_changes(core.clone())),

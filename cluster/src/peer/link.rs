@@ -80,16 +80,18 @@ pub(crate) struct Links(Arc<Shared>);
 struct Shared {
     transport: Transport,
     own: DirectoryId,
-    links: Mutex<HashMap<(u64, ConnectionKind), Arc<Link>>>,
+    links: Mutex<HashMap<(u64, ConnectionKind), Link>>,
     /// The peers whose last answer was that this node was removed.
     removed_by: Mutex<BTreeSet<u64>>,
     /// The number of sent requests of each kind, in the order of [`Rpc::ALL`].
     sent: [AtomicU64; Rpc::ALL.len()],
 }
 
+#[derive(Clone)]
 struct Link {
     address: String,
-    connection: tokio::sync::Mutex<Option<SendRequest<Body>>>,
+    /// Locked while a connection is being opened.
+    connection: Arc<tokio::sync::Mutex<Option<SendRequest<Body>>>>,
 }
 
 impl Links {
@@ -207,12 +209,9 @@ impl Links {
     }
 
     /// Returns the link for `kind`, which is a new one if the peer has moved.
-    fn link(&self, target: &Target, kind: ConnectionKind) -> Arc<Link> {
+    fn link(&self, target: &Target, kind: ConnectionKind) -> Link {
         let mut links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = || {
-            let (address, connection) = (target.address.clone(), tokio::sync::Mutex::new(None));
-            Arc::new(Link { address, connection })
-        };
+        let fresh = || Link { address: target.address.clone(), connection: Arc::default() };
         let link = links.entry((target.node, kind)).or_insert_with(fresh);
         if link.address != target.address {
             *link = fresh();
@@ -220,24 +219,27 @@ impl Links {
         link.clone()
     }
 
+    /// Returns the open connection for `kind`, or opens one. The attempt outlives a request that
+    /// gives up, because the handshakes take longer than a heartbeat or a vote can wait.
     async fn connection(
         &self,
         credentials: &Credentials,
         target: &Target,
         kind: ConnectionKind,
     ) -> Result<SendRequest<Body>, CallError> {
-        let link = self.link(target, kind);
-        let mut connection = link.connection.lock().await;
+        let mut connection = self.link(target, kind).connection.lock_owned().await;
         if let Some(sender) = connection.as_ref().filter(|sender| !sender.is_closed()) {
             return Ok(sender.clone());
         }
-        *connection = None;
-        // Boxed, because every future that sends a message would otherwise contain the handshake.
-        let sender = timeout(PEER_CONNECT_MAX, Box::pin(connect(credentials, target))).await;
-        let sender = sender.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        let sender = sender.map_err(|e| CallError::NotSent(e.to_string()))?;
-        *connection = Some(sender.clone());
-        Ok(sender)
+        let (credentials, target) = (credentials.clone(), target.clone());
+        let connecting = tokio::spawn(async move {
+            let sender = timeout(PEER_CONNECT_MAX, connect(&credentials, &target)).await;
+            let sender = sender.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+            *connection = sender.as_ref().ok().cloned();
+            sender
+        });
+        let sender = connecting.await.unwrap_or_else(|ended| Err(ended.into()));
+        sender.map_err(|e| CallError::NotSent(e.to_string()))
     }
 
     /// Returns the number of sent requests of each kind.

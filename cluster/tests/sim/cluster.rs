@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use authrai_cluster::{
-    Admission, ClusterId, Config, Fatal, Handle, JoinTarget, Node, PeerConfig, StartError,
+    Admission, ClusterId, Config, Fatal, Handle, JoinTarget, Node, PeerConfig, StartError, Timing,
     WaitingNode,
 };
 
@@ -58,6 +58,7 @@ struct Inner {
     history: Mutex<History>,
     notices: Mutex<VecDeque<Notice>>,
     pub mutant: Option<Mutant>,
+    timing: Timing,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,13 +69,14 @@ enum StartMode {
 }
 
 impl Cluster {
-    pub fn new(simulation: Arc<Simulation>, mutant: Option<Mutant>) -> Cluster {
+    pub fn new(simulation: Arc<Simulation>, mutant: Option<Mutant>, timing: Timing) -> Cluster {
         Cluster(Arc::new(Inner {
             simulation,
             places: Mutex::default(),
             history: Mutex::default(),
             notices: Mutex::default(),
             mutant,
+            timing,
         }))
     }
 
@@ -188,6 +190,7 @@ impl Cluster {
             cluster_id: Some(CLUSTER),
             snapshot_every_entries: 60,
             log_keep_entries: 10,
+            timing: self.0.timing,
             wall_clock: wall_clock(node),
             lease: Params::default().with_rules(self.simulation().world.rules()),
             peers: Some(PeerConfig {

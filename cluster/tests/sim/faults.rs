@@ -53,13 +53,22 @@ fn name(fault: Fault) -> &'static str {
     FAULTS.iter().find(|(known, ..)| *known == fault).expect("every fault has a name").1
 }
 
-pub async fn inject_until(cluster: Cluster, until: Instant) {
+/// Returns the name of every fault, as the counts of a run have it.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    FAULTS.iter().map(|(_, name, _)| *name)
+}
+
+/// Injects random faults. The first one follows from `seed` alone, so that consecutive seeds cover
+/// every kind.
+pub async fn inject_until(cluster: Cluster, seed: u64, until: Instant) {
     let for_leases = cluster.mutant().is_some_and(Mutant::is_about_leases);
     let weighted = FAULTS.iter().flat_map(|(fault, _, weight)| vec![*fault; *weight]);
     let faults = if for_leases { LEASE_FAULTS.to_vec() } else { weighted.collect() };
     let (between, damage) =
         cluster.simulation().chance(|dice| (300 + dice.below(3_000), dice.chance(200)));
     let between = if for_leases { 1_500 } else { between };
+    let mut first = (!for_leases).then_some(FAULTS[seed as usize % FAULTS.len()].0);
+    let damage = damage || first == Some(Fault::Damage);
     while Instant::now() < until {
         let (pause, fault, node, other, ms) = cluster.simulation().chance(|dice| {
             let ids = cluster.ids();
@@ -72,7 +81,8 @@ pub async fn inject_until(cluster: Cluster, until: Instant) {
             } else {
                 dice.below(6_000)
             };
-            (dice.below(between), dice.pick(&faults), ids[at], ids[other], ms)
+            let fault = first.take().unwrap_or_else(|| dice.pick(&faults));
+            (dice.below(between), fault, ids[at], ids[other], ms)
         });
         sleep(Duration::from_millis(pause as u64)).await;
         cluster.simulation().note(format_args!("{} {node} {other} {ms}", name(fault)));
@@ -88,7 +98,6 @@ fn inject(cluster: &Cluster, fault: Fault, node: u64, other: u64, lasts: Duratio
     let operations = || cluster.simulation().chance(|dice| dice.below(60)) as u32;
     match fault {
         Fault::Kill => cluster.kill(node),
-        Fault::KillAll if !lasts.as_millis().is_multiple_of(3) => cluster.kill(node),
         Fault::KillAll => cluster.ids().into_iter().for_each(|node| cluster.kill(node)),
         Fault::DieInOperation => {
             let operations = operations();

@@ -20,6 +20,7 @@ mod clients;
 mod clocks;
 mod cluster;
 mod disk;
+mod distance;
 mod environment;
 mod executor;
 mod faults;

@@ -32,6 +32,8 @@ pub struct Links {
     cut: BTreeSet<(u64, u64)>,
     /// The largest extra delay of the messages of each slow node, in milliseconds.
     slow: BTreeMap<u64, u64>,
+    /// The constant round trip between any two nodes.
+    pub round_trip: Duration,
     /// The probability that a message is lost, in parts per thousand.
     pub lost_permille: u32,
     pub carried: u64,
@@ -125,17 +127,17 @@ async fn exchange(
 /// Delays one message from `from` to `to`. Returns false if the message is lost.
 async fn transmit(from: u64, to: u64) -> bool {
     let simulation = current().expect("a simulation runs");
-    let (slow, lost) = {
+    let (slow, lost, one_way) = {
         let mut links = simulation.world.links();
         links.carried += 1;
         let slow = [from, to].iter().filter_map(|node| links.slow.get(node)).max().copied();
-        (slow.unwrap_or(0), links.lost_permille)
+        (slow.unwrap_or(0), links.lost_permille, links.round_trip / 2)
     };
     let (ms, lost) = simulation.chance(|dice| {
         let ms = dice.below(3) as u64 + dice.below(slow as usize + 1) as u64;
         (ms, dice.chance(lost))
     });
-    sleep(Duration::from_millis(ms)).await;
+    sleep(one_way + Duration::from_millis(ms)).await;
     let mut links = simulation.world.links();
     let arrives = !lost && !links.cut.contains(&(from, to));
     links.lost += u64::from(!arrives);

@@ -18,6 +18,7 @@ use super::tasks::spawn_on;
 use super::vault::Command;
 use crate::handle::Handle;
 use crate::lease::Rule;
+use crate::node::timing::Timing;
 
 /// The number of seeds in a normal test run.
 const SEEDS: u64 = 16;
@@ -27,19 +28,12 @@ const MUTANT_SEEDS: u64 = 40;
 const FAULTS_FOR: Duration = Duration::from_secs(10);
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 const CLIENTS: usize = 6;
-/// From this number of seeds on, every event of `MUST_HAPPEN` is certain to occur.
-const MANY_SEEDS: u64 = 100;
-/// The events without which many runs prove nothing.
-const MUST_HAPPEN: [&str; 18] = [
+/// In one run of this many, the nodes are as far apart as the default timing allows.
+const DISTANT_EVERY: u64 = 4;
+/// The events, besides every kind of fault, without which [`SEEDS`] runs prove nothing.
+const MUST_HAPPEN: [&str; 11] = [
     "chains of the greatest depth",
     "died during a disk operation",
-    "fault: all nodes killed",
-    "fault: both directions cut",
-    "fault: messages lost",
-    "fault: node isolated",
-    "fault: node paused",
-    "fault: one direction cut",
-    "fault: slow links",
     "leadership handed over",
     "logs cut back",
     "logs purged",
@@ -88,13 +82,17 @@ pub struct Run {
 
 fn run(seed: u64, mutant: Option<Mutant>) -> Run {
     executor::run(seed, |simulation| async move {
-        let cluster = Cluster::new(simulation.clone(), mutant);
+        let timing = Timing::default();
+        if seed.is_multiple_of(DISTANT_EVERY) {
+            simulation.world.links().round_trip = timing.round_trip_max();
+        }
+        let cluster = Cluster::new(simulation.clone(), mutant, timing);
         let size = simulation.chance(|dice| if dice.chance(250) { 5 } else { 3 });
         cluster.found(size).await;
         let until = Instant::now() + FAULTS_FOR;
         let clients = (0..CLIENTS).map(|_| spawn_on(OUTSIDE, client(cluster.clone(), until)));
         let clients: Vec<_> = clients.collect();
-        faults::inject_until(cluster.clone(), until).await;
+        faults::inject_until(cluster.clone(), seed, until).await;
         faults::heal(&cluster);
         settle(&cluster).await;
         for client in clients {
@@ -269,9 +267,10 @@ fn no_seed_breaks_a_promise_and_the_same_seed_gives_the_same_bytes() {
     let totals: BTreeMap<&'static str, u64> = totals.into_inner().expect("no seed failed");
     println!("{count} seeds, each twice, in {:?}", begun.elapsed());
     totals.iter().for_each(|(what, n)| println!("{n:>10} {what}"));
-    if count >= MANY_SEEDS {
-        let missing = MUST_HAPPEN.iter().filter(|what| !totals.contains_key(*what));
-        assert_eq!(missing.count(), 0, "some events of {MUST_HAPPEN:?} never occurred");
+    if count >= SEEDS {
+        let required = MUST_HAPPEN.into_iter().chain(faults::names());
+        let missing = required.filter(|what| totals.get(what).is_none_or(|times| *times == 0));
+        assert_eq!(missing.collect::<Vec<_>>(), [""; 0], "these events never occurred");
     }
 }
 

@@ -4,7 +4,7 @@ use authrai_cluster::{Admission, Handle, MemberStatus, WaitingNode};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{name, public_key, schema, suspension::Restored, time, time_s};
+use super::{name, public_key, round_trip::RoundTrip, schema, suspension::Restored, time, time_s};
 use crate::{
     api::{
         fields::{Checked, Fields, FromFields},
@@ -93,6 +93,11 @@ pub struct ClusterMember {
     /// member does not answer, and null if it is ready.
     #[schema(required)]
     pub not_ready: Option<schema::NotReady>,
+    /// The member's `peers.round_trip_max_ms`.
+    #[schema(required, examples(200))]
+    pub round_trip_max_ms: Option<u64>,
+    /// The round trips that the member measures to the other voters that answer it.
+    pub round_trips: Vec<RoundTrip>,
 }
 
 impl ClusterMember {
@@ -111,6 +116,8 @@ impl ClusterMember {
             lease_refused: member.lease_refused.map(|why| schema::LeaseRefusal(why.as_str())),
             newest_level: member.newest_version,
             not_ready: member.not_ready.map(schema::NotReady),
+            round_trip_max_ms: member.round_trip_max_ms,
+            round_trips: member.round_trips_us.into_iter().map(RoundTrip::from).collect(),
         }
     }
 }

@@ -20,6 +20,7 @@ pub mod policy_change;
 mod public_key;
 pub mod resource;
 pub mod revocation;
+mod round_trip;
 pub mod session;
 pub mod settings;
 pub mod simulation;

@@ -2,6 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use authrai_cluster::limits::ROUND_TRIP_MAX;
 use clap::{ArgMatches, Command};
 use serde_json::Value;
 
@@ -186,5 +187,27 @@ fn members(cluster: &Value) -> Vec<Check> {
         });
         Check::new(&what, format!("{}, lag {lag}", text(&member["role"])), remedy)
     }));
+    checks.extend(members.iter().filter_map(round_trips));
     checks
+}
+
+/// Compares the round trips that a member measures with those that its timeouts allow for.
+fn round_trips(member: &Value) -> Option<Check> {
+    let max_ms = member["round_trip_max_ms"].as_u64()?;
+    let trips = member["round_trips"].as_array()?;
+    let micros = |trip: &Value| trip["microseconds"].as_u64().unwrap_or_default();
+    let longest_ms = trips.iter().map(micros).max()? / 1000;
+    let shown = |trip: &Value| {
+        format!("{:.1} ms to node {}", micros(trip) as f64 / 1000.0, text(&trip["to"]))
+    };
+    let found: Vec<_> = trips.iter().map(shown).collect();
+    let remedy = (longest_ms > max_ms).then(|| {
+        format!(
+            "Raise peers.round_trip_max_ms above {longest_ms} on all nodes. It can be {} at most; \
+             nodes that are further apart must move closer together.",
+            ROUND_TRIP_MAX.as_millis()
+        )
+    });
+    let what = format!("round trips of node {}", text(&member["id"]));
+    Some(Check::new(&what, format!("{} (limit {max_ms} ms)", found.join(", ")), remedy))
 }

@@ -17,6 +17,8 @@ use crate::{
 
 /// The clock error that the guarantee allows.
 const CLOCK_ERROR_PPM: i64 = 10_000;
+/// The longest round trip that nodes allow for by default.
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(200);
 /// The time that a node has to notice a full disk.
 const FULL_DISK_MAX: Duration = Duration::from_secs(20);
 /// How long a node must be ready after a full disk: until then, an earlier error can still end it.
@@ -35,6 +37,7 @@ pub enum Kind {
     CutOutgoing,
     CutIncoming,
     SlowLinks,
+    Distance,
     LossyLinks,
     SkewedClocks,
     FullDisk,
@@ -48,7 +51,7 @@ pub enum Kind {
 
 impl Kind {
     /// Every kind with its name in the report.
-    const NAMES: [(Self, &'static str); 18] = [
+    const NAMES: [(Self, &'static str); 19] = [
         (Self::KillLeader, "SIGKILL of the leader"),
         (Self::KillFollower, "SIGKILL of a follower"),
         (Self::KillAll, "SIGKILL of all nodes"),
@@ -58,6 +61,7 @@ impl Kind {
         (Self::CutOutgoing, "a node cut off, outgoing only"),
         (Self::CutIncoming, "a node cut off, incoming only"),
         (Self::SlowLinks, "slow links"),
+        (Self::Distance, "distant nodes, and SIGKILL of the leader"),
         (Self::LossyLinks, "lossy links"),
         (Self::SkewedClocks, "clocks 1 % fast and 1 % slow"),
         (Self::FullDisk, "a full disk"),
@@ -147,6 +151,7 @@ impl Schedule {
                 let by = self.millis(10..80);
                 self.degrade(Link::Slow(by), cluster).await
             }
+            Kind::Distance => self.kill_distant_leader(cluster).await,
             Kind::LossyLinks => {
                 let percent = self.rng.u8(3..25);
                 self.degrade(Link::Lossy(percent), cluster).await
@@ -175,6 +180,17 @@ impl Schedule {
             cluster.start(*id)?;
         }
         Ok(format!("{ids:?}, down for {duration:?}"))
+    }
+
+    /// Moves the nodes apart, and keeps them there until they have replaced their leader.
+    async fn kill_distant_leader(&mut self, cluster: &mut Cluster) -> io::Result<String> {
+        let id = cluster.leader().await?;
+        let before = cluster.world.network().set_round_trip(ROUND_TRIP_MAX);
+        sleep(self.millis(500..1_500)).await;
+        let killed = self.kill(&[id], cluster).await;
+        let ready = cluster.ready().await.map_err(io::Error::other);
+        cluster.world.network().set_round_trip(before);
+        ready.and(killed)
     }
 
     async fn pause(

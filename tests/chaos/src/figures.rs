@@ -28,6 +28,8 @@ use crate::{
 
 /// The number of writes of each kind on a healthy cluster.
 const WRITES: usize = 300;
+/// The same between distant nodes, where each write takes longer and varies less.
+const DISTANT_WRITES: usize = 20;
 /// The number of repetitions of each failure.
 const ROUNDS: usize = 5;
 /// The number of measured revokes after the first one that follows a failure.
@@ -38,10 +40,16 @@ const VERIFIERS: usize = 4;
 const POLL: Duration = Duration::from_millis(2);
 
 /// Runs all measurements, and prints the results.
-pub async fn run(binary: PathBuf, folder: &Path, nodes: u64) -> io::Result<()> {
+pub async fn run(
+    binary: PathBuf,
+    folder: &Path,
+    nodes: u64,
+    round_trip: Duration,
+) -> io::Result<()> {
     let (recorder, written) = Recorder::create(&folder.join("history.jsonl"))?;
     let mut bench = Bench::create(binary, folder, nodes, recorder).await?;
-    println!("{nodes} nodes on loopback, leases of 2 s, times in ms\n");
+    bench.cluster.world.network().set_round_trip(round_trip);
+    println!("{nodes} nodes on loopback, {round_trip:?} apart, leases of 2 s, times in ms\n");
     println!("| what | median | worst | of |\n| --- | ---: | ---: | ---: |");
     bench.healthy().await?;
     bench.leader_killed().await?;
@@ -144,8 +152,10 @@ impl Bench {
     async fn healthy(&mut self) -> io::Result<()> {
         let leader = self.cluster.leader().await?;
         let follower = self.other_than(&[leader]);
+        let is_distant = !self.cluster.world.network().round_trip().is_zero();
+        let writes = if is_distant { DISTANT_WRITES } else { WRITES };
         for (node, at) in [(leader, "at the leader"), (follower, "at a follower")] {
-            let tokens = self.tokens(node, WRITES).await?;
+            let tokens = self.tokens(node, writes).await?;
             let (mut plain, mut revokes) = (Times::default(), Times::default());
             // Alternates between the two, so that both run under the same conditions.
             for (_, id) in tokens {

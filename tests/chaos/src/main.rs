@@ -41,6 +41,9 @@ enum Command {
         /// Number of nodes
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=7))]
         nodes: u64,
+        /// Constant round trip between any two nodes, in milliseconds
+        #[arg(long, value_name = "MS", default_value_t = 0)]
+        round_trip_ms: u64,
         /// The program under test
         #[arg(long, value_name = "FILE", env = "AUTHRAI_BIN")]
         binary: PathBuf,
@@ -59,7 +62,9 @@ async fn main() -> ExitCode {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let passed = match arguments.command {
         Some(Command::Check { history }) => run::check(&history),
-        Some(Command::Figures { nodes, binary }) => run::figures(binary, nodes).await,
+        Some(Command::Figures { nodes, round_trip_ms, binary }) => {
+            run::figures(binary, nodes, round_trip_ms).await
+        }
         None => run::run(arguments.run).await,
     };
     match passed {

@@ -3,7 +3,8 @@
 //! Each run uses its own /24 network of the loopback range. Node N has the Nth address and connects
 //! from it, so the single proxy in front of each node identifies the link of a connection by its
 //! source address. A cut delays bytes until it ends, as in a network that recovers. Meanwhile no
-//! new bytes pass, nor the end of a connection. Must not know the meaning of the bytes.
+//! new bytes pass, nor the end of a connection. The distance between the nodes delays all bytes
+//! besides, without limiting their rate. Must not know the meaning of the bytes.
 
 use std::{
     collections::HashMap,
@@ -19,8 +20,8 @@ use tokio::{
         TcpListener, TcpStream,
         tcp::{OwnedReadHalf, OwnedWriteHalf},
     },
-    sync::watch,
-    time::sleep,
+    sync::{mpsc, watch},
+    time::{Instant, sleep, sleep_until},
 };
 
 const API_PORT: u16 = 8080;
@@ -29,6 +30,8 @@ const PROXY_PORT: u16 = 7700;
 /// The number of networks that are tried.
 const NETWORKS_MAX: usize = 64;
 const CHUNK_BYTES: usize = 16 * 1024;
+/// The pieces that can be under way in one direction of a connection.
+const UNDER_WAY_MAX: usize = 256;
 
 /// The state of one direction of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +53,8 @@ pub struct Network(Arc<Shared>);
 struct Shared {
     prefix: [u8; 3],
     links: Mutex<HashMap<(u64, u64), watch::Sender<Link>>>,
+    /// The constant round trip between any two nodes.
+    round_trip: Mutex<Duration>,
     /// Reserves the network for this run.
     _claim: Claim,
 }
@@ -61,8 +66,8 @@ impl Network {
             let prefix = [127, fastrand::u8(1..255), fastrand::u8(0..255)];
             let own = Ipv4Addr::new(prefix[0], prefix[1], prefix[2], 254);
             if let Ok(claim) = Claim::bind((own, PROXY_PORT)) {
-                let links = Mutex::default();
-                return Ok(Self(Arc::new(Shared { prefix, links, _claim: claim })));
+                let (links, round_trip) = Default::default();
+                return Ok(Self(Arc::new(Shared { prefix, links, round_trip, _claim: claim })));
             }
         }
         Err(io::Error::other("no free network in 127.0.0.0/8"))
@@ -109,6 +114,8 @@ impl Network {
     async fn connect(&self, from: TcpStream, source: IpAddr, node: u64) {
         let IpAddr::V4(source) = source else { return };
         let source = u64::from(source.octets()[3]);
+        // The handshake of TCP, which the proxy has answered at once.
+        delay_until(Instant::now() + self.round_trip()).await;
         // The node does not listen, so the caller's connection ends with this one.
         let Ok(to) = TcpStream::connect(self.peer(node)).await else { return };
         if from.set_nodelay(true).is_err() || to.set_nodelay(true).is_err() {
@@ -116,8 +123,8 @@ impl Network {
         }
         let (from_read, from_write) = from.into_split();
         let (to_read, to_write) = to.into_split();
-        let there = pump(from_read, to_write, self.watch(source, node));
-        let back = pump(to_read, from_write, self.watch(node, source));
+        let there = self.pump(from_read, to_write, self.watch(source, node));
+        let back = self.pump(to_read, from_write, self.watch(node, source));
         // An error in one direction ends the connection. An orderly end waits for the other
         // direction.
         let _ = tokio::try_join!(there, back);
@@ -134,28 +141,57 @@ impl Network {
         links.entry((from, to)).or_insert_with(|| watch::Sender::new(link)).send_replace(link);
     }
 
+    /// Sets the round trip between any two nodes, and returns the previous one. It is no fault, so
+    /// [`Network::heal`] keeps it.
+    pub fn set_round_trip(&self, to: Duration) -> Duration {
+        std::mem::replace(&mut self.0.round_trip.lock().unwrap_or_else(PoisonError::into_inner), to)
+    }
+
+    pub fn round_trip(&self) -> Duration {
+        *self.0.round_trip.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub fn heal(&self) {
         let links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
         links.values().for_each(|link| {
             link.send_replace(Link::Open);
         });
     }
+
+    /// Copies bytes in one direction until the end or an error.
+    async fn pump(
+        &self,
+        mut from: OwnedReadHalf,
+        mut to: OwnedWriteHalf,
+        mut link: watch::Receiver<Link>,
+    ) -> io::Result<()> {
+        let (sent, mut under_way) = mpsc::channel(UNDER_WAY_MAX);
+        let sending = async move {
+            let mut bytes = vec![0; CHUNK_BYTES];
+            loop {
+                let read = from.read(&mut bytes).await?;
+                pass(&mut link).await?;
+                let arrives = Instant::now() + self.round_trip() / 2;
+                if read == 0 || sent.send((arrives, bytes[..read].to_vec())).await.is_err() {
+                    return Ok(());
+                }
+            }
+        };
+        let arriving = async {
+            while let Some((arrives, piece)) = under_way.recv().await {
+                delay_until(arrives).await;
+                to.write_all(&piece).await?;
+            }
+            to.shutdown().await
+        };
+        tokio::try_join!(sending, arriving).map(drop)
+    }
 }
 
-/// Copies bytes in one direction until the end or an error.
-async fn pump(
-    mut from: OwnedReadHalf,
-    mut to: OwnedWriteHalf,
-    mut link: watch::Receiver<Link>,
-) -> io::Result<()> {
-    let mut bytes = vec![0; CHUNK_BYTES];
-    loop {
-        let read = from.read(&mut bytes).await?;
-        pass(&mut link).await?;
-        if read == 0 {
-            return to.shutdown().await;
-        }
-        to.write_all(&bytes[..read]).await?;
+/// Waits until `time`. A timer would add up to a millisecond even if that time has passed.
+async fn delay_until(time: Instant) {
+    if time > Instant::now() {
+        sleep_until(time).await;
     }
 }
 
@@ -223,6 +259,18 @@ mod tests {
         two.read_exact(&mut late).await.expect("the delayed byte");
         assert_eq!(&late, b"x");
         assert!(arrives(&mut one, &mut two, TIMEOUT).await);
+    }
+
+    #[tokio::test]
+    async fn distance_delays_both_directions_and_outlasts_the_healing_of_faults() {
+        let network = Network::claim().expect("a network");
+        let (mut one, mut two) = link(&network).await;
+        network.set_round_trip(SILENCE * 2);
+        network.heal();
+        let start = Instant::now();
+        assert!(arrives(&mut one, &mut two, TIMEOUT).await);
+        assert!(arrives(&mut two, &mut one, TIMEOUT).await);
+        assert!(start.elapsed() >= SILENCE * 2);
     }
 
     #[tokio::test]

@@ -48,6 +48,9 @@ pub struct Options {
     /// Number of additional nodes without a vote
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=5))]
     learners: u64,
+    /// Constant round trip between any two nodes, in milliseconds
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    round_trip_ms: u64,
     /// Keep all files in this directory, even if the run succeeds
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
@@ -82,6 +85,9 @@ impl Options {
         let mut command = vec!["scripts/chaos".to_owned()];
         command.extend(build.split_whitespace().map(str::to_owned));
         command.push(format!("--seed {seed} --nodes {nodes} --learners {learners}"));
+        if self.round_trip_ms > 0 {
+            command.push(format!("--round-trip-ms {}", self.round_trip_ms));
+        }
         command.push(match (self.kill_cycles, &self.only) {
             (Some(cycles), _) => format!("--kill-cycles {cycles}"),
             (None, Some(only)) => format!("--minutes {} --only '{only}'", self.minutes),
@@ -135,10 +141,11 @@ pub async fn run(options: Options) -> io::Result<bool> {
 }
 
 /// Runs the measurements, and keeps no files.
-pub async fn figures(binary: PathBuf, nodes: u64) -> io::Result<bool> {
+pub async fn figures(binary: PathBuf, nodes: u64, round_trip_ms: u64) -> io::Result<bool> {
     let folder = tempfile::tempdir()?;
     let binary = own_copy(&binary, folder.path(), "authrai")?;
-    Box::pin(figures::run(binary, folder.path(), nodes)).await?;
+    Box::pin(figures::run(binary, folder.path(), nodes, Duration::from_millis(round_trip_ms)))
+        .await?;
     Ok(true)
 }
 
@@ -169,6 +176,7 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
     let previous = previous.map(|path| own_copy(path, folder, "authrai-previous")).transpose()?;
     let size = Size { voters: options.nodes, learners: options.learners };
     let network = Network::claim()?;
+    network.set_round_trip(Duration::from_millis(options.round_trip_ms));
     let snapshot_every = (options.minutes * SNAPSHOT_EVERY_PER_MINUTE)
         .clamp(*SNAPSHOT_EVERY.start(), *SNAPSHOT_EVERY.end());
     let folder = folder.to_owned();
@@ -313,6 +321,10 @@ mod tests {
         let start = "scripts/chaos --seed 7 --nodes 5 --learners 1";
         assert_eq!(again(&["--minutes", "3"]), format!("{start} --minutes 3"));
         assert_eq!(again(&["--only", "a disk"]), format!("{start} --minutes 2 --only 'a disk'"));
+        assert_eq!(
+            again(&["--round-trip-ms", "9"]),
+            format!("{start} --round-trip-ms 9 --minutes 2")
+        );
         assert_eq!(again(&["--kill-cycles", "9"]), format!("{start} --kill-cycles 9"));
         assert_eq!(
             again(&["--build=--debug --previous abc"]),

@@ -3,6 +3,8 @@
 //!
 //! Must not know how the membership changes.
 
+use std::collections::BTreeMap;
+
 use openraft::ServerState;
 use serde::{Deserialize, Serialize};
 
@@ -210,7 +212,7 @@ pub struct WaitingNode {
 pub(crate) struct AskStatus {}
 
 /// The status of a node, as reported by itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StatusAnswer {
     pub role: Role,
     pub term: u64,
@@ -221,6 +223,10 @@ pub(crate) struct StatusAnswer {
     pub reasons: StatusReasons,
     /// The newest version of the state machine that the node supports.
     pub newest_version: u32,
+    /// The longest round trip that the node's timeouts allow for, in milliseconds.
+    pub round_trip_max_ms: u64,
+    /// The measured round trip to each voter that answers, in microseconds.
+    pub round_trips_us: BTreeMap<u64, u64>,
 }
 
 /// Why a node has no lease, and why it is not ready. The low byte of the sent number is the tag of

@@ -48,8 +48,10 @@ fn messages_about_members_keep_their_bytes() {
                 lease_left_ms: 7,
                 reasons: StatusReasons { lease_refused, not_ready },
                 newest_version: 6,
+                round_trip_max_ms: 200,
+                round_trips_us: [(3, 90)].into(),
             };
-            golden(&answer, &[&[1, tag, 2, 9, 8, 7], why, &[6]].concat());
+            golden(&answer, &[&[1, tag, 2, 9, 8, 7], why, &[6, 200, 1, 3, 90]].concat());
         }
     }
 }
@@ -79,5 +81,5 @@ fn unknown_tags_are_rejected() {
     assert!(JoinAnswer::from_wire(&[1, 5, 0, 15]).is_err());
     assert!(Change::from_wire(&[1, 4, 0]).is_err());
     assert!(ChangeAnswer::from_wire(&[1, 4, 0]).is_err());
-    assert!(StatusAnswer::from_wire(&[1, 0, 2, 9, 8, 7, 0, 6]).is_err());
+    assert!(StatusAnswer::from_wire(&[1, 0, 2, 9, 8, 7, 0, 6, 200, 0]).is_err());
 }

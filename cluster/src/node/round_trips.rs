@@ -1,0 +1,53 @@
+//! The measured round trips from this node to the voters. Must not know how they are measured.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// The measurements that are kept for each voter.
+const KEPT: usize = 5;
+
+/// The newest measurements, by voter.
+#[derive(Debug, Default)]
+pub(crate) struct RoundTrips(Mutex<BTreeMap<u64, VecDeque<Duration>>>);
+
+impl RoundTrips {
+    /// Adds one measurement for each voter that has answered, and forgets all other nodes.
+    pub(crate) fn record(&self, answered: impl Iterator<Item = (u64, Duration)>) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut before = std::mem::take(&mut *all);
+        for (node, took) in answered {
+            let mut kept = before.remove(&node).unwrap_or_default();
+            kept.push_front(took);
+            kept.truncate(KEPT);
+            all.insert(node, kept);
+        }
+    }
+
+    /// Returns the shortest recent measurement for each voter, in microseconds. Longer ones include
+    /// a handshake or a wait for a processor.
+    pub(crate) fn shortest_us(&self) -> BTreeMap<u64, u64> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let micros = |took: &Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        all.iter().filter_map(|(node, kept)| Some((*node, micros(kept.iter().min()?)))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shortest_recent_measurement_counts_until_a_voter_is_silent() {
+        let trips = RoundTrips::default();
+        let record = |us| trips.record([(2, Duration::from_micros(us))].into_iter());
+        [450, 150].into_iter().for_each(record);
+        for _ in 0..KEPT {
+            assert_eq!(trips.shortest_us(), [(2, 150)].into());
+            record(190);
+        }
+        assert_eq!(trips.shortest_us(), [(2, 190)].into());
+        trips.record([].into_iter());
+        assert_eq!(trips.shortest_us(), [].into());
+    }
+}
