@@ -78,7 +78,8 @@ spec:
             - { name: peers, containerPort: 7600 }
             - { name: metrics, containerPort: 9464 }
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            # Not /readyz, which a fault of the leader can fail at all nodes.
+            httpGet: { path: /readyz/verify, port: http }
             periodSeconds: 2
           livenessProbe:
             httpGet: { path: /healthz, port: http }

@@ -28,6 +28,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(healthz))
         .routes(routes!(readyz))
+        .routes(routes!(can_verify))
         .merge(OpenApiRouter::new().routes(routes!(jwks)).layer(from_fn(oauth::allow_browsers)))
         .route("/", get(|| async { Redirect::temporary("/docs/") }))
 }
@@ -70,7 +71,8 @@ async fn healthz() -> Json<Health> {
 ///
 /// If the node is not ready, `failed_checks` names each check that failed, the most serious first,
 /// and contains the remedies. The node's log and, for operators, `GET /v1/cluster` contain more
-/// details.
+/// details. A fault of the leader can fail this check at every node, so load balancers use
+/// `/readyz/verify`.
 #[utoipa::path(
     get, path = "/readyz", tag = "Health", operation_id = "getReadiness",
     responses((status = 200, description = "The node is ready.", body = Readiness)),
@@ -92,6 +94,25 @@ async fn readyz(State(app): State<App>) -> Answer<Json<Readiness>> {
         return Ok(Json(Readiness { status: "ready", warnings }));
     };
     Err(Code::NOT_READY.problem(first.detail.clone()).with(Extension::FailedChecks(failed)))
+}
+
+/// Check that the node can verify
+///
+/// For load balancers and readiness probes. Succeeds exactly while the node holds a lease and is
+/// not stopping, whether or not the cluster accepts writes.
+#[utoipa::path(
+    get, path = "/readyz/verify", tag = "Health", operation_id = "getVerificationReadiness",
+    responses((status = 200, description = "The node can verify.", body = Health)),
+    security(()),
+)]
+async fn can_verify(State(app): State<App>) -> Answer<Json<Health>> {
+    let reason = match (app.stopping.is_cancelled(), app.handle.may_serve()) {
+        (false, true) => return Ok(Json(Health { status: "ok" })),
+        (true, _) => NotReady::Stopping,
+        (false, false) => app.handle.not_ready().unwrap_or(NotReady::CatchingUp),
+    };
+    let failed = Extension::FailedChecks(vec![check(&reason)]);
+    Err(Code::NOT_READY.problem(advice(&reason).into_owned()).with(failed))
 }
 
 fn check(reason: &NotReady) -> Check {

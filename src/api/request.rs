@@ -101,7 +101,7 @@ pub async fn layer(
     metrics::request(&method, route, status, took);
     trace::answered(&trace, status);
     // A node logs once why it is not ready, and a load balancer asks all the time.
-    let is_news = status.is_server_error() && route != "/readyz";
+    let is_news = status.is_server_error() && !route.starts_with("/readyz");
     span.in_scope(|| match is_news {
         true => tracing::warn!(%method, route, %status, ?took, "request"),
         false => tracing::debug!(%method, route, %status, ?took, "request"),

@@ -28,6 +28,7 @@ fn only_health_keys_and_verifications_are_public() {
             "GET /.well-known/jwks.json",
             "GET /healthz",
             "GET /readyz",
+            "GET /readyz/verify",
             "GET /v1/forward-auth",
             "GET /v1/resources/{id}/metadata",
             "POST /v1/tokens/verify",

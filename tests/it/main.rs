@@ -21,6 +21,7 @@ mod domains;
 mod export;
 mod fuzz_seeds;
 mod guides;
+mod hanging_disk;
 mod harness;
 mod hostile;
 mod http2;

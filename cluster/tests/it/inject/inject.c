@@ -12,6 +12,7 @@
  *                 eio   the call fails with EIO
  *                 short the call writes half of its data; the rest fails with ENOSPC
  *                 full  from this call on, every call that needs space fails with ENOSPC
+ *   INJECT_HANG   a file: while it exists, every sync waits
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -40,12 +41,14 @@ static _Atomic uint64_t *count = &own_count;
 static uint64_t at;
 static enum how how;
 static atomic_bool full;
+static const char *hang;
 
 __attribute__((constructor)) static void begin(void) {
   const char *value = getenv("INJECT_DIR");
   if (!value) return;
   snprintf(dir, sizeof dir, "%s", value);
   dir_len = strlen(dir);
+  hang = getenv("INJECT_HANG");
   if ((value = getenv("INJECT_AT"))) at = strtoull(value, NULL, 10);
   if ((value = getenv("INJECT_HOW"))) {
     const char *names[] = {"kill", "torn", "after", "eio", "short", "full"};
@@ -150,8 +153,14 @@ ssize_t sendfile64(int to, int from, off64_t *offset, size_t len);
 ssize_t sendfile64(int to, int from, off64_t *offset, size_t len) {
   WRITES(to, len, REAL(sendfile64)(to, from, offset, len));
 }
-int fsync(int file) { WHOLE(open_below(file), 0, REAL(fsync)(file)); }
-int fdatasync(int file) { WHOLE(open_below(file), 0, REAL(fdatasync)(file)); }
+/* Returns whether a sync of this file counts, once the disk no longer hangs. */
+static int syncs_below(int file) {
+  if (!open_below(file)) return 0;
+  while (hang && !access(hang, F_OK)) usleep(10000);
+  return 1;
+}
+int fsync(int file) { WHOLE(syncs_below(file), 0, REAL(fsync)(file)); }
+int fdatasync(int file) { WHOLE(syncs_below(file), 0, REAL(fdatasync)(file)); }
 int sync_file_range(int file, off64_t offset, off64_t len, unsigned flags) {
   WHOLE(open_below(file), 0, REAL(sync_file_range)(file, offset, len, flags));
 }
