@@ -3,7 +3,7 @@
 use authrai_cluster::ProposeError;
 
 use crate::{
-    domain::{Actor, Hash, OrgId, Refusal},
+    domain::{Actor, Credential, Hash, OrgId, Refusal},
     fair::Full,
     mint,
     secrets::ReplayKey,
@@ -21,12 +21,14 @@ pub struct RequestContext {
     pub request_id: String,
     /// Set if the request takes effect only once, however often the client sends it.
     pub idempotency: Option<IdempotentRequest>,
+    /// The credential of an API key or an agent, which the core checks again.
+    pub credential: Option<Credential>,
 }
 
 impl RequestContext {
-    /// Creates the context of a request without an `Idempotency-Key`.
+    /// Creates the context of a request without an `Idempotency-Key` and a credential.
     pub fn new(actor: Actor, org: OrgId, request_id: String) -> Self {
-        Self { actor, org, request_id, idempotency: None }
+        Self { actor, org, request_id, idempotency: None, credential: None }
     }
 
     /// Creates the context of a command that `node` proposes on its own, with a new request id.

@@ -107,7 +107,7 @@ impl Proposals {
         action: Action,
         secret: Option<ReplySecret>,
     ) -> ProposalResult<(Outcome, Option<ReplySecret>)> {
-        let RequestContext { actor, org: _, request_id, idempotency } = context;
+        let RequestContext { actor, org: _, request_id, idempotency, credential } = context;
         let claim =
             idempotency.as_ref().map(|IdempotentRequest { key, request }| IdempotencyClaim {
                 record: key.record(),
@@ -118,7 +118,7 @@ impl Proposals {
                     .unwrap_or_default(),
             });
         let own_sealed = claim.as_ref().map(|claim| claim.sealed.clone()).unwrap_or_default();
-        let command = Command { actor, request_id, action, idempotency: claim };
+        let command = Command { actor, request_id, action, idempotency: claim, credential };
         let (visible, repeat) = (command.action.visible(), command.repeat());
         let deadline = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
         // A command that waits too long in the queue is never proposed, so it has no effect.

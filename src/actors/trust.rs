@@ -15,10 +15,10 @@ use std::{
 use tokio::time::Instant;
 
 use crate::{
-    domain::{NamedKey, OrgId, TrustedIssuer},
+    domain::{OrgId, TrustedIssuer},
     fair::{Capacity, Full, Limiter},
     limits,
-    oauth::{is_for_signatures, read_jwk},
+    oauth::KeySet,
     outbound::{FetchError, Fetcher},
 };
 
@@ -70,7 +70,7 @@ struct Keys {
 /// The result of the last fetches.
 #[derive(Default)]
 struct Kept {
-    keys: Option<Arc<[NamedKey]>>,
+    keys: Option<Arc<KeySet>>,
     fresh_until: Option<Instant>,
     tried_at: Option<Instant>,
     error: String,
@@ -93,14 +93,15 @@ impl TrustedKeys {
     ///
     /// # Errors
     ///
-    /// If there are no keys, and none can be fetched.
+    /// If the node has no JWK Set of the issuer, and cannot fetch it. A set without a usable key is no error.
     pub async fn of(
         &self,
         issuer: &TrustedIssuer,
         key_id: Option<&str>,
-    ) -> Result<Arc<[NamedKey]>, KeysError> {
+    ) -> Result<Arc<KeySet>, KeysError> {
         if !issuer.keys.is_empty() {
-            return Ok(issuer.keys.as_slice().into());
+            let (keys, skipped) = (issuer.keys.clone(), issuer.skipped_keys.clone());
+            return Ok(Arc::new(KeySet { keys, skipped }));
         }
         let org = issuer.tenant.org;
         let keys = self.cache().keys(Source::of(issuer), org);
@@ -130,7 +131,7 @@ impl TrustedKeys {
 
     /// Fetches the keys of an issuer, and the seconds for which they can be kept. Without a `jwks_uri`,
     /// the metadata of the issuer names it (OpenID Connect Discovery 1.0, section 4).
-    async fn fetch(&self, issuer: &TrustedIssuer) -> Result<(Arc<[NamedKey]>, u64), FetchError> {
+    async fn fetch(&self, issuer: &TrustedIssuer) -> Result<(Arc<KeySet>, u64), FetchError> {
         let url = match &issuer.jwks_uri {
             Some(url) => url.clone(),
             None => {
@@ -145,12 +146,9 @@ impl TrustedKeys {
         };
         let fetched = self.fetcher.get(&url).await?;
         let keys = fetched.document["keys"].as_array().ok_or(FetchError::Document)?;
-        // Encryption keys, and kinds of keys that are unknown here, are no error.
-        let keys =
-            keys.iter().filter(|jwk| is_for_signatures(jwk)).filter_map(|jwk| read_jwk(jwk).ok());
         let kept_s = fetched.max_age_s.unwrap_or(limits::FETCHED_KEPT_MIN_S);
         let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
-        Ok((keys.take(limits::FETCHED_KEYS_MAX).collect(), kept_s))
+        Ok((Arc::new(KeySet::read(keys, limits::FETCHED_KEYS_MAX)), kept_s))
     }
 }
 
@@ -197,12 +195,9 @@ impl Keys {
 }
 
 impl Kept {
-    fn result(&self) -> Result<Arc<[NamedKey]>, KeysError> {
+    fn result(&self) -> Result<Arc<KeySet>, KeysError> {
         match &self.keys {
             None => Err(KeysError::Fetch(self.error.clone())),
-            Some(keys) if keys.is_empty() => {
-                Err(KeysError::Fetch("the issuer publishes no usable key for signatures".into()))
-            }
             Some(keys) => Ok(Arc::clone(keys)),
         }
     }
@@ -218,7 +213,7 @@ impl Kept {
         is_due && !(is_fresh && is_known)
     }
 
-    fn update(&mut self, fetched: Result<(Arc<[NamedKey]>, u64), FetchError>) {
+    fn update(&mut self, fetched: Result<(Arc<KeySet>, u64), FetchError>) {
         let now = Instant::now();
         self.tried_at = Some(now);
         match fetched {
@@ -242,18 +237,19 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
-    use crate::domain::PublicKey;
+    use crate::domain::{NamedKey, PublicKey};
 
-    fn one_key() -> Arc<[NamedKey]> {
-        Arc::from([NamedKey { id: Some("1".into()), key: PublicKey::Ed25519([1; 32]) }])
+    fn one_key() -> Arc<KeySet> {
+        let key = NamedKey { id: Some("1".into()), key: PublicKey::Ed25519([1; 32]) };
+        Arc::new(KeySet { keys: vec![key], skipped: Vec::new() })
     }
 
     #[test]
     fn an_issuer_can_withdraw_all_its_keys() {
         let mut kept = Kept::default();
         kept.update(Ok((one_key(), 60)));
-        kept.update(Ok((Arc::from([]), 60)));
-        assert!(kept.result().is_err());
+        kept.update(Ok((Arc::default(), 60)));
+        assert!(kept.result().unwrap().is_empty());
     }
 
     #[test]

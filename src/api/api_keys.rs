@@ -46,7 +46,6 @@ async fn create(
     caller: Caller<perm::ApiKeysWrite>,
     Json(body): Json<CreateApiKey>,
 ) -> Written<ApiKey> {
-    caller.check_secret_is_current()?;
     let new = body.into_new(caller.org(), caller.key.permissions);
     let keeps_creators = caller.app.views.without_lease().state.version >= Version::V2;
     let created_by = keeps_creators.then_some(caller.key.id);
@@ -178,7 +177,6 @@ async fn rotate(
     Id(id): Id<ApiKeyId>,
     OptionalBody(body): OptionalBody<RotateKey>,
 ) -> Written<ApiKey> {
-    caller.check_secret_is_current()?;
     let (key, created_by) = find_key(&caller, id).await?;
     check_can_rotate(&caller.app, caller.key.id, id)?;
     let (context, grace_s) = (caller.idempotent_context(), body.grace_seconds.unwrap_or(0));

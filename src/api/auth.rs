@@ -30,13 +30,12 @@ use super::{
     wire::session::Identity,
 };
 use crate::{
-    actors::{Completed, IdempotentRequest, RequestContext},
+    actors::{Completed, RequestContext},
     clock,
     domain::{
-        Action, Actor, Agent, AgentId, ApiKey, ClusterOperation, Decide, Environment, Hash,
+        self, Action, Actor, Agent, AgentId, ApiKey, ClusterOperation, Decide, Environment, Hash,
         OperatorKey, OrgId, OrganizationStatus, Permission, ResourceKind, State, Tenant,
     },
-    limits,
     secrets::{self, KeyKind},
     token,
     verify::View,
@@ -90,8 +89,6 @@ pub struct Caller<P, K = ApiKey> {
     pub key: Arc<K>,
     context: RequestContext,
     idempotency: Option<IdempotencyKey>,
-    /// SHA-256 of the secret in the request.
-    secret_hash: Hash,
     permission: PhantomData<P>,
 }
 
@@ -113,12 +110,14 @@ impl<P, K> Caller<P, K> {
             // The key can have been revoked during the wait.
             authenticate(app, credential)?;
         }
+        let context = RequestContext::new(actor, org, RequestId::of(&parts.extensions));
+        let secret = domain::Credential::ApiKeySecret(credential.hash);
+        let secret = (credential.kind != KeyKind::Operator).then_some(secret);
         Ok(Self {
             app: app.clone(),
             key,
-            context: RequestContext::new(actor, org, RequestId::of(&parts.extensions)),
+            context: RequestContext { credential: secret, ..context },
             idempotency: IdempotencyKey::read(parts, key_id, credential.text)?,
-            secret_hash: credential.hash,
             permission: PhantomData,
         })
     }
@@ -197,32 +196,6 @@ impl<P> Caller<P> {
     /// [`Code::LIMIT_REACHED`] if the organisation does not read its answers.
     pub fn check_unread_answers(&self) -> Result<(), Problem> {
         self.app.budgets.check_unread_answers(Client::Organization(self.org()))
-    }
-
-    /// Checks that the request does not contain the old secret of a rotated key. Otherwise a thief
-    /// could use the old secret, which expires soon, to create a key that does not. The repetition
-    /// of an earlier request passes, because it only returns the first answer.
-    ///
-    /// # Errors
-    ///
-    /// [`Code::FORBIDDEN`] for the old secret.
-    pub fn check_secret_is_current(&self) -> Result<(), Problem> {
-        let view = self.app.views.without_lease();
-        let key = view.state.api_keys.get(&self.key.id);
-        let is_current = key.is_some_and(|key| key.secret_hash == self.secret_hash);
-        // The first answer must still be stored when the command is applied.
-        let soon = clock::now_ms() + 2 * 1000 * limits::REQUEST_TIMEOUT_S;
-        let was_answered = |request: IdempotentRequest| {
-            let first = view.state.replies.get(&request.key.record());
-            first.is_some_and(|first| soon < first.expires_at)
-        };
-        if is_current || self.idempotent_context().idempotency.is_some_and(was_answered) {
-            return Ok(());
-        }
-        Err(Code::FORBIDDEN.problem(
-            "This key has been rotated. The old secret is valid until its grace period ends, but \
-             cannot create or rotate API keys. Nothing was done. Use the new secret.",
-        ))
     }
 }
 

@@ -126,7 +126,7 @@ impl From<Refusal> for Problem {
             )),
             Refusal::Invalid((field, message)) => Problem::invalid_field(field, message),
             Refusal::AgentKeyReplaced(()) => Code::AGENT_KEY_REPLACED.problem(
-                "The agent's key was replaced during the request. Sign the request with the new \
+                "The agent's key was replaced during the request. Nothing was done; use the new \
                  key.",
             ),
             Refusal::SignatureRequired(()) => Code::SIGNATURE_REQUIRED.problem(

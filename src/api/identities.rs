@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     domain::{self, AgentId, IdentityId, IssuerKind, RemoveIdentity, State, TrustedIssuerId},
-    oauth::check_width,
+    oauth::Customers,
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -53,7 +53,8 @@ async fn add(
         let message = "is an identity provider, whose tokens identify people and not agents";
         return Err(Problem::invalid_field("trusted_issuer_id", message));
     }
-    check_width(&known.issuer, &claims)
+    Customers::of(&known.issuer, known.dedicated)
+        .check_width(&claims)
         .map_err(|why| Code::IDENTITY_TOO_WIDE.problem(format!("{why}.")))?;
     let context = caller.idempotent_context();
     let new = |id| domain::AddIdentity { id, agent, issuer, claims };

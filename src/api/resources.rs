@@ -3,6 +3,7 @@
 use axum::{
     extract::State as AppState,
     http::{HeaderName, header},
+    middleware::from_fn,
     response::Response,
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -14,7 +15,7 @@ use super::{
     body::Json,
     catch_up::find,
     error::not_found,
-    oauth::{is_of_another, issuer_of},
+    oauth::{allow_browsers, is_of_another, issuer_of},
     pagination::{List, Page},
     problem::Problem,
     query::Query,
@@ -31,10 +32,12 @@ use crate::{
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
+    let for_browsers =
+        OpenApiRouter::new().routes(routes!(metadata)).layer(from_fn(allow_browsers));
     OpenApiRouter::new()
         .routes(routes!(create, list))
         .routes(routes!(get, update, delete))
-        .routes(routes!(metadata))
+        .merge(for_browsers)
 }
 
 /// Register a resource
@@ -42,7 +45,8 @@ pub(super) fn router() -> OpenApiRouter<App> {
 /// Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
 /// tokens for it with its URL, and get only its scopes.
 ///
-/// Fails with 409 `already_exists` if the environment has a resource with this URL.
+/// Fails with 409 `already_exists` if the environment has a resource with this URL. An `agent_id` also
+/// needs the permission `agents:write`, because that agent can exchange the tokens for the service.
 #[utoipa::path(
     post, path = "/resources", tag = "Resources", operation_id = "createResource",
     responses((status = 201, description = "The new resource.", body = Resource)),
@@ -121,7 +125,7 @@ async fn get(
 /// Update a resource
 ///
 /// Changes the fields that the request contains, and returns the updated resource. The changes apply to
-/// new tokens.
+/// new tokens. Another `agent_id` also needs the permission `agents:write`.
 #[utoipa::path(
     patch, path = "/resources/{id}", tag = "Resources", operation_id = "updateResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
@@ -166,7 +170,7 @@ async fn metadata(
     Anyone(client): Anyone,
     AppState(app): AppState<App>,
     Id(id): Id<ResourceId>,
-) -> Answer<([(HeaderName, &'static str); 2], Json<ResourceMetadata>)> {
+) -> Answer<([(HeaderName, &'static str); 1], Json<ResourceMetadata>)> {
     let search = || {
         let state = &app.views.without_lease().state;
         let resource = state.resources.get(&id).cloned();
@@ -174,10 +178,6 @@ async fn metadata(
     };
     let resource = find(&app, client, search).await?.ok_or_else(|| not_found(ResourceId::KIND))?;
     let issuer = issuer_of(&app, resource.tenant);
-    let headers = [
-        (header::CACHE_CONTROL, "max-age=300"),
-        // Programs in browsers read it too.
-        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-    ];
+    let headers = [(header::CACHE_CONTROL, "max-age=300")];
     Ok((headers, Json(ResourceMetadata::new(&resource, issuer))))
 }

@@ -448,7 +448,7 @@ schemas! {
         .property_names(Some(Schema::from(not_blank(limits::CLAIM_MAX_CHARS, "sub"))))
         .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(
             not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
-                .schema_type(SchemaType::Array(vec![Type::String, Type::Integer]))
+                .schema_type(SchemaType::Array(vec![Type::String, Type::Integer, Type::Boolean]))
                 .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
                 .maximum(Some(limits::JSON_INTEGER_MAX))
                 .into(),

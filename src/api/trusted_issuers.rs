@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     domain::{DeleteTrustedIssuer, IssuerKind, State, TrustedIssuerId},
-    oauth::is_trust_domain,
+    oauth::{SharedIssuer, is_trust_domain},
     outbound::check_url,
 };
 
@@ -42,10 +42,10 @@ pub(super) fn router() -> OpenApiRouter<App> {
 #[utoipa::path(
     post, path = "/trusted-issuers", tag = "Trusted Issuers", operation_id = "createTrustedIssuer",
     responses((status = 201, description = "The new trusted issuer.", body = TrustedIssuer)),
-    security(("api_key" = ["trusted_issuers:write"])),
+    security(("api_key" = ["trusted_issuers:write", "agents:write"])),
 )]
 async fn create(
-    caller: Caller<perm::TrustedIssuersWrite>,
+    caller: Caller<(perm::TrustedIssuersWrite, perm::AgentsWrite)>,
     Json(body): Json<CreateTrustedIssuer>,
 ) -> Written<TrustedIssuer> {
     caller.check_unread_answers()?;
@@ -55,11 +55,21 @@ async fn create(
     }
     let (has_keys, jwks_uri) = (body.jwks.is_some(), body.jwks_uri.as_deref());
     check_source_of_keys(&caller.app, body.kind, &body.issuer, has_keys, jwks_uri)?;
+    if body.dedicated == Some(true) {
+        check_not_shared(&body.issuer)?;
+    }
     let audience = issuer_of(&caller.app, caller.tenant());
     let context = caller.idempotent_context();
     let new = |id| body.into_command(id, audience);
     let completed = caller.app.requests.create_trusted_issuer(context, new).await?;
     Ok(Reply::created(completed.map(|issuer| issuer.as_ref().into())))
+}
+
+/// Refuses the declaration that an issuer is dedicated, if all customers of a platform share it.
+fn check_not_shared(issuer: &str) -> Result<(), Problem> {
+    let Some(SharedIssuer { name, .. }) = SharedIssuer::at(issuer) else { return Ok(()) };
+    let message = format!("must be false: everybody can get tokens of {name}");
+    Err(Problem::invalid_field("dedicated", message))
 }
 
 /// Checks that an issuer has exactly one source of keys, which the nodes can use.
@@ -138,6 +148,9 @@ async fn get(
 ///
 /// Changes the fields that the request contains, and returns the updated issuer. The changes apply to new
 /// tokens.
+///
+/// A change with which the issuer accepts more tokens, such as a new key, also needs the permission
+/// `agents:write`, and fails with 403 `forbidden` without it.
 #[utoipa::path(
     patch, path = "/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "updateTrustedIssuer",
@@ -152,8 +165,11 @@ async fn update(
 ) -> Written<TrustedIssuer> {
     caller.check_unread_answers()?;
     let update = body.into_update(id);
+    let find = |state: &State| state.trusted_issuers.find(caller.tenant(), id).cloned();
+    if update.dedicated == Some(true) {
+        check_not_shared(&caller.find(TrustedIssuerId::KIND, find).await?.issuer)?;
+    }
     if update.keys.is_some() || update.jwks_uri.is_some() {
-        let find = |state: &State| state.trusted_issuers.find(caller.tenant(), id).cloned();
         let old = caller.find(TrustedIssuerId::KIND, find).await?;
         let has_keys = !update.keys.as_ref().unwrap_or(&old.keys).is_empty();
         let jwks_uri = update.jwks_uri.as_ref().unwrap_or(&old.jwks_uri).as_deref();

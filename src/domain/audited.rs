@@ -121,6 +121,13 @@ pub(super) fn only(mut all: Data, changed: &[&'static str], id: &str) -> Data {
     all
 }
 
+/// Returns a URL without its query and its fragment: with many services they hold a secret. A name that is no
+/// URL stays as it is.
+pub(super) fn without_query(text: &str) -> &str {
+    let start = text.split(['?', '#']).next().unwrap_or_default();
+    if start.contains(':') { start } else { text }
+}
+
 pub(super) fn time(at: Millis) -> String {
     rfc3339::seconds(at / 1000)
 }

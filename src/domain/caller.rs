@@ -107,6 +107,18 @@ impl<'a> Caller<'a> {
         }
     }
 
+    /// Requires the permission to write agents for a value of `field` with which somebody else can act as an
+    /// agent, or with an agent's token. A trust anchor is a credential.
+    pub(super) fn check_can_vouch_for_agents(self, field: &str) -> Result<(), Refusal> {
+        if self.holds([Permission::AgentsWrite].into_iter().collect()) {
+            return Ok(());
+        }
+        Err(Refusal::forbidden(format!(
+            "this value of {field} lets others act for agents, so it takes the permission \
+             agents:write too"
+        )))
+    }
+
     /// Returns whether the caller can name resources of `org`.
     pub(super) fn sees(self, org: OrgId) -> bool {
         self.tenant().map_or(true, |own| own.org == org)

@@ -22,6 +22,7 @@ use super::{
     UpdateApiKey, UpdateClient, UpdateOrganization, UpdatePolicy, UpdateResource, UpdateSettings,
     UpdateTrustedIssuer, UpdateWebhook, UseAssertion, Version, WebhookId,
     caller::{Actor, Caller, Callers, agent, api_key, node, operator, setup},
+    credential::Credential,
 };
 use crate::codec::stored_enum;
 
@@ -36,6 +37,8 @@ pub struct Command {
     pub action: Action,
     /// The claim to an idempotency record, if the request has an `Idempotency-Key`.
     pub idempotency: Option<IdempotencyClaim>,
+    /// The credential of an API key or an agent, unless the action contains it.
+    pub credential: Option<Credential>,
 }
 
 /// When the caller gets the reply.
@@ -281,8 +284,10 @@ commands! { command;
     161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight, AtQuota, 5;
     162 DeleteResource: api_key(ResourcesWrite), Everywhere,
             Deletes(Resource::ProtectedResource(command.0)), Never, 5;
-    // For introspection and revocation, only the node checks the token of a workload.
-    170 CreateTrustedIssuer: api_key(TrustedIssuersWrite), Committed, Harmless, AtQuota, 5;
+    // The keys of an issuer are a credential of every agent behind it.
+    170 CreateTrustedIssuer: api_key(TrustedIssuersWrite).with(AgentsWrite),
+            Committed, Harmless, AtQuota, 5;
+    // For introspection, only the node checks the token of a workload.
     171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight, AtQuota, 5;
     172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
             Deletes(Resource::TrustedIssuer(command.0)), Never, 5;

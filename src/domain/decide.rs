@@ -1,5 +1,5 @@
-//! Deciding a command: the caller, the idempotency record, the command itself, and the limits on
-//! its result.
+//! Deciding a command: the caller and its credential, the idempotency record, the command itself,
+//! and the limits on its result.
 
 use super::{
     Action, Actor, Command, Decided, Environment, EventsSpent, Millis, Outcome, Quota, Refusal,
@@ -22,7 +22,17 @@ impl State {
         text::request_id(&command.request_id)?;
         let callers = command.action.rules().callers;
         let caller = caller::admit(self, at, command.actor, callers)?;
-        let decide = || command.action.decide(self, at, caller);
+        let (credential, action) = (command.credential.as_ref(), &command.action);
+        let rotation = if let Action::RotateApiKey(it) = action { Some(it) } else { None };
+        let gets_secret = rotation.is_some() || matches!(action, Action::CreateApiKey(_));
+        credential.map_or(Ok(()), |it| it.check(self, at, caller, rotation))?;
+        let decide = || {
+            // The repetition of a request passes, because it only returns the first answer.
+            if let Some(credential) = credential.filter(|_| gets_secret) {
+                credential.check_can_get_secret(caller, rotation)?;
+            }
+            action.decide(self, at, caller)
+        };
         let decision = match &command.idempotency {
             Some(claim) => idempotency::decide_once(self, at, caller, claim, decide),
             None => decide(),

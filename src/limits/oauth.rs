@@ -67,6 +67,8 @@ pub const IDENTITIES_PER_ISSUER_MAX: u64 = 10_000;
 pub const IDENTITIES_IN_TURN: usize = 64;
 /// Most claims of an identity.
 pub const IDENTITY_CLAIMS_MAX: usize = 10;
+/// Most items of an array in a token that a node compares with the required value. Further ones are ignored.
+pub const CLAIM_ITEMS_MAX: usize = 256;
 /// Most `*` in the required value of a claim.
 pub const CLAIM_STARS_MAX: usize = 4;
 /// Longest name of a claim, and longest required value.

@@ -24,10 +24,9 @@ const SPIFFE: &str = "spiffe://";
 pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String> {
     let mut problems = Vec::new();
     let mut add = |problem: String| problems.push(problem);
-    let algorithm = if jws.algorithm == "Ed25519" { "EdDSA" } else { &jws.algorithm };
-    let algorithms: Vec<&str> = issuer.algorithms.iter().map(|known| known.as_str()).collect();
-    if !algorithms.contains(&algorithm) {
-        add(format!("alg is {algorithm}, wanted {}", algorithms.join(" or ")));
+    if !jws.known_algorithm().is_some_and(|known| issuer.algorithms.contains(&known)) {
+        let wanted: Vec<&str> = issuer.algorithms.iter().map(|known| known.as_str()).collect();
+        add(format!("alg is {}, wanted {}", jws.algorithm, wanted.join(" or ")));
     }
     let subject = jws.text("sub").unwrap_or_default();
     let is_of_issuer = match issuer.kind {
@@ -115,6 +114,7 @@ impl Bounds {
     ///
     /// As [`Bounds::read`].
     pub fn of_workload(jws: &Jws<'_>) -> Result<Self, String> {
+        check_bearer(jws)?;
         if is_workload_grant(jws) { Self::read(jws) } else { Ok(Self::default()) }
     }
 
@@ -128,10 +128,7 @@ impl Bounds {
         if jws.claims.contains_key("authorization_details") {
             return Err("authorization_details is not supported".into());
         }
-        // The grant is for the holder of a key (RFC 7800), and a bearer token would be for anybody.
-        if jws.claims.contains_key("cnf") {
-            return Err("cnf binds it to a key, and this server issues only bearer tokens".into());
-        }
+        check_bearer(jws)?;
         let scope = match jws.claims.get("scope") {
             None => None,
             Some(Value::String(text)) => {
@@ -149,6 +146,14 @@ impl Bounds {
             Some(None) => Err("resource is neither a URL nor a list of URLs".into()),
             resources => Ok(Self { scope, resources: resources.flatten() }),
         }
+    }
+}
+
+/// Refuses a token for the holder of a key (RFC 7800). A bearer token in its place would be for anybody.
+fn check_bearer(jws: &Jws<'_>) -> Result<(), String> {
+    match jws.claims.contains_key("cnf") {
+        true => Err("cnf binds it to a key, and this server issues only bearer tokens".into()),
+        false => Ok(()),
     }
 }
 
@@ -226,6 +231,8 @@ mod tests {
             epoch: 0,
             created_at: 0,
             updated_at: 0,
+            dedicated: false,
+            skipped_keys: Vec::new(),
         }
     }
 

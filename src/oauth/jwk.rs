@@ -1,72 +1,112 @@
 //! Public keys as JWKs (RFC 7517): reading those of agents and of trusted issuers, and showing them.
 
+use std::ops::Deref;
+
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::VerifyingKey;
-use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
+use serde_json::Value;
 
 use crate::{
-    domain::{NamedKey, Point, PublicKey, RsaKey},
+    domain::{NamedKey, P384_BYTES, Point, PublicKey, RsaKey, SkippedKey},
     limits,
 };
 
 /// The members that only private keys have.
 const PRIVATE: [&str; 8] = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"];
 
-/// Returns whether a key has a private member.
-pub fn is_private(jwk: &Value) -> bool {
-    PRIVATE.iter().any(|member| jwk.get(member).is_some())
+/// The keys of a JWK Set, whether a tenant has pasted it or a node has fetched it. It dereferences to the
+/// usable ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct KeySet {
+    /// The keys that verify signatures.
+    pub keys: Vec<NamedKey>,
+    /// The other keys, which are no error (RFC 7517, section 5).
+    pub skipped: Vec<SkippedKey>,
 }
 
-/// Reads a public key.
+impl KeySet {
+    /// Reads the `keys` of a JWK Set. Keeps at most `most` usable keys, and as many others.
+    pub fn read(jwks: &[Value], most: usize) -> Self {
+        let mut set = Self::default();
+        for jwk in jwks {
+            let read = match set.keys.len() < most {
+                true => read_jwk(jwk),
+                false => Err(format!("must be among the first {most} usable keys")),
+            };
+            match read {
+                Ok(key) => set.keys.push(key),
+                Err(reason) if set.skipped.len() < most => {
+                    let id = jwk["kid"].as_str().filter(|id| id.len() <= limits::JWK_ID_MAX_BYTES);
+                    set.skipped.push(SkippedKey { id: id.map(str::to_owned), reason });
+                }
+                Err(_) => {}
+            }
+        }
+        set
+    }
+
+    /// Returns why no key has signed a token with this `kid`, as sentences without a full stop.
+    pub fn explain(&self, key_id: Option<&str>) -> Vec<String> {
+        let is_named = |id: &Option<String>| key_id.is_none() || id.as_deref() == key_id;
+        let skipped = self.skipped.iter().filter(|key| is_named(&key.id) || self.is_empty());
+        let skipped = skipped.map(|SkippedKey { id, reason }| match id {
+            Some(id) => format!("the key {id:?} of the issuer is skipped: it {reason}"),
+            None => format!("a key of the issuer is skipped: it {reason}"),
+        });
+        let summary = match key_id {
+            _ if self.is_empty() => "the issuer publishes no usable key for signatures".to_owned(),
+            Some(id) if !self.iter().any(|key| is_named(&key.id)) => {
+                format!("no usable key of the issuer has the kid {id:?}")
+            }
+            Some(_) | None => "no key of the issuer has signed it".to_owned(),
+        };
+        [summary].into_iter().chain(skipped).collect()
+    }
+}
+
+impl Deref for KeySet {
+    type Target = [NamedKey];
+
+    fn deref(&self) -> &[NamedKey] {
+        &self.keys
+    }
+}
+
+/// Refuses a key with a private member.
 ///
 /// # Errors
 ///
 /// The rule that the key breaks, as the end of a sentence that starts with the key.
-pub fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
-    if is_private(jwk) {
-        return Err("must not contain the private key: send only the public members".into());
+pub fn check_public(jwk: &Value) -> Result<(), String> {
+    match PRIVATE.iter().any(|member| jwk.get(member).is_some()) {
+        true => Err("must not contain the private key: send only the public members".into()),
+        false => Ok(()),
     }
-    let text = |name: &str| jwk.get(name).and_then(Value::as_str);
-    let bytes = |name: &str| {
-        let decoded = text(name).and_then(|text| URL_SAFE_NO_PAD.decode(text).ok());
-        decoded.ok_or_else(|| format!("must have {name} in base64url without padding"))
-    };
-    let coordinate = |name: &str| {
-        let bytes: Result<[u8; 32], _> = bytes(name)?.try_into();
-        bytes.map_err(|_| format!("must have 32 bytes in {name}"))
-    };
-    let key = match (text("kty"), text("crv")) {
-        (Some("OKP"), Some("Ed25519")) => {
-            let key = coordinate("x")?;
-            if VerifyingKey::from_bytes(&key).is_ok_and(|key| !key.is_weak()) {
-                PublicKey::Ed25519(key)
-            } else {
-                return Err("is not a usable Ed25519 key".into());
-            }
-        }
+}
+
+/// Reads a public key for signatures. The error is as that of [`check_public`].
+fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
+    check_public(jwk)?;
+    check_purpose(jwk)?;
+    let key = match (jwk["kty"].as_str(), jwk["crv"].as_str()) {
+        (Some("OKP"), Some("Ed25519")) => read_ed25519(jwk)?,
         (Some("EC"), Some("P-256")) => {
-            PublicKey::P256(Point { x: coordinate("x")?, y: coordinate("y")? })
+            PublicKey::P256(Point { x: fixed(jwk, "x")?, y: fixed(jwk, "y")? })
         }
-        (Some("RSA"), _) => {
-            let number = |name| {
-                let bytes = bytes(name)?;
-                Ok::<_, String>(bytes.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>())
-            };
-            let key = RsaKey { n: number("n")?, e: number("e")? };
-            let unused_bits = key.n.first().map_or(0, |first| first.leading_zeros() as usize);
-            let is_long_enough = key.n.len() * 8 - unused_bits >= limits::RSA_BYTES.start() * 8;
-            if !is_long_enough
-                || !limits::RSA_BYTES.contains(&key.n.len())
-                || !(1..=8).contains(&key.e.len())
-            {
-                return Err("must be an RSA key of 2048 to 4096 bits".into());
-            }
-            PublicKey::Rsa(key)
+        (Some("EC"), Some("P-384")) => {
+            let coordinate = |name| fixed::<P384_BYTES>(jwk, name).map(Vec::from);
+            PublicKey::P384(Point { x: coordinate("x")?, y: coordinate("y")? })
         }
-        _ => return Err("must be an Ed25519, P-256 or RSA key".into()),
+        (Some("RSA"), _) => read_rsa(jwk)?,
+        (kind, _) => {
+            let name = if matches!(kind, Some("OKP" | "EC")) { "crv" } else { "kty" };
+            let found = shown(&jwk[name]);
+            return Err(format!(
+                "must be an Ed25519, P-256, P-384 or RSA key; its {name} is {found}"
+            ));
+        }
     };
-    match text("kid") {
+    match jwk["kid"].as_str() {
         Some(id) if id.len() > limits::JWK_ID_MAX_BYTES => {
             Err(format!("must have a kid of at most {} bytes", limits::JWK_ID_MAX_BYTES))
         }
@@ -74,24 +114,73 @@ pub fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
     }
 }
 
-/// Returns whether a key verifies JWTs (RFC 7517, sections 4.2 and 4.3; SPIFFE JWT-SVID, section 6.1). A JWK Set can also
-/// contain keys for encryption or for certificates.
-pub fn is_for_signatures(jwk: &Value) -> bool {
+/// Refuses a key that does not verify JWTs (RFC 7517, sections 4.2 to 4.4; SPIFFE JWT-SVID, section 6.1). A JWK
+/// Set can also contain keys for encryption or for certificates.
+fn check_purpose(jwk: &Value) -> Result<(), String> {
     let (purpose, operations) = (&jwk["use"], jwk["key_ops"].as_array());
-    (purpose.is_null() || purpose == "sig" || purpose == "jwt-svid")
-        && operations.is_none_or(|all| all.is_empty() || all.contains(&"verify".into()))
+    let encrypts = |name: &str| name.starts_with("RSA") || name.starts_with("ECDH");
+    if !(purpose.is_null() || purpose == "sig" || purpose == "jwt-svid") {
+        Err(format!("must have the use sig; its use is {}", shown(purpose)))
+    } else if operations.is_some_and(|all| !all.is_empty() && !all.contains(&"verify".into())) {
+        Err("must have verify in its key_ops".into())
+    } else if jwk["alg"].as_str().is_some_and(encrypts) {
+        Err(format!("must be for signatures; its alg is {}", shown(&jwk["alg"])))
+    } else {
+        Ok(())
+    }
+}
+
+fn read_ed25519(jwk: &Value) -> Result<PublicKey, String> {
+    let key = fixed(jwk, "x")?;
+    match VerifyingKey::from_bytes(&key).map(|point| point.is_weak()) {
+        Ok(false) => Ok(PublicKey::Ed25519(key)),
+        Ok(true) => Err("is a weak key, for which anyone can create signatures".into()),
+        Err(_) => Err("is not a point on Ed25519".into()),
+    }
+}
+
+fn read_rsa(jwk: &Value) -> Result<PublicKey, String> {
+    let number = |name| {
+        let bytes = bytes(jwk, name)?;
+        Ok::<_, String>(bytes.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>())
+    };
+    let (n, e) = (number("n")?, number("e")?);
+    let bits = n.len() * 8 - n.first().map_or(0, |first| first.leading_zeros() as usize);
+    if bits < limits::RSA_BYTES.start() * 8 || bits > limits::RSA_BYTES.end() * 8 {
+        return Err(format!("must be an RSA key of 2048 to 4096 bits; it has {bits}"));
+    }
+    // `ring` verifies nothing with another exponent.
+    let exponent = e.iter().fold(0u64, |sum, byte| sum.saturating_mul(256) | u64::from(*byte));
+    if exponent % 2 == 0 || !(3..1 << 33).contains(&exponent) {
+        return Err("must have an odd exponent e from 3 to 2^33".into());
+    }
+    Ok(PublicKey::Rsa(RsaKey { n, e }))
+}
+
+/// Returns a member in base64url. Some platforms pad it.
+fn bytes(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
+    let text = jwk[name].as_str().ok_or_else(|| format!("must have the member {name}"))?;
+    let decoded = URL_SAFE_NO_PAD.decode(text.trim_end_matches('='));
+    decoded.map_err(|_| format!("must have {name} in base64url"))
+}
+
+fn fixed<const N: usize>(jwk: &Value, name: &str) -> Result<[u8; N], String> {
+    let wrong = |found: Vec<u8>| format!("must have {N} bytes in {name}; it has {}", found.len());
+    bytes(jwk, name)?.try_into().map_err(wrong)
+}
+
+/// Returns the start of a member for a message.
+fn shown(member: &Value) -> String {
+    match member {
+        Value::Null => "missing".into(),
+        Value::String(text) => text.escape_default().take(32).collect(),
+        _ => "no text".into(),
+    }
 }
 
 /// Returns the JWK of a public key.
 pub fn to_jwk(named: &NamedKey) -> Value {
-    let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-    let mut jwk = match &named.key {
-        PublicKey::Ed25519(key) => json!({"kty": "OKP", "crv": "Ed25519", "x": encode(key)}),
-        PublicKey::P256(Point { x, y }) => {
-            json!({"kty": "EC", "crv": "P-256", "x": encode(x), "y": encode(y)})
-        }
-        PublicKey::Rsa(RsaKey { n, e }) => json!({"kty": "RSA", "n": encode(n), "e": encode(e)}),
-    };
+    let mut jwk = named.key.to_jwk();
     if let Some(id) = &named.id {
         jwk["kid"] = id.as_str().into();
     }
@@ -100,13 +189,13 @@ pub fn to_jwk(named: &NamedKey) -> Value {
 
 /// Returns the thumbprint of an Ed25519 key (RFC 7638; RFC 8037, appendix A.3).
 pub fn thumbprint(public_key: &[u8; 32]) -> String {
-    let x = URL_SAFE_NO_PAD.encode(public_key);
-    let members = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{x}"}}"#);
-    URL_SAFE_NO_PAD.encode(Sha256::digest(members))
+    PublicKey::Ed25519(*public_key).thumbprint()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -142,8 +231,9 @@ mod tests {
             (json!({"use": "x509-svid"}), false),
             (json!({"use": ["enc"]}), false),
             (json!({"key_ops": ["encrypt"]}), false),
+            (json!({"alg": "RSA-OAEP"}), false),
         ] {
-            assert_eq!(is_for_signatures(&jwk), verifies, "{jwk}");
+            assert_eq!(check_purpose(&jwk).is_ok(), verifies, "{jwk}");
         }
     }
 

@@ -5,16 +5,13 @@
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, VerifyingKey};
-use ring::signature::{
-    ECDSA_P256_SHA256_FIXED, RSA_PKCS1_2048_8192_SHA256, RSA_PSS_2048_8192_SHA256,
-    RsaPublicKeyComponents, UnparsedPublicKey,
-};
+use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    domain::{PublicKey, RsaKey},
+    domain::{Algorithm, Point, PublicKey, RsaKey},
     json, limits,
 };
 
@@ -103,31 +100,72 @@ impl<'a> Jws<'a> {
         Sha256::digest(self.text("jti").unwrap_or(self.signed)).into()
     }
 
+    /// Returns the algorithm that `alg` names, if it is supported. `Ed25519` is a name of `EdDSA` (RFC 9864).
+    pub fn known_algorithm(&self) -> Option<Algorithm> {
+        let name = if self.algorithm == "Ed25519" { "EdDSA" } else { &self.algorithm };
+        Algorithm::ALL.into_iter().find(|known| known.as_str() == name)
+    }
+
+    /// Checks that a key of a supported kind can have signed the token. The result depends only on the token, so
+    /// its sender can learn it.
+    ///
+    /// # Errors
+    ///
+    /// Why no key can ever verify the token, as a sentence without a full stop.
+    pub fn check_verifiable(&self) -> Result<(), String> {
+        use Algorithm::{EdDsa, Es256, Es384, Ps256, Ps384, Ps512, Rs256, Rs384, Rs512};
+        let Some(algorithm) = self.known_algorithm() else {
+            let known = Algorithm::ALL.map(Algorithm::as_str).join(", ");
+            return Err(format!(
+                "alg is {:.16}, and only these are supported: {known}",
+                self.algorithm
+            ));
+        };
+        let bytes = self.signature.len();
+        match (algorithm, bytes) {
+            (EdDsa | Es256, 64) | (Es384, 96) => Ok(()),
+            (EdDsa, 114) => Err("its key is an Ed448 key, and only Ed25519 is supported".into()),
+            (EdDsa | Es256 | Es384, _) => Err(format!(
+                "its signature has {bytes} bytes, and so is none of {}",
+                self.algorithm
+            )),
+            (Rs256 | Rs384 | Rs512 | Ps256 | Ps384 | Ps512, _) => {
+                let bits = bytes * 8;
+                let wrong = || format!("its RSA key has {bits} bits, and must have 2048 to 4096");
+                limits::RSA_BYTES.contains(&bytes).then_some(()).ok_or_else(wrong)
+            }
+        }
+    }
+
     /// Returns whether the private half of `key` signed the token, with an algorithm for such keys.
     pub fn is_signed_by(&self, key: &PublicKey) -> bool {
-        let (message, signature) = (self.signed.as_bytes(), self.signature.as_slice());
-        match (self.algorithm.as_str(), key) {
-            ("EdDSA" | "Ed25519", PublicKey::Ed25519(key)) => {
-                let signature = Signature::from_slice(signature);
-                let key = VerifyingKey::from_bytes(key);
-                key.is_ok_and(|key| {
-                    signature.is_ok_and(|it| key.verify_strict(message, &it).is_ok())
-                })
+        let (message, given) = (self.signed.as_bytes(), self.signature.as_slice());
+        let rsa = |parameters: &signature::RsaParameters| {
+            let PublicKey::Rsa(RsaKey { n, e }) = key else { return false };
+            RsaPublicKeyComponents { n, e }.verify(parameters, message, given).is_ok()
+        };
+        let ecdsa = |curve: &'static signature::EcdsaVerificationAlgorithm, x: &[u8], y: &[u8]| {
+            // An uncompressed point (SEC 1, section 2.3.3).
+            UnparsedPublicKey::new(curve, [&[4], x, y].concat()).verify(message, given).is_ok()
+        };
+        match (self.known_algorithm(), key) {
+            (Some(Algorithm::EdDsa), PublicKey::Ed25519(key)) => {
+                let (key, given) = (VerifyingKey::from_bytes(key), Signature::from_slice(given));
+                key.is_ok_and(|key| given.is_ok_and(|it| key.verify_strict(message, &it).is_ok()))
             }
-            ("ES256", PublicKey::P256(point)) => {
-                // An uncompressed point (SEC 1, section 2.3.3).
-                let key = [&[4], point.x.as_slice(), &point.y].concat();
-                let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, key);
-                key.verify(message, signature).is_ok()
+            (Some(Algorithm::Es256), PublicKey::P256(Point { x, y })) => {
+                ecdsa(&signature::ECDSA_P256_SHA256_FIXED, x, y)
             }
-            (algorithm @ ("RS256" | "PS256"), PublicKey::Rsa(RsaKey { n, e })) => {
-                let parameters = match algorithm {
-                    "RS256" => &RSA_PKCS1_2048_8192_SHA256,
-                    _ => &RSA_PSS_2048_8192_SHA256,
-                };
-                RsaPublicKeyComponents { n, e }.verify(parameters, message, signature).is_ok()
+            (Some(Algorithm::Es384), PublicKey::P384(Point { x, y })) => {
+                ecdsa(&signature::ECDSA_P384_SHA384_FIXED, x, y)
             }
-            _ => false,
+            (Some(Algorithm::Rs256), _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            (Some(Algorithm::Rs384), _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            (Some(Algorithm::Rs512), _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            (Some(Algorithm::Ps256), _) => rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            (Some(Algorithm::Ps384), _) => rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            (Some(Algorithm::Ps512), _) => rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            (Some(Algorithm::EdDsa | Algorithm::Es256 | Algorithm::Es384) | None, _) => false,
         }
     }
 }

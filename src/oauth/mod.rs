@@ -11,15 +11,19 @@ mod jwk;
 mod jws;
 mod resource_uri;
 mod scope_list;
+mod shared_issuers;
+mod width;
 
 pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, PersonAssertion, is_trust_domain, is_workload_grant, problems};
 pub use form::Form;
-pub use identity::{check_width, matches};
-pub use jwk::{is_for_signatures, is_private, read_jwk, thumbprint, to_jwk};
+pub use identity::matches;
+pub use jwk::{KeySet, check_public, thumbprint, to_jwk};
 pub use jws::Jws;
 pub use resource_uri::resource_key;
 pub use scope_list::read_scope_list;
+pub use shared_issuers::SharedIssuer;
+pub use width::Customers;
 
 /// Returns whether clients can find the authorization servers of a cluster. They compare the issuer with
 /// the URL at which they found it (RFC 8414, section 3.3).

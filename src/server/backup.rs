@@ -120,6 +120,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
         request_id: format!("restore-{:032x}", mint::ulid()),
         action: restore.into(),
         idempotency: None,
+        credential: None,
     }
 }
 

@@ -144,7 +144,8 @@ impl Callers {
             }
             Kind::TrustedIssuer => {
                 let url = format!("https://{}.example", authrai::mint::ulid());
-                let body = json!({"issuer": url, "name": "i", "kind": "workload"});
+                let body =
+                    json!({"issuer": url, "name": "i", "kind": "workload", "dedicated": true});
                 (&self.api, "/v1/trusted-issuers", body)
             }
             Kind::Webhook => (&self.api, "/v1/webhooks", json!({"url": url, "events": ["*"]})),

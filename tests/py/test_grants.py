@@ -105,6 +105,9 @@ FAILURES = {
     "malformed URL as audience": ({"audience": "https://BANK.example/{x}"}, (400, "invalid_target")),
     "two targets": ({"resource": "https://a.example", "audience": "b"}, (400, "invalid_target")),
     "two resources": ({"resource": ["https://a.example", "https://b.example"]}, (400, "invalid_target")),
+    "two audiences": ({"audience": ["a", "b"]}, (400, "invalid_target")),
+    "target of the other API": ({"target_service": "a"}, (400, "invalid_request")),
+    "detailed access": ({"authorization_details": "[]"}, (400, "invalid_authorization_details")),
     "no lifetime": ({"ttl": "0"}, (400, "invalid_request")),
     "unknown actor": ({"may_act": "agent_01j1qz4zk8e6m2v7x9c3b5n0ah"}, (400, "invalid_request")),
     "two ways to authenticate": ({"client_secret": "x", "client_assertion": "y"}, (400, "invalid_request")),
@@ -114,7 +117,11 @@ FAILURES = {
 }
 # The same for the parameters of one grant.
 OWN_FAILURES = {
-    "client_credentials": {"no scope": ({"scope": None}, (400, "invalid_scope"))},
+    "client_credentials": {
+        "no scope": ({"scope": None}, (400, "invalid_scope")),
+        "token to exchange": ({"subject_token": "x", "subject_token_type": TOKEN}, (400, "invalid_request")),
+        "assertion": ({"assertion": "x"}, (400, "invalid_request")),
+    },
     GRANT + "token-exchange": {
         # The new token would get every scope of the old one, also the denied one.
         "no scope": ({"scope": None}, (400, "access_denied")),
@@ -122,6 +129,7 @@ OWN_FAILURES = {
         "unknown token": ({"subject_token": "x"}, (400, "invalid_request")),
         "no type": ({"subject_token_type": None}, (400, "invalid_request")),
         "other type": ({"requested_token_type": "urn:x"}, (400, "invalid_request")),
+        "type without an actor": ({"actor_token_type": TOKEN}, (400, "invalid_request")),
         "other actor": ({"actor_token": "x", "actor_token_type": TOKEN}, (400, "invalid_request")),
     },
     GRANT + "jwt-bearer": {
@@ -243,6 +251,40 @@ def test_only_one_way_to_authenticate_is_accepted(world):
         url = f"{world.node.url}/oauth/token"
         answer = requests.post(url, data=form, headers={"Authorization": header}, timeout=TIMEOUT_S)
         assert (answer.status_code, answer.json()["error"]) == (400, "invalid_request"), header
+
+
+def test_a_known_parameter_in_the_url_is_refused(world):
+    paths = world.node.call("GET", "/openapi.json").json()["paths"]
+    form = {**world.grant("client_credentials"), **world.authentication("post")[0], "token": "x"}
+    for endpoint in ("token", "introspect", "revoke"):
+        (content,) = paths[f"/oauth/{endpoint}"]["post"]["requestBody"]["content"].values()
+        for name in content["schema"]["properties"]:
+            assert world.ask(form, None, f"{endpoint}?{name}=a") == (400, "invalid_request"), name
+        assert world.ask(form, None, f"{endpoint}?color=red&scope=") == (200, None)
+
+
+def test_an_unsupported_assertion_and_a_key_without_the_right_are_unauthorized(world):
+    saml = {"client_assertion_type": "urn:ietf:params:oauth:client-assertion-type:saml2-bearer", "client_assertion": "x"}
+    assert world.ask({**world.grant("client_credentials"), **saml}, None) == (401, "invalid_client")
+    key = world.node.post("/v1/api-keys", {"name": "weak", "environment": "live", "permissions": ["agents:read"]}, 201)
+    assert world.ask({"token": world.token}, (key["id"], key["key"]), "introspect") == (401, "invalid_client")
+
+
+def test_browsers_can_read_every_public_document(world):
+    resource = {"identifier": "https://public.example", "name": "Public", "scopes": [{"name": "a"}]}
+    known = world.node.post("/v1/resources", resource, 201)["id"]
+    headers = {"Origin": "https://other.example", "Access-Control-Request-Headers": "mcp-protocol-version"}
+    for path, status in (
+        ("/.well-known/oauth-authorization-server", 200),
+        ("/.well-known/jwks.json", 200),
+        (f"/v1/resources/{known}/metadata", 200),
+        ("/v1/resources/res_01j1qz4zk8e6m2v7x9c3b5n0ah/metadata", 404),
+    ):
+        asked, read = (requests.request(it, world.node.url + path, headers=headers, timeout=TIMEOUT_S) for it in ("OPTIONS", "GET"))
+        assert (asked.status_code, asked.headers.get("Access-Control-Allow-Headers")) == (204, "mcp-protocol-version"), path
+        assert (read.status_code, read.headers.get("Access-Control-Allow-Origin")) == (status, "*"), path
+    private = requests.options(f"{world.node.url}/v1/resources/{known}", headers=headers, timeout=TIMEOUT_S)
+    assert "Access-Control-Allow-Origin" not in private.headers
 
 
 def test_a_wrong_method_and_an_unknown_issuer_have_the_errors_of_oauth(world):
@@ -419,6 +461,16 @@ def approval_for(world, form, login):
     """Sends a request that needs an approval, and returns the approval."""
     answer = requests.post(f"{world.node.url}/oauth/token", data=form, auth=login, timeout=TIMEOUT_S).json()
     return world.node.call("GET", f"/v1/approvals/{answer['approval_id']}").json()
+
+
+def test_a_denied_client_is_not_told_to_omit_what_it_never_sent(world):
+    form = {"grant_type": "client_credentials", "scope": "asked", "intent": "to be denied"}
+    login = (world.id, world.agent["secret_key"])
+    approval = approval_for(world, form, login)["id"]
+    world.node.post(f"/v1/approvals/{approval}/deny", {}, 200)
+    for named in ({}, {"approval_id": approval}):
+        answer = requests.post(f"{world.node.url}/oauth/token", data={**form, **named}, auth=login, timeout=TIMEOUT_S).json()
+        assert (answer["code"], "approval_id" in answer["error_description"]) == ("approval_denied", bool(named))
 
 
 def test_the_approver_sees_every_party_of_the_request(world):

@@ -216,6 +216,7 @@ def test_the_dry_run_agrees_with_the_token_endpoint(node):
         ("used", once, False),
         ("about a person", platform.sign(node.url, typ="oauth-id-jag+jwt"), False),
         ("bound to a key", platform.sign(node.url, typ="oauth-wag+jwt", sub="job", cnf={"jkt": "x"}), False),
+        ("bound to a key, and no grant", platform.sign(node.url, sub="job", cnf={"jkt": "x"}), False),
         ("with an unreadable time", platform.sign(node.url, sub="job", nbf="tomorrow"), False),
     ):
         tried = node.post(f"/v1/trusted-issuers/{issuer}/check", {"token": token}, 200)
@@ -225,7 +226,7 @@ def test_the_dry_run_agrees_with_the_token_endpoint(node):
 def test_an_identity_that_cannot_work_or_cannot_be_audited_is_refused(node):
     platform, agent, revoked = Platform(), node.agent()["id"], node.agent()["id"]
     assert node.call("DELETE", f"/v1/agents/{revoked}").status_code == 200
-    for_jobs, for_people = trust(node, platform), trust(node, platform, kind="identity_provider", enabled=False)
+    for_jobs, for_people = trust(node, platform, dedicated=True), trust(node, platform, kind="identity_provider", enabled=False)
     for of, issuer, number, status in (
         (agent, for_jobs, 2**53 - 1, 201),
         (agent, for_jobs, 2**53, 422),

@@ -33,7 +33,8 @@ def test_a_job_and_a_pod_get_tokens_without_a_secret(node, tmp_path):
     trust_github, without_program, trust_cluster, check = blocks("sh")
     for script in (trust_github, trust_cluster):
         for old, new in page_urls.items():
-            script = script.replace(old, new)
+            # AuthRAI does not know the platform on loopback, as it knows GitHub.
+            script = script.replace(old, f"{new} --dedicated" if "github" in old else new)
         done = run_shell(node, script, tmp_path)
         assert done.returncode == 0, done.stderr
 

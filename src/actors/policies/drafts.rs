@@ -30,10 +30,11 @@ impl Policies {
         context: RequestContext,
         changes: ApplyPolicies,
     ) -> ProposalResult<PoliciesApplied> {
-        let RequestContext { actor, org, request_id, .. } = context;
+        let RequestContext { actor, org, request_id, credential, .. } = context;
         let _permit = self.resources.limiter.enter(org)?;
         let (view, cost) = (self.resources.views.load_full(), cost_of_deciding(&changes));
-        let command = Command { actor, request_id, action: changes.into(), idempotency: None };
+        let command =
+            Command { actor, request_id, action: changes.into(), idempotency: None, credential };
         self.resources.threads.run(org, cost, move || decide(&view, &command)).await?
     }
 

@@ -29,8 +29,8 @@ use crate::{
         serving::serve,
     },
     domain::{
-        Actor, Agent, AgentId, AgentStatus, ClientAuth, OrganizationStatus, Refusal, SignedRequest,
-        State, UseAssertion, Version, assertion_ttl_max_s,
+        Actor, Agent, AgentId, AgentStatus, ClientAuth, Credential, OrganizationStatus, Refusal,
+        SignedRequest, State, UseAssertion, Version, assertion_ttl_max_s,
     },
     limits,
     oauth::{Assertion, CLIENT_ASSERTION, Jws},
@@ -46,6 +46,8 @@ pub struct AgentClient {
     pub agent: Arc<Agent>,
     /// The way in which it did.
     pub auth: ClientAuth,
+    /// The credential with which it authenticated itself; `None` if it has sent only a grant.
+    pub credential: Option<Credential>,
     /// The agent's own assertion, which the core accepts once.
     pub signed: Option<SignedRequest>,
     /// The token of the platform on which the agent runs.
@@ -55,7 +57,8 @@ pub struct AgentClient {
 impl AgentClient {
     fn of_workload(vouched: Vouched) -> Self {
         let (auth, agent) = (ClientAuth::Workload, Arc::clone(&vouched.agent));
-        Self { agent, auth, signed: None, workload: Some(vouched) }
+        let credential = Some(Credential::Workload(vouched.proof.clone()));
+        Self { agent, auth, credential, signed: None, workload: Some(vouched) }
     }
 }
 
@@ -117,9 +120,9 @@ impl Request<'_> {
         if let (Err(_), Some(client)) = (&found, &client) {
             self.use_up(client.agent.id, client.signed).await?;
         }
-        let signed = client.and_then(|client| client.signed);
+        let (signed, credential) = client.map_or((None, None), |it| (it.signed, it.credential));
         let client = AgentClient::of_workload(found.map_err(as_grant)?);
-        self.admit(AgentClient { signed, ..client }).await
+        self.admit(AgentClient { signed, credential, ..client }).await
     }
 
     /// Refuses a client that has proved its identity, but cannot make this request.
@@ -166,15 +169,17 @@ impl Request<'_> {
         // The nodes of an older cluster do not know the command.
         let is_known = self.app.views.without_lease().state.version >= Version::V5;
         if let Some(signed) = signed.filter(|_| is_known) {
-            self.app.requests.propose(self.context(agent), UseAssertion(signed)).await?;
+            self.app.requests.propose(self.context(agent, None), UseAssertion(signed)).await?;
         }
         Ok(())
     }
 
-    /// Returns the context of the commands that an agent causes with this request.
-    pub fn context(&self, agent: AgentId) -> RequestContext {
+    /// Returns the context of a command that an agent causes with this request. `credential` is `None` only if
+    /// the command itself contains it.
+    pub fn context(&self, agent: AgentId, credential: Option<Credential>) -> RequestContext {
         let request_id = RequestId::of(self.extensions);
-        RequestContext::new(Actor::Agent(agent), self.server.tenant.org, request_id)
+        let context = RequestContext::new(Actor::Agent(agent), self.server.tenant.org, request_id);
+        RequestContext { credential, ..context }
     }
 
     /// Returns whether the client tries to authenticate itself.
@@ -219,14 +224,25 @@ impl Request<'_> {
                  public_key. Use client_assertion instead of the secret key.",
             ));
         }
-        Ok(AgentClient { agent, auth: ClientAuth::Secret, signed: None, workload: None })
+        let credential = Some(Credential::AgentSecret(agent.key_epoch));
+        Ok(AgentClient {
+            agent,
+            auth: ClientAuth::Secret,
+            credential,
+            signed: None,
+            workload: None,
+        })
     }
 
     async fn by_assertion(&self, text: &str, named: Option<&str>) -> Result<AgentClient, Problem> {
         let kind = self.form.get("client_assertion_type");
         if !matches!(kind, Some(CLIENT_ASSERTION | SPIFFE_ASSERTION)) {
             let message = format!("client_assertion_type must be {CLIENT_ASSERTION}.");
-            return Err(invalid_request(message));
+            return Err(match kind {
+                None => invalid_request(message),
+                // Another type is an unsupported way to authenticate (RFC 6749, section 5.2).
+                Some(_) => as_error(Code::INVALID_API_KEY.problem(message), 401, "invalid_client"),
+            });
         }
         let not_valid = |why: &dyn std::fmt::Display| {
             let detail = format!("The client_assertion is not valid: {why}.");
@@ -238,6 +254,7 @@ impl Request<'_> {
         if !is_own {
             return workload::identify(self, &jws, named).await.map(AgentClient::of_workload);
         }
+        jws.check_verifiable().map_err(|why| not_valid(&why))?;
         let issuer = &self.server.issuer;
         let audiences = [issuer.clone(), format!("{issuer}/"), format!("{issuer}/oauth/token")];
         let serving = serve(self.app)?;
@@ -258,7 +275,9 @@ impl Request<'_> {
             expires_s: Some(assertion.expires_s),
             nonce: assertion.nonce,
         };
-        Ok(AgentClient { agent, auth: ClientAuth::Key, signed: Some(signed), workload: None })
+        let (auth, credential) =
+            (ClientAuth::Key, Some(Credential::AgentSignature(agent.key_epoch)));
+        Ok(AgentClient { agent, auth, credential, signed: Some(signed), workload: None })
     }
 
     /// Returns the agent of the server's tenant with this id.

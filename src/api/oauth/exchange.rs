@@ -24,6 +24,9 @@ pub async fn read(request: &Request<'_>, client: &Agent) -> Result<Hash, Problem
     if form.get("requested_token_type").is_some() && !is_type("requested_token_type") {
         return Err(invalid_request(format!("requested_token_type must be {}.", TYPES[0])));
     }
+    if form.get("actor_token_type").is_some() && form.get("actor_token").is_none() {
+        return Err(invalid_request("actor_token is missing beside actor_token_type."));
+    }
     let subject = token::hash(subject);
     let actor = form.get("actor_token").map(token::hash);
     // Another node can have issued either token a moment ago.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{
     client_auth::bearer_of_basic,
-    error::{invalid_client, invalid_request},
+    error::{as_error, invalid_client, invalid_request},
     request::{self, read_form},
     server::Server,
     workload::Vouched,
@@ -27,7 +27,7 @@ use crate::{
         body::receive,
         catch_up::catch_up_for_min_index,
         client::Client,
-        problem::Problem,
+        problem::{Code, Problem},
         reply::{Answer, LOG_INDEX},
         verify::verdict_on,
         wire::verdict::VerifyToken,
@@ -48,7 +48,7 @@ struct Asker {
 /// Reads the form, and authenticates its sender: an API key with permission `P`, or an agent.
 async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answer<(Form, Asker)> {
     let (mut parts, body) = request.into_parts();
-    let form = read_form(&receive(&parts, body).await?)?;
+    let form = read_form(&parts, &receive(&parts, body).await?)?;
     if let Some(bearer) = bearer_of_basic(&parts.headers) {
         parts.headers.insert(header::AUTHORIZATION, bearer);
     }
@@ -78,7 +78,7 @@ async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answ
         }
         let id = client.agent.id;
         request.use_up(id, client.signed).await?;
-        Asker { context: request.context(id), agent: Some(id) }
+        Asker { context: request.context(id, client.credential), agent: Some(id) }
     };
     Ok((form, asker))
 }
@@ -103,7 +103,14 @@ pub async fn introspect(
     server: Server,
     request: Request,
 ) -> Result<Json<Value>, Problem> {
-    let (form, asker) = read::<perm::TokensRead>(&app, &server, request).await?;
+    let read = read::<perm::TokensRead>(&app, &server, request).await;
+    // A key without the right is a 401 here (RFC 7662, section 2.3).
+    let (form, asker) = read.map_err(|problem| {
+        match [Code::MISSING_PERMISSION, Code::WRONG_KIND_OF_KEY].contains(&problem.code) {
+            true => as_error(problem, 401, "invalid_client"),
+            false => problem,
+        }
+    })?;
     let token = token_in(&form)?;
     let verdict = match verify_for_own_target(&app, &server, token).await? {
         // Another node issued the token a moment ago, and this one has only now learned its target.

@@ -18,7 +18,7 @@ use crate::{
         app::App,
         problem::{Code, Problem},
     },
-    domain::{GrantType, IssuerKind, TrustedIssuer},
+    domain::{Algorithm, GrantType, IssuerKind, TrustedIssuer},
     limits,
 };
 
@@ -36,7 +36,7 @@ pub async fn document(
     let methods = ["private_key_jwt", "client_secret_basic", "client_secret_post"];
     let methods_or_none = [methods.as_slice(), &["none"]].concat();
     let methods_or_key = [methods.as_slice(), &["Bearer"]].concat();
-    let algorithms = ["EdDSA", "Ed25519", "ES256", "RS256", "PS256"];
+    let algorithms = [Algorithm::ALL.map(Algorithm::as_str).as_slice(), &["Ed25519"]].concat();
     let resources = state.resources.list(&tenant).take(limits::RESOURCES_PER_TENANT_MAX);
     let resources: Vec<&str> = resources.map(|resource| &*resource.identifier).collect();
     let mut body = json!({

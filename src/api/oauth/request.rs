@@ -1,6 +1,6 @@
 //! A request to an authorization server: its form, and the parts of HTTP that matter.
 
-use axum::http::{Extensions, HeaderMap};
+use axum::http::{Extensions, HeaderMap, header, request::Parts};
 
 use super::{error::invalid_request, server::Server};
 use crate::{
@@ -36,8 +36,48 @@ impl Request<'_> {
     }
 }
 
-/// Returns the parameters in a form body.
-pub fn read_form(body: &[u8]) -> Result<Form, Problem> {
+/// The parameters that an endpoint reads or refuses.
+const PARAMETERS: [&str; 21] = [
+    "grant_type",
+    "scope",
+    "resource",
+    "audience",
+    "ttl",
+    "intent",
+    "may_act",
+    "approval_id",
+    "assertion",
+    "subject_token",
+    "subject_token_type",
+    "actor_token",
+    "actor_token_type",
+    "requested_token_type",
+    "authorization_details",
+    "target_service",
+    "token",
+    "client_id",
+    "client_secret",
+    "client_assertion",
+    "client_assertion_type",
+];
+
+/// Returns the parameters in the form body of a request.
+///
+/// # Errors
+///
+/// If a part of the request would have no effect: a known parameter in the query, a repeated one, or a second
+/// `Authorization` header. The token could then give more access than the client has asked for.
+pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
+    let query = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+    let mut given = query.filter(|(_, value)| !value.is_empty());
+    if let Some((name, _)) = given.find(|(name, _)| PARAMETERS.contains(&&**name)) {
+        return Err(invalid_request(format!(
+            "{name} must be in the form body, and not in the URL."
+        )));
+    }
+    if parts.headers.get_all(header::AUTHORIZATION).iter().nth(1).is_some() {
+        return Err(invalid_request("There is more than one Authorization header. Send one."));
+    }
     if body.len() > limits::FORM_MAX_BYTES {
         return Err(invalid_request(format!(
             "The form has more than {} bytes.",
@@ -45,7 +85,8 @@ pub fn read_form(body: &[u8]) -> Result<Form, Problem> {
         )));
     }
     Form::read(body).map_err(|name| match name.as_str() {
-        "resource" => Problem::invalid_field("resource", "can name only one service"),
+        // Both can be repeated (RFC 8707, section 2; RFC 8693, section 2.1), but a token has one target.
+        "resource" | "audience" => Problem::invalid_field(name, "can name only one service"),
         // Any other text can be a secret in the wrong place.
         _ if name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_') => {
             invalid_request(format!("{name} occurs more than once."))

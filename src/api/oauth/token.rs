@@ -35,8 +35,8 @@ use crate::{
         serving::{now_s, serve},
     },
     domain::{
-        self, AgentId, Approval, ApprovalId, ApprovalStatus, ClientAuth, ForeignProof, GrantType,
-        Hash, Lineage, Person, Refusal, TokenSource, TrustedIssuer, Version,
+        self, AgentId, Approval, ApprovalId, ApprovalStatus, ClientAuth, Credential, ForeignProof,
+        GrantType, Hash, Lineage, Person, Refusal, TokenSource, TrustedIssuer, Version,
     },
     limits,
     oauth::{Bounds, Form, ID_JAG, Jws, PersonAssertion, resource_key},
@@ -56,7 +56,7 @@ pub async fn issue(
 ) -> Answer<Response> {
     let (app, server) = (&app, &server);
     let (parts, body) = request.into_parts();
-    let form = read_form(&receive(&parts, body).await?)?;
+    let form = read_form(&parts, &receive(&parts, body).await?)?;
     let (headers, extensions) = (&parts.headers, &parts.extensions);
     let request = Request { app, server, headers, extensions, form: &form };
     catch_up_for_min_index(app, request.client(), headers).await?;
@@ -73,6 +73,8 @@ pub async fn issue(
     };
     let kind = grant.as_ref().map_or(GrantType::None, |(kind, _)| *kind);
     let (agent, signed) = (client.agent.id, client.signed);
+    // The source of the token has the proof of a workload, and can use it up.
+    let credential = client.credential.clone().filter(|it| !matches!(it, Credential::Workload(_)));
     let new = async {
         let (_, assertion) = grant?;
         let grant = Grant::read(&request, kind, client, assertion.as_ref()).await?;
@@ -88,7 +90,8 @@ pub async fn issue(
         }
     };
     let (asked, is_derived) = (new.approval, new.is_derived());
-    let completed = match app.requests.request_token(request.context(agent), new).await {
+    let context = request.context(agent, credential);
+    let completed = match app.requests.request_token(context, new).await {
         Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
             if kind == GrantType::JwtBearer =>
         {
@@ -101,7 +104,7 @@ pub async fn issue(
                 pending.map_or_else(|| Code::APPROVAL_PENDING.problem(WAITS), |it| waits(it))
             );
         }
-        answer => answer?,
+        answer => answer.map_err(|error| with_advice(error.into(), asked.is_some()))?,
     };
     match completed.value {
         TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
@@ -125,8 +128,40 @@ fn not_granted(agent: AgentId) -> Problem {
 /// Reads the kind of the grant, and the assertion if that is the grant.
 fn read_grant(form: &Form) -> Answer<(GrantType, Option<Jws<'_>>)> {
     let kind = read_kind(form)?;
+    check_nothing_is_ignored(form, kind)?;
     let assertion = if kind == GrantType::JwtBearer { Some(read_assertion(form)?) } else { None };
     Ok((kind, assertion))
+}
+
+/// Refuses the parameters with which a client asks for less than this grant would give it.
+fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> Answer<()> {
+    for (name, grant) in [
+        ("subject_token", GrantType::TokenExchange),
+        ("actor_token", GrantType::TokenExchange),
+        ("assertion", GrantType::JwtBearer),
+    ] {
+        if kind != grant && form.get(name).is_some() {
+            return Err(invalid_request(format!(
+                "{name} needs the grant_type {}.",
+                grant.as_str()
+            )));
+        }
+    }
+    if form.get("target_service").is_some() {
+        return Err(invalid_request(
+            "Name the service with resource or audience, not target_service.",
+        ));
+    }
+    if form.get("authorization_details").is_some() {
+        // RFC 9396, section 5.
+        let detail = "No type of authorization_details is supported. Use scope and resource.";
+        return Err(as_error(
+            Code::BAD_REQUEST.problem(detail),
+            400,
+            "invalid_authorization_details",
+        ));
+    }
+    Ok(())
 }
 
 fn read_kind(form: &Form) -> Answer<GrantType> {
@@ -270,6 +305,30 @@ fn parsed<T: std::str::FromStr>(form: &Form, field: &'static str, what: &str) ->
 }
 
 const WAITS: &str = "A person has to approve this request. Send the same request again.";
+
+/// Replaces the advice about an approval that has ended. An OAuth client need not name its approval, and one
+/// that does not finds the same approval for a while.
+fn with_advice(problem: Problem, has_named_it: bool) -> Problem {
+    let stands =
+        |seconds: u64| format!("The same request gets this answer for {seconds} seconds. ");
+    let cause = match problem.code {
+        Code::APPROVAL_DENIED => {
+            format!(
+                "A person has denied this request. {}",
+                stands(limits::APPROVAL_DENIAL_STANDS_S)
+            )
+        }
+        Code::APPROVAL_EXPIRED => {
+            format!("The approval has expired. {}", stands(limits::APPROVAL_EXPIRY_STANDS_S))
+        }
+        Code::APPROVAL_CONSUMED => "The token for this approval was issued already. ".into(),
+        Code::APPROVAL_STALE => "The rule or the agent has changed since the approval. ".into(),
+        _ => return problem,
+    };
+    let how = if has_named_it { " without approval_id" } else { "" };
+    let detail = format!("{cause}After that, the request{how} asks for a new approval.");
+    Problem { detail: detail.into(), ..problem }
+}
 
 fn waits(approval: &Approval) -> Problem {
     let problem = as_error(Code::APPROVAL_PENDING.problem(WAITS), 400, "authorization_pending");

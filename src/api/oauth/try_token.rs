@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde_json::Map;
 
-use super::workload::{self, identified, is_signed, no_keys, proof};
+use super::workload::{self, identified, is_signed, no_keys, proof, remove_wide};
 use crate::{
     actors::KeysError,
     api::{
@@ -34,9 +34,15 @@ pub async fn try_token(
     if !issuer.enabled {
         problems.push("the trusted issuer is disabled".into());
     }
+    // The problems name an unknown algorithm already.
+    problems.extend(jws.known_algorithm().and_then(|_| jws.check_verifiable().err()));
     match is_signed(app, client, issuer, &jws).await {
         Ok(Ok(true)) => {}
-        Ok(Ok(false)) => problems.push("no key of the issuer has signed it".into()),
+        Ok(Ok(false)) => {
+            let key_id = jws.key_id.as_deref();
+            let keys = app.trusted_keys.of(issuer, key_id).await.map_err(|it| no_keys(&it))?;
+            problems.extend(keys.explain(key_id));
+        }
         Ok(Err(KeysError::Fetch(why))) => problems.push(format!("its keys are missing: {why}")),
         Ok(Err(full @ KeysError::Full(_))) => return Err(no_keys(&full)),
         Err(problem) => return Err(problem),
@@ -51,8 +57,11 @@ pub async fn try_token(
         }
     };
     if let Some((agent, identity)) = &found {
-        if agent.status == AgentStatus::Paused {
-            problems.push("its agent is paused".into());
+        if agent.status != AgentStatus::Active {
+            problems.push(format!("its agent is {}", agent.status.as_str()));
+        }
+        if app.views.without_lease().state.agents.suspended.contains(&agent.id) {
+            problems.push("its agent is suspended since a restore".into());
         }
         if agent.require_signature && identity.is_some() {
             problems.push("its agent has require_signature".into());
@@ -85,9 +94,11 @@ async fn of_workload(
     problems: &mut Vec<String>,
 ) -> Result<Option<(Arc<Agent>, IdentityId)>, Problem> {
     problems.extend(Bounds::of_workload(jws).err());
-    let found = identified(app, client, issuer, jws, None).await?;
+    let mut found = identified(app, client, issuer, jws, None).await?;
+    let too_wide = remove_wide(&app.views.without_lease().state, issuer, &mut found);
     match found.first() {
-        None => problems.push("no identity of an agent matches its claims".into()),
+        None => problems
+            .push(too_wide.unwrap_or_else(|| "no identity of an agent matches its claims".into())),
         Some((first, _)) if found.iter().any(|(other, _)| other.id != first.id) => {
             problems.push("several agents match it: send client_id with it".into());
         }

@@ -25,7 +25,7 @@ use crate::{
         NamedKey, State, Tenant, TrustedIssuer,
     },
     limits,
-    oauth::{Bounds, Jws, PersonAssertion, is_workload_grant, matches, problems},
+    oauth::{Bounds, Customers, Jws, PersonAssertion, is_workload_grant, matches, problems},
 };
 
 /// An agent for which a trusted issuer vouches.
@@ -107,6 +107,24 @@ pub async fn identified(
     Ok(usable.map(|(agent, id)| (Arc::clone(agent), id)).collect())
 }
 
+/// Removes the matches of identities that are too wide for the issuer as it is now. Returns why, if that leaves
+/// none, as a sentence without a full stop.
+pub fn remove_wide(
+    state: &State,
+    issuer: &TrustedIssuer,
+    found: &mut Vec<(Arc<Agent>, IdentityId)>,
+) -> Option<String> {
+    let customers = Customers::of(&issuer.issuer, issuer.dedicated);
+    let mut last = None;
+    found.retain(|(_, id)| {
+        let checked = state.identities.get(id).map(|it| customers.check_width(&it.claims));
+        last = checked.and_then(Result::err).map(|why| (*id, why));
+        last.is_none()
+    });
+    let (id, why) = last.filter(|_| found.is_empty())?;
+    Some(format!("the identity {id} matches, but is too wide. {why}"))
+}
+
 /// Returns the identities with which a token of the issuer is compared.
 fn candidates(
     state: &State,
@@ -139,11 +157,14 @@ pub async fn check(
     jws: &Jws<'_>,
 ) -> Result<(), Problem> {
     let is_signed = is_signed(request.app, request.client(), issuer, jws).await?;
-    if !is_signed.map_err(|error| no_keys(&error))? {
-        return Err(refused(NOT_TRUSTED));
-    }
     let now_s = serve(request.app)?.now().latest_ms / 1000;
     let problems = problems(jws, issuer, now_s).join("; ");
+    match is_signed {
+        Ok(true) => {}
+        Err(error) if problems.is_empty() => return Err(no_keys(&error)),
+        // With wrong claims, another attempt would fail too.
+        Ok(false) | Err(_) => return Err(refused(NOT_TRUSTED)),
+    }
     match problems.is_empty() {
         true => Ok(()),
         false => Err(refused(format!("The token of {} is not valid: {problems}.", issuer.issuer))),
@@ -192,6 +213,7 @@ pub async fn identify(
     jws: &Jws<'_>,
     named: Option<&str>,
 ) -> Result<Vouched, Problem> {
+    jws.check_verifiable().map_err(|why| refused(format!("The token is not valid: {why}.")))?;
     let issuer = find_issuer(request, jws, false).await?.ok_or_else(|| refused(NOT_TRUSTED))?;
     check(request, &issuer, jws).await?;
     let identified = || identified(request.app, request.client(), &issuer, jws, named);
@@ -199,6 +221,9 @@ pub async fn identify(
     if found.is_empty() {
         catch_up(request.app, request.client()).await?;
         found = identified().await?;
+    }
+    if let Some(why) = remove_wide(&request.app.views.without_lease().state, &issuer, &mut found) {
+        return Err(refused(format!("The token is refused: {why}.")));
     }
     let [(agent, identity), others @ ..] = found.as_slice() else {
         return Err(refused("No identity of an agent matches the claims of the token."));
@@ -230,6 +255,7 @@ pub async fn identify_person(
     let refused =
         |detail: String| as_error(Code::ASSERTION_REFUSED.problem(detail), 400, "invalid_grant");
     let server = request.server;
+    jws.check_verifiable().map_err(|why| refused(format!("The assertion is not valid: {why}.")))?;
     let issuer = find_issuer(request, jws, true).await?.ok_or_else(|| {
         refused("The issuer of the assertion is no trusted identity provider.".into())
     })?;

@@ -58,7 +58,7 @@ pub struct CreateAgent {
     /// Whether the agent must sign its token requests with its secret key. Defaults to false.
     pub require_signature: Option<bool>,
     /// Further public keys with which the agent can sign assertions: a JWK Set (RFC 7517) with up to 4
-    /// keys, Ed25519, P-256 or RSA. OAuth clients that cannot use Ed25519 need one.
+    /// keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need one.
     #[schema(value_type = Option<schema::AgentJwks>)]
     pub jwks: Option<Vec<NamedKey>>,
     /// The scopes that the agent's tokens can have. By default, only policies limit them.
@@ -159,7 +159,7 @@ pub struct PatchAgent {
     #[schema(value_type = bool, required = false)]
     pub require_signature: Option<bool>,
     /// Further public keys with which the agent can sign assertions, instead of the old ones: a JWK Set
-    /// (RFC 7517) with up to 4 keys, Ed25519, P-256 or RSA.
+    /// (RFC 7517) with up to 4 keys, Ed25519, P-256, P-384 or RSA.
     #[schema(value_type = Option<schema::AgentJwks>)]
     pub jwks: Option<Option<Vec<NamedKey>>>,
     /// The scopes that the agent's tokens can have.

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use super::{schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields, a_kind},
+        fields::{Checked, Fields, FromFields},
         rules,
     },
     domain::{self, ClaimValue, TrustedIssuerId},
@@ -24,7 +24,8 @@ pub struct AddIdentity {
     #[schema(value_type = schema::TrustedIssuerId)]
     pub trusted_issuer_id: TrustedIssuerId,
     /// The claims that a token must have, all of them. A name that begins with `/` is a JSON pointer (RFC
-    /// 6901). A `*` in a value matches any characters.
+    /// 6901). A `*` in a value matches any characters. A claim that is an array matches if one of its items
+    /// does.
     #[schema(value_type = schema::IdentityClaims)]
     pub claims: BTreeMap<String, ClaimValue>,
 }
@@ -38,7 +39,12 @@ fn claim(value: Value) -> Checked<ClaimValue> {
             }
             Some(_) | None => Err("must be text, or a whole number below 2^53".into()),
         },
-        _ => Err(format!("must be text or a whole number; got {}", a_kind(&value)).into()),
+        Value::Bool(value) => Ok(ClaimValue::Boolean(*value)),
+        Value::Array(_) => Err("must be one value, which also matches an item of an array".into()),
+        Value::Object(_) => {
+            Err("must be one value; name a nested claim with a JSON pointer, as in /a/b".into())
+        }
+        Value::Null => Err("must be text, a whole number, true or false; got null".into()),
     }
 }
 
@@ -72,11 +78,7 @@ pub struct AgentIdentity {
 
 impl From<&domain::Identity> for AgentIdentity {
     fn from(identity: &domain::Identity) -> Self {
-        let value = |value: &ClaimValue| match value {
-            ClaimValue::Text(text) => Value::from(text.as_str()),
-            ClaimValue::Number(number) => Value::from(*number),
-        };
-        let claims = identity.claims.iter().map(|(name, claim)| (name.clone(), value(claim)));
+        let claims = identity.claims.iter().map(|(name, claim)| (name.clone(), claim.to_json()));
         Self {
             id: schema::IdentityId(identity.id.to_string()),
             agent_id: schema::AgentId(identity.agent.to_string()),

@@ -4,31 +4,35 @@ use serde_json::{Value, json};
 
 use crate::{
     api::{
-        fields::{Checked, a_kind},
+        fields::{Checked, Faults, a_kind},
         rules,
     },
     domain::NamedKey,
-    oauth::{is_for_signatures, is_private, read_jwk, to_jwk},
+    oauth::{KeySet, check_public, to_jwk},
 };
 
-/// The rule for a JWK Set with 1 to `most` public keys. Only those for signatures are kept.
-pub fn jwks(most: usize) -> impl Fn(Value) -> Checked<Vec<NamedKey>> {
+/// The rule for a JWK Set with 1 to `most` public keys, of which at least one is usable. The others are
+/// skipped, as in a set that a node fetches.
+pub fn key_set(most: usize) -> impl Fn(Value) -> Checked<KeySet> {
     move |value| {
         let Value::Object(mut set) = value else {
             return Err(format!("must be a JWK Set; got {}", a_kind(&value)).into());
         };
         let keys = set.remove("keys").ok_or("must have keys")?;
-        let key = |jwk: Value| {
-            // Reading refuses a private key, whatever its purpose.
-            let is_read = is_for_signatures(&jwk) || is_private(&jwk);
-            Ok(is_read.then(|| read_jwk(&jwk)).transpose()?)
-        };
-        let keys: Vec<_> = rules::array(1..=most, key)(keys)?.into_iter().flatten().collect();
-        match keys.is_empty() {
-            true => Err("must have a key whose use is sig".into()),
-            false => Ok(keys),
+        // The sender must learn that it has disclosed a private key, whatever its kind.
+        let public = |jwk: Value| Ok(check_public(&jwk).map(|()| jwk)?);
+        let set = KeySet::read(&rules::array(1..=most, public)(keys)?, most);
+        if !set.is_empty() {
+            return Ok(set);
         }
+        let skipped = set.skipped.into_iter().enumerate();
+        Err(Faults(skipped.map(|(place, key)| (format!("[{place}]"), key.reason)).collect()))
     }
+}
+
+/// The same rule, which returns only the usable keys.
+pub fn jwks(most: usize) -> impl Fn(Value) -> Checked<Vec<NamedKey>> {
+    move |value| key_set(most)(value).map(|set| set.keys)
 }
 
 /// Returns the JWK Set of public keys.

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
 use super::{
-    jwks::{jwks, to_jwks},
+    jwks::{key_set, to_jwks},
     name, schema, time,
 };
 use crate::{
@@ -13,8 +13,9 @@ use crate::{
         fields::{Checked, Fields, FromFields},
         rules,
     },
-    domain::{self, Algorithm, IssuerKind, NamedKey, TrustedIssuerId, UpdateTrustedIssuer},
+    domain::{self, Algorithm, IssuerKind, TrustedIssuerId, UpdateTrustedIssuer},
     limits,
+    oauth::KeySet,
 };
 
 fn kind(value: Value) -> Checked<IssuerKind> {
@@ -56,9 +57,10 @@ pub struct CreateTrustedIssuer {
     /// The accepted values of `aud`. Defaults to the issuer of your own tokens.
     #[schema(value_type = Option<schema::Audiences>)]
     pub audiences: Option<Vec<String>>,
-    /// The public keys of the issuer (RFC 7517). By default, each node fetches them.
+    /// The public keys of the issuer (RFC 7517). By default, each node fetches them. Keys that are not usable
+    /// are skipped.
     #[schema(value_type = Option<schema::TrustedJwks>)]
-    pub jwks: Option<Vec<NamedKey>>,
+    pub jwks: Option<KeySet>,
     /// The URL of the keys, instead of `jwks`. By default, the OpenID configuration of the issuer names it.
     #[schema(value_type = Option<schema::IssuerUrl>)]
     pub jwks_uri: Option<String>,
@@ -75,6 +77,10 @@ pub struct CreateTrustedIssuer {
     /// Whether tokens of the issuer are accepted. Defaults to true.
     #[schema(value_type = Option<bool>)]
     pub enabled: Option<bool>,
+    /// Whether only your own workloads get tokens of the issuer. Defaults to false: each identity then needs a
+    /// `sub` with no `*` except at its end, or the owner at an issuer that is known to be shared.
+    #[schema(value_type = Option<bool>)]
+    pub dedicated: Option<bool>,
 }
 
 impl FromFields for CreateTrustedIssuer {
@@ -84,12 +90,13 @@ impl FromFields for CreateTrustedIssuer {
         let issuer = fields.required("issuer", url);
         Some(Self {
             audiences: fields.optional("audiences", audiences),
-            jwks: fields.optional("jwks", jwks(limits::TRUSTED_KEYS_MAX)),
+            jwks: fields.optional("jwks", key_set(limits::TRUSTED_KEYS_MAX)),
             jwks_uri: fields.optional("jwks_uri", url),
             algorithms: fields.optional("algorithms", algorithms),
             max_age_seconds: fields.optional("max_age_seconds", age),
             single_use: fields.optional("single_use", rules::boolean),
             enabled: fields.optional("enabled", rules::boolean),
+            dedicated: fields.optional("dedicated", rules::boolean),
             name: name?,
             kind: kind?,
             issuer: issuer?,
@@ -104,18 +111,21 @@ impl CreateTrustedIssuer {
         id: TrustedIssuerId,
         audience: String,
     ) -> domain::CreateTrustedIssuer {
+        let KeySet { keys, skipped } = self.jwks.unwrap_or_default();
         domain::CreateTrustedIssuer {
             id,
             name: self.name,
             kind: self.kind,
             issuer: self.issuer,
             audiences: self.audiences.unwrap_or_else(|| vec![audience]),
-            keys: self.jwks.unwrap_or_default(),
+            keys,
             jwks_uri: self.jwks_uri,
             algorithms: self.algorithms.unwrap_or_else(|| Algorithm::ALL.to_vec()),
             max_age_s: self.max_age_seconds.unwrap_or(limits::FOREIGN_TOKEN_AGE_DEFAULT_S),
             single_use: self.single_use.unwrap_or(false),
             enabled: self.enabled.unwrap_or(true),
+            dedicated: self.dedicated.unwrap_or(false),
+            skipped_keys: skipped,
         }
     }
 }
@@ -133,7 +143,7 @@ pub struct PatchTrustedIssuer {
     pub audiences: Option<Vec<String>>,
     /// The public keys of the issuer, which replace `jwks_uri`. With null, each node fetches them.
     #[schema(value_type = Option<schema::TrustedJwks>)]
-    pub jwks: Option<Option<Vec<NamedKey>>>,
+    pub jwks: Option<Option<KeySet>>,
     /// The URL of the keys, which replaces `jwks`.
     #[schema(value_type = Option<schema::IssuerUrl>)]
     pub jwks_uri: Option<Option<String>>,
@@ -149,6 +159,10 @@ pub struct PatchTrustedIssuer {
     /// Whether tokens of the issuer are accepted.
     #[schema(value_type = bool, required = false)]
     pub enabled: Option<bool>,
+    /// Whether only your own workloads get tokens of the issuer. With false, the identities that rely on this
+    /// no longer work.
+    #[schema(value_type = bool, required = false)]
+    pub dedicated: Option<bool>,
 }
 
 impl FromFields for PatchTrustedIssuer {
@@ -156,12 +170,13 @@ impl FromFields for PatchTrustedIssuer {
         Some(Self {
             name: fields.changeable("name", name),
             audiences: fields.changeable("audiences", audiences),
-            jwks: fields.clearable("jwks", jwks(limits::TRUSTED_KEYS_MAX)),
+            jwks: fields.clearable("jwks", key_set(limits::TRUSTED_KEYS_MAX)),
             jwks_uri: fields.clearable("jwks_uri", url),
             algorithms: fields.changeable("algorithms", algorithms),
             max_age_seconds: fields.changeable("max_age_seconds", age),
             single_use: fields.changeable("single_use", rules::boolean),
             enabled: fields.changeable("enabled", rules::boolean),
+            dedicated: fields.changeable("dedicated", rules::boolean),
         })
     }
 }
@@ -172,9 +187,10 @@ impl PatchTrustedIssuer {
     pub fn into_update(self, id: TrustedIssuerId) -> UpdateTrustedIssuer {
         let (keys, jwks_uri) = match (self.jwks, self.jwks_uri) {
             (Some(Some(keys)), None) => (Some(keys), Some(None)),
-            (None, Some(Some(url))) => (Some(Vec::new()), Some(Some(url))),
+            (None, Some(Some(url))) => (Some(KeySet::default()), Some(Some(url))),
             (keys, url) => (keys.map(Option::unwrap_or_default), url),
         };
+        let (keys, skipped_keys) = keys.map(|set| (set.keys, set.skipped)).unzip();
         UpdateTrustedIssuer {
             id,
             name: self.name,
@@ -185,6 +201,8 @@ impl PatchTrustedIssuer {
             max_age_s: self.max_age_seconds,
             single_use: self.single_use,
             enabled: self.enabled,
+            dedicated: self.dedicated,
+            skipped_keys,
         }
     }
 }
@@ -205,6 +223,8 @@ pub struct TrustedIssuer {
     /// The public keys of the issuer, or null if each node fetches them.
     #[schema(required)]
     pub jwks: Option<schema::TrustedJwks>,
+    /// The keys that were sent in `jwks`, and are not usable.
+    pub skipped_keys: Vec<SkippedKey>,
     /// The URL of the keys, or null if the OpenID configuration of the issuer names it.
     #[schema(required)]
     pub jwks_uri: Option<String>,
@@ -216,10 +236,29 @@ pub struct TrustedIssuer {
     pub single_use: bool,
     /// Whether tokens of the issuer are accepted.
     pub enabled: bool,
+    /// Whether only your own workloads get tokens of the issuer.
+    pub dedicated: bool,
     /// The time at which the trust began.
     pub created_at: schema::Timestamp,
     /// The time of the last change.
     pub updated_at: schema::Timestamp,
+}
+
+/// A key that verifies no token.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SkippedKey {
+    /// The `kid` of the key, or null if it has none.
+    #[schema(required)]
+    pub kid: Option<String>,
+    /// The rule that the key breaks.
+    #[schema(examples("must be an RSA key of 2048 to 4096 bits; it has 1024"))]
+    pub reason: String,
+}
+
+impl From<&domain::SkippedKey> for SkippedKey {
+    fn from(key: &domain::SkippedKey) -> Self {
+        Self { kid: key.id.clone(), reason: key.reason.clone() }
+    }
 }
 
 impl From<&domain::TrustedIssuer> for TrustedIssuer {
@@ -232,11 +271,13 @@ impl From<&domain::TrustedIssuer> for TrustedIssuer {
             issuer: issuer.issuer.clone(),
             audiences: issuer.audiences.clone(),
             jwks: (!issuer.keys.is_empty()).then(|| schema::TrustedJwks(to_jwks(&issuer.keys))),
+            skipped_keys: issuer.skipped_keys.iter().map(SkippedKey::from).collect(),
             jwks_uri: issuer.jwks_uri.clone(),
             algorithms: schema::Algorithms(algorithms.collect()),
             max_age_seconds: schema::ForeignTokenAge(issuer.max_age_s),
             single_use: issuer.single_use,
             enabled: issuer.enabled,
+            dedicated: issuer.dedicated,
             created_at: time(issuer.created_at),
             updated_at: time(issuer.updated_at),
         }

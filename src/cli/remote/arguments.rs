@@ -22,7 +22,7 @@ enum Kind {
     Flag,
     /// Texts, separated by commas.
     List,
-    /// Texts by name, as `KEY=VALUE`.
+    /// Texts by name, as `KEY=VALUE`; numbers and booleans as `KEY:=VALUE`.
     Pairs,
     /// Any other value, as JSON.
     Json,
@@ -118,11 +118,19 @@ impl Input<'_> {
             Kind::Pairs => {
                 let pairs = texts.iter().map(|text| text.split_once('='));
                 let pairs: Option<Map<_, _>> =
-                    pairs.map(|pair| pair.map(|(key, value)| (key.into(), value.into()))).collect();
+                    pairs.map(|pair| pair.map(|(key, value)| entry(key, value))).collect();
                 pairs.ok_or_else(|| invalid("KEY=VALUE"))?.into()
             }
             Kind::Json => serde_json::from_str(first).map_err(|_| invalid("JSON"))?,
         })
+    }
+}
+
+/// Returns the entry for `KEY=TEXT`, or for `KEY:=VALUE` with a number or a boolean.
+fn entry(key: &str, value: &str) -> (String, Value) {
+    match (key.strip_suffix(':'), value.parse()) {
+        (Some(key), Ok(typed @ (Value::Number(_) | Value::Bool(_)))) => (key.into(), typed),
+        _ => (key.into(), value.into()),
     }
 }
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Agent, AgentId, AgentStatus, ClientSettings, Data, State,
+    Agent, AgentId, AgentStatus, ClientSettings, Data, PublicKey, State,
     audited::{events, object, only},
+    jwk,
     stored::Size,
 };
 
@@ -30,7 +31,7 @@ events! {
         Activated(agent: Arc<Agent>) = "agent.activated" about agent.id, status(agent);
         /// The agent's key was replaced; the event holds the old public key.
         KeyRotated(agent: Arc<Agent>, old_key: [u8; 32]) = "agent.key_rotated" about agent.id,
-            object(json!({ "name": agent.name, "key_epoch": agent.key_epoch }));
+            rotation(agent);
         /// So many live tokens of the agent were revoked.
         TokensRevoked(agent: Arc<Agent>, tokens: u64) =
             "agent.tokens_revoked" about agent.id, revocation(agent, *tokens);
@@ -56,14 +57,21 @@ fn data(agent: &Agent) -> Data {
         "model_name": agent.model_name,
         "framework": agent.framework,
         "metadata": agent.metadata,
+        "key_thumbprint": PublicKey::Ed25519(agent.public_key).thumbprint(),
         "require_signature": agent.require_signature,
         "status": agent.status.as_str(),
     }))
 }
 
+fn rotation(agent: &Agent) -> Data {
+    let mut data = only(data(agent), &["key_thumbprint"], "name");
+    data.insert("key_epoch".into(), agent.key_epoch.into());
+    data
+}
+
 fn client_data(settings: &ClientSettings) -> Data {
     object(json!({
-        "jwks": settings.keys.iter().map(|key| key.id.as_deref()).collect::<Vec<_>>(),
+        "jwks": jwk::audited(&settings.keys),
         "allowed_scope": settings.allowed_scope,
         "default_scope": settings.default_scope,
         "max_delegation_depth": settings.max_delegation_depth,

@@ -59,7 +59,8 @@ impl ApiKey {
         self.enabled && self.expires_at.is_none_or(|end| at < end)
     }
 
-    fn has_secret(&self, hash: &Hash, at: Millis) -> bool {
+    /// Returns whether the secret with this hash is the present one at `at`, or in its grace period.
+    pub(in crate::domain) fn has_secret(&self, hash: &Hash, at: Millis) -> bool {
         self.secret_hash == *hash
             || self.previous.as_ref().is_some_and(|old| old.hash == *hash && at < old.works_until)
     }

@@ -70,6 +70,9 @@ impl Decide for CreateResource {
         }
         text::filled("identifier", &self.identifier, limits::TARGET_SERVICE_MAX_CHARS)?;
         text::filled("identifier", &self.key, limits::TARGET_SERVICE_MAX_CHARS)?;
+        if self.agent.is_some() {
+            caller.check_can_vouch_for_agents("agent_id")?;
+        }
         check(state, caller, &resource)?;
         // The index of names has both spellings, and each must lead to one resource.
         let is_taken = |name: &str| state.resources.named(tenant, name).is_some();
@@ -159,6 +162,9 @@ impl Decide for UpdateResource {
         set(&mut new.documentation, &self.documentation, "documentation", &mut changed);
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if new.agent.is_some() && new.agent != old.agent {
+            caller.check_can_vouch_for_agents("agent_id")?;
         }
         check(state, caller, &new)?;
         new.updated_at = at;

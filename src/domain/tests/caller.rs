@@ -62,7 +62,7 @@ fn rows() -> Vec<Row> {
         row(new_resource(1), &[ResourcesWrite], &[]),
         row(update_resource(1), &[ResourcesWrite], &[]),
         row(DeleteResource(res(1)), &[ResourcesWrite], &[]),
-        row(new_issuer(1, IssuerKind::Workload), &[TrustedIssuersWrite], &[]),
+        row(new_issuer(1, IssuerKind::Workload), &[TrustedIssuersWrite, AgentsWrite], &[]),
         row(update_issuer(1), &[TrustedIssuersWrite], &[]),
         row(DeleteTrustedIssuer(tis(1)), &[TrustedIssuersWrite], &[]),
         row(new_identity(1, 1, 1), &[AgentsWrite], &[]),

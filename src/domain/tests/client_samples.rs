@@ -72,6 +72,8 @@ pub(crate) fn new_issuer(n: u8, kind: IssuerKind) -> CreateTrustedIssuer {
         max_age_s: 3_600,
         single_use: false,
         enabled: true,
+        dedicated: false,
+        skipped_keys: Vec::new(),
     }
 }
 
@@ -86,6 +88,8 @@ pub(crate) fn update_issuer(n: u128) -> UpdateTrustedIssuer {
         max_age_s: None,
         single_use: None,
         enabled: None,
+        dedicated: None,
+        skipped_keys: None,
     }
 }
 

@@ -170,9 +170,25 @@ pub(crate) fn a_live_token() -> LiveToken {
 #[test]
 fn a_stored_command_keeps_its_meaning() {
     check(&[(
-        Command { actor: ALICE, request_id: "r".into(), action: Tick.into(), idempotency: None },
-        "01010000000000000000000000000000000101723c00",
+        Command { request_id: "r".into(), ..command(ALICE, Tick.into()) },
+        "01010000000000000000000000000000000101723c0000",
     )]);
+}
+
+#[test]
+fn every_stored_credential_keeps_its_meaning() {
+    check(&[
+        (
+            Credential::ApiKeySecret(hash(2)),
+            "01010202020202020202020202020202020202020202020202020202020202020202",
+        ),
+        (Credential::AgentSecret(7), "010207"),
+        (Credential::AgentSignature(7), "010307"),
+        (
+            Credential::Workload(proof(1, None, 4)),
+            "0104000000000000000000000000000000010000036a6f62040404040404040404040404040404040404040404040404040404040404040401fc601d456afc8c1e456a00",
+        ),
+    ]);
 }
 
 #[test]

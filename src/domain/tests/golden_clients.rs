@@ -54,6 +54,8 @@ pub(crate) fn a_trusted_issuer() -> TrustedIssuer {
         epoch: 4,
         created_at: 5,
         updated_at: 6,
+        dedicated: true,
+        skipped_keys: vec![SkippedKey { id: None, reason: "e".into() }],
     }
 }
 
@@ -144,11 +146,11 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
         (DeleteResource(res(1)).into(), "01a200000000000000000000000000000001"),
         (
             new_issuer(1, IssuerKind::Workload).into(),
-            "01aa00000000000000000000000000000001084973737565722031011268747470733a2f2f69312e6578616d706c65011468747470733a2f2f617574682e6578616d706c650101026b31010101010101010101010101010101010101010101010101010101010101010101000104fb100e0001",
+            "01aa00000000000000000000000000000001084973737565722031011268747470733a2f2f69312e6578616d706c65011468747470733a2f2f617574682e6578616d706c650101026b31010101010101010101010101010101010101010101010101010101010101010101000104fb100e00010000",
         ),
         (
             UpdateTrustedIssuer { jwks_uri: Some(None), ..update_issuer(1) }.into(),
-            "01ab00000000000000000000000000000001000000010000000000",
+            "01ab000000000000000000000000000000010000000100000000000000",
         ),
         (DeleteTrustedIssuer(tis(1)).into(), "01ac00000000000000000000000000000001"),
         (
@@ -171,7 +173,7 @@ fn every_stored_outcome_of_clients_keeps_its_meaning() {
         ),
         (
             Outcome::TrustedIssuer(Arc::new(a_trusted_issuer())),
-            "013d00000000000000000000000000000001000000000000000000000000000000010101610201620101630101026b320102020202020202020202020202020202020202020202020202020202020202020101640401020304030100040506",
+            "013d00000000000000000000000000000001000000000000000000000000000000010101610201620101630101026b32010202020202020202020202020202020202020202020202020202020202020202010164090102030405060708090301000405060101000165",
         ),
         (
             Outcome::Identity(Arc::new(an_identity())),
@@ -188,6 +190,12 @@ fn every_stored_outcome_of_clients_keeps_its_meaning() {
         (Refusal::Exists(ResourceKind::Identity(())), "013c0f"),
         (Refusal::ProofRefused(()), "013d"),
     ]);
+}
+
+#[test]
+fn a_stored_point_of_p384_and_a_stored_boolean_keep_their_meaning() {
+    check(&[(PublicKey::P384(Point { x: vec![5], y: vec![6] }), "010401050106")]);
+    check(&[(ClaimValue::Boolean(true), "010301")]);
 }
 
 #[test]

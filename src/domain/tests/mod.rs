@@ -4,6 +4,7 @@
 mod bounds;
 mod caller;
 mod client_samples;
+mod credentials;
 mod event;
 mod expiry;
 pub(crate) mod golden;

@@ -191,7 +191,7 @@ pub(crate) fn new_signing_key(n: u8) -> RegisterSigningKey {
 }
 
 pub(crate) fn command(actor: Actor, action: Action) -> Command {
-    Command { actor, request_id: "req_1".into(), action, idempotency: None }
+    Command { actor, request_id: "req_1".into(), action, idempotency: None, credential: None }
 }
 
 /// Returns the commands that create the state of [`World::new`].

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     LiveToken, SignedRequest, TokenDetails, TokenEvent, TokenSource,
-    request::{Request, check_ttl},
+    request::{Request, check_active, check_ttl},
     signatures,
     source::Checked,
 };
@@ -416,6 +416,9 @@ impl Decide for RevokeToken {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenRevoked> {
         let tenant = caller.tenant()?;
+        if let Caller::Agent(agent) = caller {
+            check_active(state, agent)?;
+        }
         let hash = match &self.0 {
             TokenRef::Id(id) => state.tokens.by_id(id).map(|(hash, _)| hash),
             TokenRef::Hash(hash) => Some(hash),

@@ -55,12 +55,7 @@ impl Request<'_> {
 
     /// Checks that the agent can get tokens, and the fields of the request.
     pub(super) fn check(&self, state: &State) -> Result<(), Refusal> {
-        if state.agents.suspended.contains(&self.agent.id) {
-            return Err(Refusal::AgentSuspended(()));
-        }
-        if self.agent.status != AgentStatus::Active {
-            return Err(Refusal::AgentNotActive(self.agent.status));
-        }
+        check_active(state, self.agent)?;
         check_scope(state.version, self.scope)?;
         self.check_allowed_scope(state)?;
         text::target_service(self.target_service)?;
@@ -189,6 +184,17 @@ impl Request<'_> {
             remembered_until: at.saturating_add(limits::DENIAL_MEMORY_S * 1000),
         }));
         Ok(Decision::one(self.agent.tenant, event, reason.into()))
+    }
+}
+
+/// Refuses an agent that is suspended, paused or revoked.
+pub(super) fn check_active(state: &State, agent: &Agent) -> Result<(), Refusal> {
+    if state.agents.suspended.contains(&agent.id) {
+        return Err(Refusal::AgentSuspended(()));
+    }
+    match agent.status {
+        AgentStatus::Active => Ok(()),
+        AgentStatus::Paused | AgentStatus::Revoked => Err(Refusal::AgentNotActive(agent.status)),
     }
 }
 

@@ -8,7 +8,7 @@ use super::{Algorithm, IssuerKind, TrustEvent, TrustedIssuer};
 use crate::{
     domain::{
         Decide, Decided, Decision, Deleted, Millis, NamedKey, Refusal, ResourceKind, Seconds,
-        State, TrustedIssuerId,
+        SkippedKey, State, TrustedIssuerId,
         audited::set,
         caller::Caller,
         jwk,
@@ -44,6 +44,10 @@ pub struct CreateTrustedIssuer {
     pub single_use: bool,
     /// Whether its tokens are accepted.
     pub enabled: bool,
+    /// Whether only workloads of the tenant get its tokens.
+    pub dedicated: bool,
+    /// The keys that were given too, and are not usable.
+    pub skipped_keys: Vec<SkippedKey>,
 }
 
 impl Decide for CreateTrustedIssuer {
@@ -69,6 +73,8 @@ impl Decide for CreateTrustedIssuer {
             epoch: 0,
             created_at,
             updated_at: created_at,
+            dedicated: self.dedicated,
+            skipped_keys: self.skipped_keys.clone(),
         };
         if let Some(known) = known {
             let is_same = known.tenant == tenant && (known.epoch > 0 || **known == issuer);
@@ -103,6 +109,9 @@ fn check(issuer: &TrustedIssuer) -> Result<(), Refusal> {
     issuer.jwks_uri.iter().try_for_each(|url| text::filled("jwks_uri", url, most))?;
     let keys = jwk::check(&issuer.keys, limits::TRUSTED_KEYS_MAX);
     keys.map_err(|message| invalid("jwks", message))?;
+    if !jwk::are_bounded(&issuer.skipped_keys, limits::TRUSTED_KEYS_MAX) {
+        return Err(invalid("jwks", "has too many keys that are not usable"));
+    }
     if issuer.algorithms.is_empty() || issuer.algorithms.len() > Algorithm::ALL.len() {
         return Err(invalid("algorithms", "must have at least one, each once"));
     }
@@ -144,6 +153,10 @@ pub struct UpdateTrustedIssuer {
     pub single_use: Option<bool>,
     /// Whether its tokens are accepted.
     pub enabled: Option<bool>,
+    /// Whether only workloads of the tenant get its tokens.
+    pub dedicated: Option<bool>,
+    /// The keys that were given with the other keys, and are not usable.
+    pub skipped_keys: Option<Vec<SkippedKey>>,
 }
 
 impl Decide for UpdateTrustedIssuer {
@@ -161,8 +174,13 @@ impl Decide for UpdateTrustedIssuer {
         set(&mut new.max_age_s, &self.max_age_s, "max_age_seconds", &mut changed);
         set(&mut new.single_use, &self.single_use, "single_use", &mut changed);
         set(&mut new.enabled, &self.enabled, "enabled", &mut changed);
+        set(&mut new.dedicated, &self.dedicated, "dedicated", &mut changed);
+        set(&mut new.skipped_keys, &self.skipped_keys, "jwks", &mut changed);
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if let Some(field) = new.widened_field(old) {
+            caller.check_can_vouch_for_agents(field)?;
         }
         check(&new)?;
         new.updated_at = at;

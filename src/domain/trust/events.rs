@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{ClaimValue, Identity, TrustedIssuer};
+use super::{Identity, TrustedIssuer};
 use crate::domain::{
     Data, State,
-    audited::{events, object, only},
+    audited::{events, object, only, without_query},
+    jwk,
     stored::Size,
 };
 
@@ -39,25 +40,20 @@ fn data(issuer: &TrustedIssuer) -> Data {
         "trusted_issuer_id": issuer.id.to_string(),
         "name": issuer.name,
         "kind": issuer.kind.as_str(),
-        "issuer": issuer.issuer,
-        "audiences": issuer.audiences,
-        "jwks": issuer.keys.iter().map(|key| key.id.as_deref()).collect::<Vec<_>>(),
-        "jwks_uri": issuer.jwks_uri,
+        "issuer": without_query(&issuer.issuer),
+        "audiences": issuer.audiences.iter().map(|one| without_query(one)).collect::<Vec<_>>(),
+        "jwks": jwk::audited(&issuer.keys),
+        "jwks_uri": issuer.jwks_uri.as_deref().map(without_query),
         "algorithms": algorithms.collect::<Vec<_>>(),
         "max_age_seconds": issuer.max_age_s,
         "single_use": issuer.single_use,
         "enabled": issuer.enabled,
+        "dedicated": issuer.dedicated,
     }))
 }
 
 fn identity_data(identity: &Identity) -> Data {
-    let claims = identity.claims.iter().map(|(name, value)| {
-        let value = match value {
-            ClaimValue::Text(text) => Value::from(text.as_str()),
-            ClaimValue::Number(number) => Value::from(*number),
-        };
-        (name.clone(), value)
-    });
+    let claims = identity.claims.iter().map(|(name, value)| (name.clone(), value.to_json()));
     object(json!({
         "identity_id": identity.id.to_string(),
         "trusted_issuer_id": identity.issuer.to_string(),

@@ -4,11 +4,12 @@ use std::{collections::BTreeMap, ops::Deref, sync::Arc};
 
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{
     codec::{self, stored_enum, stored_tags},
     domain::{
-        AgentId, IdentityId, Millis, NamedKey, OrgId, Seconds, Tenant, TrustedIssuerId,
+        AgentId, IdentityId, Millis, NamedKey, OrgId, Seconds, SkippedKey, Tenant, TrustedIssuerId,
         collections::{Counts, Record, Table},
     },
     limits,
@@ -37,6 +38,16 @@ stored_tags! {
         3 => Ps256 = "PS256",
         /// Ed25519.
         4 => EdDsa = "EdDSA",
+        /// RSA with PKCS #1 v1.5 and SHA-384.
+        5 => Rs384 = "RS384",
+        /// RSA with PKCS #1 v1.5 and SHA-512.
+        6 => Rs512 = "RS512",
+        /// RSA with PSS and SHA-384.
+        7 => Ps384 = "PS384",
+        /// RSA with PSS and SHA-512.
+        8 => Ps512 = "PS512",
+        /// ECDSA with P-384.
+        9 => Es384 = "ES384",
     }
 }
 
@@ -73,12 +84,37 @@ pub struct TrustedIssuer {
     pub created_at: Millis,
     /// The time of the last change.
     pub updated_at: Millis,
+    /// Whether only workloads of the tenant get its tokens.
+    pub dedicated: bool,
+    /// The keys that were given with [`TrustedIssuer::keys`], and are not usable.
+    pub skipped_keys: Vec<SkippedKey>,
 }
 
 impl TrustedIssuer {
     /// Returns whether each of its tokens works once.
     pub fn has_single_use(&self) -> bool {
         self.single_use || self.kind == IssuerKind::IdentityProvider
+    }
+
+    /// Returns the first field by which this issuer accepts a token that `old` refuses, if there is one.
+    pub(super) fn widened_field(&self, old: &Self) -> Option<&'static str> {
+        fn has_more<T: PartialEq>(new: &[T], old: &[T]) -> bool {
+            new.iter().any(|one| !old.contains(one))
+        }
+        // Without keys in the record, a node fetches them.
+        let starts_fetching = self.keys.is_empty() && !old.keys.is_empty();
+        [
+            ("jwks_uri", self.jwks_uri != old.jwks_uri && self.keys.is_empty()),
+            ("jwks", has_more(&self.keys, &old.keys) || starts_fetching),
+            ("audiences", has_more(&self.audiences, &old.audiences)),
+            ("algorithms", has_more(&self.algorithms, &old.algorithms)),
+            ("max_age_seconds", self.max_age_s > old.max_age_s),
+            ("single_use", old.has_single_use() && !self.has_single_use()),
+            ("enabled", self.enabled && !old.enabled),
+            ("dedicated", self.dedicated && !old.dedicated),
+        ]
+        .into_iter()
+        .find_map(|(field, is_wider)| is_wider.then_some(field))
     }
 }
 
@@ -110,6 +146,19 @@ stored_enum! {
         1 => Text(String),
         /// A whole number.
         2 => Number(i64),
+        /// True or false.
+        3 => Boolean(bool),
+    }
+}
+
+impl ClaimValue {
+    /// Returns the value as a token has it.
+    pub fn to_json(&self) -> Value {
+        match self {
+            Self::Text(text) => text.as_str().into(),
+            Self::Number(number) => (*number).into(),
+            Self::Boolean(value) => (*value).into(),
+        }
     }
 }
 

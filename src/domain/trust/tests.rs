@@ -128,3 +128,69 @@ fn an_agent_has_a_limited_number_of_identities() {
     let result = world.state.decide(T0, &command(ALICE, new_identity(99, 1, 1).into()));
     assert!(matches!(result, Err(Refusal::TooMany(_))), "{result:?}");
 }
+
+#[test]
+fn only_a_key_that_can_write_agents_widens_a_trust_anchor() {
+    let mut world = World::new();
+    let permissions = [Permission::TrustedIssuersWrite, Permission::ResourcesWrite];
+    let permissions = permissions.into_iter().collect();
+    world.events(ALICE, CreateApiKey { permissions, ..new_key(9, 1, Environment::Live) }.into());
+    let pasted = CreateTrustedIssuer {
+        keys: vec![named_key(1), named_key(2)],
+        audiences: vec!["a".into(), "b".into()],
+        single_use: true,
+        ..new_issuer(1, IssuerKind::Workload)
+    };
+    let fetched = CreateTrustedIssuer {
+        keys: Vec::new(),
+        jwks_uri: Some("https://i2.example/keys".into()),
+        enabled: false,
+        dedicated: true,
+        ..new_issuer(2, IssuerKind::Workload)
+    };
+    let service = |n, of| CreateResource { agent: Some(agent(of)), ..new_resource(n) };
+    for action in [pasted.into(), fetched.into(), new_agent(4).into(), service(1, 1).into()] {
+        world.events(ALICE, action);
+    }
+    let issuer = |n, change: fn(&mut UpdateTrustedIssuer)| {
+        let mut update = update_issuer(n);
+        change(&mut update);
+        Action::from(update)
+    };
+    let serves = |agent| Action::from(UpdateResource { agent: Some(agent), ..update_resource(1) });
+    for (action, widens) in [
+        (new_issuer(3, IssuerKind::IdentityProvider).into(), true),
+        (issuer(1, |it| it.keys = Some(vec![named_key(1), named_key(3)])), true),
+        (issuer(1, |it| it.keys = Some(Vec::new())), true),
+        (issuer(2, |it| it.keys = Some(vec![named_key(1)])), true),
+        (issuer(2, |it| it.jwks_uri = Some(Some("https://i2.example/keys?mine".into()))), true),
+        (issuer(2, |it| it.jwks_uri = Some(None)), true),
+        (issuer(1, |it| it.audiences = Some(vec!["c".into()])), true),
+        (issuer(1, |it| it.algorithms = Some(vec![Algorithm::Rs256])), true),
+        (issuer(1, |it| it.max_age_s = Some(3_601)), true),
+        (issuer(1, |it| it.single_use = Some(false)), true),
+        (issuer(1, |it| it.dedicated = Some(true)), true),
+        (issuer(2, |it| it.enabled = Some(true)), true),
+        (service(2, 1).into(), true),
+        (serves(Some(agent(4))), true),
+        (issuer(1, |it| it.name = Some("x".into())), false),
+        (issuer(1, |it| it.keys = Some(vec![named_key(2)])), false),
+        (issuer(1, |it| it.audiences = Some(vec!["b".into()])), false),
+        (issuer(1, |it| it.max_age_s = Some(60)), false),
+        (issuer(1, |it| it.enabled = Some(false)), false),
+        (issuer(2, |it| it.single_use = Some(true)), false),
+        (issuer(2, |it| it.dedicated = Some(false)), false),
+        (DeleteTrustedIssuer(tis(1)).into(), false),
+        (new_resource(2).into(), false),
+        (UpdateResource { name: Some("x".into()), ..update_resource(1) }.into(), false),
+        (serves(None), false),
+        (DeleteResource(res(1)).into(), false),
+    ] {
+        let decide = |actor| world.state.decide(T0, &command(actor, action.clone()));
+        let result = decide(Actor::ApiKey(key(9)));
+        let is_refused =
+            matches!(&result, Err(Refusal::Forbidden(why)) if why.contains("agents:write"));
+        assert_eq!((is_refused, result.is_ok()), (widens, !widens), "{action:?}");
+        assert!(decide(ALICE).is_ok(), "{action:?}");
+    }
+}

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::{Outbox, SealedSecret};
 use crate::domain::{
     Data, Hash, Millis, State, Webhook, WebhookId,
-    audited::{events, object, only, time},
+    audited::{events, object, only, time, without_query},
     stored::Size,
 };
 
@@ -38,12 +38,10 @@ events! {
     }
 }
 
-/// Leaves out the query and the fragment of the URL: with many services they hold a secret.
 fn data(webhook: &Webhook) -> Data {
-    let shown = webhook.url.split(['?', '#']).next().unwrap_or_default();
     object(json!({
         "webhook_id": webhook.id.to_string(),
-        "url": shown,
+        "url": without_query(&webhook.url),
         "events": webhook.events,
         "description": webhook.description,
     }))

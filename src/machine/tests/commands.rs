@@ -485,7 +485,7 @@ pub(super) fn step() -> BoxedStrategy<Step> {
     )
         .prop_map(|(jump, (actor, action), request_id, idempotency)| Step {
             jump,
-            command: Command { actor, request_id, action, idempotency },
+            command: Command { actor, request_id, action, idempotency, credential: None },
         })
         .boxed()
 }

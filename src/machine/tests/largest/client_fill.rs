@@ -13,6 +13,11 @@ fn keys(fill: Fill, most: usize) -> Vec<NamedKey> {
     (0..most).map(key).collect()
 }
 
+fn skipped_keys(fill: Fill) -> Vec<SkippedKey> {
+    let text = fill.bytes(limits::JWK_ID_MAX_BYTES);
+    vec![SkippedKey { id: Some(text.clone()), reason: text }; limits::TRUSTED_KEYS_MAX]
+}
+
 fn scopes(fill: Fill) -> Vec<String> {
     let mut scopes = Vec::new();
     fill.scope(&mut scopes);
@@ -65,12 +70,14 @@ pub(super) fn issuer(fill: Fill, new: &mut CreateTrustedIssuer) {
     new.issuer = fill.text(limits::ISSUER_MAX_CHARS);
     new.audiences = vec![fill.text(limits::ISSUER_MAX_CHARS); limits::AUDIENCES_MAX];
     new.keys = keys(fill, limits::TRUSTED_KEYS_MAX);
+    new.skipped_keys = skipped_keys(fill);
     new.jwks_uri = Some(fill.text(limits::ISSUER_MAX_CHARS));
 }
 
 pub(super) fn issuer_changes(fill: Fill, change: &mut UpdateTrustedIssuer) {
     fill.name(change.name.get_or_insert_default());
     change.keys = Some(keys(fill, limits::TRUSTED_KEYS_MAX));
+    change.skipped_keys = Some(skipped_keys(fill));
 }
 
 pub(super) fn identity(fill: Fill, new: &mut AddIdentity) {

@@ -1,0 +1,219 @@
+//! Whether an identity is narrow enough: the workloads of strangers must not match it.
+//!
+//! The rule depends on who else gets tokens of the issuer. A node applies it when an identity is added, and
+//! again to each identity that matches a token, because the issuer can have changed.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use super::{SharedIssuer, identity::split};
+use crate::domain::ClaimValue;
+
+/// The start of the `sub` of a Kubernetes service account.
+const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
+
+/// Those who get tokens of an issuer.
+#[derive(Debug, Clone, Copy)]
+pub enum Customers {
+    /// All customers of this platform.
+    All(&'static SharedIssuer),
+    /// Only the tenant, as it has declared.
+    Own,
+    /// Possibly strangers too.
+    Unknown,
+}
+
+impl Customers {
+    /// Returns the customers of the issuer with this URL. No declaration makes a shared issuer dedicated.
+    pub fn of(issuer: &str, is_dedicated: bool) -> Self {
+        let otherwise = if is_dedicated { Self::Own } else { Self::Unknown };
+        SharedIssuer::at(issuer).map_or(otherwise, Self::All)
+    }
+
+    /// Checks that an identity with these claims could not match the workloads of other owners.
+    ///
+    /// # Errors
+    ///
+    /// What is missing, as a sentence without a full stop.
+    pub fn check_width(self, claims: &BTreeMap<String, ClaimValue>) -> Result<(), String> {
+        let conditions: Vec<_> =
+            claims.iter().map(|(name, value)| Condition { claim: split(name).0, value }).collect();
+        let any = |test: &dyn Fn(&Condition<'_>) -> bool| conditions.iter().any(test);
+        if !any(&|it| it.is_narrow()) {
+            return Err(
+                "At least one claim must be exact, or have text up to a : or / before its *".into(),
+            );
+        }
+        if any(&|it| it.is_of_kubernetes()) && !any(&|it| it.claim == "sub" && it.is_exact()) {
+            return Err(format!(
+                "A Kubernetes service account needs its full sub: {SERVICE_ACCOUNT}NAMESPACE:NAME"
+            ));
+        }
+        match self {
+            Self::All(shared) if !any(&|it| it.names_owner_at(shared)) => Err(advice(shared)),
+            Self::Unknown if !any(&|it| it.claim == "sub" && it.is_exact_or_prefix()) => Err(
+                "Strangers may get tokens of this issuer too, so the identity needs a sub that \
+                     begins with text and has no * except at its end. If only your own workloads \
+                     get its tokens, set dedicated on the trusted issuer"
+                    .into(),
+            ),
+            Self::All(_) | Self::Own | Self::Unknown => Ok(()),
+        }
+    }
+}
+
+fn advice(shared: &SharedIssuer) -> String {
+    let exact = shared.exact.iter().map(|claim| (*claim).to_owned());
+    let owned =
+        shared.owned.iter().map(|(claim, start, end)| format!("{claim}={start}OWNER{end}*"));
+    let choices = Vec::from_iter(exact.chain(owned).collect::<BTreeSet<_>>()).join(", ");
+    format!(
+        "Everybody can get tokens of {}, so one of these claims must name the owner: {choices}",
+        shared.name
+    )
+}
+
+/// The required value of a claim, or of a part of it.
+struct Condition<'a> {
+    claim: Cow<'a, str>,
+    value: &'a ClaimValue,
+}
+
+impl Condition<'_> {
+    /// Returns the required text, split at its first `*`. Any other value has neither part.
+    fn pattern(&self) -> (&str, Option<&str>) {
+        match self.value {
+            ClaimValue::Text(text) => {
+                text.split_once('*').map_or((text, None), |(start, rest)| (start, Some(rest)))
+            }
+            ClaimValue::Number(_) | ClaimValue::Boolean(_) => ("", None),
+        }
+    }
+
+    /// Returns the text with which every matching value begins.
+    fn start(&self) -> &str {
+        self.pattern().0
+    }
+
+    fn is_exact(&self) -> bool {
+        self.pattern().1.is_none()
+    }
+
+    fn is_exact_or_prefix(&self) -> bool {
+        let (start, rest) = self.pattern();
+        !start.is_empty() && rest.is_none_or(str::is_empty)
+    }
+
+    /// Returns whether the condition tells workloads apart. All tokens of an issuer have the same `iss`, and
+    /// each workload chooses its `aud`.
+    fn is_narrow(&self) -> bool {
+        !matches!(&*self.claim, "iss" | "aud")
+            && (self.is_exact() || self.start().contains([':', '/']))
+    }
+
+    fn is_of_kubernetes(&self) -> bool {
+        let start = self.start();
+        let names_account = start.starts_with(SERVICE_ACCOUNT)
+            || start.contains(':') && SERVICE_ACCOUNT.starts_with(start);
+        self.claim.starts_with("kubernetes.io") || self.claim == "sub" && names_account
+    }
+
+    fn names_owner_at(&self, shared: &SharedIssuer) -> bool {
+        let begins_with_owner = |(claim, start, end): &(&str, &str, char)| {
+            let rest = self.start().strip_prefix(start).filter(|_| self.claim == *claim);
+            // The end of an exact value ends the owner too.
+            let owner = rest.and_then(|rest| match rest.split_once(*end) {
+                Some((owner, _)) => Some(owner),
+                None => self.is_exact().then_some(rest),
+            });
+            owner.is_some_and(|owner| !owner.is_empty())
+        };
+        shared.exact.contains(&&*self.claim) && self.is_exact()
+            || shared.owned.iter().any(begins_with_owner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::oauth::identity::tests::identity;
+
+    /// Returns whether the identity is accepted, which is the same with names and with JSON pointers.
+    fn is_accepted(host: &str, is_dedicated: bool, claims: &Value) -> bool {
+        let customers = Customers::of(&format!("https://{host}"), is_dedicated);
+        let by_name = identity(claims);
+        let pointer = |name: &str| match name.starts_with('/') {
+            true => name.to_owned(),
+            false => format!("/{}", name.replace('/', "~1")),
+        };
+        let by_pointer = by_name.iter().map(|(name, value)| (pointer(name), value.clone()));
+        let result = customers.check_width(&by_name);
+        assert_eq!(result, customers.check_width(&by_pointer.collect()), "{claims}");
+        result.is_ok()
+    }
+
+    #[test]
+    fn an_identity_at_a_shared_issuer_names_its_owner_whatever_the_tenant_declares() {
+        let (github, buildkite) = ("token.actions.githubusercontent.com", "agent.buildkite.com");
+        for (host, claims, is_narrow) in [
+            (github, json!({"repository": "acme/web"}), true),
+            (github, json!({"repository": "acme/*"}), true),
+            (github, json!({"repository": "acme*"}), false),
+            (github, json!({"repository": "*/web"}), false),
+            (github, json!({"sub": "repo:acme/*"}), true),
+            (github, json!({"sub": "repo:*"}), false),
+            (github, json!({"repository_owner_id": 7}), true),
+            (github, json!({"repository_owner": "acme*", "ref": "refs/heads/main"}), false),
+            (github, json!({"ref": "refs/heads/main"}), false),
+            ("gitlab.com", json!({"project_path": "acme/web"}), true),
+            ("gitlab.com", json!({"namespace_path": "acme/*"}), true),
+            ("gitlab.com", json!({"ref": "main"}), false),
+            ("accounts.google.com", json!({"email": "a@acme.example"}), true),
+            ("accounts.google.com", json!({"email": "*@acme.example", "hd": "x"}), false),
+            (buildkite, json!({"sub": "organization:*:pipeline:deploy:*"}), false),
+            (buildkite, json!({"sub": "organization:acme*"}), false),
+            (buildkite, json!({"pipeline_slug": "deploy"}), false),
+            (buildkite, json!({"sub": "organization:acme:pipeline:*:ref:main:*"}), true),
+            ("app.terraform.io", json!({"sub": "organization:*"}), false),
+            ("app.terraform.io", json!({"terraform_workspace_name": "prod"}), false),
+            ("app.terraform.io", json!({"terraform_organization_name": "acme"}), true),
+            ("oidc.circleci.com", json!({"oidc.circleci.com/org-id": "1"}), true),
+            ("api.pulumi.com/oidc", json!({"sub": "pulumi:deploy:*"}), false),
+            ("oidc.modal.com", json!({"sub": "modal:workspace_id:ac-1:*"}), true),
+            ("scalr.io", json!({"sub": "account:acme"}), true),
+            ("cognito-identity.amazonaws.com", json!({"sub": "us-east-1:*"}), false),
+        ] {
+            for is_dedicated in [false, true] {
+                assert_eq!(is_accepted(host, is_dedicated, &claims), is_narrow, "{host} {claims}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_identity_at_an_unknown_issuer_pins_the_start_of_sub_unless_the_issuer_is_dedicated() {
+        for (claims, if_unknown, if_dedicated) in [
+            (json!({"sub": "job"}), true, true),
+            (json!({"sub": "team:w-*"}), true, true),
+            (json!({"sub": "s*", "team": "x"}), true, true),
+            (json!({"sub": "system:serviceaccount:prod:web"}), true, true),
+            (json!({"sub": "team:*:deploy"}), false, true),
+            (json!({"sub": "team:*:deploy:*"}), false, true),
+            (json!({"sub": "*", "team": "x"}), false, true),
+            (json!({"ref": "main"}), false, true),
+            (json!({"sub": "w-*"}), false, false),
+            (json!({"sub": "*", "iss": "https://own.example"}), false, false),
+            (json!({"sub": "*", "aud": "a"}), false, false),
+            (json!({"/aud/0": "a"}), false, false),
+            (json!({"sub": "system:serviceaccount:prod:*"}), false, false),
+            (json!({"/kubernetes.io/namespace": "prod"}), false, false),
+            (json!({"sub": "system:*"}), false, false),
+        ] {
+            let found = [false, true].map(|it| is_accepted("own.example", it, &claims));
+            assert_eq!(found, [if_unknown, if_dedicated], "{claims}");
+        }
+    }
+}

@@ -1,0 +1,55 @@
+"""Requests that are in flight while their credential ends get no token after that."""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import requests
+
+from conftest import TIMEOUT_S, running_node
+
+CLIENTS, ROUNDS = 24, 4
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    # The clients fail to authenticate more often than an address can.
+    with running_node(tmp_path_factory.mktemp("ended"), AUTHRAI_RATE_LIMITS__OAUTH_PER_ADDRESS="0") as node:
+        yield node
+
+
+def agent_secret(node, agent):
+    form = {"grant_type": "client_credentials", "scope": "a"}
+    request = {"url": f"{node.url}/oauth/token", "data": form, "auth": (agent["id"], agent["secret_key"])}
+    return request, f"/v1/agents/{agent['id']}/rotate-key"
+
+
+def api_key(node, agent):
+    key = node.post("/v1/api-keys", {"name": "issuer", "environment": "live"}, 201)
+    body, headers = {"agent_id": agent["id"], "scope": ["a"]}, {"Authorization": f"Bearer {key['key']}"}
+    return {"url": f"{node.url}/v1/tokens", "json": body, "headers": headers}, f"/v1/api-keys/{key['id']}/rotate"
+
+
+def newest_token(request, has_token):
+    """Requests tokens until the credential is refused, and returns the log index of the last one."""
+    newest = 0
+    with requests.Session() as session:
+        while (answer := session.post(**request, timeout=TIMEOUT_S)).status_code != 401:
+            assert answer.ok or answer.status_code in (429, 503), answer.text
+            if answer.ok:
+                newest = int(answer.headers["AuthRAI-Log-Index"])
+                has_token.set()
+    return newest
+
+
+@pytest.mark.parametrize("credential", [agent_secret, api_key])
+def test_no_token_follows_the_rotation_of_the_secret_that_requested_it(node, credential):
+    for _ in range(ROUNDS):
+        request, rotation = credential(node, node.agent(allowed_scope=["a"]))
+        events = [threading.Event() for _ in range(CLIENTS)]
+        with ThreadPoolExecutor(CLIENTS) as pool:
+            clients = [pool.submit(newest_token, request, event) for event in events]
+            have_tokens = all(event.wait(TIMEOUT_S) for event in events)
+            rotated = node.call("POST", rotation, json={})
+        assert have_tokens and rotated.ok, rotated.text
+        assert max(client.result() for client in clients) < int(rotated.headers["AuthRAI-Log-Index"])
