@@ -183,10 +183,12 @@ pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 64 * 1024 * 1024 * 1024;
 pub(crate) const LEASE_EVENTS_MAX: usize = 4_096;
 /// Events of one peer in that queue, from their arrival until they are answered.
 pub(crate) const LEASE_EVENTS_PER_NODE_MAX: usize = 16;
-/// The longest time for which a learner gets no lease because it delayed revokes.
-pub(crate) const LEASE_PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
-/// How long a learner must delay no revoke before its earlier delays are forgotten.
-pub(crate) const LEASE_PAUSE_RESET_AFTER: Duration = Duration::from_secs(60 * 60);
+/// The longest time for which a member gets no lease because it delayed revokes.
+pub(crate) const LEASE_PENALTY_MAX: Duration = Duration::from_secs(5 * 60);
+/// How long a member must have no penalty before its earlier penalties are forgotten.
+pub(crate) const LEASE_PENALTY_RESET_AFTER: Duration = Duration::from_secs(60 * 60);
+/// A voter gets a penalty when it delays revokes twice within this time.
+pub(crate) const VOTER_DELAYS_WITHIN: Duration = Duration::from_secs(60);
 /// The pause before the next request for a lease after one that failed.
 pub(crate) const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// How long a leader works on a request that a peer forwarded.

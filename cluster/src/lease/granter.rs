@@ -6,6 +6,7 @@
 //! and it grants nothing before it has applied that entry (rule 1). It records each grant before it
 //! requests the read index that limits the lease (rule 3). It acknowledges only revokes that it
 //! appended in the current epoch, once no lease can allow an answer from an older view (rule 7).
+//! A member that delays revokes gets no new lease for a while (rule 12).
 //! The granter is a pure state machine: its driver performs the returned actions in order and
 //! reports their results.
 //!
@@ -15,6 +16,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::messages::{Answer, Grant, Reason, Report, Request};
 use super::params::{Params, WAITING_REQUESTS_MAX, WALL_SKEW_MAX_MS};
+use super::penalties::Penalties;
 use super::rules::{Rule, Rules};
 use super::table::{GrantId, HolderId, LeaseStatus, Table};
 use super::wall::WallClocks;
@@ -93,6 +95,7 @@ struct LeaderEpoch {
     started: Reading,
     barrier_applied: bool,
     table: Table,
+    penalties: Penalties,
     /// The current round and the requests that it serves.
     round: Option<(Round, Vec<WaitingRequest>)>,
     /// The requests for the next round.
@@ -108,6 +111,7 @@ pub struct Granter {
     node: NodeId,
     boot: Boot,
     members: BTreeSet<NodeId>,
+    voters: BTreeSet<NodeId>,
     sole: bool,
     epoch: Option<LeaderEpoch>,
     /// The newest term in which this process began a leader epoch.
@@ -126,6 +130,7 @@ impl Granter {
             node,
             boot,
             members: BTreeSet::new(),
+            voters: BTreeSet::new(),
             sole: false,
             epoch: None,
             newest_term: 0,
@@ -139,6 +144,11 @@ impl Granter {
     pub fn set_members(&mut self, members: BTreeSet<NodeId>) {
         self.wall.retain(|node| members.contains(&node));
         self.members = members;
+    }
+
+    /// Sets the members that have a vote. Their penalties are milder than those of learners.
+    pub fn set_voters(&mut self, voters: BTreeSet<NodeId>) {
+        self.voters = voters;
     }
 
     /// Sets whether, according to the applied log, no other node has ever been a member. In that
@@ -163,6 +173,7 @@ impl Granter {
             started: now,
             barrier_applied: !self.rules.keep(Rule::Barrier),
             table: Table::new(&self.params, self.rules),
+            penalties: Penalties::new(&self.params),
             round: None,
             next: Vec::new(),
             marks: VecDeque::new(),
@@ -219,6 +230,11 @@ impl Granter {
         }
         let holder = (node, boot);
         epoch.table.report(holder, published);
+        epoch.penalties.count_delays(now, &self.voters);
+        epoch.penalties.reported(node, published);
+        if epoch.keeps_penalty(now, node, &self.voters) {
+            return refuse(Reason::Slow);
+        }
         if epoch.lags(now, published, &self.params) {
             return refuse(Reason::Lagging);
         }
@@ -279,24 +295,28 @@ impl Granter {
     }
 
     /// Processes a report. `from` is the authenticated sender.
-    pub fn report(&mut self, from: NodeId, report: &Report) {
+    pub fn report(&mut self, now: Reading, from: NodeId, report: &Report) {
         let Some(epoch) = self.epoch.as_mut().filter(|_| report.node == from) else {
             return;
         };
         let holder = (report.node, report.boot);
+        epoch.penalties.count_delays(now, &self.voters);
         if report.released {
             epoch.table.release(holder);
+            epoch.penalties.reported(from, u64::MAX);
         } else {
             epoch.table.report(holder, report.published);
+            epoch.penalties.reported(from, report.published);
         }
     }
 
     /// Returns whether the revoke at log index `index` can be acknowledged. This node must have
     /// applied and published the entry, and `appended_by` must be the leader id of that entry. The
-    /// proposer repeats this call until the revoke is ready or the leader epoch is over.
+    /// proposer repeats this call until the revoke is ready or the leader epoch is over. The time
+    /// between these calls counts against the holders that the revoke waits for.
     #[must_use]
     pub fn revoke_decision(
-        &self,
+        &mut self,
         now: Reading,
         appended_by: EntryLeader,
         index: u64,
@@ -305,9 +325,8 @@ impl Granter {
         if own_only && appended_by.node == self.node && appended_by.term > self.newest_term {
             return RevokeDecision::WaitUntil { left_ns: None, holders: Vec::new() };
         }
-        let own =
-            |epoch: &&LeaderEpoch| appended_by == EntryLeader { term: epoch.term, node: self.node };
-        let Some(epoch) = self.epoch.as_ref().filter(|epoch| own(epoch) || !own_only) else {
+        let own = |term| appended_by == EntryLeader { term, node: self.node };
+        let Some(epoch) = self.epoch.as_mut().filter(|epoch| own(epoch.term) || !own_only) else {
             return RevokeDecision::EpochEnded;
         };
         let earlier_ns = if self.rules.keep(Rule::EpochStartWait) && !self.sole {
@@ -315,9 +334,22 @@ impl Granter {
         } else {
             0
         };
-        let (holders, grants_ns) = epoch.table.blockers(now, index);
+        let (holders, mut grants_ns) = epoch.table.blockers(now, index);
+        // The leader is spared: a revoke that it has not applied cannot be answered anyway.
+        for node in holders.iter().filter(|node| **node != self.node) {
+            epoch.penalties.awaited(now, *node, index);
+        }
+        epoch.penalties.count_delays(now, &self.voters);
+        if !self.rules.keep(Rule::WaitsDespitePenalty)
+            && matches!(holders[..], [only] if epoch.penalties.has_penalty(now, only))
+        {
+            grants_ns = 0;
+        }
         match earlier_ns.max(grants_ns) {
-            0 => RevokeDecision::Ready,
+            0 => {
+                epoch.penalties.answered(index);
+                RevokeDecision::Ready
+            }
             left_ns => RevokeDecision::WaitUntil { left_ns: Some(left_ns), holders },
         }
     }
@@ -364,6 +396,23 @@ impl Granter {
 }
 
 impl LeaderEpoch {
+    /// Returns whether `node` has a penalty. That of a voter ends as soon as another voter cannot
+    /// verify, so that a penalty never adds to a failure.
+    fn keeps_penalty(&mut self, now: Reading, node: NodeId, voters: &BTreeSet<NodeId>) -> bool {
+        if !self.penalties.has_penalty(now, node) {
+            return false;
+        }
+        let has_failed = |other: NodeId| {
+            !self.table.has_grant(now, other) || self.penalties.has_penalty(now, other)
+        };
+        let is_needed = voters.contains(&node)
+            && voters.iter().any(|other| *other != node && has_failed(*other));
+        if is_needed {
+            self.penalties.pardon(node);
+        }
+        !is_needed
+    }
+
     /// Returns whether the view of a holder lacks an entry that was committed half a lease ago.
     fn lags(&self, now: Reading, published: u64, params: &Params) -> bool {
         let old = |(at, _): &&(Reading, u64)| now.shortest_since(*at) >= params.lag_max_ns();

@@ -69,6 +69,9 @@ stored_tags! {
         /// wrong.
         #[error("the state of the node differs from the leader's")]
         7 => Diverged = "diverged",
+        /// The node has delayed revokes, and gets no lease for a while.
+        #[error("the node has delayed revokes, and gets no lease for a while")]
+        8 => Slow = "slow",
     }
 }
 
@@ -200,6 +203,7 @@ mod tests {
             (5, Reason::NoQuorum),
             (6, Reason::TooMany),
             (7, Reason::Diverged),
+            (8, Reason::Slow),
         ] {
             encodes_as(&Answer::Refused { boot: Boot(2), nonce: 7, reason }, &[1, 2, 2, 7, tag, 0]);
         }
@@ -213,7 +217,7 @@ mod tests {
 
     #[test]
     fn invalid_messages_are_rejected() {
-        for bytes in [&[1, 3, 2, 7, 1, 0][..], &[1, 2, 2, 7, 0, 0], &[1, 2, 2, 7, 8, 0]] {
+        for bytes in [&[1, 3, 2, 7, 1, 0][..], &[1, 2, 2, 7, 0, 0], &[1, 2, 2, 7, 9, 0]] {
             let read = Answer::from_wire(bytes);
             assert!(matches!(read, Err(CodecError::Malformed(_))), "{bytes:?}");
         }

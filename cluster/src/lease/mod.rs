@@ -24,7 +24,8 @@
 //! - **Leadership.** On every change of the engine's metrics, call [`Granter::lead`] with the term
 //!   if this node is the leader, and [`Granter::follow`] otherwise. These calls can be late and can
 //!   miss leader epochs, but the clock must be read after the engine became the leader. Pass the
-//!   applied membership, including learners, to [`Granter::set_members`].
+//!   applied membership, including learners, to [`Granter::set_members`], and its voters to
+//!   [`Granter::set_voters`].
 //! - **[`Action::ProposeBarrier`].** Propose an entry with the term and the boot, and call
 //!   [`Granter::barrier_applied`] after its publication. The entry is necessary because the engine
 //!   can resume leadership after a restart without appending an entry. The read index could then be
@@ -45,6 +46,7 @@ mod granter;
 mod holder;
 mod messages;
 mod params;
+mod penalties;
 mod rules;
 mod table;
 mod wall;

@@ -39,12 +39,14 @@ pub enum Rule {
     DriftCovered,
     /// 10: a holder that has reported the release of its leases does not use them.
     ReleaseCloses,
+    /// 12: a revoke waits for the leases that a member got before its penalty.
+    WaitsDespitePenalty,
 }
 
 #[cfg(test)]
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 16] = [
+    pub const ALL: [Rule; 17] = [
         Rule::EpochStartWait,
         Rule::Barrier,
         Rule::MeasuredFromRequest,
@@ -61,6 +63,7 @@ impl Rule {
         Rule::GranterTakesShorter,
         Rule::DriftCovered,
         Rule::ReleaseCloses,
+        Rule::WaitsDespitePenalty,
     ];
 }
 

@@ -146,6 +146,12 @@ impl Table {
         self.wait_ns.saturating_sub(elapsed_ns)
     }
 
+    /// Returns whether any process of `node` has an unexpired grant.
+    pub(super) fn has_grant(&self, now: Reading, node: NodeId) -> bool {
+        let boots = self.held.range((node, Boot(0))..=(node, Boot(u64::MAX)));
+        boots.flat_map(|(_, held)| &held.grants).any(|grant| self.left_ns(now, grant.at) > 0)
+    }
+
     /// Returns every holder with an unexpired grant.
     pub(super) fn status(&self, now: Reading) -> Vec<LeaseStatus> {
         let status = |(&holder, held): (&HolderId, &HolderGrants)| {

@@ -216,8 +216,9 @@ impl fmt::Display for NotReady {
                  complete. Ask another node meanwhile.",
             ),
             NotReady::CatchingUp => f.write_str(
-                "This node has not yet applied all committed entries, or receives no messages from \
-                 the leader. Ask another node meanwhile.",
+                "This node has not yet applied all committed entries, receives no messages from the \
+                 leader, or gets no lease for a while because it has delayed revokes. Ask another \
+                 node meanwhile.",
             ),
             NotReady::ClusterTimePaused { ms } => {
                 let minutes = ms.div_ceil(60_000);

@@ -129,7 +129,9 @@ pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
         // A single report can be out of date, so two in a row are required.
         let before = std::mem::replace(&mut refused, refuses);
         core.stalls.note_leader(refuses.filter(|_| refuses == before));
-        let waits = core.leader().is_some() && !core.has_lease();
+        // A node with a penalty is not stuck: it gets a lease again without a restart.
+        let has_penalty = core.leasing.refused() == Some(Reason::Slow);
+        let waits = core.leader().is_some() && !core.has_lease() && !has_penalty;
         core.stalls.note(Instant::now(), core.progress.published(), waits);
         let reason = core.not_ready();
         let name = reason.as_ref().map(NotReady::name);

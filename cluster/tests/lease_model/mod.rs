@@ -59,7 +59,7 @@ fn no_key_is_valid_after_its_revoke_while_all_rules_are_in_force() {
     let runs = setting("AUTHRAI_MODEL_RUNS").unwrap_or(RUNS);
     let threads = thread::available_parallelism().map_or(1, |n| n.get() as u64);
     let share = |thread: u64| {
-        let (mut answered, mut acked) = (0, 0);
+        let (mut answered, mut acked, mut penalties) = (0, 0, 0);
         for seed in (first..first + runs).skip(thread as usize).step_by(threads as usize) {
             let outcome = World::run(seed, Mutant::None, false);
             assert!(
@@ -70,17 +70,21 @@ fn no_key_is_valid_after_its_revoke_while_all_rules_are_in_force() {
             );
             answered += outcome.answered;
             acked += u64::from(outcome.acked.count_ones());
+            penalties += outcome.voter_penalties;
         }
-        (answered, acked)
+        (answered, acked, penalties)
     };
-    let (answered, acked) = thread::scope(|scope| {
+    let (answered, acked, penalties) = thread::scope(|scope| {
         let shares: Vec<_> = (0..threads).map(|n| scope.spawn(move || share(n))).collect();
-        shares.into_iter().fold((0, 0), |(answered, acked), share| {
-            let (a, r) = share.join().unwrap_or_else(|failure| std::panic::resume_unwind(failure));
-            (answered + a, acked + r)
+        shares.into_iter().fold((0, 0, 0), |(answered, acked, penalties), share| {
+            let (a, r, p) =
+                share.join().unwrap_or_else(|failure| std::panic::resume_unwind(failure));
+            (answered + a, acked + r, penalties + p)
         })
     });
     println!("{runs} runs: {answered} verifications answered, {acked} keys revoked, 0 violations");
+    println!("{penalties} leases were refused to slow voters");
+    assert!(penalties >= runs / 1_000, "too few penalties of voters for a meaningful result");
     assert!(answered >= runs * 20, "too few answered verifications for a meaningful result");
     assert!(acked >= runs / 2, "too few answered revokes for a meaningful result");
 }
@@ -136,6 +140,7 @@ mod breaks_without {
         rule_9_covering_the_rate_error: Mutant::Code(Rule::DriftCovered),
         rule_10_leases_in_memory_only: Mutant::LeaseOnDisk,
         rule_10_stopping_verifications_before_the_release: Mutant::Code(Rule::ReleaseCloses),
+        rule_12_waiting_for_a_member_with_a_penalty: Mutant::Code(Rule::WaitsDespitePenalty),
         checking_every_ancestor: Mutant::ParentOnly,
     }
 

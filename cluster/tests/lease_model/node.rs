@@ -12,6 +12,13 @@ use super::mutant::Mutant;
 /// The largest number of nodes in one run, learners included.
 pub const NODES_MAX: usize = 6;
 
+/// The number of nodes in one run, and how many of them, the first ones, vote.
+#[derive(Debug, Clone, Copy)]
+pub struct Size {
+    pub nodes: usize,
+    pub voters: usize,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// The first entry of a new leader.
@@ -135,9 +142,9 @@ pub fn params() -> Params {
 }
 
 impl Node {
-    pub fn new(id: usize, nodes: usize, boot: Boot, mutant: Mutant, dice: &mut Dice) -> Node {
+    pub fn new(id: usize, size: Size, boot: Boot, mutant: Mutant, dice: &mut Dice) -> Node {
         let clocks = Clocks::new(dice);
-        let (holder, granter) = lease_state(id, nodes, boot, mutant);
+        let (holder, granter) = lease_state(id, size, boot, mutant);
         Node {
             id,
             stale: clocks.now(),
@@ -166,8 +173,8 @@ impl Node {
     }
 
     /// Starts a new process from the persistent state.
-    pub fn restart(&mut self, nodes: usize, boot: Boot, mutant: Mutant) {
-        let (holder, granter) = lease_state(self.id, nodes, boot, mutant);
+    pub fn restart(&mut self, size: Size, boot: Boot, mutant: Mutant) {
+        let (holder, granter) = lease_state(self.id, size, boot, mutant);
         self.holder = holder;
         self.granter = granter;
         if mutant != Mutant::LeaseOnDisk {
@@ -214,9 +221,10 @@ impl Node {
     }
 }
 
-fn lease_state(id: usize, nodes: usize, boot: Boot, mutant: Mutant) -> (Holder, Granter) {
+fn lease_state(id: usize, size: Size, boot: Boot, mutant: Mutant) -> (Holder, Granter) {
     let holder = Holder::new(params().with_rules(mutant.rules()), id as u64, boot);
     let mut granter = Granter::new(params().with_rules(mutant.rules()), id as u64, boot);
-    granter.set_members((0..nodes as u64).collect());
+    granter.set_members((0..size.nodes as u64).collect());
+    granter.set_voters((0..size.voters as u64).collect());
     (holder, granter)
 }

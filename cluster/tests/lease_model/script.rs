@@ -106,6 +106,14 @@ impl Script {
                 (Step::PassLongTime, 0),
                 (Step::Revoke, second),
             ],
+            7 => &[
+                // A voter with a penalty, and revokes during it.
+                (Step::DelayRevoke, second),
+                (Step::DelayRevoke, second),
+                (Step::DelayRevoke, second),
+                (Step::AskForLease, second),
+                (Step::Revoke, 0),
+            ],
             _ => &[],
         };
         Script { steps: steps.iter().copied().collect(), slow, inattentive }

@@ -1,6 +1,6 @@
 //! The driver of holder and granter, which calls them in the order that the rules require.
 
-use authrai_cluster::lease::{Action, Answer, EntryLeader, Report, RevokeDecision};
+use authrai_cluster::lease::{Action, Answer, EntryLeader, Reason, Report, RevokeDecision};
 
 use super::chains::nth_key;
 use super::mutant::Mutant;
@@ -43,7 +43,7 @@ impl World {
                 node.holder.granted(now, grant);
             }
             Body::Answer(Answer::Refused { nonce, .. }) => node.holder.refused(*nonce),
-            Body::Report(report) => node.granter.report(from as u64, report),
+            Body::Report(report) => node.granter.report(now, from as u64, report),
             _ => {}
         }
     }
@@ -53,8 +53,27 @@ impl World {
             match action {
                 Action::ProposeBarrier { term, .. } => self.task(at, Task::ProposeBarrier(term)),
                 Action::StartRound(round) => self.task(at, Task::BeginRound(round)),
-                Action::Answer { to, answer } => self.send(at, to as usize, Body::Answer(answer)),
+                Action::Answer { to, answer } => {
+                    if matches!(answer, Answer::Refused { reason: Reason::Slow, .. }) {
+                        self.check_penalty(at, to as usize);
+                    }
+                    self.send(at, to as usize, Body::Answer(answer));
+                }
             }
+        }
+    }
+
+    /// Checks that a penalty spares the leader, and a voter while another voter has no lease.
+    fn check_penalty(&mut self, leader: usize, slow: usize) {
+        assert_ne!(leader, slow, "the leader has a penalty");
+        if slow >= self.voters {
+            return;
+        }
+        self.voter_penalties += 1;
+        let leases = self.nodes[leader].granter.leases(self.nodes[leader].clocks.now());
+        for other in (0..self.voters).filter(|other| *other != slow) {
+            let has_lease = leases.iter().any(|lease| lease.holder.0 == other as u64);
+            assert!(has_lease, "voter {slow} has a penalty although voter {other} has no lease");
         }
     }
 
@@ -189,7 +208,8 @@ impl World {
     pub fn answer_revokes(&mut self) {
         for node in self.nodes.iter_mut().filter(|node| node.runs()) {
             let now = node.clocks.now();
-            let (granter, view, log, id) = (&node.granter, node.view, &node.log, node.id as u64);
+            let (granter, view, log, id) =
+                (&mut node.granter, node.view, &node.log, node.id as u64);
             let acked = &mut self.acked;
             node.waiters.retain(|&Waiter { term, index, key }| {
                 if view.index < index {

@@ -2,6 +2,7 @@
 
 use authrai_cluster::lease::Boot;
 
+use super::node::Size;
 use super::world::World;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +35,8 @@ pub enum Step {
     PassWait,
     /// Cuts the consensus messages from a node to node 0. Only in scripts.
     CutToNode0,
+    /// Lets a node report a revoke after more than half a lease. Only in scripts.
+    DelayRevoke,
 }
 
 /// The basic weight of each step. Each run multiplies it by a random factor.
@@ -142,7 +145,19 @@ impl World {
             Step::InterruptEpoch => self.interrupt_epoch(at),
             Step::PassWait => self.pass_time(140),
             Step::CutToNode0 => self.cut_consensus[at] |= 1,
+            Step::DelayRevoke => self.delay_revoke(at),
         }
+    }
+
+    fn delay_revoke(&mut self, slow: usize) {
+        (0..self.nodes.len()).for_each(|at| self.ask_for_lease(at));
+        self.settle();
+        self.isolate(slow);
+        self.do_step(Step::Revoke, slow);
+        self.settle();
+        self.pass_time(60);
+        self.heal();
+        self.do_step(Step::Replicate, slow);
     }
 
     pub fn pass_time(&mut self, ticks: u64) {
@@ -164,8 +179,8 @@ impl World {
             return;
         }
         self.boots += 1;
-        let (nodes, boot, mutant) = (self.nodes.len(), Boot(self.boots), self.mutant);
-        self.nodes[at].restart(nodes, boot, mutant);
+        let size = Size { nodes: self.nodes.len(), voters: self.voters };
+        self.nodes[at].restart(size, Boot(self.boots), self.mutant);
         if self.dice.chance(700) {
             self.resume(at);
         }

@@ -12,7 +12,7 @@ use authrai_cluster::lease::Boot;
 use super::dice::Dice;
 use super::mutant::Mutant;
 use super::network::CLASSES;
-use super::node::{Entry, Envelope, NODES_MAX, Node};
+use super::node::{Entry, Envelope, NODES_MAX, Node, Size};
 use super::script::Script;
 use super::steps::{STEPS, Step};
 use super::verify::{Verification, Violation};
@@ -25,6 +25,8 @@ pub struct Outcome {
     pub answered: u64,
     /// A bit mask of the keys whose revoke was answered.
     pub acked: u64,
+    /// The number of leases that were refused to voters with a penalty.
+    pub voter_penalties: u64,
     /// The hash of all events.
     pub digest: u64,
 }
@@ -40,6 +42,7 @@ pub struct World {
     pub verifications: Vec<Verification>,
     pub violation: Option<Violation>,
     pub answered: u64,
+    pub voter_penalties: u64,
     pub step: u64,
     /// The probability of immediate delivery, per thousand, by [`super::network::class`].
     pub prompt: [u32; CLASSES],
@@ -82,6 +85,7 @@ impl World {
             violation: world.violation,
             answered: world.answered,
             acked: world.acked,
+            voter_penalties: world.voter_penalties,
             digest: world.digest,
         }
     }
@@ -104,7 +108,7 @@ impl World {
             *weight = usual * dice.pick(&[0, 1, 2, 2, 2, 4, 12]);
         }
         let built: Vec<Node> = (0..nodes)
-            .map(|id| Node::new(id, nodes, Boot(1 + id as u64), mutant, &mut dice))
+            .map(|id| Node::new(id, Size { nodes, voters }, Boot(1 + id as u64), mutant, &mut dice))
             .collect();
         World {
             dice,
@@ -117,6 +121,7 @@ impl World {
             verifications: Vec::new(),
             violation: None,
             answered: 0,
+            voter_penalties: 0,
             step: 0,
             prompt,
             sluggish,
@@ -155,7 +160,7 @@ impl World {
     }
 
     /// Delivers all immediate messages, answers revokes, and checks every node.
-    fn settle(&mut self) {
+    pub fn settle(&mut self) {
         while let Some(envelope) = self.immediate.pop_front() {
             self.deliver(envelope);
         }

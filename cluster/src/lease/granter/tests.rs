@@ -17,6 +17,7 @@ fn granter() -> Granter {
     let params = Params::new(1_000 * MS, 250 * MS, 10_000).expect("in bounds");
     let mut granter = Granter::new(params, ME, BOOT);
     granter.set_members(BTreeSet::from([1, 2, 3, 9]));
+    granter.set_voters(BTreeSet::from([1, 2, 3]));
     granter
 }
 
@@ -55,11 +56,11 @@ fn grant(granter: &mut Granter, ms: u64, node: NodeId, commit: u64) {
     assert_eq!(actions, [granted(node, ms, commit)]);
 }
 
-fn wait(granter: &Granter, ms: u64, index: u64) -> RevokeDecision {
+fn wait(granter: &mut Granter, ms: u64, index: u64) -> RevokeDecision {
     granter.revoke_decision(at(ms), EntryLeader { term: 5, node: ME }, index)
 }
 
-fn assert_waits_for(nodes: &[NodeId], granter: &Granter, ms: u64, index: u64) {
+fn assert_waits_for(nodes: &[NodeId], granter: &mut Granter, ms: u64, index: u64) {
     match wait(granter, ms, index) {
         RevokeDecision::WaitUntil { left_ns: Some(_), holders } => {
             assert_eq!(holders, nodes, "{ms}");
@@ -70,7 +71,7 @@ fn assert_waits_for(nodes: &[NodeId], granter: &Granter, ms: u64, index: u64) {
 
 fn report(granter: &mut Granter, node: NodeId, published: u64) {
     let report = Report { node, boot: Boot(node * 10), published, released: false };
-    granter.report(node, &report);
+    granter.report(at(0), node, &report);
 }
 
 #[test]
@@ -116,18 +117,18 @@ fn a_failed_round_delays_no_revoke() {
     let mut granter = leading();
     let started = ask(&mut granter, 2_000, 2, 1);
     let [Action::StartRound(round)] = started[..] else { panic!("{started:?}") };
-    assert_waits_for(&[], &granter, 2_001, 1);
+    assert_waits_for(&[], &mut granter, 2_001, 1);
     let actions = granter.round_done(at(2_001), 0, round, None);
     assert_eq!(actions, [refused(2, 1, Reason::NoQuorum)]);
-    assert_eq!(wait(&granter, 2_001, 1), RevokeDecision::Ready);
+    assert_eq!(wait(&mut granter, 2_001, 1), RevokeDecision::Ready);
 }
 
 #[test]
 fn revokes_wait_for_the_leases_of_earlier_epochs() {
-    let granter = leading();
-    assert_waits_for(&[], &granter, 0, 7);
-    assert_waits_for(&[], &granter, WAIT_MS - 1, 7);
-    assert_eq!(wait(&granter, WAIT_MS, 7), RevokeDecision::Ready);
+    let mut granter = leading();
+    assert_waits_for(&[], &mut granter, 0, 7);
+    assert_waits_for(&[], &mut granter, WAIT_MS - 1, 7);
+    assert_eq!(wait(&mut granter, WAIT_MS, 7), RevokeDecision::Ready);
     // While the machine is suspended, the granter's clock does not advance.
     let suspended = Reading { boottime_ns: 9_000 * MS, raw_ns: 5 * MS };
     let leader = EntryLeader { term: 5, node: ME };
@@ -146,13 +147,13 @@ fn a_revoke_waits_only_for_grants_below_its_index() {
     let rows: [(u64, &[NodeId]); 4] = [(10, &[]), (11, &[2]), (20, &[2]), (21, &[2, 3])];
     for (index, nodes) in rows {
         if nodes.is_empty() {
-            assert_eq!(wait(&granter, 2_200, index), RevokeDecision::Ready, "{index}");
+            assert_eq!(wait(&mut granter, 2_200, index), RevokeDecision::Ready, "{index}");
         } else {
-            assert_waits_for(nodes, &granter, 2_200, index);
+            assert_waits_for(nodes, &mut granter, 2_200, index);
         }
     }
-    assert_waits_for(&[3], &granter, 2_000 + WAIT_MS, 21);
-    assert_eq!(wait(&granter, 2_100 + WAIT_MS, 21), RevokeDecision::Ready);
+    assert_waits_for(&[3], &mut granter, 2_000 + WAIT_MS, 21);
+    assert_eq!(wait(&mut granter, 2_100 + WAIT_MS, 21), RevokeDecision::Ready);
 }
 
 #[test]
@@ -161,8 +162,8 @@ fn a_grant_without_a_commit_index_delays_revokes() {
     grant(&mut granter, 2_000, 3, 10);
     ask(&mut granter, 2_100, 2, 1);
     ask(&mut granter, 2_100, 3, 2);
-    assert_waits_for(&[], &granter, 2_101, 1);
-    assert_waits_for(&[3], &granter, 2_101, 11);
+    assert_waits_for(&[], &mut granter, 2_101, 1);
+    assert_waits_for(&[3], &mut granter, 2_101, 11);
 }
 
 #[test]
@@ -170,8 +171,8 @@ fn a_newer_grant_does_not_hide_an_older_one() {
     let mut granter = leading();
     grant(&mut granter, 2_000, 2, 10);
     grant(&mut granter, 2_100, 2, 20);
-    assert_waits_for(&[2], &granter, 2_200, 15);
-    assert_eq!(wait(&granter, 2_000 + WAIT_MS, 15), RevokeDecision::Ready);
+    assert_waits_for(&[2], &mut granter, 2_200, 15);
+    assert_eq!(wait(&mut granter, 2_000 + WAIT_MS, 15), RevokeDecision::Ready);
 }
 
 #[test]
@@ -179,17 +180,17 @@ fn a_report_counts_only_for_its_own_boot() {
     let mut granter = leading();
     grant(&mut granter, 2_000, 2, 10);
     report(&mut granter, 2, 14);
-    assert_waits_for(&[2], &granter, 2_001, 15);
+    assert_waits_for(&[2], &mut granter, 2_001, 15);
     let other = Report { node: 2, boot: Boot(21), published: 15, released: false };
-    granter.report(2, &other);
-    assert_waits_for(&[2], &granter, 2_001, 15);
+    granter.report(at(0), 2, &other);
+    assert_waits_for(&[2], &mut granter, 2_001, 15);
     let forged = Report { node: 2, boot: Boot(20), published: 15, released: true };
-    granter.report(3, &forged);
-    assert_waits_for(&[2], &granter, 2_001, 15);
+    granter.report(at(0), 3, &forged);
+    assert_waits_for(&[2], &mut granter, 2_001, 15);
     report(&mut granter, 2, 15);
-    assert_eq!(wait(&granter, 2_001, 15), RevokeDecision::Ready);
+    assert_eq!(wait(&mut granter, 2_001, 15), RevokeDecision::Ready);
     report(&mut granter, 2, 3);
-    assert_eq!(wait(&granter, 2_001, 15), RevokeDecision::Ready, "it never decreases");
+    assert_eq!(wait(&mut granter, 2_001, 15), RevokeDecision::Ready, "it never decreases");
 }
 
 #[test]
@@ -200,8 +201,8 @@ fn a_request_counts_as_a_report() {
     let started = granter.request(at(2_100), 0, 2, &renewal);
     let [Action::StartRound(round)] = started[..] else { panic!("{started:?}") };
     granter.round_done(at(2_100), 0, round, Some(15));
-    assert_eq!(wait(&granter, 2_101, 15), RevokeDecision::Ready);
-    assert_waits_for(&[2], &granter, 2_101, 16);
+    assert_eq!(wait(&mut granter, 2_101, 15), RevokeDecision::Ready);
+    assert_waits_for(&[2], &mut granter, 2_101, 16);
 }
 
 #[test]
@@ -209,10 +210,10 @@ fn a_release_counts_only_for_its_own_boot() {
     let mut granter = leading();
     grant(&mut granter, 2_000, 2, 10);
     let released = |boot| Report { node: 2, boot, published: 10, released: true };
-    granter.report(2, &released(Boot(19)));
-    assert_waits_for(&[2], &granter, 2_001, 15);
-    granter.report(2, &released(Boot(20)));
-    assert_eq!(wait(&granter, 2_001, 15), RevokeDecision::Ready);
+    granter.report(at(0), 2, &released(Boot(19)));
+    assert_waits_for(&[2], &mut granter, 2_001, 15);
+    granter.report(at(0), 2, &released(Boot(20)));
+    assert_eq!(wait(&mut granter, 2_001, 15), RevokeDecision::Ready);
 }
 
 #[test]
@@ -277,7 +278,7 @@ fn an_interrupted_epoch_starts_again() {
     granter.follow();
     let barrier = [Action::ProposeBarrier { term: 5, boot: BOOT }];
     assert_eq!(granter.lead(at(2_001), 5), barrier);
-    assert_waits_for(&[], &granter, 2_000 + WAIT_MS, 10);
+    assert_waits_for(&[], &mut granter, 2_000 + WAIT_MS, 10);
 }
 
 #[test]
@@ -347,14 +348,78 @@ fn a_wall_clock_far_from_the_median_does_not_agree() {
 #[test]
 fn a_node_that_was_always_alone_has_no_earlier_leases() {
     let mut granter = leading();
-    assert_waits_for(&[], &granter, 1, 9);
+    assert_waits_for(&[], &mut granter, 1, 9);
     granter.set_sole_member(true);
-    assert_eq!(wait(&granter, 1, 9), RevokeDecision::Ready);
+    assert_eq!(wait(&mut granter, 1, 9), RevokeDecision::Ready);
     // The node's own lease of this epoch still counts.
     grant(&mut granter, 1, ME, 8);
-    assert_waits_for(&[ME], &granter, 2, 9);
+    assert_waits_for(&[ME], &mut granter, 2, 9);
     report(&mut granter, ME, 9);
-    assert_eq!(wait(&granter, 2, 9), RevokeDecision::Ready);
+    assert_eq!(wait(&mut granter, 2, 9), RevokeDecision::Ready);
     granter.set_sole_member(false);
-    assert_waits_for(&[], &granter, 2, 9);
+    assert_waits_for(&[], &mut granter, 2, 9);
+}
+
+/// Requests a lease for `node`, whose view has reached `index`. Returns the reason of a refusal.
+fn renew(granter: &mut Granter, ms: u64, node: NodeId, index: u64) -> Option<Reason> {
+    let request = Request { published: index, ..request(node, ms) };
+    match granter.request(at(ms), 0, node, &request)[..] {
+        [Action::StartRound(round)] => granter.round_done(at(ms), 0, round, Some(index)),
+        [Action::Answer { answer: Answer::Refused { reason, .. }, .. }] => return Some(reason),
+        ref other => panic!("{other:?}"),
+    };
+    None
+}
+
+/// Returns a granter at 3,200 ms. `slow` has delayed the revokes at 11 and 12 by 600 ms each, and has
+/// not reported the second. Every voter got its last lease at 2,600 ms.
+fn delayed_twice_by(slow: NodeId) -> Granter {
+    let mut granter = leading();
+    for (ms, index) in [(2_000, 11), (2_600, 12)] {
+        for node in 1..=3 {
+            assert_eq!(renew(&mut granter, ms, node, index - 1), None, "one delay has no penalty");
+        }
+        (1..=3).filter(|node| *node != slow).for_each(|node| report(&mut granter, node, index));
+        assert_waits_for(&[slow], &mut granter, ms, index);
+        assert_waits_for(&[slow], &mut granter, ms + 600, index);
+    }
+    granter
+}
+
+#[test]
+fn a_revoke_waits_for_the_leases_that_a_voter_got_before_its_penalty() {
+    let mut granter = delayed_twice_by(2);
+    assert_eq!(renew(&mut granter, 3_200, 2, 11), Some(Reason::Slow));
+    assert_waits_for(&[2], &mut granter, 2_599 + WAIT_MS, 12);
+    assert_eq!(wait(&mut granter, 2_600 + WAIT_MS, 12), RevokeDecision::Ready);
+}
+
+#[test]
+fn the_leader_gets_no_penalty() {
+    assert_eq!(renew(&mut delayed_twice_by(ME), 3_200, ME, 12), None);
+}
+
+#[test]
+fn the_penalty_of_a_voter_ends_once_another_voter_fails() {
+    // Node 3 requests no more leases.
+    let mut granter = delayed_twice_by(2);
+    assert_eq!(renew(&mut granter, 3_200, ME, 12), None);
+    assert_eq!(renew(&mut granter, 2_599 + WAIT_MS, 2, 12), Some(Reason::Slow));
+    assert_eq!(renew(&mut granter, 2_600 + WAIT_MS, 2, 12), None);
+    assert_eq!(renew(&mut granter, 3_700, 3, 12), None);
+    assert_eq!(renew(&mut granter, 3_700, 2, 12), None, "the penalty does not return");
+    // Node 3 shuts down.
+    let mut granter = delayed_twice_by(2);
+    let released = Report { node: 3, boot: Boot(30), published: 12, released: true };
+    granter.report(at(3_200), 3, &released);
+    assert_eq!(renew(&mut granter, 3_200, 2, 12), None);
+}
+
+#[test]
+fn the_penalty_of_a_learner_does_not_depend_on_the_voters() {
+    let mut granter = leading();
+    assert_eq!(renew(&mut granter, 2_000, 9, 10), None);
+    assert_waits_for(&[9], &mut granter, 2_000, 11);
+    assert_eq!(renew(&mut granter, 2_501, 9, 11), Some(Reason::Slow));
+    assert_eq!(renew(&mut granter, 4_501, 9, 11), None);
 }

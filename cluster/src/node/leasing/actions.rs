@@ -12,9 +12,10 @@ use super::handle::Event;
 use crate::base::codec::Message;
 use crate::base::ids::{Boot, NodeId};
 use crate::base::limits::RETRY_PAUSE;
+use crate::base::log_limit::should_log;
 use crate::base::machine::Machine;
 use crate::base::types::Proposed;
-use crate::lease::{Action, Answer, Report, Round};
+use crate::lease::{Action, Answer, Reason, Report, Round};
 use crate::peer::link::{ConnectionKind, Target};
 use crate::peer::wire::Rpc;
 
@@ -29,6 +30,7 @@ impl<M: Machine> Driver<M> {
                     self.handle_answer(Some(answer));
                 }
                 Action::Answer { to, answer } => {
+                    log_penalty(to, &answer);
                     let key = match &answer {
                         Answer::Granted(grant) => (to, grant.boot, grant.nonce),
                         Answer::Refused { boot, nonce, .. } => (to, *boot, *nonce),
@@ -71,7 +73,7 @@ impl<M: Machine> Driver<M> {
     pub(super) fn send_report(&mut self, report: Report) {
         let Some(leader) = self.leader else { return };
         if leader == self.node {
-            self.granter.report(leader, &report);
+            self.granter.report(self.core.now(), leader, &report);
         } else if self.reporting {
             self.to_report = Some(report);
         } else {
@@ -102,5 +104,15 @@ impl<M: Machine> Driver<M> {
                 .inspect_err(|error| tracing::debug!(node = to, %error, "a lease message failed"))
                 .ok()
         }
+    }
+}
+
+fn log_penalty(node: NodeId, answer: &Answer) {
+    if matches!(answer, Answer::Refused { reason: Reason::Slow, .. }) && should_log(node, "slow") {
+        tracing::warn!(
+            node,
+            "a node has delayed revokes, and gets no lease for a while: check its disk, its load \
+             and its network"
+        );
     }
 }

@@ -18,7 +18,6 @@ use tokio::time::{Instant, sleep_until};
 
 use super::agreement::Agreement;
 use super::handle::{Acked, Event, Permit};
-use super::revoke_wait::RevokeWait;
 use crate::base::cluster_state::ClusterState;
 use crate::base::ids::{Boot, NodeId};
 use crate::base::limits::LEASE_RETRY_PAUSE;
@@ -48,7 +47,6 @@ pub(crate) async fn run<M: Machine>(
         holder,
         granter: Granter::new(params, node, boot),
         agreement: Agreement::default(),
-        revoke_wait: RevokeWait::new(Duration::from_nanos(params.longest_ns())),
         jumped_ms: None,
         leader: None,
         epoch: watch::Sender::new(None),
@@ -70,7 +68,6 @@ pub(super) struct Driver<M: Machine> {
     holder: Holder,
     pub(super) granter: Granter,
     agreement: Agreement,
-    revoke_wait: RevokeWait,
     /// The last jump of the wall clock for which the granter has discarded the other clocks.
     jumped_ms: Option<i64>,
     pub(super) leader: Option<NodeId>,
@@ -138,7 +135,7 @@ impl<M: Machine> Driver<M> {
                     self.handle_request(from, &request);
                 }
             }
-            Event::Report { from, report, .. } => self.handle_report(from, &report),
+            Event::Report { from, report, .. } => self.granter.report(now, from, &report),
             Event::Answered(answer) => self.handle_answer(answer),
             Event::Reported => {
                 self.reporting = false;
@@ -168,6 +165,7 @@ impl<M: Machine> Driver<M> {
         if !Arc::ptr_eq(known, &self.cluster) {
             self.cluster = known.clone();
             self.granter.set_members(known.ids());
+            self.granter.set_voters(known.membership.membership().voter_ids().collect());
             self.granter.set_sole_member(known.was_always_sole_member(self.node));
         }
     }
@@ -182,7 +180,6 @@ impl<M: Machine> Driver<M> {
             self.granter.lead(now, term)
         } else {
             self.agreement.clear();
-            self.revoke_wait.clear();
             self.granter.follow()
         };
         self.check_fitness();
@@ -249,16 +246,9 @@ impl<M: Machine> Driver<M> {
         });
     }
 
-    fn handle_report(&mut self, from: NodeId, report: &Report) {
-        let applied = if report.released { u64::MAX } else { report.published };
-        self.revoke_wait.reported(from, applied, Instant::now());
-        self.granter.report(from, report);
-    }
-
     /// Processes a lease request of this node or of a peer.
     fn handle_request(&mut self, from: NodeId, request: &Request) {
-        let Request { node, boot, nonce, published, digest, .. } = *request;
-        self.revoke_wait.reported(from, published, Instant::now());
+        let Request { boot, nonce, published, digest, .. } = *request;
         // The clock of a voter counts even if the voter gets no lease.
         self.granter.record_clock(from, request, self.core.timestamps.wall_ms());
         let agrees = if from == self.node {
@@ -269,22 +259,11 @@ impl<M: Machine> Driver<M> {
             self.agreement.agrees(from, published, Digest(digest), own)
         };
         let leads = self.granter.epoch().is_some();
-        let refused = if leads && !agrees {
-            Some(Reason::Diverged)
-        } else if self.revoke_wait.is_paused(from, Instant::now()) {
-            self.granter.report(from, &Report { node, boot, published, released: false });
-            Some(Reason::Lagging)
+        let actions = if leads && !agrees {
+            let answer = Answer::Refused { boot, nonce, reason: Reason::Diverged };
+            vec![Action::Answer { to: from, answer }]
         } else {
-            None
-        };
-        let actions = match refused {
-            Some(reason) => {
-                let answer = Answer::Refused { boot, nonce, reason };
-                vec![Action::Answer { to: from, answer }]
-            }
-            None => {
-                self.granter.request(self.core.now(), self.core.timestamps.wall_ms(), from, request)
-            }
+            self.granter.request(self.core.now(), self.core.timestamps.wall_ms(), from, request)
         };
         self.check_fitness();
         self.perform(actions);
@@ -353,15 +332,9 @@ impl<M: Machine> Driver<M> {
             for (appended_by, done) in std::mem::take(first.get_mut()) {
                 let now = self.core.now();
                 let acked = match self.granter.revoke_decision(now, appended_by, index) {
-                    RevokeDecision::Ready => {
-                        self.revoke_wait.answered(index, Instant::now());
-                        Acked::Everywhere
-                    }
+                    RevokeDecision::Ready => Acked::Everywhere,
                     RevokeDecision::EpochEnded => Acked::EpochEnded,
-                    RevokeDecision::WaitUntil { left_ns, holders } => {
-                        let learners = holders.iter().filter(|id| !self.cluster.is_voter(**id));
-                        let since = Instant::now();
-                        learners.for_each(|id| self.revoke_wait.start(*id, index, since));
+                    RevokeDecision::WaitUntil { left_ns, .. } => {
                         wait = Some(left_ns);
                         left.push((appended_by, done));
                         continue;

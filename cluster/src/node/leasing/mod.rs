@@ -5,4 +5,3 @@ mod actions;
 mod agreement;
 pub(crate) mod driver;
 pub(crate) mod handle;
-mod revoke_wait;

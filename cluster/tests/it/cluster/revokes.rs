@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use authrai_cluster::lease::Reason;
 use authrai_cluster::{Committed, Handle, ProposeError};
 
 use crate::cluster::harness::{Cluster, DEADLINE, LEASE, propose, revoke, until};
@@ -72,6 +73,45 @@ async fn a_revoke_waits_until_the_lease_of_a_node_that_cannot_apply_it_has_expir
     assert!(took < WAIT + SLACK, "{took:?}");
     drop(release);
     until("a new lease", || cluster.verify(paused).is_some_and(|view| view >= index)).await;
+    cluster.stop_all().await;
+}
+
+/// Revokes at `leader` while `slow` cannot apply the revoke, and then lets it catch up. Returns the
+/// duration of the revoke.
+async fn revoke_while_slow(cluster: &Cluster, leader: u64, slow: u64) -> Duration {
+    let release = hold(cluster.places[&slow].machine.gate.clone()).await;
+    let (handle, begun) = (cluster.handle(leader), Instant::now());
+    let committed = handle.propose_everywhere(Command::Gated { id: 1 }, DEADLINE).await;
+    let (index, took) = (committed.expect("commits").index, begun.elapsed());
+    assert_eq!(cluster.verify(slow), None, "the revoke did not wait for a lease");
+    drop(release);
+    assert_eq!(cluster.handle(slow).wait_applied(index, DEADLINE).await, Ok(()));
+    took
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_voter_that_delays_revokes_again_gets_no_lease_until_another_voter_fails() {
+    let mut cluster = Cluster::with_learners(0).await;
+    let leader = cluster.leader().await;
+    let (slow, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let has_penalty =
+        |handle: &Handle<Counter>| handle.status().lease_refused == Some(Reason::Slow);
+    let mut last_began = Instant::now();
+    for delay in 1..=3 {
+        let is_granted = || cluster.handle(slow).status().lease_refused.is_none();
+        until("a new lease", || is_granted() && cluster.verify(slow).is_some()).await;
+        last_began = Instant::now();
+        assert!(revoke_while_slow(&cluster, leader, slow).await > LEASE / 2);
+        assert!(delay > 1 || !has_penalty(&cluster.handle(slow)), "a penalty for one delay");
+    }
+    until("a penalty", || has_penalty(&cluster.handle(slow))).await;
+    // This revoke can still wait for the leases from before the penalty.
+    revoke_while_slow(&cluster, leader, slow).await;
+    let took = revoke_while_slow(&cluster, leader, slow).await;
+    assert!(took < LEASE / 2, "a voter without a lease delayed a revoke: {took:?}");
+    cluster.stop(other).await;
+    until("a lease", || cluster.verify(slow).is_some()).await;
+    assert!(last_began.elapsed() < LEASE * 4, "the second penalty ran to its end");
     cluster.stop_all().await;
 }
 

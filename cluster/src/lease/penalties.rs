@@ -1,0 +1,218 @@
+//! Limits how long a slow member can delay revokes (rule 12).
+//!
+//! A revoke waits for each holder of a lease until the holder has reported the revoke or its lease
+//! has expired. A holder that keeps getting leases but reports late would delay every revoke by up
+//! to a whole lease. A wait of more than half a lease is a **delay**, and its penalty is a time
+//! without new leases: for a learner after the first delay, for a voter after the second within a
+//! minute. Every further penalty lasts twice as long, unless the member has had none for a long
+//! time. Refusing a lease breaks no guarantee. Must not know grants or messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::params::Params;
+use crate::base::clock::Reading;
+use crate::base::ids::NodeId;
+use crate::base::limits::{LEASE_PENALTY_MAX, LEASE_PENALTY_RESET_AFTER, VOTER_DELAYS_WITHIN};
+
+/// The wait of the oldest revoke that a member has not reported.
+#[derive(Debug)]
+struct Wait {
+    index: u64,
+    since: Reading,
+    /// Whether the wait was counted as a delay. It then stays until the member reports the revoke,
+    /// so that one stall counts once, however many revokes wait for it.
+    counted: bool,
+}
+
+/// A time without new leases.
+#[derive(Debug, Clone, Copy)]
+struct Penalty {
+    since: Reading,
+    length: Duration,
+}
+
+/// The delays that one member has caused.
+#[derive(Debug, Default)]
+struct Record {
+    last_delay: Option<Reading>,
+    penalty: Option<Penalty>,
+}
+
+/// The members that the revokes of one leader epoch wait for, and their penalties.
+#[derive(Debug)]
+pub(super) struct Penalties {
+    first_length: Duration,
+    /// The longest wait that is not a delay. It is several round trips between distant nodes.
+    wait_max: Duration,
+    waits: BTreeMap<NodeId, Wait>,
+    records: BTreeMap<NodeId, Record>,
+}
+
+impl Penalties {
+    pub(super) fn new(params: &Params) -> Penalties {
+        let lease = Duration::from_nanos(params.longest_ns());
+        let (waits, records) = Default::default();
+        Penalties { first_length: lease * 2, wait_max: lease / 2, waits, records }
+    }
+
+    /// Records that the revoke at `index` waits for `node`.
+    pub(super) fn awaited(&mut self, now: Reading, node: NodeId, index: u64) {
+        self.waits.entry(node).or_insert(Wait { index, since: now, counted: false });
+    }
+
+    /// Counts the waits that have become delays. Call it before a wait ends.
+    pub(super) fn count_delays(&mut self, now: Reading, voters: &BTreeSet<NodeId>) {
+        for (node, wait) in &mut self.waits {
+            if !wait.counted && elapsed(now, wait.since) > self.wait_max {
+                wait.counted = true;
+                let record = self.records.entry(*node).or_default();
+                record.add_delay(now, voters.contains(node), self.first_length);
+            }
+        }
+    }
+
+    /// Records that `node` has applied every entry up to `index`.
+    pub(super) fn reported(&mut self, node: NodeId, index: u64) {
+        if self.waits.get(&node).is_some_and(|wait| wait.index <= index) {
+            self.waits.remove(&node);
+        }
+    }
+
+    /// Records that the revoke at `index` waits no longer.
+    pub(super) fn answered(&mut self, index: u64) {
+        self.waits.retain(|_, wait| wait.counted || wait.index > index);
+    }
+
+    /// Returns whether `node` has a penalty at `now`.
+    pub(super) fn has_penalty(&self, now: Reading, node: NodeId) -> bool {
+        let penalty = self.records.get(&node).and_then(|record| record.penalty);
+        penalty.is_some_and(|penalty| penalty.lasts(now))
+    }
+
+    /// Ends the penalty of `node`, and forgets its delays.
+    pub(super) fn pardon(&mut self, node: NodeId) {
+        self.records.remove(&node);
+    }
+}
+
+impl Record {
+    fn add_delay(&mut self, now: Reading, is_voter: bool, first_length: Duration) {
+        let last_delay = self.last_delay.replace(now);
+        if self.penalty.is_some_and(|penalty| penalty.lasts(now)) {
+            return;
+        }
+        // A member without a lease cannot delay a revoke, so the time of a penalty does not count.
+        let is_repeated = last_delay.is_some_and(|at| elapsed(now, at) <= VOTER_DELAYS_WITHIN)
+            || self.penalty.is_some_and(|last| last.over_for(now) <= VOTER_DELAYS_WITHIN);
+        if is_voter && !is_repeated {
+            return;
+        }
+        let recent = self.penalty.filter(|last| last.over_for(now) < LEASE_PENALTY_RESET_AFTER);
+        let length = recent.map_or(first_length, |last| (last.length * 2).min(LEASE_PENALTY_MAX));
+        self.penalty = Some(Penalty { since: now, length });
+    }
+}
+
+impl Penalty {
+    fn lasts(self, now: Reading) -> bool {
+        elapsed(now, self.since) < self.length
+    }
+
+    /// Returns the time since the end of the penalty.
+    fn over_for(self, now: Reading) -> Duration {
+        elapsed(now, self.since).saturating_sub(self.length)
+    }
+}
+
+fn elapsed(now: Reading, since: Reading) -> Duration {
+    Duration::from_nanos(now.shortest_since(since))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const VOTER: NodeId = 2;
+    const LEARNER: NodeId = 4;
+
+    /// Penalties for leases of two seconds, and their clock.
+    struct Timed {
+        penalties: Penalties,
+        ms: u64,
+    }
+
+    impl Timed {
+        fn new() -> Timed {
+            Timed { penalties: Penalties::new(&Params::default()), ms: 0 }
+        }
+
+        fn now(&self) -> Reading {
+            Reading { boottime_ns: self.ms * 1_000_000, raw_ns: self.ms * 1_000_000 }
+        }
+
+        /// Lets the revoke at `index` wait `ms` for `node`, without a report.
+        fn wait(&mut self, node: NodeId, index: u64, ms: u64) {
+            self.penalties.awaited(self.now(), node, index);
+            self.ms += ms;
+            self.penalties.count_delays(self.now(), &BTreeSet::from([1, VOTER, 3]));
+            self.penalties.answered(index);
+        }
+
+        /// Lets `node` report a revoke after `ms`. Waits until its penalty is over, and returns the
+        /// length in seconds.
+        fn penalty_after(&mut self, node: NodeId, ms: u64) -> u64 {
+            self.wait(node, 7, ms);
+            self.penalties.reported(node, 7);
+            let begun = self.ms;
+            while self.penalties.has_penalty(self.now(), node) {
+                self.ms += 1_000;
+            }
+            (self.ms - begun) / 1_000
+        }
+    }
+
+    #[test]
+    fn penalties_double_from_the_first_delay_of_a_learner_and_the_second_of_a_voter() {
+        for (node, expected) in [
+            (LEARNER, [4, 8, 16, 32, 64, 128, 256, 300, 300]),
+            (VOTER, [0, 4, 8, 16, 32, 64, 128, 256, 300]),
+        ] {
+            let mut timed = Timed::new();
+            assert_eq!(expected.map(|_| timed.penalty_after(node, 1_001)), expected);
+            timed.ms += LEASE_PENALTY_RESET_AFTER.as_secs() * 1_000;
+            let again = [(); 2].map(|()| timed.penalty_after(node, 1_001));
+            assert_eq!(again, expected[..2], "after a long time without a delay");
+        }
+    }
+
+    #[test]
+    fn delays_of_a_voter_that_are_more_than_a_minute_apart_have_no_penalty() {
+        let mut timed = Timed::new();
+        for (pause_ms, penalty_s) in [(0, 0), (58_001, 0), (58_001, 0), (58_000, 4)] {
+            timed.ms += pause_ms;
+            assert_eq!(timed.penalty_after(VOTER, 2_000), penalty_s, "{}", timed.ms);
+        }
+    }
+
+    #[test]
+    fn a_distant_member_that_reports_within_half_a_lease_has_no_penalty() {
+        let mut timed = Timed::new();
+        for ms in [200, 400, 1_000, 1_000, 1_000] {
+            assert_eq!([VOTER, LEARNER].map(|node| timed.penalty_after(node, ms)), [0, 0]);
+        }
+    }
+
+    #[test]
+    fn one_stall_counts_once_however_many_revokes_wait_for_it() {
+        let mut timed = Timed::new();
+        timed.wait(VOTER, 7, 2_100);
+        timed.penalties.reported(VOTER, 6);
+        timed.wait(VOTER, 8, 1_200);
+        assert!(!timed.penalties.has_penalty(timed.now(), VOTER));
+        timed.penalties.reported(VOTER, 8);
+        timed.wait(VOTER, 9, 1_200);
+        assert!(timed.penalties.has_penalty(timed.now(), VOTER));
+        assert!(!timed.penalties.has_penalty(timed.now(), 3), "another voter is not affected");
+    }
+}
