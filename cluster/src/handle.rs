@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::base::error::Unavailable;
 use crate::base::limits::{RETRY_PAUSE, RETRY_PAUSE_MAX};
 use crate::base::machine::Machine;
-use crate::lease::TimeBounds;
+use crate::lease::{Staleness, TimeBounds};
 use crate::node::attempt::Read;
 use crate::node::core::Core;
 use crate::node::not_ready::NotReady;
@@ -135,6 +135,17 @@ impl<M: Machine> Handle<M> {
         // Read the bounds first: they are valid for as long as their lease.
         let bounds = gate.time_bounds(now);
         (self.core.serving.load(Ordering::Acquire) && gate.usable(now)).then_some(bounds)
+    }
+
+    /// Returns how outdated the state of a node without a lease can be, for readers that accept
+    /// that. Load the view after this call, never before. Returns `None` if the node must not answer
+    /// at all: it has had no lease since its start, is stopping, was removed, or has diverged.
+    pub fn staleness(&self) -> Option<Staleness> {
+        let core = &self.core;
+        let staleness = core.leasing.gate().staleness(core.now())?;
+        let is_removed = core.members.state().removed.contains(&core.identity.node)
+            || core.removed_by().is_some();
+        (core.serving.load(Ordering::Acquire) && !is_removed).then_some(staleness)
     }
 
     /// Returns whether this node is the leader, as far as it knows, and can serve. Use it to run

@@ -9,6 +9,18 @@ spec:
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
+# For services that verify with `max_staleness`: without a quorum, no node is ready, but they still get answers.
+apiVersion: v1
+kind: Service
+metadata:
+  name: authrai-all
+  labels: { app: authrai }
+spec:
+  publishNotReadyAddresses: true
+  selector: { app: authrai }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
 # Gives each node a name for the others.
 apiVersion: v1
 kind: Service

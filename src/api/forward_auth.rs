@@ -10,6 +10,7 @@ use std::sync::Arc;
 use axum::{
     extract::State,
     http::{Extensions, HeaderMap, HeaderName, StatusCode, header},
+    response::{IntoResponse, Response},
     routing::any,
 };
 use url::Url;
@@ -23,7 +24,7 @@ use super::{
     problem::{Code, Extension, Problem},
     query::{self, FromQuery, Parameters, Query},
     reply::Answer,
-    verify::verdict_on,
+    verify::{Finding, verdict_on},
     wire::{token::check_scope, verdict::VerifyToken},
 };
 use crate::{
@@ -42,8 +43,8 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .route("/forward-auth/{*path}", any(forward_auth_below))
 }
 
-/// The answer to a request that can pass, with the headers that describe its token.
-type Passed = (StatusCode, [(HeaderName, String); 8]);
+/// The header with the seconds since the last lease of the node ended.
+static STALE_SECONDS: HeaderName = HeaderName::from_static("x-authrai-stale-seconds");
 
 /// The header with the conditions for a request below the route.
 static CONDITIONS: HeaderName = HeaderName::from_static("x-authrai-conditions");
@@ -70,6 +71,11 @@ struct Conditions {
     /// The organisation whose tokens pass. By default, those of every organisation do.
     #[param(value_type = Option<String>)]
     org: Option<OrgId>,
+    /// The seconds for which a node that has lost its lease can still answer from the state that it
+    /// knows. Such an answer has `X-AuthRAI-Stale-Seconds`, and can miss a revocation. By default, the
+    /// node answers 503 instead.
+    #[param(minimum = 0, maximum = 3600)]
+    max_staleness: Option<u64>,
 }
 
 impl FromQuery for Conditions {
@@ -97,6 +103,7 @@ impl FromQuery for Conditions {
             scope: scopes,
             env: parameters.one_of("env", Environment::ALL, Environment::as_str),
             org: parameters.parsed("org", "the id of an organisation"),
+            max_staleness: parameters.integer("max_staleness", 0..=limits::STALENESS_MAX_S),
         }
     }
 }
@@ -123,7 +130,7 @@ async fn forward_auth(
     Query(conditions): Query<Conditions>,
     extensions: Extensions,
     headers: HeaderMap,
-) -> Answer<Passed> {
+) -> Answer<Response> {
     decide(&app, &extensions, conditions, &headers).await
 }
 
@@ -133,7 +140,7 @@ async fn forward_auth_below(
     State(app): State<App>,
     extensions: Extensions,
     headers: HeaderMap,
-) -> Answer<Passed> {
+) -> Answer<Response> {
     let given = only(&headers, &CONDITIONS);
     let uri = given.and_then(|given| format!("/?{given}").parse().ok());
     let uri = uri.ok_or_else(|| {
@@ -155,7 +162,7 @@ async fn decide(
     extensions: &Extensions,
     conditions: Conditions,
     headers: &HeaderMap,
-) -> Answer<Passed> {
+) -> Answer<Response> {
     // The other headers are those of the client, for the service, and mean nothing here.
     let client = Client::anonymous(extensions);
     let resource = match &conditions.resource {
@@ -185,9 +192,14 @@ async fn decide(
             ..VerifyToken::default()
         },
     };
-    let request =
-        VerifyToken { token: token.to_owned(), required_scope: Some(conditions.scope), ..request };
-    match verdict_on(app, client, &request).await? {
+    let request = VerifyToken {
+        token: token.to_owned(),
+        required_scope: Some(conditions.scope),
+        max_staleness: conditions.max_staleness,
+        ..request
+    };
+    let Finding { verdict, stale_s } = verdict_on(app, client, &request).await?;
+    let answer = match verdict {
         Verdict::Valid(valid) => Ok((StatusCode::OK, describe(&valid))),
         Verdict::Invalid(Reason::InsufficientScope) => {
             let detail = format!("The request needs a token with the scopes: {}.", needed.scope);
@@ -196,7 +208,9 @@ async fn decide(
         }
         Verdict::Invalid(reason) => Err(needed.invalid(reason)),
         Verdict::Unseen => Err(needed.invalid(Reason::NotIssued)),
-    }
+    };
+    let staleness = stale_s.map(|seconds| [(STALE_SECONDS.clone(), seconds)]);
+    Ok((staleness, answer).into_response())
 }
 
 /// Returns the resource with this URL or id.

@@ -199,6 +199,8 @@ schemas! {
     RequiredScopes = scopes(0);
     /// The life of a token, in seconds.
     TtlSeconds(u64) = integer(1, limits::TTL_MAX_S);
+    /// The time since the last lease of a node ended, in seconds.
+    StalenessSeconds = integer(0, limits::STALENESS_MAX_S);
     /// The time for which an old secret stays valid, in seconds.
     GraceSeconds = integer(0, limits::ROTATION_GRACE_MAX_S);
     /// Keys and values that the owner of an agent chooses.

@@ -4,7 +4,9 @@
 //! checked, to find the reason. A token with a good signature that this view does not know costs a
 //! read-index round that waiting requests share. A token that expires within the uncertainty of the
 //! cluster's time waits for that time, about a tenth of a second, because no node can call a token
-//! valid after another node has called it expired. Then the node looks the token up again. Must not
+//! valid after another node has called it expired. Then the node looks the token up again.
+//!
+//! A node without a lease answers only a request with `max_staleness`, and never waits for it. Must not
 //! know the rules of a verdict.
 
 use std::time::Duration;
@@ -21,7 +23,7 @@ use super::{
     client::Client,
     metrics,
     reply::Answer,
-    serving::{serve, unavailable},
+    serving::unavailable,
     views::Serving,
     wire::verdict::{BatchVerdicts, VerdictBody, VerifyBatch, VerifyToken},
 };
@@ -48,7 +50,8 @@ type Verdicts<T> = (Extension<ChangesNothing>, Json<T>);
 /// the response is a 200 with `"valid": false` and a `reason`.
 ///
 /// Fails with 503 `verification_unavailable` if the node cannot be sure that it knows the newest
-/// revocations. Try again or use another node, and until then treat the token as not valid.
+/// revocations. Try again or use another node, and until then treat the token as not valid. A
+/// service that prefers an outdated answer to none can send `max_staleness`.
 #[utoipa::path(
     post, path = "/tokens/verify", tag = "Tokens", operation_id = "verifyToken",
     responses((status = 200, description = "The result of the verification.", body = VerdictBody)),
@@ -59,8 +62,8 @@ async fn verify(
     State(app): State<App>,
     Json(request): Json<VerifyToken>,
 ) -> Answer<Verdicts<VerdictBody>> {
-    let verdict = verdict_on(&app, client, &request).await?;
-    Ok((Extension(ChangesNothing), Json(verdict.into())))
+    let finding = verdict_on(&app, client, &request).await?;
+    Ok((Extension(ChangesNothing), Json(finding.into())))
 }
 
 /// Verify several tokens
@@ -78,8 +81,22 @@ async fn verify_batch(
     Json(batch): Json<VerifyBatch>,
 ) -> Answer<Verdicts<BatchVerdicts>> {
     let verdicts = verdicts(&app, client, &batch.into_requests()).await?;
-    let results = verdicts.into_iter().map(counted).collect();
+    let results = verdicts.into_iter().inspect(|it| count(&it.verdict)).map(Into::into).collect();
     Ok((Extension(ChangesNothing), Json(BatchVerdicts { results })))
+}
+
+/// A verdict, and how outdated it can be.
+#[derive(Clone)]
+pub(super) struct Finding {
+    pub verdict: Verdict,
+    /// The seconds since the last lease of this node ended; `None` if the node has a lease.
+    pub stale_s: Option<u64>,
+}
+
+impl From<Finding> for VerdictBody {
+    fn from(finding: Finding) -> Self {
+        Self::from(finding.verdict).with_staleness(finding.stale_s)
+    }
 }
 
 /// The result of one evaluation against the newest view.
@@ -99,15 +116,15 @@ pub(super) async fn verdict_on(
     app: &App,
     client: Client,
     request: &VerifyToken,
-) -> Answer<Verdict> {
+) -> Answer<Finding> {
     let verdicts = verdicts(app, client, std::slice::from_ref(request)).await?;
-    let verdict = verdicts.into_iter().next().ok_or_else(|| unavailable(app))?;
-    count(&verdict);
-    Ok(verdict)
+    let finding = verdicts.into_iter().next().ok_or_else(|| unavailable(app))?;
+    count(&finding.verdict);
+    Ok(finding)
 }
 
 /// Returns a verdict for each request, in order.
-async fn verdicts(app: &App, client: Client, requests: &[VerifyToken]) -> Answer<Vec<Verdict>> {
+async fn verdicts(app: &App, client: Client, requests: &[VerifyToken]) -> Answer<Vec<Finding>> {
     let mut verdicts = vec![None; requests.len()];
     let mut caught_up = false;
     let mut permit = None;
@@ -118,16 +135,17 @@ async fn verdicts(app: &App, client: Client, requests: &[VerifyToken]) -> Answer
             if position % VERDICTS_BEFORE_YIELD == VERDICTS_BEFORE_YIELD - 1 {
                 tokio::task::yield_now().await;
             }
-            let mut seen = evaluate(app, |view, ms| decide_hit(view, ms, &request.as_request()))?;
+            let look_up = |view: &View, ms| decide_hit(view, ms, &request.as_request());
+            let (mut seen, mut stale_s) = evaluate(app, request, look_up)?;
             if matches!(seen, Evaluation::Unknown) {
                 if permit.is_none() {
                     permit = Some(app.signature_checks.enter(client)?);
                 }
                 let check = || check_signature(app, request, caught_up);
-                seen = app.signature_checks.in_turn(client, check).await?;
+                (seen, stale_s) = app.signature_checks.in_turn(client, check).await?;
             }
             match seen {
-                Evaluation::Final(found) => *verdict = Some(found),
+                Evaluation::Final(found) => *verdict = Some(Finding { verdict: found, stale_s }),
                 Evaluation::Unknown | Evaluation::Unseen => unseen = true,
                 Evaluation::Expiring(ms) => wait_ms = wait_ms.max(ms),
             }
@@ -144,9 +162,22 @@ async fn verdicts(app: &App, client: Client, requests: &[VerifyToken]) -> Answer
     Err(unavailable(app))
 }
 
-/// Applies `decide` to the newest view, at the latest and at the earliest time that it can be.
-fn evaluate(app: &App, decide: impl Fn(&View, u64) -> Option<Verdict>) -> Answer<Evaluation> {
-    Ok(judge(app, &serve(app)?, decide))
+/// Applies `decide` to the newest view, at the latest and at the earliest time that it can be. Also
+/// returns the staleness of the view in seconds, if the node has no lease and `request` accepts that.
+fn evaluate(
+    app: &App,
+    request: &VerifyToken,
+    decide: impl Fn(&View, u64) -> Option<Verdict>,
+) -> Answer<(Evaluation, Option<u64>)> {
+    let stale = || app.views.serve_stale(&app.handle, request.max_staleness?);
+    let serving = app.views.serve(&app.handle).or_else(stale).ok_or_else(|| unavailable(app))?;
+    match (judge(app, &serving, decide), serving.stale_s()) {
+        // The token, and the key that signed it, can be newer than the view.
+        (Evaluation::Unseen | Evaluation::Final(Verdict::Invalid(Reason::UnknownKey)), Some(_)) => {
+            Err(unavailable(app))
+        }
+        evaluated => Ok(evaluated),
+    }
 }
 
 /// Does the same with the view of `serving`.
@@ -169,9 +200,13 @@ pub(super) fn judge(
 }
 
 /// Does the same with a signature check, if the view still does not know the token.
-fn check_signature(app: &App, request: &VerifyToken, caught_up: bool) -> Answer<Evaluation> {
+fn check_signature(
+    app: &App,
+    request: &VerifyToken,
+    caught_up: bool,
+) -> Answer<(Evaluation, Option<u64>)> {
     let decide = if caught_up { decide_settled } else { decide };
-    evaluate(app, |view, ms| Some(decide(view, &app.issuer, ms, &request.as_request())))
+    evaluate(app, request, |view, ms| Some(decide(view, &app.issuer, ms, &request.as_request())))
 }
 
 /// Counts a verdict, and returns it as the body of an answer.

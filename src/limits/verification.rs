@@ -2,6 +2,8 @@
 
 /// Most tokens verified in one request.
 pub const VERIFY_BATCH_MAX: usize = 100;
+/// The largest `max_staleness`: how long after its last lease a node can answer a request that accepts it.
+pub const STALENESS_MAX_S: u64 = 3_600;
 /// How often a verification reads the state again to decide whether a token has expired or was
 /// issued, before it fails. Two are enough unless the leader changes.
 pub const SETTLE_TRIES_MAX: usize = 4;

@@ -87,7 +87,8 @@ pub enum Verdict {
     Unseen,
 }
 
-/// Verifies a token. `now_ms` is the wall clock of this node, in milliseconds since the Unix epoch.
+/// Verifies a token. `now_ms` is a bound of the cluster's time, which leases carry from the leader, in
+/// milliseconds since the Unix epoch. The wall clock of this node has no influence.
 pub fn decide(view: &View, issuer: &str, now_ms: u64, request: &VerifyRequest<'_>) -> Verdict {
     decide_hit(view, now_ms, request).unwrap_or_else(|| {
         let missed = explain_miss(&view.state, issuer, now_s(view, now_ms), request.token);
@@ -106,8 +107,7 @@ pub fn decide_hit(view: &View, now_ms: u64, request: &VerifyRequest<'_>) -> Opti
     Some(result.map_or_else(Verdict::Invalid, Verdict::Valid))
 }
 
-/// Returns the later of wall clock and log time, in seconds. So a slow wall clock does not extend
-/// the life of a token. A fast one makes tokens expire early.
+/// Returns the later of `now_ms` and the timestamp of the view's newest log entry, in seconds.
 fn now_s(view: &View, now_ms: u64) -> u64 {
     now_ms.max(view.state.clock) / 1_000
 }

@@ -54,6 +54,7 @@ mod shares;
 mod shutdown;
 mod signatures;
 mod slow_clients;
+mod staleness;
 mod tenants;
 mod tidy;
 mod tls;

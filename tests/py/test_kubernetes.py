@@ -30,6 +30,12 @@ def test_every_manifest_is_valid(version):
         kubernetes_validate.validate(manifest, version, strict=True)
 
 
+def test_one_service_for_the_api_includes_nodes_that_are_not_ready():
+    services = {it["metadata"]["name"]: it["spec"] for it in CLUSTER if it["kind"] == "Service"}
+    assert "publishNotReadyAddresses" not in services["authrai"]
+    assert services["authrai-all"] == {**services["authrai"], "publishNotReadyAddresses": True}
+
+
 def test_job_and_stateful_set_agree_on_the_first_node():
     job = one(CREATE, "Job")["spec"]["template"]["spec"]
     nodes = one(CLUSTER, "StatefulSet")["spec"]

@@ -10,10 +10,14 @@
 //! was stored (Release). A view that is loaded *after* [`Gate::usable`] has therefore reached the
 //! commit index of the lease.
 //!
+//! After the last lease has ended, its end still limits the age of the view: the view has every
+//! revoke that was acknowledged before that moment ([`Gate::staleness`]).
+//!
 //! Must not know the source of leases, or the content of a view.
 
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
+use super::params::Params;
 use super::rules::{Rule, Rules};
 use crate::base::clock::Reading;
 
@@ -28,7 +32,20 @@ pub struct Gate {
     earliest_ms: AtomicI64,
     /// The upper bound of the same difference.
     latest_ms: AtomicI64,
+    /// Whether the leader has rejected this node or its state since the last lease.
+    is_rejected: AtomicBool,
+    /// The margin for the rate error of the clocks, in parts per million.
+    margin_ppm: u64,
     rules: Rules,
+}
+
+/// How outdated the view of a node without a lease can be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Staleness {
+    /// The upper bound of the real time since the last lease ended, in nanoseconds.
+    pub age_ns: u64,
+    /// The upper bound of the cluster's time, in milliseconds since the Unix epoch.
+    pub latest_ms: u64,
 }
 
 /// The bounds of the cluster's time at one moment, in milliseconds since the Unix epoch.
@@ -48,9 +65,12 @@ pub(super) struct Offsets {
 }
 
 impl Gate {
-    pub(super) fn new(rules: Rules) -> Gate {
+    pub(super) fn new(params: &Params) -> Gate {
         let none = || AtomicI64::new(i64::MIN);
-        Gate { rules, earliest_ms: none(), latest_ms: none(), ..Gate::default() }
+        let rules = params.rules;
+        let margin_ppm =
+            if rules.keep(Rule::StalenessCoversDrift) { params.margin_ppm() } else { 0 };
+        Gate { rules, margin_ppm, earliest_ms: none(), latest_ms: none(), ..Gate::default() }
     }
 
     /// Returns whether this node has a lease at `now`. For a verification, read `now` after the
@@ -94,6 +114,30 @@ impl Gate {
         }
     }
 
+    /// Returns how outdated the view can be at `now` (rule 11). Load the view after this call.
+    /// Returns `None` if nothing is known about the view: this process has had no lease, has released
+    /// it, or was rejected by the leader.
+    #[must_use]
+    pub fn staleness(&self, now: Reading) -> Option<Staleness> {
+        let end = Reading {
+            boottime_ns: self.boottime_end_ns.load(Ordering::Acquire),
+            raw_ns: self.raw_end_ns.load(Ordering::Acquire),
+        };
+        if end.boottime_ns == 0 || end.raw_ns == 0 || self.is_rejected.load(Ordering::Acquire) {
+            return None;
+        }
+        let measured_ns = now.longest_since(end);
+        let margin_ns = measured_ns.div_ceil(1_000_000).saturating_mul(self.margin_ppm);
+        let age_ns = measured_ns.saturating_add(margin_ns);
+        let latest_ms = self.time_bounds(end).latest_ms.saturating_add(age_ns.div_ceil(1_000_000));
+        Some(Staleness { age_ns, latest_ms })
+    }
+
+    /// Forbids stale answers until the next lease.
+    pub(super) fn reject(&self) {
+        self.is_rejected.store(true, Ordering::Release);
+    }
+
     /// Extends the gate to `end`, but never shortens it. The view that the lease needs must have
     /// been published.
     pub(super) fn open(&self, end: Reading, offsets: Offsets) {
@@ -106,6 +150,7 @@ impl Gate {
         self.latest_ms.store(offsets.latest_ms, Ordering::Release);
         self.boottime_end_ns.store(end.boottime_ns, Ordering::Release);
         self.raw_end_ns.store(end.raw_ns, Ordering::Release);
+        self.is_rejected.store(false, Ordering::Release);
     }
 
     /// Closes the gate. The stores are sequentially consistent, so that they take effect before any
@@ -163,11 +208,25 @@ mod tests {
         gate.open(at(200, 100), NOW);
         gate.close();
         assert!(!gate.usable(at(0, 0)));
+        assert_eq!(gate.staleness(at(300, 300)), None);
+    }
+
+    #[test]
+    fn age_and_time_after_a_lease_advance_with_the_faster_clock_and_a_margin() {
+        const SECOND: u64 = 1_000_000_000;
+        let gate = Gate::new(&Params::default());
+        assert_eq!(gate.staleness(at(SECOND, SECOND)), None, "no lease yet");
+        gate.open(at(9 * SECOND, 5 * SECOND), Offsets { earliest_ms: 0, latest_ms: 70_000 });
+        // 1,000 s on the faster clock, and 2.5 % for its rate.
+        let expected = Some(Staleness { age_ns: 1_025 * SECOND, latest_ms: 79_000 + 1_025_000 });
+        for (boottime_s, raw_s) in [(1_009, 1_005), (1_009, 6), (10, 1_005)] {
+            assert_eq!(gate.staleness(at(boottime_s * SECOND, raw_s * SECOND)), expected);
+        }
     }
 
     #[test]
     fn the_clusters_time_advances_with_the_boot_time() {
-        let gate = Gate::new(Rules::ALL);
+        let gate = Gate::new(&Params::default());
         assert_eq!(gate.time_bounds(at(7, 7)), TimeBounds::default());
         let offset_ms = 1_700_000_000_000 - 5_000;
         let offsets = Offsets { earliest_ms: offset_ms - 60, latest_ms: offset_ms + 50 };

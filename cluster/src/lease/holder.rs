@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::gate::{Gate, Offsets};
-use super::messages::{Grant, Report, Request};
+use super::messages::{Grant, Reason, Report, Request};
 use super::params::{HOLDER_PENDING_MAX, Params};
 use super::rules::{Rule, Rules};
 use crate::base::clock::Reading;
@@ -72,7 +72,7 @@ impl Holder {
             params,
             node,
             boot,
-            gate: Arc::new(Gate::new(params.rules)),
+            gate: Arc::new(Gate::new(&params)),
             published: 0,
             digest: 0,
             next_nonce: 1,
@@ -145,9 +145,23 @@ impl Holder {
         GrantResult::Waits { until: lease.commit }
     }
 
-    /// Removes the request with this nonce, which the leader refused.
-    pub fn refused(&mut self, nonce: u64) {
+    /// Removes the request with this nonce, which the leader refused. If the leader rejects the node
+    /// or its state, the node gives no stale answers until a later request is granted.
+    pub fn refused(&mut self, nonce: u64, reason: Reason) {
         self.sent.retain(|(sent, _)| *sent != nonce);
+        match reason {
+            Reason::Diverged | Reason::NotMember => {
+                self.sent.retain(|(sent, _)| *sent > nonce);
+                self.waiting.clear();
+                self.gate.reject();
+            }
+            Reason::NotLeader
+            | Reason::EpochStarting
+            | Reason::Lagging
+            | Reason::NoQuorum
+            | Reason::TooMany
+            | Reason::Slow => {}
+        }
     }
 
     /// Records that verifications load a view that has reached log index `index`. `everywhere`

@@ -14,7 +14,8 @@
 //!
 //! - **Start.** Generate a random [`Boot`], create both, and call [`Holder::published`] with the
 //!   index of the restored view. Every verification goes through [`Gate::usable`] with a fresh
-//!   reading of [`SystemClock`]; `false` means 503 `verification_unavailable`.
+//!   reading of [`SystemClock`]; `false` means 503 `verification_unavailable`, unless the request
+//!   accepts the age that [`Gate::staleness`] returns.
 //! - **Requests** ([`Holder::due_in_ns`]). Read the clock, call [`Holder::request`], then send the
 //!   request to the leader. Pass the answer to [`Holder::granted`] or [`Holder::refused`]. When the
 //!   leader changes, send a request immediately.
@@ -53,7 +54,7 @@ mod wall;
 
 pub use crate::base::clock::{LeaseClock, Reading, SystemClock};
 pub use crate::base::ids::{Boot, NodeId};
-pub use gate::{Gate, TimeBounds};
+pub use gate::{Gate, Staleness, TimeBounds};
 pub use granter::{Action, EntryLeader, Granter, RevokeDecision, Round};
 pub use holder::{GrantResult, Holder};
 pub use messages::{Answer, Grant, Reason, Report, Request};

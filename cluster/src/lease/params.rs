@@ -136,6 +136,12 @@ impl Params {
     pub(super) fn drift_ns(&self) -> u64 {
         (self.wait_ns - self.longest_ns) / 2
     }
+
+    /// Returns ρ/(1−ρ) in parts per million, rounded up: by this share, the real time can exceed
+    /// the time that a slow clock has measured.
+    pub(super) fn margin_ppm(&self) -> u64 {
+        ((self.wait_ns - self.longest_ns) * 1_000_000).div_ceil(2 * self.longest_ns)
+    }
 }
 
 impl Default for Params {

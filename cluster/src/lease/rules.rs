@@ -39,6 +39,8 @@ pub enum Rule {
     DriftCovered,
     /// 10: a holder that has reported the release of its leases does not use them.
     ReleaseCloses,
+    /// 11: the age of a stale answer covers the rate error of the clocks.
+    StalenessCoversDrift,
     /// 12: a revoke waits for the leases that a member got before its penalty.
     WaitsDespitePenalty,
 }
@@ -46,7 +48,7 @@ pub enum Rule {
 #[cfg(test)]
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 17] = [
+    pub const ALL: [Rule; 18] = [
         Rule::EpochStartWait,
         Rule::Barrier,
         Rule::MeasuredFromRequest,
@@ -63,6 +65,7 @@ impl Rule {
         Rule::GranterTakesShorter,
         Rule::DriftCovered,
         Rule::ReleaseCloses,
+        Rule::StalenessCoversDrift,
         Rule::WaitsDespitePenalty,
     ];
 }

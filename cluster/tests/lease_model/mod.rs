@@ -4,8 +4,9 @@
 //! between any two steps, crashes that lose memory, restarts in the same term, lost, late, repeated
 //! and reordered messages, partitions, suspended machines, and clocks that are off by a tenth. It
 //! checks the guarantee itself: no verification that was sent after the answer to a revoke returns
-//! `valid`, for the revoked key or for one that derives from it. Then it disables each rule in turn,
-//! and must find a violation.
+//! `valid`, for the revoked key or for one that derives from it. A stale answer must know every revoke
+//! that is older than the age that it states. Then the model disables each rule in turn, and must find
+//! a violation.
 //!
 //! A failure prints its seed. `AUTHRAI_MODEL_SEED=<seed> [AUTHRAI_MODEL_WITHOUT=<rule>] cargo test
 //! -p authrai-cluster --lib lease_model::replay -- --nocapture` prints that run step by step.
@@ -140,6 +141,7 @@ mod breaks_without {
         rule_9_covering_the_rate_error: Mutant::Code(Rule::DriftCovered),
         rule_10_leases_in_memory_only: Mutant::LeaseOnDisk,
         rule_10_stopping_verifications_before_the_release: Mutant::Code(Rule::ReleaseCloses),
+        rule_11_the_rate_error_in_the_age_of_a_stale_answer: Mutant::Code(Rule::StalenessCoversDrift),
         rule_12_waiting_for_a_member_with_a_penalty: Mutant::Code(Rule::WaitsDespitePenalty),
         checking_every_ancestor: Mutant::ParentOnly,
     }

@@ -42,7 +42,9 @@ impl World {
             Body::Answer(Answer::Granted(grant)) => {
                 node.holder.granted(now, grant);
             }
-            Body::Answer(Answer::Refused { nonce, .. }) => node.holder.refused(*nonce),
+            Body::Answer(Answer::Refused { nonce, reason, .. }) => {
+                node.holder.refused(*nonce, *reason)
+            }
             Body::Report(report) => node.granter.report(now, from as u64, report),
             _ => {}
         }

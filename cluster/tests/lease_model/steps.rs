@@ -161,6 +161,8 @@ impl World {
     }
 
     pub fn pass_time(&mut self, ticks: u64) {
+        self.acked_until.push((self.ticks, self.acked));
+        self.ticks += ticks;
         for node in &mut self.nodes {
             node.clocks.advance(ticks);
         }

@@ -3,6 +3,7 @@
 use authrai_cluster::lease::{Boot, Reading};
 
 use super::chains::{with_children, with_descendants};
+use super::clocks::TICK_NS;
 use super::mutant::Mutant;
 use super::node::View;
 use super::world::World;
@@ -90,7 +91,19 @@ impl World {
             if node.runs() && node.usable(node.clocks.now()) {
                 self.answered += 1;
                 self.check_answer(at, self.acked, node.view);
+            } else if node.runs() && self.acked & !node.view.revoked != 0 {
+                self.verify_stale(at);
             }
+        }
+    }
+
+    /// Checks that a node without a lease knows every revoke that is older than the age it states.
+    fn verify_stale(&mut self, at: usize) {
+        let node = &self.nodes[at];
+        let Some(stale) = node.holder.gate().staleness(node.clocks.now()) else { return };
+        let is_older = |(ticks, _): &&(u64, u64)| (self.ticks - ticks) * TICK_NS > stale.age_ns;
+        if let Some((_, acked)) = self.acked_until.iter().rfind(is_older) {
+            self.check_answer(at, *acked, node.view);
         }
     }
 

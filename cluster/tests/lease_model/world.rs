@@ -38,6 +38,10 @@ pub struct World {
     pub nodes: Vec<Node>,
     pub committed: Vec<Entry>,
     pub acked: u64,
+    /// The real time, in ticks.
+    pub ticks: u64,
+    /// Each earlier value of `ticks`, with the value that `acked` had before that time passed.
+    pub acked_until: Vec<(u64, u64)>,
     pub next_key: u32,
     pub verifications: Vec<Verification>,
     pub violation: Option<Violation>,
@@ -117,6 +121,8 @@ impl World {
             nodes: built,
             committed: Vec::new(),
             acked: 0,
+            ticks: 0,
+            acked_until: Vec::new(),
             next_key: 0,
             verifications: Vec::new(),
             violation: None,

@@ -138,7 +138,7 @@ async fn verify_for_own_target(app: &App, server: &Server, token: &str) -> Answe
         organization_id: Some(server.tenant.org),
         ..VerifyToken::default()
     };
-    verdict_on(app, Client::Organization(server.tenant.org), &question).await
+    Ok(verdict_on(app, Client::Organization(server.tenant.org), &question).await?.verdict)
 }
 
 /// Returns the members of RFC 7662, section 2.2, and our own.

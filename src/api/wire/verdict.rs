@@ -40,6 +40,11 @@ pub struct VerifyToken {
     /// The organisation whose tokens are valid. By default, those of every organisation are.
     #[schema(value_type = Option<schema::OrganizationId>)]
     pub organization_id: Option<OrgId>,
+    /// The seconds for which a node that has lost its lease can still answer from the state that it
+    /// knows. Such a result has `stale_seconds`, and can miss a revocation. By default, the node
+    /// answers 503 instead.
+    #[schema(value_type = Option<schema::StalenessSeconds>)]
+    pub max_staleness: Option<u64>,
 }
 
 impl FromFields for VerifyToken {
@@ -49,8 +54,20 @@ impl FromFields for VerifyToken {
         let target_service = fields.optional("target_service", target_service);
         let environment = fields.optional("environment", environment);
         let organization_id = fields.optional("organization_id", rules::parsed(AN_ORGANIZATION_ID));
-        Some(Self { token: token?, required_scope, target_service, environment, organization_id })
+        let max_staleness = fields.optional("max_staleness", staleness);
+        Some(Self {
+            token: token?,
+            required_scope,
+            target_service,
+            environment,
+            organization_id,
+            max_staleness,
+        })
     }
+}
+
+fn staleness(value: Value) -> Checked<u64> {
+    rules::integer(0..=limits::STALENESS_MAX_S, "seconds")(value)
 }
 
 impl VerifyToken {
@@ -87,6 +104,9 @@ pub struct VerifyBatch {
     /// Scopes that every token must cover, in addition to its own conditions.
     #[schema(value_type = Option<schema::RequiredScopes>)]
     pub required_scope: Option<Vec<String>>,
+    /// The `max_staleness` of every token. If a token has its own, the smaller value counts.
+    #[schema(value_type = Option<schema::StalenessSeconds>)]
+    pub max_staleness: Option<u64>,
 }
 
 impl FromFields for VerifyBatch {
@@ -94,7 +114,8 @@ impl FromFields for VerifyBatch {
         let items = rules::array(1..=limits::VERIFY_BATCH_MAX, batch_item);
         let tokens = fields.required("tokens", items);
         let required_scope = fields.optional("required_scope", scopes(0));
-        Some(Self { tokens: tokens?, required_scope })
+        let max_staleness = fields.optional("max_staleness", staleness);
+        Some(Self { tokens: tokens?, required_scope, max_staleness })
     }
 }
 
@@ -110,12 +131,14 @@ fn batch_item(value: Value) -> Checked<VerifyToken> {
 }
 
 impl VerifyBatch {
-    /// Returns the requests in order, each with the scopes that all tokens must cover.
+    /// Returns the requests in order, each with the conditions of the whole batch.
     pub fn into_requests(self) -> Vec<VerifyToken> {
         let common = self.required_scope.unwrap_or_default();
         let mut requests = self.tokens;
         for request in &mut requests {
             request.required_scope.get_or_insert_default().extend_from_slice(&common);
+            request.max_staleness =
+                request.max_staleness.into_iter().chain(self.max_staleness).min();
         }
         requests
     }
@@ -175,6 +198,11 @@ pub struct ValidToken {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub delegation: Option<Delegation>,
+    /// Present only if the node had no lease and the request has `max_staleness`. The result can
+    /// ignore the changes of this many seconds before the request, revocations included.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<schema::StalenessSeconds>)]
+    pub stale_seconds: Option<u64>,
 }
 
 /// The chain of tokens from which a token derives. If one of them is revoked, the token is not valid.
@@ -208,6 +236,23 @@ pub struct InvalidToken {
     pub valid: bool,
     /// The first reason that applies.
     pub reason: schema::Reason,
+    /// Present only if the node had no lease and the request has `max_staleness`. The result can
+    /// ignore the changes of this many seconds before the request, revocations included.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<schema::StalenessSeconds>)]
+    pub stale_seconds: Option<u64>,
+}
+
+impl VerdictBody {
+    /// Sets the seconds since the last lease of the node ended.
+    #[must_use]
+    pub fn with_staleness(mut self, stale_s: Option<u64>) -> Self {
+        match &mut self {
+            Self::Valid(valid) => valid.stale_seconds = stale_s,
+            Self::Invalid(invalid) => invalid.stale_seconds = stale_s,
+        }
+        self
+    }
 }
 
 impl From<Verdict> for VerdictBody {
@@ -223,7 +268,7 @@ impl From<Verdict> for VerdictBody {
 
 impl From<Reason> for InvalidToken {
     fn from(reason: Reason) -> Self {
-        Self { valid: false, reason: schema::Reason(reason.as_str()) }
+        Self { valid: false, reason: schema::Reason(reason.as_str()), stale_seconds: None }
     }
 }
 
@@ -248,6 +293,7 @@ impl From<Valid> for ValidToken {
             subject: lineage.filter(|_| act.is_some()).map(Lineage::subject),
             act,
             delegation: lineage.and_then(Delegation::of),
+            stale_seconds: None,
         }
     }
 }

@@ -185,9 +185,9 @@ fn a_token_of_an_unknown_agent_is_not_valid() {
 }
 
 #[test]
-fn a_token_expires_by_the_later_of_wall_clock_and_log_time() {
+fn a_token_expires_by_the_later_of_cluster_time_and_log_time() {
     let end_ms = EXPIRES_AT_S * 1_000;
-    for (wall_ms, log_ms, is_valid) in [
+    for (now_ms, log_ms, is_valid) in [
         (end_ms - 1, 0, true),
         (0, end_ms - 1, true),
         (end_ms - 1, end_ms - 1, true),
@@ -199,8 +199,8 @@ fn a_token_expires_by_the_later_of_wall_clock_and_log_time() {
         let (mut state, token) = state_with_token(&claims());
         state.clock = log_ms;
         let view = View { index: 1, state };
-        let verdict = decide(&view, ISSUER, wall_ms, &plain(&token));
-        assert_fits(verdict, is_valid, Reason::Expired, &(wall_ms, log_ms));
+        let verdict = decide(&view, ISSUER, now_ms, &plain(&token));
+        assert_fits(verdict, is_valid, Reason::Expired, &(now_ms, log_ms));
     }
 }
 

@@ -23,6 +23,9 @@ use crate::history::{Answer, Credential, Event, Outcome, Span, Target};
 /// Violations of one rule that are described. All are counted.
 const DESCRIBED_MAX: u64 = 5;
 
+/// The label of the checked stale answers in the report.
+pub const STALE_ANSWERS: &str = "stale answers";
+
 /// The rules that a history can violate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
@@ -31,6 +34,8 @@ pub enum Rule {
     /// Valid, although this node had called the credential dead, or another node more than a lease
     /// earlier.
     ValidAfterDead,
+    /// A stale answer that is older than it says, or than its request accepts.
+    TooStale,
     /// Dead before any revoke was sent that could cover the credential, or refused as never issued.
     LiveRefused,
     /// An acknowledged write is missing at the end.
@@ -57,9 +62,10 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule with the name of its violation in the report.
-    pub const NAMES: [(Self, &'static str); 13] = [
+    pub const NAMES: [(Self, &'static str); 14] = [
         (Self::ValidAfterRevoke, "valid after an acknowledged revoke"),
         (Self::ValidAfterDead, "valid again after revoked or expired"),
+        (Self::TooStale, "a stale answer older than stated or accepted"),
         (Self::LiveRefused, "a live credential reported revoked or unknown"),
         (Self::WriteLost, "an acknowledged write lost"),
         (Self::NotChecked, "not checked at the end"),
@@ -178,6 +184,7 @@ pub fn check(history: &[Event]) -> Verdict {
     verdict.certainly_dead = known.values().filter(|one| one.certain < u64::MAX).count() as u64;
     first_pass(history, &mut known);
     second_pass(history, &known, lease_ns, &mut verdict);
+    check_stale_answers(history, &known, &mut verdict);
     final_state::check(history, &mut known, &revokes, &mut verdict);
     chains::check(history, &mut verdict);
     promises::check(history, &mut verdict);
@@ -345,6 +352,44 @@ fn second_pass(
             }
             Answer::Wrong => verdict.violation(Rule::LiveRefused, || what().to_string()),
             Answer::Dead | Answer::Refused | Answer::Missing => {}
+        }
+    }
+}
+
+/// Checks that each stale answer was accepted by its request, and knows every revoke that is older
+/// than the answer says.
+fn check_stale_answers(history: &[Event], known: &HashMap<u32, Issued>, verdict: &mut Verdict) {
+    for event in history {
+        let &Event::VerifiedStale {
+            node,
+            span,
+            credential: number,
+            said,
+            max_staleness_s,
+            stale_s,
+        } = event
+        else {
+            continue;
+        };
+        let Some(known) = known.get(&number) else {
+            verdict.violation(Rule::UnexpectedAnswer, || format!("unknown credential {number}"));
+            continue;
+        };
+        let said = u8::try_from(said).map_or(Answer::Wrong, Answer::from_letter);
+        let what = || {
+            let answer = Described { node, span, number, known, said };
+            format!("{answer}; stale for {stale_s} s of at most {max_staleness_s}")
+        };
+        verdict.count(STALE_ANSWERS);
+        let is_valid = said == Answer::Valid;
+        if is_valid && known.certain < span.from {
+            verdict.count("stale answers that missed a revoke");
+        }
+        let must_know = known.certain.saturating_add(stale_s.saturating_mul(1_000_000_000));
+        if stale_s > max_staleness_s || is_valid && must_know < span.from {
+            verdict.violation(Rule::TooStale, what);
+        } else if said == Answer::Wrong || said == Answer::Dead && span.to < known.possible {
+            verdict.violation(Rule::LiveRefused, what);
         }
     }
 }

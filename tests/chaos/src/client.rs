@@ -263,6 +263,29 @@ impl Api {
         (said, wrong.map(|at| format!("{path}: {}", results[at])))
     }
 
+    /// Verifies a token with `max_staleness`. Also returns the `stale_seconds` of the answer, and an
+    /// answer outside the contract.
+    pub async fn verify_stale(
+        &self,
+        node: SocketAddr,
+        token: &str,
+        max_staleness_s: u64,
+    ) -> (Answer, Option<u64>, Option<String>) {
+        let body = json!({"token": token, "max_staleness": max_staleness_s});
+        let request = self.client.post(format!("http://{node}/v1/tokens/verify")).json(&body);
+        let Ok(answer) = request.timeout(READ_MAX).send().await else {
+            return (Answer::Missing, None, None);
+        };
+        match (answer.status(), answer.json::<Value>().await) {
+            (StatusCode::OK, Ok(result)) => {
+                (token_answer(&result), result["stale_seconds"].as_u64(), None)
+            }
+            (StatusCode::OK, Err(_)) => (Answer::Missing, None, None),
+            (StatusCode::SERVICE_UNAVAILABLE, _) => (Answer::Refused, None, None),
+            (status, _) => (Answer::Missing, None, Some(format!("max_staleness: {status}"))),
+        }
+    }
+
     /// Verifies an API key by using it.
     pub async fn verify_key(&self, node: SocketAddr, key: &str) -> (Answer, Option<String>) {
         let Some((status, body)) = self.read(key, node, "/v1/agents?limit=1").await else {

@@ -3,7 +3,7 @@
 
 use crate::{
     checker::{
-        Verdict,
+        STALE_ANSWERS, Verdict,
         promises::{PLANS, THROTTLES},
     },
     fault::Kind,
@@ -42,6 +42,10 @@ pub fn gaps(verdict: &Verdict) -> Vec<String> {
     }
     let missing = Kind::all().filter(|kind| !verdict.faults.contains_key(kind.name()));
     if verdict.every_kind {
+        // With skewed clocks, a node is always cut off for longer than a lease.
+        if !verdict.promises.contains_key(STALE_ANSWERS) {
+            gaps.push("No node gave a stale answer.".into());
+        }
         gaps.extend(missing.map(|kind| format!("No fault of the kind {}.", kind.name())));
     }
     gaps
@@ -63,7 +67,7 @@ mod tests {
             lasted_ns: 10_000_000_000,
             every_kind: true,
             faults: Kind::all().map(|kind| (kind.name().into(), 1)).collect(),
-            promises: PROMISES.into(),
+            promises: PROMISES.into_iter().chain([(STALE_ANSWERS, 1)]).collect(),
             ..Verdict::default()
         }
     }
@@ -87,6 +91,9 @@ mod tests {
             verdict.promises.insert(promise, least - 1);
             assert_eq!(gaps(&verdict).len(), 1, "{promise}");
         }
+        let mut fresh = sufficient();
+        fresh.promises.remove(STALE_ANSWERS);
+        assert_eq!(gaps(&fresh).len(), 1);
         let mut idle = sufficient();
         (idle.verified.done, idle.certainly_dead) = (999, 0);
         assert_eq!(gaps(&idle).len(), 2);

@@ -162,6 +162,16 @@ pub enum Event {
         credentials: Vec<u32>,
         said: String,
     },
+    /// An answer with `stale_seconds` to a verification with `max_staleness`, both in seconds. Answers
+    /// without `stale_seconds` are recorded as [`Event::Verified`].
+    VerifiedStale {
+        node: u64,
+        span: Span,
+        credential: u32,
+        said: char,
+        max_staleness_s: u64,
+        stale_s: u64,
+    },
     /// One of several creations with idempotency key `key`. `made` names the created thing in the
     /// answer.
     IdempotentRequest {

@@ -126,7 +126,7 @@ fn an_answer_counts_once_and_for_its_own_request_and_boot() {
     assert_eq!(holder.granted(at(20), &foreign), GrantResult::Unmatched);
     assert_eq!(holder.granted(at(20), &grant(99, 0)), GrantResult::Unmatched);
     assert!(!holder.gate().usable(at(20)));
-    holder.refused(second);
+    holder.refused(second, Reason::NoQuorum);
     assert_eq!(holder.granted(at(20), &grant(second, 0)), GrantResult::Unmatched, "refused before");
     assert_eq!(holder.granted(at(20), &grant(first, 0)), GrantResult::Usable);
     assert_eq!(holder.granted(at(21), &grant(first, 0)), GrantResult::Unmatched, "answered before");
@@ -187,4 +187,21 @@ fn an_expired_lease_is_not_revived_by_the_view_catching_up() {
     assert_eq!(holder.granted(at(10), &grant(nonce, 2)), GrantResult::Waits { until: 2 });
     holder.published(2, false);
     assert!(holder.gate().usable(at(999)) && !holder.gate().usable(at(1_000)));
+}
+
+#[test]
+fn a_rejected_node_gives_no_stale_answer_until_a_later_request_is_granted() {
+    for reason in [Reason::Diverged, Reason::NotMember] {
+        let mut holder = holder();
+        let gate = holder.gate();
+        let [first, late, rejected, failed, last] = [1, 2, 3, 4, 5].map(|ms| ask(&mut holder, ms));
+        holder.granted(at(10), &grant(first, 0));
+        assert!(gate.staleness(at(5_000)).is_some());
+        holder.refused(rejected, reason);
+        holder.granted(at(10), &grant(late, 0));
+        holder.refused(failed, Reason::NoQuorum);
+        assert_eq!(gate.staleness(at(5_000)), None, "{reason}");
+        holder.granted(at(10), &grant(last, 0));
+        assert!(gate.staleness(at(5_000)).is_some());
+    }
 }

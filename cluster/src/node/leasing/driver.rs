@@ -310,7 +310,7 @@ impl<M: Machine> Driver<M> {
                          join"
                     );
                 }
-                self.holder.refused(nonce);
+                self.holder.refused(nonce, reason);
                 true
             }
             None => {

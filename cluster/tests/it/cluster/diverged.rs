@@ -47,6 +47,7 @@ async fn a_diverged_node_gets_no_lease_and_the_others_continue() {
         assert_eq!(cluster.verify(3), None, "a diverged node must not serve");
     }
     assert_eq!(cluster.handle(1).status().lease_refused, None);
+    assert_eq!(cluster.handle(3).staleness(), None, "nor must it give stale answers");
     // A new node replaces the diverged one.
     cluster.handle(1).remove_member(3, DEADLINE).await.expect("removes");
     cluster.join(4, |_| {}).await.expect("joins");

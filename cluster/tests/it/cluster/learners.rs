@@ -43,6 +43,7 @@ async fn a_learner_serves_verifications_and_never_from_a_view_before_a_revoke() 
     assert!(matches!(got, Err(MemberError::Refused(_))), "{got:?}");
     cluster.handle(2).remove_member(4, DEADLINE).await.expect("removes");
     until("the lease expires", || cluster.verify(4).is_none()).await;
+    until("no stale answers either", || cluster.handle(4).staleness().is_none()).await;
     cluster.stop_all().await;
 }
 
@@ -66,6 +67,7 @@ async fn learners_do_not_count_towards_the_quorum() {
     assert!(got.is_err(), "{got:?}");
     for id in [leader, 4, 5] {
         until("the leases expire without a quorum", || cluster.verify(id).is_none()).await;
+        assert!(cluster.handle(id).staleness().is_some(), "node {id} can give stale answers");
     }
     cluster.links.heal();
     cluster.stop_all().await;

@@ -291,3 +291,28 @@ fn a_token_is_dead_once_one_from_which_it_derives_is() {
     let verdict = check(&wrong(said(Answer::Dead, 201, 202)));
     assert!(!verdict.violations.contains_key(&Rule::LiveRefused));
 }
+
+#[test]
+fn a_stale_answer_must_know_every_revoke_that_is_older_than_it_says() {
+    // The revoke was sent at 100 ms, and answered at 200 ms. The requests accept five seconds.
+    for (sent_ms, said, stale_s, broken) in [
+        (2_200, Answer::Valid, 2, &[][..]),
+        (2_201, Answer::Valid, 2, &[Rule::TooStale]),
+        (9_000, Answer::Dead, 5, &[]),
+        (9_000, Answer::Dead, 6, &[Rule::TooStale]),
+        (50, Answer::Dead, 1, &[Rule::LiveRefused]),
+        (9_000, Answer::Wrong, 1, &[Rule::LiveRefused]),
+    ] {
+        let (span, said) = (span(sent_ms, sent_ms + 1), said.letter());
+        let stale = Event::VerifiedStale {
+            node: 2,
+            span,
+            credential: 0,
+            said,
+            max_staleness_s: 5,
+            stale_s,
+        };
+        let events = vec![revoked(100, 200, Outcome::Done, TOKEN), stale];
+        expect(&ended(events, Answer::Dead, Status::Active), broken);
+    }
+}
