@@ -115,7 +115,7 @@ impl Server {
         let transport = Transport {
             limiter: connection_limiter(&config.server),
             tls: Tls::start(&config.tls)?,
-            proxies: TrustedProxies::new(config.server.trusted_proxies.0.clone()),
+            proxies: TrustedProxies::new(&config.server),
         };
         let (listener, address) = listen(config.listen, "listen", transport)?;
         // A joining node receives the key file with its vote, unless it has the file already.

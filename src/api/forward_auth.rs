@@ -21,6 +21,7 @@ use super::{
     app::App,
     catch_up::find,
     client::Client,
+    fields::shortened,
     problem::{Code, Extension, Problem},
     query::{self, FromQuery, Parameters, Query},
     reply::Answer,
@@ -121,7 +122,7 @@ impl FromQuery for Conditions {
     responses(
         (status = 200, description = "The request can pass."),
         (status = 401, description = "There is no token, or it is not valid for this service."),
-        (status = 403, description = "The token lacks a scope."),
+        (status = 403, description = "The token lacks a scope, or a header imitates `X-AuthRAI-*`."),
     ),
     security(()),
 )]
@@ -163,6 +164,7 @@ async fn decide(
     conditions: Conditions,
     headers: &HeaderMap,
 ) -> Answer<Response> {
+    refuse_lookalikes(headers)?;
     // The other headers are those of the client, for the service, and mean nothing here.
     let client = Client::anonymous(extensions);
     let resource = match &conditions.resource {
@@ -211,6 +213,27 @@ async fn decide(
     };
     let staleness = stale_s.map(|seconds| [(STALE_SECONDS.clone(), seconds)]);
     Ok((staleness, answer).into_response())
+}
+
+/// Refuses a request with a header that a service can mistake for one of `X-AuthRAI-*`.
+///
+/// A proxy removes or replaces only the headers with that spelling. But CGI (RFC 3875, section 4.1.18),
+/// WSGI and their relatives turn `-` into `_`, and some do so with every other punctuation mark. For
+/// them, `X_AuthRAI_Scope` of a client is the same header as `X-AuthRAI-Scope`.
+fn refuse_lookalikes(headers: &HeaderMap) -> Answer<()> {
+    let is_mark = |c: char| !c.is_ascii_alphanumeric();
+    let is_lookalike = |name: &&str| {
+        name.split(is_mark).take(2).eq(["x", "authrai"])
+            && name.contains(|c| is_mark(c) && c != '-')
+    };
+    let Some(name) = headers.keys().map(HeaderName::as_str).find(is_lookalike) else {
+        return Ok(());
+    };
+    Err(Code::FORBIDDEN.problem(format!(
+        "The service could mistake the header {} for one of the X-AuthRAI-* headers, which only the \
+         proxy sets. Send the request without it.",
+        shortened(name)
+    )))
 }
 
 /// Returns the resource with this URL or id.

@@ -19,7 +19,8 @@ pub use layers::{Flag, Profile, Resolved, Sources};
 pub use plans::{OfferedPlan, OfferedPlans, PlanName};
 pub use schema::*;
 pub use setting::{
-    DnsServers, LogFormat, LogLevel, Networks, PublicUrl, RetrySchedule, RootIssuer, Setting,
+    DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, PublicUrl, RetrySchedule,
+    RootIssuer, Setting,
 };
 pub use show::{as_json, as_toml, reference};
 

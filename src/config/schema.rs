@@ -11,7 +11,8 @@ use super::{
     key::{Initial, Key, Values, settings},
     plans::{OfferedPlans, PlanName},
     setting::{
-        DnsServers, LogFormat, LogLevel, Networks, PublicUrl, RetrySchedule, RootIssuer, Setting,
+        DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, PublicUrl, RetrySchedule,
+        RootIssuer, Setting,
     },
 };
 
@@ -212,8 +213,12 @@ settings! {
 
             /// The networks of the reverse proxies in front of this node, separated by commas, such as
             /// `10.0.0.0/8,192.0.2.7`. Limits on clients then apply to the addresses that these
-            /// proxies state in `Forwarded` or `X-Forwarded-For`. Nobody else can state an address.
+            /// proxies state in `server.forwarded_header`. Nobody else can state an address.
             trusted_proxies: Networks = "";
+
+            /// The header to which every trusted proxy appends the address of its client. The node
+            /// ignores the other one, because proxies pass it on as a client has sent it.
+            forwarded_header: ForwardedHeader = "x-forwarded-for";
         }
 
         /// The DNS, which proves the ownership of domains.

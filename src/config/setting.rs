@@ -190,6 +190,25 @@ impl Setting for Networks {
     }
 }
 
+/// The header in which reverse proxies name their clients.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ForwardedHeader {
+    /// The list of addresses that most proxies write.
+    #[default]
+    XForwardedFor,
+    /// The header of RFC 7239.
+    Forwarded,
+}
+
+impl Setting for ForwardedHeader {
+    const EXPECTED: &'static str = "`x-forwarded-for` or `forwarded`";
+
+    fn parse(text: &str) -> Option<Self> {
+        serde_json::from_value(text.to_ascii_lowercase().into()).ok()
+    }
+}
+
 /// The URL of the API, without a slash at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublicUrl(String);

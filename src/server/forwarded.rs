@@ -1,85 +1,88 @@
-//! The addresses of clients behind reverse proxies, from `Forwarded` (RFC 7239) or
-//! `X-Forwarded-For`.
+//! The addresses of clients behind reverse proxies, from `X-Forwarded-For` or `Forwarded` (RFC 7239).
 //!
-//! Anyone can send these headers, so only those of a configured proxy count. Each proxy appends the
-//! address of its own client, so the last address that is not that of a proxy is the client. Most
-//! proxies set one of the headers and pass the other one on as the client sent it. So if the headers
-//! contradict each other, neither counts.
+//! Anyone can send these headers, so only those of a configured proxy count. A proxy sets one of them
+//! and passes the other on as the client sent it, so only the configured header is read. Each proxy
+//! appends the address of its own client to whatever it has received. Therefore the header is read from
+//! its end, up to the first address that is not that of a proxy, and nothing before it has an effect.
 
 use std::net::{IpAddr, SocketAddr};
 
 use axum::http::{HeaderMap, header};
 use ipnet::IpNet;
 
-const X_FORWARDED_FOR: &str = "x-forwarded-for";
+use crate::config::{self, ForwardedHeader};
 
-/// The networks of the reverse proxies that an operator trusts.
+/// The reverse proxies that an operator trusts.
 #[derive(Debug, Clone, Default)]
-pub struct TrustedProxies(Vec<IpNet>);
+pub struct TrustedProxies {
+    networks: Vec<IpNet>,
+    header: ForwardedHeader,
+}
 
 impl TrustedProxies {
-    /// Trusts the proxies in these networks.
-    pub fn new(networks: Vec<IpNet>) -> Self {
-        Self(networks)
+    /// Trusts the proxies that the configuration names.
+    pub fn new(config: &config::Server) -> Self {
+        Self { networks: config.trusted_proxies.0.clone(), header: config.forwarded_header }
     }
 
     /// Returns the address of the client that sent a request over a connection from `peer`. The port
-    /// is that of the connection.
+    /// is that of the connection. A hop without an address, such as `unknown`, ends the search at the
+    /// proxy that recorded it.
     pub fn client(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
-        if self.0.is_empty() || !self.trusts(peer.ip()) {
+        if !self.trusts(peer.ip()) {
             return peer;
         }
-        let forwarded = hops(headers, header::FORWARDED.as_str());
-        let x_forwarded = hops(headers, X_FORWARDED_FOR);
-        let client = match (forwarded.is_empty(), x_forwarded.is_empty()) {
-            (true, _) => self.last_client(peer.ip(), &x_forwarded),
-            (false, true) => self.last_client(peer.ip(), &forwarded),
-            (false, false) => {
-                let client = self.last_client(peer.ip(), &forwarded);
-                if client == self.last_client(peer.ip(), &x_forwarded) { client } else { peer.ip() }
-            }
+        let (values, read): (_, fn(&[u8]) -> Option<IpAddr>) = match self.header {
+            ForwardedHeader::XForwardedFor => (headers.get_all("x-forwarded-for"), address),
+            ForwardedHeader::Forwarded => (headers.get_all(header::FORWARDED), node),
         };
+        let hops = values.iter().rev().flat_map(|value| from_the_end(value.as_bytes(), b','));
+        let mut client = peer.ip();
+        for hop in hops.map_while(read) {
+            client = hop;
+            if !self.trusts(client) {
+                break;
+            }
+        }
         SocketAddr::new(client, peer.port())
     }
 
     fn trusts(&self, address: IpAddr) -> bool {
-        let address = address.to_canonical();
-        self.0.iter().any(|network| network.contains(&address))
-    }
-
-    /// Follows the hops back from `peer` to the first address that is not that of a trusted proxy. A
-    /// hop without an address, such as `unknown`, ends the search at the proxy that recorded it.
-    fn last_client(&self, peer: IpAddr, hops: &[Option<IpAddr>]) -> IpAddr {
-        let mut client = peer;
-        for hop in hops.iter().rev() {
-            match hop {
-                Some(address) if self.trusts(client) => client = *address,
-                _ => break,
-            }
-        }
-        client
+        self.networks.iter().any(|network| network.contains(&address.to_canonical()))
     }
 }
 
-/// Returns the addresses in all headers of this name, in order.
-fn hops(headers: &HeaderMap, name: &str) -> Vec<Option<IpAddr>> {
-    let values = headers.get_all(name).into_iter();
-    let hops = values.flat_map(|value| value.to_str().unwrap_or("?").split(','));
-    let address = if name == X_FORWARDED_FOR { address } else { node };
-    hops.map(|hop| address(hop.trim())).collect()
+/// Returns the parts of `text`, the last one first. A separator in a quoted string does not count
+/// (RFC 9110, section 5.6.4): a proxy can quote text of the client, such as its `Host`.
+fn from_the_end(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
+    let mut rest = Some(text);
+    std::iter::from_fn(move || {
+        let text = rest.take()?;
+        let mut is_quoted = false;
+        for (at, byte) in text.iter().enumerate().rev() {
+            let backslashes = || text[..at].iter().rev().take_while(|it| **it == b'\\').count();
+            if *byte == b'"' && backslashes().is_multiple_of(2) {
+                is_quoted = !is_quoted;
+            } else if *byte == separator && !is_quoted {
+                rest = Some(&text[..at]);
+                return Some(text[at + 1..].trim_ascii());
+            }
+        }
+        Some(text.trim_ascii())
+    })
 }
 
 /// Returns the address in the `for` parameter of a forwarded element (RFC 7239, section 4).
-fn node(element: &str) -> Option<IpAddr> {
-    let node = element.split(';').find_map(|pair| {
-        let (name, value) = pair.trim().split_once('=')?;
-        name.eq_ignore_ascii_case("for").then_some(value)
-    })?;
-    address(node.trim_matches('"'))
+fn node(element: &[u8]) -> Option<IpAddr> {
+    from_the_end(element, b';').find_map(|pair| {
+        let (name, value) = pair.split_at_checked("for=".len())?;
+        name.eq_ignore_ascii_case(b"for=").then(|| address(value))
+    })?
 }
 
 /// Reads an address with or without a port. IPv6 addresses with a port are in brackets.
-fn address(text: &str) -> Option<IpAddr> {
+fn address(bytes: &[u8]) -> Option<IpAddr> {
+    let text = str::from_utf8(bytes).ok()?.trim_matches('"');
     let bare = text.strip_prefix('[').and_then(|rest| rest.split_once(']')).map(|(ip, _)| ip);
     let address = match bare {
         Some(ip) => ip.parse().ok(),
@@ -90,42 +93,72 @@ fn address(text: &str) -> Option<IpAddr> {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::HeaderValue;
+
     use super::*;
 
-    fn client(peer: &str, sent: &[(&'static str, &str)]) -> String {
+    const X: &str = "x-forwarded-for";
+    const F: &str = "forwarded";
+
+    fn client(header: ForwardedHeader, peer: &str, sent: &[(&'static str, &str)]) -> String {
         let networks = ["10.0.0.0/8", "2001:db8::/32"].map(|network| network.parse().unwrap());
         let mut headers = HeaderMap::new();
         for (name, value) in sent {
-            headers.append(*name, value.parse().unwrap());
+            headers.append(*name, HeaderValue::from_bytes(value.as_bytes()).unwrap());
         }
         let peer = SocketAddr::new(peer.parse().unwrap(), 1);
-        TrustedProxies::new(networks.into()).client(peer, &headers).ip().to_string()
+        let proxies = TrustedProxies { networks: networks.into(), header };
+        proxies.client(peer, &headers).ip().to_string()
     }
 
     #[test]
     fn only_trusted_proxies_can_name_the_client() {
-        const X: &str = X_FORWARDED_FOR;
-        const F: &str = "forwarded";
         for (peer, sent, expected) in [
             ("192.0.2.1", &[(X, "198.51.100.9")][..], "192.0.2.1"),
             ("10.0.0.1", &[], "10.0.0.1"),
             ("10.0.0.1", &[(X, "198.51.100.9")], "198.51.100.9"),
             ("::ffff:10.0.0.1", &[(X, "198.51.100.9")], "198.51.100.9"),
-            // The client invents the first address.
-            ("10.0.0.1", &[(X, "10.9.9.9, 198.51.100.9")], "198.51.100.9"),
             ("10.0.0.1", &[(X, "198.51.100.9, 10.0.0.2")], "198.51.100.9"),
             ("10.0.0.1", &[(X, "198.51.100.9"), (X, "10.0.0.2")], "198.51.100.9"),
             ("10.0.0.1", &[(X, "10.0.0.3, 10.0.0.2")], "10.0.0.3"),
             ("10.0.0.1", &[(X, "198.51.100.9, unknown")], "10.0.0.1"),
             ("10.0.0.1", &[(X, "198.51.100.9:4711")], "198.51.100.9"),
-            ("10.0.0.1", &[(F, "for=198.51.100.9;proto=https")], "198.51.100.9"),
-            ("10.0.0.1", &[(F, "proto=https; For=\"[2001:db9::7]:4711\"")], "2001:db9::7"),
-            ("10.0.0.1", &[(F, "for=198.51.100.9, for=_hidden")], "10.0.0.1"),
-            ("10.0.0.1", &[(F, "for=198.51.100.9"), (X, "198.51.100.9")], "198.51.100.9"),
-            // The proxy sets one header and passes the invented other one on.
-            ("10.0.0.1", &[(F, "for=203.0.113.5"), (X, "198.51.100.9")], "10.0.0.1"),
         ] {
-            assert_eq!(client(peer, sent), expected, "{peer} {sent:?}");
+            assert_eq!(client(ForwardedHeader::XForwardedFor, peer, sent), expected, "{sent:?}");
+        }
+    }
+
+    #[test]
+    fn the_elements_of_forwarded_can_have_other_parameters() {
+        for (sent, expected) in [
+            ("for=198.51.100.9;proto=https", "198.51.100.9"),
+            ("proto=https; For=\"[2001:db9::7]:4711\"", "2001:db9::7"),
+            ("for=198.51.100.9, for=_hidden", "10.0.0.1"),
+            (r#"for=198.51.100.9;host="a,for=203.0.113.5;b""#, "198.51.100.9"),
+            (r#"for=198.51.100.9;host="é\";for=203.0.113.5;\\""#, "198.51.100.9"),
+        ] {
+            assert_eq!(client(ForwardedHeader::Forwarded, "10.0.0.1", &[(F, sent)]), expected);
+        }
+    }
+
+    #[test]
+    fn nothing_that_a_client_sends_changes_its_address() {
+        for (header, name, other, appended) in [
+            (ForwardedHeader::XForwardedFor, X, F, "198.51.100.9"),
+            (ForwardedHeader::Forwarded, F, X, "for=198.51.100.9"),
+        ] {
+            for invented in
+                ["", "é", "\"", "for=\"\\", "10.9.9.9", "203.0.113.5", "for=203.0.113.5"]
+            {
+                let joined = format!("{invented}, {appended}");
+                for sent in [
+                    &[(name, joined.as_str())][..],
+                    &[(name, invented), (name, appended)],
+                    &[(other, invented), (name, appended)],
+                ] {
+                    assert_eq!(client(header, "10.0.0.1", sent), "198.51.100.9", "{sent:?}");
+                }
+            }
         }
     }
 }

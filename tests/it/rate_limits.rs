@@ -200,7 +200,10 @@ async fn only_a_trusted_proxy_can_name_the_addresses_that_are_limited() {
             let node = node.api.with_key(None);
             requests.spawn(async move {
                 let address = format!("198.51.100.{client}");
-                let headers = [("x-forwarded-for", address.as_str())];
+                // The proxy has appended the address to what the client sent.
+                let appended = format!("é, {address}");
+                let headers =
+                    [("x-forwarded-for", appended.as_str()), ("forwarded", "for=203.0.113.5")];
                 let body = json!({"token": "rai_live_x"});
                 node.send_with(Method::POST, "/v1/tokens/verify", Some(&body), &headers).await
             });

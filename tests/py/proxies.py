@@ -7,7 +7,9 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
 import requests
+import yaml
 
 from conftest import TIMEOUT_S, free_port
 
@@ -16,20 +18,19 @@ SERVERS = Path(os.environ["SERVERS"])
 
 
 @contextlib.contextmanager
-def running(command, address, folder):
-    """Runs a server, and returns its URL."""
+def running(command, address, folder, not_yet=None):
+    """Runs a server, and returns its URL once it answers with another status than `not_yet`."""
     url = f"http://{address}"
     with (folder / "log").open("w") as log:
         process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, "HOME": str(folder)})
     deadline = time.monotonic() + TIMEOUT_S
     try:
         while True:
-            try:
-                requests.get(url, timeout=TIMEOUT_S)
-                break
-            except requests.ConnectionError:
-                assert process.poll() is None and time.monotonic() < deadline, (folder / "log").read_text()
-                time.sleep(0.05)
+            with contextlib.suppress(requests.ConnectionError):
+                if requests.get(url, timeout=TIMEOUT_S).status_code != not_yet:
+                    break
+            assert process.poll() is None and time.monotonic() < deadline, (folder / "log").read_text()
+            time.sleep(0.05)
         yield url
     finally:
         process.terminate()
@@ -66,3 +67,18 @@ def caddy(folder, authrai, service, resource):
     config = config.replace("reports.example.com {", f"http://{address} {{")
     (folder / "Caddyfile").write_text("{\n admin off\n}\n" + config)
     return running([SERVERS / "usr/bin/caddy", "run", "--config", folder / "Caddyfile"], address, folder)
+
+
+def traefik(folder, authrai, service, resource):
+    """Runs Traefik with the middleware of the page."""
+    program = SERVERS / "traefik/bin/traefik"
+    if not program.exists():
+        pytest.skip(f"{program} is missing: scripts/test installs it from conda-forge if micromamba is in the path")
+    address = f"127.0.0.1:{free_port()}"
+    config = yaml.safe_load(configuration("yaml", authrai, service, resource))["http"]
+    config["routers"] = {"all": {"rule": "PathPrefix(`/`)", "middlewares": ["authrai"], "service": "reports"}}
+    config["services"] = {"reports": {"loadBalancer": {"servers": [{"url": f"http://{service}"}]}}}
+    (folder / "routes.yaml").write_text(yaml.safe_dump({"http": config}))
+    flags = [f"--entryPoints.web.address={address}", f"--providers.file.filename={folder}/routes.yaml"]
+    # Traefik listens before it has read its routes.
+    return running([program, "--global.checkNewVersion=false", *flags], address, folder, not_yet=404)

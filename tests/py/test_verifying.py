@@ -1,11 +1,13 @@
 """Runs the examples of docs/verifying.md and docs/proxies.md: offline checks, and real proxies in front of a real service."""
 
 import http.server
+import json
 import os
 import re
 import subprocess
 import sys
 import threading
+import wsgiref.simple_server
 from pathlib import Path
 
 import jwt
@@ -14,7 +16,7 @@ import requests
 
 from conftest import TIMEOUT_S, free_port, run_shell
 from proxies import PAGE as PROXIES
-from proxies import caddy, nginx
+from proxies import caddy, nginx, traefik
 
 PAGE = (Path(__file__).parents[2] / "docs" / "verifying.md").read_text()
 SERVICE = "https://reports.example.com"
@@ -54,7 +56,7 @@ def service():
     server.shutdown()
 
 
-@pytest.mark.parametrize("proxy", [nginx, caddy])
+@pytest.mark.parametrize("proxy", [nginx, caddy, traefik])
 def test_a_proxy_passes_only_requests_with_a_suitable_token(proxy, node, resource, service, tmp_path):
     agent = node.agent()
     def headers(**fields):
@@ -80,22 +82,55 @@ def test_a_proxy_passes_only_requests_with_a_suitable_token(proxy, node, resourc
         assert upload.status_code == 501, "the body and the headers are for the service, which takes no PUT"
 
 
-@pytest.mark.parametrize("proxy", [nginx, caddy])
+@pytest.mark.parametrize("proxy", [nginx, caddy, traefik])
 def test_no_request_passes_without_an_answer_of_a_node(proxy, service, resource, tmp_path):
     with proxy(tmp_path, f"127.0.0.1:{free_port()}", service, resource) as url:
         answer = requests.get(url, headers={"Authorization": "Bearer x"}, timeout=TIMEOUT_S)
-        assert answer.status_code in (502, 503), answer.text
+        assert answer.status_code in ((500,) if proxy is traefik else (502, 503)), answer.text
 
 
-def test_requests_of_traefik_and_envoy_are_answered(node, resource):
+@pytest.fixture(scope="module")
+def wsgi_service():
+    """A WSGI service that answers with the variables that it has for the headers of AuthRAI."""
+
+    def application(environ, start_response):
+        start_response("200 OK", [])
+        return [json.dumps({name: value for name, value in environ.items() if re.match("HTTP_X.AUTHRAI", name)}).encode()]
+
+    with wsgiref.simple_server.make_server("127.0.0.1", 0, application) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+def lenient_nginx(*arguments):
+    """Runs an nginx that passes headers with any name on."""
+    return nginx(*arguments, changes=[("location / {", "ignore_invalid_headers off; location / {")])
+
+
+@pytest.mark.parametrize("proxy", [nginx, lenient_nginx, caddy, traefik])
+def test_no_spelling_of_a_header_lets_a_client_speak_for_authrai(proxy, node, resource, wsgi_service, tmp_path):
+    token = node.token(node.agent()["id"], scope=["db.read"], target_service=SERVICE)["token"]
+    with proxy(tmp_path, node.url.removeprefix("http://"), wsgi_service, resource) as url:
+
+        def get(name):
+            return requests.get(url, headers={"Authorization": f"Bearer {token}", name: "admin"}, timeout=TIMEOUT_S)
+
+        honest = get("X_Other_Header").json()
+        assert honest["HTTP_X_AUTHRAI_SCOPE"] == "db.read"
+        for name in ("X-AuthRAI-Scope", "x-authrai-subject", "X-AuthRAI-Stale-Seconds"):
+            assert get(name).json() == honest, name
+        for name in ("X_AuthRAI_Scope", "x-authrai_subject", "X.AuthRAI.Scope", "X~AuthRAI-Agent", "X-AuthRAI-Stale_Seconds"):
+            answer = get(name)
+            # Some proxies drop such a header themselves.
+            assert answer.status_code == 403 or answer.json() == honest, name
+
+
+def test_requests_of_envoy_are_answered(node, resource):
     agent = node.agent()
     token = node.token(agent["id"], scope=["db.read"], target_service=SERVICE)["token"]
     bearer = {"Authorization": f"Bearer {token}"}
     page = PROXIES.replace("RESOURCE_ID", resource)
-    (address,) = re.findall(r"address: \S+(/v1/forward-auth\S+)", page)
-    forwarded = {"X-Forwarded-Method": "POST", "X-Forwarded-Uri": "/report?target=billing"}
-    answer = requests.get(node.url + address, headers={**bearer, **forwarded}, timeout=TIMEOUT_S)
-    assert (answer.status_code, answer.headers["X-AuthRAI-Agent"]) == (200, agent["id"])
     ((name, conditions),) = re.findall(r'key: (\S+), value: "(\S+)"', page)
     for method, path in (("GET", "/"), ("POST", "/report"), ("DELETE", "/report/7")):
         # The query is the client's, so it is no condition.
@@ -103,6 +138,8 @@ def test_requests_of_traefik_and_envoy_are_answered(node, resource):
         answer = requests.request(method, url, headers={**bearer, name: conditions}, timeout=TIMEOUT_S)
         assert answer.status_code == 200, answer.text
         assert requests.request(method, url, headers=bearer, timeout=TIMEOUT_S).status_code == 422
+        lookalike = {**bearer, name: conditions, "X_AuthRAI_Scope": "admin"}
+        assert requests.request(method, url, headers=lookalike, timeout=TIMEOUT_S).status_code == 403
 
 
 def test_the_url_of_a_service_belongs_to_one_organisation(node, resource):
