@@ -1,10 +1,6 @@
 //! The memory and the completeness of a large export.
-//!
-//! The default number of events is too small for the memory limit, so a normal run only tests the
-//! completeness. A manual run with a million events tests the limit. A unit test next to the code
-//! checks that exports are produced in bounded pieces.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use reqwest::Method;
@@ -13,47 +9,43 @@ use serde_json::json;
 use crate::{harness::Caller, process::Node};
 
 /// The largest growth of the node's memory during an export.
-const GROWTH_MAX_KIB: u64 = 64 * 1024;
-const CLIENTS: usize = 64;
-
-/// Returns the number of exported events: few by default, a million in manual runs.
-fn events() -> usize {
-    std::env::var("AUTHRAI_EXPORT_EVENTS").ok().and_then(|text| text.parse().ok()).unwrap_or(8_000)
-}
+const GROWTH_MAX_BYTES: usize = 16 << 20;
+/// The number of events, of about 10 KB each.
+const EVENTS: usize = 4_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn exports_are_complete_within_64_mib_of_memory_and_events_survive_a_kill() {
+async fn an_export_needs_far_less_memory_than_its_size_and_its_events_survive_a_kill() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut node = Node::dev(folder.path(), &[]).ready().await;
     let caller = node.api();
-    fill(&caller, events()).await;
+    fill(&caller).await;
+    // The first read of the events fills the store's cache, which has a limit of its own.
+    assert_eq!(caller.get("/v1/audit/verify").await.expect(200)["ok"], true);
     for format in ["json", "csv"] {
         let before = node.resident_kib();
         let (bytes, peak) = drain(&node, &caller, format).await;
-        println!(
-            "{format}: {bytes} bytes of {} events, from {before} KiB to at most {peak} KiB",
-            events()
-        );
-        assert!(bytes > events() * 300, "the {format} export is too short: {bytes} bytes");
-        assert!(peak < before + GROWTH_MAX_KIB, "{format}: {before} KiB grew to {peak} KiB");
+        let grown = peak.saturating_sub(before) as usize * 1024;
+        println!("{format}: {bytes} bytes, for which the node grew by {grown} bytes");
+        assert!(bytes > 2 * GROWTH_MAX_BYTES, "a {format} export of {bytes} bytes proves nothing");
+        assert!(grown < GROWTH_MAX_BYTES, "{format}: the node grew by {grown} bytes");
     }
     node.kill();
-    let killed = Instant::now();
     let node = Node::dev(folder.path(), &[]).ready().await;
-    println!("ready {:?} after a kill, with {} events", killed.elapsed(), events());
     let caller = Caller { url: node.url(), ..caller };
     let verified = caller.get("/v1/audit/verify").await.expect(200);
     assert_eq!(verified["ok"], true);
-    assert!(verified["length"].as_u64() >= Some(events() as u64), "{verified}");
+    assert!(verified["length"].as_u64() >= Some(EVENTS as u64), "{verified}");
 }
 
-/// Issues tokens until there are `count` events.
-async fn fill(caller: &Caller, count: usize) {
-    let agent = caller.agent("exporter").await;
-    let body = json!({"agent_id": agent, "scope": ["audit.read"], "ttl": 60});
-    stream::iter(1..count)
-        .for_each_concurrent(CLIENTS, |_| async {
-            caller.post("/v1/tokens", &body).await.expect(201);
+/// Causes [`EVENTS`] large events.
+async fn fill(caller: &Caller) {
+    let agent = format!("/v1/agents/{}", caller.agent("exporter").await);
+    let agent = &agent;
+    stream::iter(0..EVENTS)
+        .for_each_concurrent(32, |n| async move {
+            let metadata = (0..20).map(|key| (format!("k{key}"), format!("{n:0>500}").into()));
+            let body = json!({"metadata": metadata.collect::<serde_json::Map<_, _>>()});
+            caller.patch(agent, &body).await.expect(200);
         })
         .await;
 }
@@ -63,13 +55,10 @@ async fn drain(node: &Node, caller: &Caller, format: &str) -> (usize, u64) {
     let request = caller.request(Method::GET, &format!("/v1/audit/export?format={format}"));
     let request = request.timeout(Duration::from_secs(600));
     let mut body = request.send().await.expect("an export").bytes_stream();
-    let (mut bytes, mut peak, mut chunks) = (0, 0, 0usize);
+    let (mut bytes, mut peak) = (0, node.resident_kib());
     while let Some(chunk) = body.next().await {
         bytes += chunk.expect("the whole export").len();
-        chunks += 1;
-        if chunks.is_multiple_of(16) {
-            peak = peak.max(node.resident_kib());
-        }
+        peak = peak.max(node.resident_kib());
     }
-    (bytes, peak.max(node.resident_kib()))
+    (bytes, peak)
 }
