@@ -144,7 +144,9 @@ async fn query(
 /// To check an export without filters offline, use `authrai audit verify FILE --head HASH`. In CSV,
 /// the last column `event_json` contains the RFC 8785 (JCS) form of the event without `hash` and
 /// `prev_hash`. The `hash` is the SHA-256 of the 32 bytes of `prev_hash`, followed by that text.
-/// Cells that a spreadsheet would run as a formula begin with an apostrophe.
+/// Where a spreadsheet would see a formula, with any common separator, `event_json` has a JSON escape
+/// such as `\u003d` instead, and other columns have an apostrophe. So parse `event_json`, and hash its
+/// JCS form.
 #[utoipa::path(
     get, path = "/audit/export", tag = "Audit Log", operation_id = "exportAuditLog",
     params(ExportFormat, AuditFilter, ChainQuery),

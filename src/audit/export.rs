@@ -5,14 +5,19 @@
 //! [`super::offline`]). The JSON has no white space between values: a changed byte always changes
 //! the meaning. This module does not know HTTP.
 
+use std::sync::Arc;
+
 use super::{
     offline::Format,
     query::{Filter, Search, SearchStep},
     record::Entry,
-    source::{AuditError, Chain},
+    source::{AuditError, Chain, Records},
     table,
 };
-use crate::limits::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS};
+use crate::{
+    domain::Tenant,
+    limits::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS},
+};
 
 /// An export in progress.
 pub struct Export {
@@ -41,6 +46,15 @@ impl Export {
             false => AUDIT_CHUNK_MAX_RECORDS as u64,
         };
         Ok(Self { search, format, head, reads_max, progress: Progress::Start })
+    }
+
+    /// Starts an export of the whole chain of `tenant`.
+    pub fn whole(
+        records: Arc<dyn Records>,
+        tenant: Tenant,
+        format: Format,
+    ) -> Result<Self, AuditError> {
+        Self::new(Chain::new(records, tenant), &Filter::default(), format)
     }
 
     /// The most records that one call of [`Export::piece`] reads.
@@ -104,7 +118,7 @@ impl Export {
             let fields = entry.fields().map_err(|what| self.search.damaged(entry.seq, what))?;
             let (prev_hash, hash) = (hex::encode(entry.prev_hash), hex::encode(entry.hash));
             let cells = table::cells(&fields, &prev_hash, &hash, &entry.text);
-            written(out.write_record(cells.iter().map(|cell| cell.as_bytes())))?;
+            written(out.write_record(cells))?;
         }
         out.into_inner().map_err(|error| AuditError::Disk(error.to_string()))
     }

@@ -1,11 +1,11 @@
 //! The columns of an event in CSV.
 //!
-//! The last column is the hashed text, so `hash = SHA-256(prev_hash ‖ event_json)` can be
-//! recomputed from the row alone. A cell that a spreadsheet would run as a formula gets a leading
-//! apostrophe (OWASP, "CSV Injection"); the last column always starts with `{`. This module does
-//! not know files or HTTP.
-
-use std::borrow::Cow;
+//! The last column is the event as JSON, so its hash can be recomputed from the row alone.
+//!
+//! No part of a row is a formula for a spreadsheet (OWASP, "CSV Injection"), whichever of the common
+//! separators the spreadsheet splits it at. In the last column, the character that would begin one is
+//! written as a JSON escape, which leaves the event and its canonical form as they are. In the other
+//! columns, an apostrophe precedes it. This module does not know files or HTTP.
 
 use super::record::EventFields;
 
@@ -30,15 +30,10 @@ pub const HEADER: [&str; COLUMNS] = [
 ];
 
 /// Returns the cells of one event. Both hashes are in hexadecimal; `text` is the JCS text.
-pub fn cells<'a>(
-    fields: &'a EventFields,
-    prev_hash: &'a str,
-    hash: &'a str,
-    text: &'a str,
-) -> [Cow<'a, str>; COLUMNS] {
-    let optional = |field: &'a Option<String>| escape_formula(field.as_deref().unwrap_or_default());
+pub fn cells(fields: &EventFields, prev_hash: &str, hash: &str, text: &str) -> [String; COLUMNS] {
+    let optional = |field: &Option<String>| escape_formula(field.as_deref().unwrap_or_default());
     [
-        Cow::Owned(fields.seq.to_string()),
+        fields.seq.to_string(),
         escape_formula(&fields.id),
         escape_formula(&fields.event),
         escape_formula(&fields.at),
@@ -48,9 +43,9 @@ pub fn cells<'a>(
         optional(&fields.token_id),
         optional(&fields.policy_id),
         escape_formula(&fields.request_id),
-        Cow::Borrowed(prev_hash),
-        Cow::Borrowed(hash),
-        Cow::Borrowed(text),
+        prev_hash.to_owned(),
+        hash.to_owned(),
+        escape_formulas_in_json(text),
     ]
 }
 
@@ -60,33 +55,104 @@ pub fn writer() -> csv::Writer<Vec<u8>> {
     csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(Vec::new())
 }
 
-/// Adds a leading apostrophe to a cell that a spreadsheet would run as a formula.
-fn escape_formula(cell: &str) -> Cow<'_, str> {
-    if cell.starts_with(['=', '+', '-', '@', '\t', '\r']) {
-        Cow::Owned(format!("'{cell}"))
-    } else {
-        Cow::Borrowed(cell)
+/// Follows a text to find the characters that would begin a formula.
+struct Formulas {
+    /// Whether a spreadsheet can take the next character for the first one of a cell.
+    at_cell_start: bool,
+}
+
+impl Formulas {
+    /// The separators of cells, and the line breaks that JSON does not escape.
+    const SEPARATORS: [char; 6] = [',', ';', '|', '\u{85}', '\u{2028}', '\u{2029}'];
+    /// The first characters of formulas, also in their full-width forms.
+    const STARTS: [char; 8] = ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
+
+    /// Returns whether the next character of the text would begin a formula. Spreadsheets can drop
+    /// quotes and spaces before it.
+    fn begins_one(&mut self, next: char) -> bool {
+        let begins = self.at_cell_start && Self::STARTS.contains(&next);
+        let is_dropped = next == '"' || next.is_whitespace();
+        self.at_cell_start = Self::SEPARATORS.contains(&next) || self.at_cell_start && is_dropped;
+        begins
     }
+}
+
+/// Adds an apostrophe before each formula, and replaces tabs, line breaks and other control
+/// characters.
+fn escape_formula(cell: &str) -> String {
+    let mut formulas = Formulas { at_cell_start: true };
+    let mut escaped = String::with_capacity(cell.len());
+    for next in cell.chars() {
+        let next = if next.is_control() { char::REPLACEMENT_CHARACTER } else { next };
+        if formulas.begins_one(next) {
+            escaped.push('\'');
+        }
+        escaped.push(next);
+    }
+    escaped
+}
+
+/// Writes the first character of each formula in the strings of a JSON text as `\u` and four digits.
+/// Outside of strings, a `-` only begins a number.
+fn escape_formulas_in_json(text: &str) -> String {
+    let mut formulas = Formulas { at_cell_start: true };
+    let mut escaped = String::with_capacity(text.len());
+    let (mut in_string, mut after_backslash) = (false, false);
+    for next in text.chars() {
+        if formulas.begins_one(next) && in_string {
+            escaped += &format!("\\u{:04x}", u32::from(next));
+        } else {
+            escaped.push(next);
+        }
+        in_string ^= next == '"' && !after_backslash;
+        after_backslash = next == '\\' && !after_backslash;
+    }
+    escaped
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[test]
-    fn a_cell_that_looks_like_a_formula_is_escaped() {
+    fn only_the_start_of_a_formula_is_escaped() {
         for (cell, shown) in [
             ("=1+1", "'=1+1"),
-            ("+1", "'+1"),
-            ("-1", "'-1"),
-            ("@SUM(A1)", "'@SUM(A1)"),
-            ("\t=1", "'\t=1"),
-            ("\r=1", "'\r=1"),
-            ("req_1", "req_1"),
-            ("a=1", "a=1"),
+            (" @SUM(A1)", " '@SUM(A1)"),
+            ("a;-1|+1", "a;'-1|'+1"),
+            ("\t=1", "\u{fffd}=1"),
+            ("req_1-a=1", "req_1-a=1"),
             ("", ""),
         ] {
             assert_eq!(escape_formula(cell), shown);
+        }
+        for (text, shown) in [
+            (r#"{"a":"a;=1+2;b"}"#, r#"{"a":"a;\u003d1+2;b"}"#),
+            (r#"{"a":["\\","@x"]}"#, r#"{"a":["\\","\u0040x"]}"#),
+            (r#"{"a":"=1 - 2","b":[1,-2]}"#, r#"{"a":"=1 - 2","b":[1,-2]}"#),
+        ] {
+            assert_eq!(escape_formulas_in_json(text), shown);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn no_separator_leaves_a_formula_and_the_event_stays_the_same(
+            text in "[a=+@,;|\t\r\n\u{85}\u{2028}\u{ff1d} \"\\\\-]{0,12}",
+        ) {
+            let event = json!({ "a": [text, text], text.clone(): null });
+            let escaped = escape_formulas_in_json(&event.to_string());
+            prop_assert_eq!(serde_json::from_str::<Value>(&escaped).unwrap(), event);
+            let mut row = writer();
+            row.write_record([escape_formula(&text), escaped]).unwrap();
+            let row = String::from_utf8(row.into_inner().unwrap()).unwrap();
+            for cell in row.split([',', ';', '|', '\t', '\r', '\n', '\u{85}', '\u{2028}']) {
+                let start = cell.trim_start_matches([' ', '"']);
+                prop_assert!(!start.starts_with(['=', '+', '-', '@', '\u{ff1d}']), "{}", row);
+            }
         }
     }
 }

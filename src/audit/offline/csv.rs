@@ -64,9 +64,11 @@ fn read_row(line: &[u8], checker: &mut ChainChecker) -> Result<(), Failure> {
     let [.., text] = record.iter().collect::<Vec<_>>()[..] else {
         return Err(checker.bad(None, Defect::Damaged("it is empty".into())));
     };
-    let fields = EventFields::parse(text.as_bytes())
-        .map_err(|what| checker.bad(None, Defect::Damaged(format!("its event_json: {what}"))))?;
-    let hash = check_row(&record, &fields, text, checker)
+    let damaged = |what| checker.bad(None, Defect::Damaged(format!("its event_json: {what}")));
+    let fields = EventFields::parse(text.as_bytes()).map_err(damaged)?;
+    // The cell has further escapes where a spreadsheet would see a formula.
+    let text = serde_json_canonicalizer::pipe(text).map_err(|error| damaged(error.to_string()))?;
+    let hash = check_row(&record, &fields, &text, checker)
         .map_err(|defect| checker.bad(Some(fields.seq), defect))?;
     checker.append(hash);
     Ok(())
@@ -81,9 +83,6 @@ fn check_row(
     let (prev_hash, hash) = (&record[PREV_HASH_COLUMN], &record[HASH_COLUMN]);
     let row_hash =
         checker.check_row(&Row { seq: fields.seq, text: text.as_bytes(), prev_hash, hash })?;
-    if !is_canonical(text) {
-        return Err(Defect::Damaged("its event_json is not in canonical form (RFC 8785)".into()));
-    }
     let expected = table::cells(fields, prev_hash, hash, text);
     match table::HEADER.iter().zip(&expected).zip(record).find(|((_, want), cell)| want != cell) {
         Some(((name, _), _)) => Err(Defect::ColumnMismatch(name)),
@@ -103,10 +102,6 @@ fn parse_line(line: &[u8]) -> Result<StringRecord, String> {
         table::COLUMNS if found => Ok(record),
         columns => Err(format!("it has {columns} columns instead of {}", table::COLUMNS)),
     }
-}
-
-fn is_canonical(text: &str) -> bool {
-    serde_json_canonicalizer::pipe(text).is_ok_and(|canonical| canonical == text)
 }
 
 /// Reads lines of bounded length that all have the same line ending.

@@ -23,7 +23,7 @@ fn row(link: &sample::Link, seq: u64, format: Format) -> String {
             let (prev_hash, hash) = (hex::encode(entry.prev_hash), hex::encode(entry.hash));
             let fields = entry.fields().unwrap();
             let cells = table::cells(&fields, &prev_hash, &hash, &entry.text);
-            line(cells.iter().map(|cell| cell.as_bytes()))
+            line(cells.iter().map(String::as_bytes))
         }
     }
 }
