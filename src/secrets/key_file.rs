@@ -1,6 +1,6 @@
 //! The key file: encrypts the secrets that must stay readable, such as signing keys.
 //!
-//! The file is not part of the log, of snapshots or of backups, and only its owner can read it. The
+//! The file is not part of the log, of snapshots or of backups, and it is private to the node. The
 //! first line is `authrai key file 1`. Each further line is a key: `<version> <64 hex digits>
 //! <CRC-32 of both, 8 hex digits>`. The highest version encrypts, and every version decrypts.
 //!
@@ -13,10 +13,11 @@ use std::{
     fmt,
     fs::File,
     io::{self, Read, Write},
-    os::unix::fs::PermissionsExt,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
+use rustix::process::{getegid, geteuid, getgroups};
 use zeroize::Zeroizing;
 
 use super::{NONCE_BYTES, decrypt, encrypt, random};
@@ -45,7 +46,8 @@ pub enum KeyFileError {
     /// Other users can read or change the file.
     #[error(
         "the key file {0} is open to others (mode {1:04o}), so they can know its keys: make it \
-         private with `chmod 600 {0}`"
+         private with `chmod 600 {0}`. Mount a secret with mode 0400, or with 0440 and a group of \
+         the node's user (in Kubernetes: defaultMode and fsGroup)"
     )]
     Open(PathBuf, u32),
     /// The line with this number is damaged.
@@ -237,8 +239,12 @@ impl fmt::Debug for KeyFile {
 fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
     let unreadable = |source| KeyFileError::Unreadable { path: path.to_owned(), source };
     let file = File::open(path).map_err(unreadable)?;
-    let mode = file.metadata().map_err(unreadable)?.permissions().mode() & 0o7777;
-    if mode & 0o077 != 0 {
+    let found = file.metadata().map_err(unreadable)?;
+    let mode = found.mode() & 0o7777;
+    let groups = getgroups().unwrap_or_default().into_iter().chain([getegid()]);
+    // systemd gives its credentials the group of root, and admits the service with an ACL.
+    let has_own_group = groups.map(|id| id.as_raw()).chain([0]).any(|id| id == found.gid());
+    if !is_private(mode, found.uid() == geteuid().as_raw(), has_own_group) {
         return Err(KeyFileError::Open(path.to_owned(), mode));
     }
     let mut bytes = Zeroizing::new(Vec::with_capacity(FILE_MAX_BYTES as usize + 1));
@@ -247,6 +253,13 @@ fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
         Ok(text) if bytes.len() as u64 <= FILE_MAX_BYTES => Ok(Zeroizing::new(text.to_owned())),
         _ => Err(KeyFileError::NotAKeyFile(path.to_owned())),
     }
+}
+
+/// Returns whether only the node can use a file with this mode. The node's group can read a mounted
+/// secret, which belongs to another user or is read-only: that is how the node gets access to it.
+const fn is_private(mode: u32, is_own: bool, has_own_group: bool) -> bool {
+    let is_mounted = has_own_group && (!is_own || mode & 0o200 == 0);
+    mode & if is_mounted { 0o037 } else { 0o077 } == 0
 }
 
 fn read_line(line: &str) -> Option<(u32, Zeroizing<[u8; 32]>)> {
@@ -262,7 +275,7 @@ fn read_line(line: &str) -> Option<(u32, Zeroizing<[u8; 32]>)> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{fs, os::unix::fs::PermissionsExt};
 
     use super::*;
 
@@ -312,6 +325,23 @@ authrai key file 1
         for mode in [0o600, 0o400] {
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
             assert!(KeyFile::load(&path).is_ok());
+        }
+    }
+
+    #[test]
+    fn only_the_group_of_the_node_can_read_a_mounted_key_file() {
+        for (mode, is_own, has_own_group, expected) in [
+            (0o440, false, true, true),
+            (0o640, false, true, true),
+            (0o440, true, true, true),
+            (0o640, true, true, false),
+            (0o440, true, false, false),
+            (0o440, false, false, false),
+            (0o444, false, true, false),
+            (0o460, false, true, false),
+        ] {
+            let case = format!("{mode:o}, {is_own}, {has_own_group}");
+            assert_eq!(is_private(mode, is_own, has_own_group), expected, "{case}");
         }
     }
 

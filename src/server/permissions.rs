@@ -7,8 +7,11 @@
 
 use std::{
     fs::{self, DirBuilder, Permissions},
-    io,
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    io::{
+        self,
+        ErrorKind::{PermissionDenied, ReadOnlyFilesystem},
+    },
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt},
     path::Path,
 };
 
@@ -51,19 +54,25 @@ pub fn restrict(dir: &Path) -> Result<(), StartError> {
     close(dir).map_err(|error| open(format!("the modes in it cannot be changed: {error}")))
 }
 
-/// Removes the access of others to everything in `dir`.
+/// Removes the access of others to everything in `dir`. A secret that is mounted there belongs to
+/// another user or is read-only, and only `dir` protects it.
 fn close(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        let kind = entry.file_type()?;
-        if kind.is_symlink() {
+        let found = entry.metadata()?;
+        if found.is_symlink() {
             continue;
         }
-        let mode = entry.metadata()?.permissions().mode();
-        if mode & OF_OTHERS != 0 {
-            fs::set_permissions(entry.path(), Permissions::from_mode(mode & !OF_OTHERS))?;
+        if found.mode() & OF_OTHERS != 0 {
+            let private = Permissions::from_mode(found.mode() & !OF_OTHERS);
+            match fs::set_permissions(entry.path(), private) {
+                Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
+                    continue;
+                }
+                changed => changed?,
+            }
         }
-        if kind.is_dir() {
+        if found.is_dir() {
             close(&entry.path())?;
         }
     }

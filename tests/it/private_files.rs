@@ -1,10 +1,15 @@
 //! The files of a node are accessible only to their owner.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path};
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt, symlink},
+    path::Path,
+};
 
 use crate::{
     harness::until_true,
     process::{Node, after, authrai},
+    recovery::Pair,
 };
 
 fn open_to_others(path: &Path, found: &mut Vec<String>) -> usize {
@@ -55,4 +60,33 @@ fn a_world_writable_data_directory_is_rejected() {
     let mut node = Node::spawn(without_mask(folder.path()));
     assert_eq!(node.ended().code(), Some(78), "{}", node.log());
     assert!(node.log().contains("is open to others (mode 1777)"), "{}", node.log());
+}
+
+/// Moves the files of `dir` to where Kubernetes puts those of a secret: behind two links each, and
+/// readable by the group.
+fn mount(dir: &Path) {
+    let names: Vec<_> =
+        fs::read_dir(dir).expect("read").flatten().map(|it| it.file_name()).collect();
+    fs::create_dir(dir.join("..2026_01_01")).expect("made");
+    symlink("..2026_01_01", dir.join("..data")).expect("linked");
+    for name in names {
+        let (link, target) = (dir.join(&name), Path::new("..data").join(&name));
+        fs::set_permissions(&link, fs::Permissions::from_mode(0o440)).expect("changed");
+        fs::rename(&link, dir.join(&target)).expect("moved");
+        symlink(target, link).expect("linked");
+    }
+}
+
+#[tokio::test]
+async fn a_node_starts_with_secrets_as_kubernetes_mounts_them() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (pair, _) = Pair::found(folder.path());
+    let (secrets, data) = (folder.path().join("certs"), folder.path().join("node-1"));
+    fs::rename(data.join("secrets.key"), secrets.join("secrets.key")).expect("moved");
+    mount(&secrets);
+    // Kubernetes opens a volume to the pod's group at each start.
+    fs::set_permissions(&data, fs::Permissions::from_mode(0o2770)).expect("changed");
+    let mut serve = authrai(&["serve", "--config"]);
+    serve.arg(&pair.first).env("AUTHRAI_SECRETS__KEY_FILE", secrets.join("secrets.key"));
+    Node::spawn(serve).ready().await.stop();
 }
