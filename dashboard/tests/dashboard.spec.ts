@@ -134,7 +134,10 @@ test("an export of the audit log is checked in the browser", async ({ page, node
   await page.getByRole("link", { name: "Export JSON" }).click();
   const path = await (await download).path();
   await page.getByLabel("A JSON export without filters").setInputFiles(path);
-  await expect(page.getByText(/events are intact and complete/)).toBeVisible();
+  await expect(page.getByText(/are intact.*can be missing at the end/)).toBeVisible();
+  await page.getByLabel("A known head").fill("a".repeat(64));
+  await expect(page.getByText(/ends before the given head/)).toBeVisible();
+  await page.getByLabel("A known head").fill("");
   const changed = (await (await import("node:fs/promises")).readFile(path, "utf8")).replace("search", "Search");
   const file = { name: "changed.json", mimeType: "application/json", buffer: Buffer.from(changed) };
   await page.getByLabel("A JSON export without filters").setInputFiles(file);

@@ -1,9 +1,9 @@
 // The audit log: find events, export them, and check that nobody has changed them.
 
 import { useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { type Schema, send } from "../api";
-import { check } from "../sha";
+import { HASH, check, describe } from "../sha";
 import { ActionButton, CurlButton, Page, Result, Table, Time } from "../ui";
 
 type Event = Schema<"AuditEvent">;
@@ -100,23 +100,35 @@ function Details({ event }: { event: Event }) {
 
 /** Checks an export on this machine. The file does not leave the browser. */
 function Recheck() {
-  const [result, setResult] = useState<{ ok: boolean; message: string } | null>(null);
-  const read = async (file: File | undefined) => {
-    if (!file) return;
-    if (!crypto.subtle) {
-      setResult({ ok: false, message: "This needs https or localhost. Use `authrai audit verify` instead." });
-      return;
-    }
-    setResult(await check(await file.text()));
-  };
+  const [file, setFile] = useState<File>();
+  const [head, setHead] = useState("");
+  const [result, setResult] = useState("");
+  useEffect(() => {
+    let isCurrent = true;
+    setResult("");
+    if (file) verdictOn(file, head).then((text) => isCurrent && setResult(text));
+    return () => void (isCurrent = false);
+  }, [file, head]);
   return (
     <section className="card">
       <h2>Check an export</h2>
       <label>
         A JSON export without filters{" "}
-        <input type="file" accept="application/json" onChange={(event) => read(event.target.files?.[0])} />
+        <input type="file" accept="application/json" onChange={(event) => setFile(event.target.files?.[0])} />
+      </label>{" "}
+      <label>
+        A known head <input value={head} onChange={(event) => setHead(event.target.value.trim())} />
       </label>
-      {result && <p role="status">{result.message}</p>}
+      {result && <p role="status">{result}</p>}
     </section>
+  );
+}
+
+async function verdictOn(file: File, head: string): Promise<string> {
+  if (!crypto.subtle) return "This needs https or localhost. Use `authrai audit verify` instead.";
+  if (head && !HASH.test(head)) return "A head has 64 lowercase hexadecimal digits, as Verify chain shows it.";
+  return file.arrayBuffer().then(
+    async (bytes) => describe(await check(new Uint8Array(bytes), head || undefined)),
+    () => "The browser cannot read this file. Use `authrai audit verify` instead.",
   );
 }
