@@ -31,8 +31,8 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
 pub enum HandoverError {
     /// No member sent the key file.
     #[error(
-        "this node is a member now, but no other node sent the key file ({0}). Run the same \
-         command again, or copy the key file of another node to secrets.key_file, readable by its \
+        "this node is a member, but has no usable key file, and no other node sent one ({0}). Start \
+         this node again, or copy the key file of another node to secrets.key_file, readable by its \
          owner alone"
     )]
     NotGiven(AskError),

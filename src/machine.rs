@@ -213,6 +213,12 @@ impl Machine for AuthMachine {
         self.state.chains.iter().map(|(chain, head)| (chain.chain_key(), head.seq)).collect()
     }
 
+    fn adopt(&mut self, key: &[u8], seq: u64, record: &[u8]) {
+        if let (Some(tenant), Ok((hash, _))) = (Tenant::of_chain_key(key), chain::split(record)) {
+            self.state.chains.insert(tenant, Head { seq, hash });
+        }
+    }
+
     fn follows(previous: Option<&[u8]>, record: &[u8]) -> bool {
         let hash = |record| chain::split(record).map(|(hash, _)| hash);
         match previous.map_or(Ok(Head::START.hash), hash) {

@@ -148,18 +148,17 @@ impl Server {
             None => match handover::fetch(&node, config.node_id, path).await {
                 Ok(key_file) => key_file,
                 Err(error) => {
-                    // The missing key file is the error to report.
-                    let _ = node.shutdown().await;
-                    return Err(match (lost, error) {
-                        (Some(lost), error @ HandoverError::NotGiven(_)) => {
-                            warn!(%error, "no other node gave this node the key file");
+                    let error = match (lost, error) {
+                        // No later start would get a copy either.
+                        (Some(lost), HandoverError::NotGiven(_)) if !node.has_other_voters() => {
                             lost.into()
                         }
-                        (_, HandoverError::Stopped(fatal)) => {
-                            authrai_cluster::StartError::Fatal(fatal).into()
-                        }
+                        (_, HandoverError::Stopped(fatal)) => node.failure(fatal).into(),
                         (_, error) => error.into(),
-                    });
+                    };
+                    // The missing key file is the error to report.
+                    let _ = node.shutdown().await;
+                    return Err(error);
                 }
             },
         };
@@ -312,8 +311,8 @@ impl Server {
     }
 
     /// Resolves when a fatal error stops the node.
-    pub async fn fatal(&self) -> Fatal {
-        self.node.fatal().await
+    pub async fn fatal(&self) -> StartError {
+        self.node.failure(self.node.fatal().await).into()
     }
 
     /// Accepts no more requests, waits for those in flight for the grace period, and closes the

@@ -119,14 +119,15 @@ fn pieces(
 
 /// List suspensions
 ///
-/// Returns the API keys and agents that a restore has suspended: first the API keys, then the
-/// agents, each newest first. A restored cluster does not know which of them were revoked after the
-/// backup. Therefore each remains suspended until an operator lifts its suspension.
+/// Returns everything that a restore has suspended: the API keys and the agents, each newest first,
+/// and then the trust anchors: trusted issuers, identities, resources with an agent, domains and
+/// webhooks. A restored cluster does not know which of them were revoked or deleted after the backup.
+/// Therefore each remains suspended until an operator lifts its suspension.
 #[utoipa::path(
     get, path = "/cluster/suspensions", tag = "Cluster", operation_id = "listSuspensions",
     params(Page),
     responses(
-        (status = 200, description = "A page of suspended API keys and agents.",
+        (status = 200, description = "A page of suspended API keys, agents and trust anchors.",
          body = List<Suspended>),
     ),
     security(("operator_key" = [])),
@@ -135,18 +136,18 @@ async fn list(operator: Operator, Query(page): Query<Page>) -> Answer<Response> 
     let make = move |state: &State| {
         let (api_keys, agents) = state.suspended();
         let shown = Suspended::all(state).skip(page.skip()).take(page.take());
-        List::of(page, api_keys + agents, shown)
+        List::of(page, api_keys + agents + state.suspended_anchors.len() as u64, shown)
     };
     operator.list(make).await
 }
 
 /// Lift suspensions
 ///
-/// Lifts the suspension of one API key, of one agent, or of all. Each becomes valid again as it was
+/// Lifts the suspension of one API key, agent or trust anchor, or of all. Each works again as it did
 /// at the time of the backup. Therefore, first repeat every revocation, rotation and deletion that
 /// happened after the backup.
 ///
-/// Fails with 404 `not_found` if there is no such API key or agent.
+/// Fails with 404 `not_found` if there is no such API key, agent or trust anchor.
 #[utoipa::path(
     post, path = "/cluster/suspensions/lift", tag = "Cluster", operation_id = "liftSuspensions",
     request_body = LiftSuspension,

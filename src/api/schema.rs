@@ -24,7 +24,8 @@ pub const STARTING: &str = "starting";
 pub const NO_SIGNING_KEY: &str = "no_signing_key";
 
 /// The kinds of resources that a restore suspends.
-pub const SUSPENDED_KINDS: [&str; 2] = ["api_key", "agent"];
+pub const SUSPENDED_KINDS: [&str; 7] =
+    ["api_key", "agent", "trusted_issuer", "identity", "resource", "domain", "webhook"];
 /// The kinds of keys that give access to the API.
 pub const IDENTITY_KINDS: [&str; 2] = ["api_key", "operator_key"];
 /// The statuses of a signing key.
@@ -291,6 +292,8 @@ schemas! {
     IdentityKind(Word) = words(IDENTITY_KINDS);
     /// The kind of a suspended resource.
     SuspendedKind(Word) = words(SUSPENDED_KINDS);
+    /// The id of a trusted issuer, an identity, a resource, a domain or a webhook.
+    TrustAnchorId = id("tis").pattern(Some("^(tis|idn|res|dom|wh)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
     /// The status of a signing key.
     SigningKeyStatus(Word) = words(SIGNING_KEY_STATUSES);
     /// An agent's id.

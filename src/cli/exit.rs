@@ -1,12 +1,16 @@
 //! How a command ends: with one sentence on standard error and an exit code. The codes follow
 //! `sysexits.h` where it defines one; the README lists them.
+//!
+//! A supervisor decides by the code whether to start a node again (`deploy/authrai.service`). So
+//! [`Exit::Usage`], [`Exit::Data`] and [`Exit::Config`] are only for failures that need a person.
 
 use std::{error::Error, iter::successors};
 
 use authrai_cluster::Fatal;
 
-use crate::actors::CommandError;
+use crate::actors::{CommandError, KeyStoreError};
 use crate::config::ConfigError;
+use crate::secrets::KeyFileError;
 use crate::server::StartError;
 
 /// Exit codes other than 0.
@@ -28,8 +32,9 @@ pub enum Exit {
     CannotCreate = 73,
     /// The disk failed or is full.
     Io = 74,
-    /// Another process uses a required resource; a later attempt can succeed.
-    Busy = 75,
+    /// A later attempt can succeed: another process uses the data directory, or the next start
+    /// repairs the node.
+    TryAgain = 75,
     /// The configuration is wrong, or the node has not been set up.
     Config = 78,
     /// Stopped by a signal before requests were finished or the node had joined.
@@ -78,16 +83,19 @@ impl From<StartError> for Failure {
         use authrai_cluster::StartError as Store;
         let exit = match &error {
             StartError::Listen { .. } | StartError::Handover(_) => Exit::Unavailable,
-            StartError::DataDir { .. } => Exit::CannotCreate,
+            StartError::DataDir { .. } | StartError::KeyFile(KeyFileError::Unwritable { .. }) => {
+                Exit::CannotCreate
+            }
             StartError::DataDirOpen { .. }
             | StartError::KeyFile(_)
             | StartError::Peers { .. }
             | StartError::Tls { .. }
             | StartError::Lease(_) => Exit::Config,
-            StartError::KeyStore(_) => Exit::Data,
+            StartError::KeyStore(KeyStoreError::Io { .. }) => Exit::Io,
+            StartError::KeyStore(KeyStoreError::Sealed { .. }) => Exit::Data,
             StartError::Deliverer(_) | StartError::Actors(_) => Exit::Internal,
             StartError::Store(store) => match store {
-                Store::Locked { .. } => Exit::Busy,
+                Store::Locked { .. } | Store::RebuildsAtNextStart(_) => Exit::TryAgain,
                 Store::Unwritable { .. } => Exit::CannotCreate,
                 Store::DiskFull { .. } => Exit::Io,
                 Store::Listen { .. } | Store::NotAdmitted { .. } => Exit::Unavailable,
@@ -96,10 +104,8 @@ impl From<StartError> for Failure {
                 | Store::Certificate { .. }
                 | Store::ForeignNode { .. }
                 | Store::ForeignCluster { .. } => Exit::Config,
-                Store::Version { .. } | Store::Damaged { .. } | Store::RebuildsAtNextStart(_) => {
-                    Exit::Data
-                }
-                Store::Fatal(fatal) => exit_of(fatal),
+                Store::Version { .. } | Store::Damaged { .. } => Exit::Data,
+                Store::Fatal(fatal) => return fatal.clone().into(),
             },
         };
         Self::new(exit, error.to_string())
@@ -113,7 +119,7 @@ impl From<Fatal> for Failure {
                 "the disk is full (found while {doing}). Free some space and start the node again: \
                  no acknowledged write is lost"
             ),
-            Fatal::Disk { .. } => format!(
+            Fatal::Disk { .. } | Fatal::Damaged { lasting: false, .. } => format!(
                 "{fatal}. Check the disk, then start the node again: no acknowledged write is lost"
             ),
             Fatal::Damaged { .. } => {
@@ -134,16 +140,24 @@ impl From<CommandError> for Failure {
     }
 }
 
-fn exit_of(fatal: &Fatal) -> Exit {
+/// Returns the exit code of a fatal error.
+pub fn exit_of(fatal: &Fatal) -> Exit {
     match fatal {
-        Fatal::Disk { .. } => Exit::Io,
-        Fatal::Damaged { .. }
+        Fatal::Disk { .. } | Fatal::Damaged { lasting: false, .. } => Exit::Io,
+        // Each start of this program would stop at the same place.
+        Fatal::Damaged { lasting: true, .. }
         | Fatal::Version { .. }
+        | Fatal::VersionUnknown { .. }
         | Fatal::Unrestorable { .. }
         | Fatal::Undecodable { .. }
+        | Fatal::MachinePanicked { .. }
         | Fatal::RecordOverLimits { .. } => Exit::Data,
         Fatal::SkipRefused { .. } => Exit::Config,
-        _ => Exit::Internal,
+        Fatal::JournalRewritten { .. }
+        | Fatal::JournalGap { .. }
+        | Fatal::RecordTooLarge { .. }
+        | Fatal::Consensus { .. }
+        | Fatal::Closed => Exit::Internal,
     }
 }
 
@@ -155,34 +169,48 @@ mod tests {
 
     use super::*;
 
+    /// Returns whether the systemd unit starts a node again that has ended with `exit`.
+    fn is_restarted(exit: Exit) -> bool {
+        let unit = include_str!("../../deploy/authrai.service");
+        assert!(unit.contains("\nRestart=on-failure\n"));
+        let mut lines = unit.lines();
+        let prevented = lines.find_map(|line| line.strip_prefix("RestartPreventExitStatus="));
+        !prevented.expect("the setting").split(' ').any(|code| code == (exit as u8).to_string())
+    }
+
     #[test]
-    fn each_way_not_to_start_has_its_exit_code() {
+    fn the_systemd_unit_restarts_every_node_whose_message_says_to_start_it_again() {
         let dir = PathBuf::from("/data");
         let disk = |full| Fatal::Disk { doing: "syncing".into(), detail: "EIO".into(), full };
+        let (what, place, detail) = (DamagedPart::Log, "row 7".to_owned(), "sum".to_owned());
+        let damaged = |lasting| Fatal::Damaged {
+            what,
+            place: place.clone(),
+            detail: detail.clone(),
+            lasting,
+        };
         let cases = [
-            (Store::Locked { dir: dir.clone() }, Exit::Busy),
+            (Store::Locked { dir: dir.clone() }, Exit::TryAgain),
+            (Store::RebuildsAtNextStart(damaged(true)), Exit::TryAgain),
             (Store::DiskFull { dir: dir.clone() }, Exit::Io),
             (Store::Fatal(disk(false)), Exit::Io),
+            (Store::Fatal(disk(true)), Exit::Io),
+            (Store::Fatal(damaged(false)), Exit::Io),
+            (Store::Fatal(damaged(true)), Exit::Data),
+            (Store::Fatal(Fatal::VersionUnknown { version: 9, newest: 8 }), Exit::Data),
             (Store::Unwritable { path: dir.clone(), detail: "no".into() }, Exit::CannotCreate),
             (Store::NotInitialised { dir: dir.clone() }, Exit::Config),
             (Store::Certificate { path: dir.clone(), detail: "no".into() }, Exit::Config),
             (Store::NotAdmitted { detail: "no".into() }, Exit::Unavailable),
             (Store::ForeignNode { dir, stored: 1, configured: 2 }, Exit::Config),
-            (
-                Store::Damaged {
-                    what: DamagedPart::Log,
-                    place: "row 7".into(),
-                    detail: "sum".into(),
-                },
-                Exit::Data,
-            ),
+            (Store::Damaged { what, place, detail }, Exit::Data),
         ];
-        for (error, exit) in cases {
-            let said = error.to_string();
-            let failure = Failure::from(StartError::Store(error));
-            assert_eq!(failure.exit, exit, "{said}");
-            assert_eq!(failure.message, said);
+        for (error, expected) in cases {
+            let Failure { exit, message } = StartError::Store(error).into();
+            assert_eq!(exit, expected, "{message}");
+            assert!(!message.contains("node again") || is_restarted(exit), "{message}");
         }
+        assert!(!is_restarted(Exit::Data) && !is_restarted(Exit::Config));
     }
 
     #[test]
@@ -196,7 +224,7 @@ mod tests {
         let entry = SkipEntry { index: 9, sha256: [7; 32] };
         let command = Unappliable { entry, command: Some("CreatePolicy".into()) };
         let failure = Failure::from(Fatal::MachinePanicked { command });
-        assert_eq!(failure.exit, Exit::Internal);
+        assert_eq!(failure.exit, Exit::Data);
         for said in ["log index 9", "CreatePolicy", "--skip-entry 9:0707", "docs/recovery.md"] {
             assert!(failure.message.contains(said), "{said}: {}", failure.message);
         }

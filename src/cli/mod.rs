@@ -26,6 +26,8 @@ mod overrides;
 mod progress;
 mod remote;
 mod serve;
+mod stopped;
+mod stopped_export;
 mod suggestions;
 mod traces;
 
@@ -77,7 +79,7 @@ Exit codes:
   70  internal error
   73  a file or directory cannot be created or written
   74  the disk failed or is full
-  75  another process uses the data directory
+  75  try again: another process uses the data directory, or the next start repairs the node
   78  the configuration is wrong, or the node has not been set up
  130  stopped by a signal before requests were finished or the node had joined";
 

@@ -166,9 +166,10 @@ pub async fn status(status: Status) -> Result<(), Failure> {
     if !restored.is_null() {
         let names = ["restored_at", "backup_made_at", "suspended_api_keys", "suspended_agents"];
         let [at, backup, keys, agents] = texts(restored, names);
+        let anchors = text(&restored["suspended_trust_anchors"]);
         out.push_str(&format!(
             "\nrestored {at} from a backup of {backup}; suspended: {keys} API keys, {agents} \
-             agents\n"
+             agents, {anchors} trust anchors\n"
         ));
     }
     print(&out)

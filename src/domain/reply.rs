@@ -214,7 +214,7 @@ pub struct Throttled {
 }
 
 /// The reply to [`super::LiftSuspension`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspensionsLifted {
     /// API keys whose suspension was lifted.
     pub api_keys: u64,
@@ -224,6 +224,10 @@ pub struct SuspensionsLifted {
     pub api_keys_left: u64,
     /// Agents that are still suspended.
     pub agents_left: u64,
+    /// Trust anchors whose suspension was lifted.
+    pub trust_anchors: u64,
+    /// Trust anchors that are still suspended.
+    pub trust_anchors_left: u64,
 }
 
 /// The reply to a token request.

@@ -6,13 +6,14 @@
 
 use std::sync::Arc;
 
-use imbl::{OrdMap, Vector};
+use imbl::{OrdMap, OrdSet, Vector};
 use serde::{Deserialize, Serialize};
 
 use super::{
     Agents, ApiKeys, Approvals, Denials, Domains, Hash, IdempotencyRecords, Identities, Millis,
     Nonces, OperatorKeys, Organizations, Persons, Plans, Policies, ProtectedResources, Restoration,
-    RetiredSecrets, SigningKeys, Tenant, Tokens, TrustedIssuers, UsageCounts, Version, Webhooks,
+    RetiredSecrets, SigningKeys, Tenant, Tokens, TrustAnchor, TrustedIssuers, UsageCounts, Version,
+    Webhooks,
 };
 
 /// The end of an audit chain.
@@ -82,6 +83,8 @@ pub struct State {
     pub recent_operations: Vector<[u8; 16]>,
     /// The restoration in which the cluster was founded.
     pub restored: Option<Arc<Restoration>>,
+    /// The trust anchors that the restoration suspended, until an operator lifts that.
+    pub suspended_anchors: OrdSet<TrustAnchor>,
 }
 
 impl State {

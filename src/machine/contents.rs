@@ -16,7 +16,7 @@ use crate::{
         Identity, KnownPerson, LiveToken, Millis, OpenRetry, OperatorKey, OrgId, Organization,
         Origin, Outbox, PersonId, Plan, Policy, Progress, ProtectedResource, RequestId,
         Restoration, Restrictions, Settings, SigningKey, State, Tenant, ThrottleKey, TokenCount,
-        TokenDetails, TokenId, TrustedIssuer, Webhook, WebhookId, Window,
+        TokenDetails, TokenId, TrustAnchor, TrustedIssuer, Webhook, WebhookId, Window,
     },
 };
 
@@ -284,6 +284,9 @@ contents! { state, no_other;
     77 AgentWithOwnKey(id => AgentId): state.agents.with_own_key.iter().copied(),
         id.0, state.agents.with_own_key.insert(id),
         needs state.agents.contains(id), "the own key of an unknown agent";
+    190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),
+        crate::codec::encode(anchor), state.suspended_anchors.insert(anchor),
+        needs state.restored.is_some(), "a suspended trust anchor without a restoration";
     200 EventDay((org, day) => (OrgId, EventDay)):
         state.usage.events.iter().map(|(org, day)| (*org, *day)),
         org.0, state.usage.events.insert(org, day),

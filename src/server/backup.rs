@@ -1,13 +1,13 @@
-//! Checks backups, and creates a new cluster from one, without a running node.
+//! Reads a stopped node, checks backups, and creates a new cluster from one, without a running node.
 //!
 //! The cluster crate reads the files; this module interprets their state. Must not know the command
 //! line.
 
-use std::{cell::Cell, io::Read};
+use std::{cell::Cell, io::Read, path::Path};
 
 use authrai_cluster::{
-    ClusterId,
-    backup::{self, BackupError, Contents},
+    ClusterId, SkipEntry,
+    backup::{self, BackupError, Contents, StoppedError},
 };
 
 use super::{SIGNING_KEYS, StartError, permissions, storage};
@@ -51,6 +51,24 @@ pub enum RestoreError {
     /// The backup is damaged, or the data directory is not empty.
     #[error(transparent)]
     Restore(#[from] backup::RestoreError),
+}
+
+/// The state and the audit log of a stopped node.
+pub type StoppedNode = backup::StoppedNode<AuthMachine>;
+
+/// Reads the data directory of a stopped node without changing it. `scratch` is an empty directory
+/// for working copies. Loads the state into memory.
+///
+/// # Errors
+///
+/// If a node runs there, or the data cannot be read.
+pub fn read_stopped(
+    data_dir: &Path,
+    scratch: &Path,
+    skip_entries: Vec<SkipEntry>,
+) -> Result<StoppedNode, StoppedError> {
+    let config = authrai_cluster::Config { skip_entries, ..authrai_cluster::Config::new(data_dir) };
+    StoppedNode::open(&config, scratch, || AuthMachine::new(Views::default()))
 }
 
 /// Checks a whole backup: every frame, the hash of every record, and that state and journal match.

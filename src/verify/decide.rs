@@ -184,7 +184,7 @@ fn check_issued(
         intent: issued.intent.clone(),
         issued_at: issued.issued_at.into(),
         expires_at: live.expires_at.into(),
-        verified_domains: state.domains.verified(agent.tenant.org).cloned(),
+        verified_domains: state.shown_domains(agent.tenant.org),
         lineage: issued.origin.is_some().then(|| Box::new(state.lineage(issued))),
         may_act: issued.origin.as_ref().and_then(|origin| origin.may_act),
     })

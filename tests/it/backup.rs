@@ -11,6 +11,7 @@ use std::{
     },
 };
 
+use authrai::domain::Credential;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 
@@ -26,13 +27,13 @@ const DATA: i32 = 65;
 const CANNOT_CREATE: i32 = 73;
 const CONFIG: i32 = 78;
 
-fn run(arguments: &[&str], operator_key: &str) -> Output {
+pub fn run(arguments: &[&str], operator_key: &str) -> Output {
     run_to_end(authrai(arguments).env("AUTHRAI_OPERATOR_KEY", operator_key))
 }
 
 /// Asserts the exit code, and returns all output of the command.
 #[track_caller]
-fn ended(output: &Output, code: i32) -> String {
+pub fn ended(output: &Output, code: i32) -> String {
     let message = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{message}");
     format!("{}{message}", String::from_utf8_lossy(&output.stdout))
@@ -265,6 +266,8 @@ async fn the_documented_commands_back_up_and_restore_a_cluster() {
     };
     let node = TestNode::start().await;
     node.api.agent("a").await;
+    let issuer = json!({"name": "CI", "kind": "workload", "issuer": "https://ci.example"});
+    let issuer = text(&node.api.post("/v1/trusted-issuers", &issuer).await.expect(201), "id");
     let operator_key = node.operator.key.as_deref().expect("a key");
     fs::write(folder.path().join("operator-key"), operator_key).expect("written");
     let key_file = node.folder().join("data").join("secrets.key");
@@ -281,8 +284,12 @@ async fn the_documented_commands_back_up_and_restore_a_cluster() {
     serve.current_dir(folder.path());
     let mut restored = Node::spawn_as_configured(serve, &address.to_string()).ready().await;
     let printed = run(lift, "");
-    assert!(printed.contains("2 suspended"), "{printed}");
-    assert!(printed.contains("Lifted: 1 API keys, 1 agents."), "{printed}");
+    assert!(printed.contains("3 suspended") && printed.contains(&issuer), "{printed}");
+    for (_, name, effect) in Credential::TABLE {
+        assert!(page.contains(&format!("| {name} | {effect} |")), "the page lacks {name}");
+        assert!(printed.contains(name) && printed.contains(effect), "{name}: {printed}");
+    }
+    assert!(printed.contains("Lifted: 1 API keys, 1 agents, 1 trust anchors."), "{printed}");
     restored.stop();
 }
 

@@ -111,6 +111,58 @@ fn a_lost_quorum_returns_with_its_nodes() {
     assert!(printed.contains("127.0.0.1"), "{printed}");
 }
 
+/// Saves the audit logs as node `$1` shows them, and kills all nodes.
+const LAST_WORDS: &str = r#"
+logs() {
+  for key in $AUTHRAI_KEY $AUTHRAI_OPERATOR_KEY; do
+    curl -sf http://127.0.0.1:808$1/v1/audit/export -H "Authorization: Bearer $key" | jq -c '.[]'
+  done
+}
+last_words() {
+  authrai token revoke $TOKEN
+  logs $1 > events-before
+  for n in 1 2 3; do stop $n -KILL; done
+}
+"#;
+
+/// Fails unless the new cluster has three voters, every saved event, and the agent.
+const IS_SAVED: &str = r#"
+logs 3 > events-after
+grep -q token.revoked events-before
+if grep -vxFf events-after events-before; then exit 1; fi
+authrai token issue $AGENT_ID --scope db.read -q
+[[ $(authrai cluster status --json | jq -c '[.members[] | select(.voter).id]') == '[1,2,3]' ]]
+"#;
+
+const LOST_MAJORITY: &str = include_str!("../../docs/runbooks/lost-majority.md");
+
+#[test]
+fn one_survivor_gives_a_new_cluster_with_every_audit_event() {
+    let failure = "last_words 2; rm -r node-1 node-3; SURVIVOR=node-2";
+    follow(LOST_MAJORITY, &format!("{KEYS}{LAST_WORDS}{failure}"), IS_SAVED);
+}
+
+/// Both followers move their files aside and wait for a leader, which they cannot elect.
+#[test]
+fn a_cluster_is_saved_after_a_flipped_bit_in_the_log_of_each_follower() {
+    let failure = r#"
+        last_words 3
+        for n in 2 3; do
+          log=$(ls -S node-$n/log/* | head -n 1)
+          at=$(( $(stat -c %s $log) * n / 5 ))
+          printf "\\$(printf %o $(( $(od -An -tu1 -j$at -N1 $log) ^ 4 )))" |
+            dd of=$log bs=1 seek=$at conv=notrunc status=none
+          authrai serve --config node-$n.toml >> served.log 2>&1 &
+          until grep -qs ^2 node-$n/renewing; do sleep 0.05; done
+          stop $n -KILL
+        done
+        authrai backup create leader.backup --data-dir node-1
+        authrai backup create follower.backup --data-dir node-2 > follower.txt
+        grep -q 'corrected: 1' follower.txt
+        SURVIVOR=node-3"#;
+    follow(LOST_MAJORITY, &format!("{KEYS}{LAST_WORDS}{failure}"), IS_SAVED);
+}
+
 #[test]
 fn a_node_continues_after_its_disk_was_full() {
     let page = include_str!("../../docs/runbooks/full-disk.md");

@@ -109,7 +109,7 @@ fn case(route: &str) -> Option<Case> {
         // The node does not exist, and nothing was restored.
         "POST /v1/cluster/leader" => Case { accepted: false, ..OPERATOR },
         "POST /v1/cluster/suspensions/lift" => {
-            Case { without: &["all", "api_key_id"], accepted: false, ..OPERATOR }
+            Case { without: &["all", "api_key_id", "trust_anchor_id"], accepted: false, ..OPERATOR }
         }
         _ => return None,
     })

@@ -20,6 +20,8 @@ def restored(tmp_path_factory):
         world = World(old)
         organization = old.post("/v1/tokens/verify", {"token": world.token}, 200)["organization_id"]
         assert run_shell(old, "authrai backup create backup", folder, AUTHRAI_OPERATOR_KEY=old.operator_key).returncode == 0
+        bearer = {"Authorization": f"Bearer {old.api_key}"}
+        world.cookies = requests.post(f"{old.url}/v1/session", headers=bearer, timeout=TIMEOUT_S).cookies
         used = {**world.grant("client_credentials"), "client_assertion_type": ASSERTION, "client_assertion": world.sign()}
         assert world.ask(used, None) == (200, None)
     (folder / "new").mkdir(mode=0o700)
@@ -52,3 +54,34 @@ def test_an_assertion_from_before_the_restore_is_refused_for_its_age(restored):
     world, used = restored
     answer = requests.post(f"{world.node.url}/oauth/token", data=used, timeout=TIMEOUT_S)
     assert answer.status_code == 401 and "restored from a backup" in answer.json()["error_description"]
+
+
+def test_a_session_from_before_the_restore_is_refused(restored):
+    world, _ = restored
+    answer = requests.get(f"{world.node.url}/v1/agents", cookies=world.cookies, timeout=TIMEOUT_S)
+    assert (answer.status_code, answer.json()["code"]) == (403, "api_key_suspended")
+
+
+def test_a_workload_gets_no_token_until_its_issuer_and_its_identity_are_lifted(restored, tmp_path):
+    """Runs last, because it lifts suspensions."""
+    world, _ = restored
+
+    def operate(command):
+        done = run_shell(world.node, f"authrai backup {command}", tmp_path, AUTHRAI_OPERATOR_KEY=world.node.operator_key)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def ask(endpoint):
+        form = {**world.grant("client_credentials"), **world.authentication("workload")[0], "token": world.token}
+        return requests.post(f"{world.node.url}/oauth/{endpoint}", data=form, timeout=TIMEOUT_S)
+
+    operate(f"lift --agent {world.id}")
+    listed = operate("suspended")
+    for kind in ("tis_", "idn_"):
+        for endpoint in ("token", "introspect", "revoke"):
+            answer = ask(endpoint)
+            assert answer.status_code == 401, endpoint
+        anchor = re.search(r"--trust-anchor (\w+)", answer.json()["error_description"])[1]
+        assert anchor.startswith(kind) and anchor in listed
+        operate(f"lift --trust-anchor {anchor}")
+    assert ask("token").status_code == 200

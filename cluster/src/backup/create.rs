@@ -88,13 +88,14 @@ impl<M: Machine> Handle<M> {
     }
 }
 
-fn write<M: Machine>(
-    pipe: Pipe,
+/// Writes the backup of `state` and of the records that belong to it.
+pub(super) fn write<M: Machine>(
+    to: impl Write,
     origin: &Origin,
     state: StateAtIndex<M::Frozen>,
     journal: &JournalShared,
 ) -> io::Result<()> {
-    let mut out = Writer::new(pipe, origin)?;
+    let mut out = Writer::new(to, origin)?;
     M::write_snapshot(&state.frozen, &mut out)?;
     out.end_state()?;
     // Reading the journal can take long, and the state is not needed for it.

@@ -1,14 +1,16 @@
 //! Backups. A backup is one file with the state at one log index and the whole journal up to that
 //! index.
 //!
-//! A running node creates a backup as a stream ([`crate::Handle::backup`]). [`check()`] verifies a
-//! backup without a node, and [`restore()`] creates a new cluster from one. Both check all data, and
-//! report the first damaged place. Must not know the meaning of the state or the records.
+//! A running node creates a backup as a stream ([`crate::Handle::backup`]), and [`StoppedNode`]
+//! creates one from a data directory. [`check()`] verifies a backup without a node, and
+//! [`restore()`] creates a new cluster from one. Both check all data, and report the first damaged
+//! place. Must not know the meaning of the state or the records.
 
 mod check;
 mod create;
 mod file;
 mod restore;
+mod stopped;
 #[cfg(test)]
 mod tests;
 
@@ -19,6 +21,7 @@ use crate::base::ids::ClusterId;
 pub use check::{check, check_frames};
 pub use create::{Backup, BackupAborted};
 pub use restore::{RestoreError, Restored, restore};
+pub use stopped::{Findings, StoppedError, StoppedNode};
 
 /// The origin of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +30,8 @@ pub struct Origin {
     pub cluster: ClusterId,
     /// The log index of the state, which includes every command up to that index.
     pub index: u64,
-    /// The wall clock of the node that created the backup, in milliseconds since the Unix epoch.
+    /// The time up to which the backup reaches, in milliseconds since the Unix epoch: the wall clock
+    /// of a running node, or the timestamp of the last command of a stopped one.
     pub at_ms: u64,
     /// The name and version of the program that created the backup, for users.
     pub program: String,

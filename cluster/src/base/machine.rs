@@ -153,6 +153,11 @@ pub trait Machine: Send + Sync + 'static {
     /// Returns the position of the last record of each journal chain, according to the state.
     fn heads(&self) -> Vec<(Vec<u8>, u64)>;
 
+    /// Makes `record`, at position `seq`, the last one of `chain` according to the state. Called for
+    /// the backup of a stopped node whose journal has records of commands that its log has lost.
+    /// With the default, the backup lacks these records.
+    fn adopt(&mut self, _chain: &[u8], _seq: u64, _record: &[u8]) {}
+
     /// Returns whether `record` can follow `previous` in its chain; `previous` is `None` for the
     /// first record. Called for records that this state machine did not write itself, such as those
     /// from a peer. The default accepts every record. A state machine that links its records should

@@ -105,12 +105,11 @@ impl<M: Machine> Node<M> {
                 "this node has no certificate and no address for peers; configure both".into();
             return Err(StartError::NotAdmitted { detail });
         }
-        let dir = config.data_dir.clone();
         let targets = join_targets.clone();
         let node = Node::begin(environment, config, machine, NewDirectory::Join, targets).await?;
         let joined = tokio::select! {
             joined = joining::wait_until_member(&node.core, &join_targets, on_waiting) => joined,
-            fatal = node.fatal() => Err(StartError::fatal(&dir, fatal)),
+            fatal = node.fatal() => Err(node.failure(fatal)),
         };
         if let Err(error) = joined {
             // The caller needs the reason of the refusal, not an error of the shutdown.
@@ -265,6 +264,22 @@ impl<M: Machine> Node<M> {
     /// Resolves after a fatal error. The process should then stop with a non-zero status.
     pub async fn fatal(&self) -> Fatal {
         self.core.fatal.wait().await
+    }
+
+    /// Returns what the error of [`Node::fatal`] means for the next start. With other voters, that
+    /// start repairs damage.
+    pub fn failure(&self, fatal: Fatal) -> StartError {
+        match fatal {
+            Fatal::Damaged { .. } if self.core.has_other_voters() => {
+                StartError::RebuildsAtNextStart(fatal)
+            }
+            other => StartError::Fatal(other),
+        }
+    }
+
+    /// Returns whether the cluster has a voter besides this node.
+    pub fn has_other_voters(&self) -> bool {
+        self.core.has_other_voters()
     }
 
     /// Stops the node. When this returns, all data is synced to disk and the data directory is

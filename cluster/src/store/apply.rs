@@ -35,8 +35,8 @@ use crate::base::log_event::LogEvent;
 use crate::base::machine::{Applied, LogPosition, Machine, Record};
 use crate::base::skip::{SkipEntry, Unappliable};
 use crate::base::types::{
-    Command, LogId, Outcome, Proposed, Snapshot, SnapshotData, SnapshotMeta, StoredMembership,
-    TypeConfig,
+    Command, Entry, LogId, Outcome, Proposed, Snapshot, SnapshotData, SnapshotMeta,
+    StoredMembership, TypeConfig,
 };
 
 pub(crate) struct StateAtIndex<F> {
@@ -168,8 +168,13 @@ impl<M: Machine> Apply<M> {
             if entries.is_empty() {
                 return Ok(());
             }
-            self.apply_batch(entries.into_iter().map(|entry| (entry, None)).collect())?;
+            self.apply_entries(entries)?;
         }
+    }
+
+    /// Applies the next entries, for whose replies nobody waits.
+    pub(crate) fn apply_entries(&mut self, entries: Vec<Entry>) -> Result<(), Fatal> {
+        self.apply_batch(entries.into_iter().map(|entry| (entry, None)).collect())
     }
 
     fn publish(&mut self) {

@@ -15,6 +15,19 @@ pub(crate) fn checksum(parts: &[&[u8]]) -> u32 {
     hasher.finalize()
 }
 
+/// Returns the bit of the last `bytes` bytes of a text whose flip changes the text's checksum by
+/// `difference` (exclusive or), if there is one. Bits count from the lowest one of the first byte.
+/// CRC-32 is linear, and each bit of a text of up to 512 MiB has a difference of its own.
+pub(crate) fn flipped_bit(difference: u32, bytes: usize) -> Option<usize> {
+    /// The polynomial of CRC-32, with the highest power in the lowest bit.
+    const POLYNOMIAL: u32 = 0xedb8_8320;
+    let mut of_bit = 1_u32;
+    (0..bytes * 8).rev().find(|_| {
+        of_bit = (of_bit >> 1) ^ ((of_bit & 1) * POLYNOMIAL);
+        of_bit == difference
+    })
+}
+
 /// Encodes `value` behind a checksum, which also covers `place`.
 pub(crate) fn encode<T: Serialize>(place: &[u8], value: &T) -> Result<Vec<u8>, CodecError> {
     let body = codec::encode(VERSION, value)?;

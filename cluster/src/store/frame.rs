@@ -12,7 +12,7 @@
 
 use std::borrow::Cow;
 
-use super::checked::checksum;
+use super::checked::{checksum, flipped_bit};
 use crate::base::codec::CodecError;
 use crate::base::limits::CODEC_MAX_BYTES;
 
@@ -159,13 +159,34 @@ pub(crate) fn records<'a>(
     })
 }
 
+/// Returns the bits of a damaged row without compression that can be the only wrong one: those of
+/// the row's header, those of the header of the first damaged frame, and the bit of its payload to
+/// which the checksum points.
+pub(crate) fn suspect_bits(prefix: &[u8], first: u64, row: &[u8]) -> Vec<usize> {
+    let (mut number, mut rest) = (first, row.get(ROW_HEADER_BYTES..).unwrap_or_default());
+    while take(prefix, number, &mut rest).is_ok() {
+        number += 1;
+    }
+    let frame = row.len() - rest.len();
+    let payload = frame + FRAME_HEADER_BYTES;
+    let in_payload = split(rest).and_then(|(found, bytes, _)| {
+        flipped_bit(found ^ checksum(&[prefix, &number.to_le_bytes(), bytes]), bytes.len())
+    });
+    let in_headers = (0..ROW_HEADER_BYTES * 8).chain(frame * 8..payload * 8);
+    in_headers.chain(in_payload.map(|bit| payload * 8 + bit)).collect()
+}
+
+/// Returns the checksum and the payload of the frame at the start of `bytes`, and the bytes after it.
+fn split(bytes: &[u8]) -> Option<(u32, &[u8], &[u8])> {
+    let (length, after) = bytes.split_first_chunk::<4>()?;
+    let (found, after) = after.split_first_chunk::<4>()?;
+    let (payload, after) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+    Some((u32::from_le_bytes(*found), payload, after))
+}
+
 fn take<'a>(prefix: &[u8], number: u64, rest: &mut &'a [u8]) -> Result<&'a [u8], &'static str> {
-    let cut = "the record is cut short";
-    let (length, after) = rest.split_first_chunk::<4>().ok_or(cut)?;
-    let (found, after) = after.split_first_chunk::<4>().ok_or(cut)?;
-    let (payload, after) =
-        after.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or(cut)?;
-    if checksum(&[prefix, &number.to_le_bytes(), payload]) != u32::from_le_bytes(*found) {
+    let (found, payload, after) = split(rest).ok_or("the record is cut short")?;
+    if checksum(&[prefix, &number.to_le_bytes(), payload]) != found {
         return Err("the checksum does not match");
     }
     *rest = after;

@@ -49,7 +49,7 @@ impl LogFiles {
         })
     }
 
-    fn path(&self, first: u64) -> PathBuf {
+    pub(super) fn path(&self, first: u64) -> PathBuf {
         self.dir.join(format!("{first:020}"))
     }
 
@@ -58,7 +58,7 @@ impl LogFiles {
     }
 
     /// Returns the first index of each file, and the first index of the next file.
-    fn ranges(&self) -> Vec<(u64, Option<u64>)> {
+    pub(super) fn ranges(&self) -> Vec<(u64, Option<u64>)> {
         let firsts: Vec<u64> = self.firsts().iter().copied().collect();
         let ends = firsts.iter().skip(1).copied().map(Some).chain([None]);
         firsts.iter().copied().zip(ends).collect()
@@ -159,7 +159,7 @@ impl LogFiles {
     }
 }
 
-fn read_error(path: &Path, error: &io::Error) -> Fatal {
+pub(super) fn read_error(path: &Path, error: &io::Error) -> Fatal {
     Fatal::reading(DamagedPart::Log, path.display().to_string(), error)
 }
 

@@ -88,6 +88,23 @@ pub(crate) fn take<'a>(first: u64, bytes: &mut &'a [u8]) -> Result<Row<'a>, Fata
     Ok(Row { first, count, bytes: row })
 }
 
+/// Corrects the damaged row that begins with entry `first` at the start of `bytes`, if exactly one
+/// of its bits is wrong. Returns whether the row now matches all its checksums.
+pub(crate) fn correct_bit(first: u64, bytes: &mut [u8]) -> bool {
+    let row = row_length(first, bytes).and_then(|length| bytes.get(HEADER_BYTES..)?.get(..length));
+    let in_row = row.map(|row| frame::suspect_bits(CHECKSUM_PREFIX, first, row));
+    let in_row = in_row.into_iter().flatten().map(|bit| HEADER_BYTES * 8 + bit);
+    let bits = bytes.len() * 8;
+    (0..HEADER_BYTES * 8).chain(in_row).filter(|bit| *bit < bits).any(|bit| {
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        let is_intact = take(first, &mut &*bytes).and_then(|row| row.entries()).is_ok();
+        if !is_intact {
+            bytes[bit / 8] ^= 1 << (bit % 8);
+        }
+        is_intact
+    })
+}
+
 /// Returns whether an unreadable row looks like an interrupted write and not like damage. The row
 /// begins with entry `first`, at offset `at` of the file `bytes`. After an interrupted write, the
 /// file ends within the row, or has a sector of zeros there.
@@ -173,6 +190,24 @@ mod tests {
             bad[bit / 8] ^= 1 << (bit % 8);
             let read = take(7, &mut bad.as_slice()).and_then(|row| row.entries());
             assert!(read.is_err() && !is_interrupted(7, 0, &bad), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn any_single_flipped_bit_is_corrected_and_no_pair_is() {
+        let good = file();
+        let flipped = |bytes: &[u8], bit: usize| {
+            let mut bytes = bytes.to_vec();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            bytes
+        };
+        let bits = good.len() * 8;
+        for bit in 0..bits {
+            let mut once = flipped(&good, bit);
+            let twice = flipped(&once, (bit + 11) % bits);
+            assert!(correct_bit(7, &mut once) && once == good, "bit {bit}");
+            let mut tried = twice.clone();
+            assert!(!correct_bit(7, &mut tried) && tried == twice, "bit {bit} and another");
         }
     }
 

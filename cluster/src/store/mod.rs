@@ -44,6 +44,7 @@ pub(crate) mod rebuild;
 pub(crate) mod record_limits;
 pub(crate) mod removed;
 pub(crate) mod row_parts;
+pub(crate) mod salvage;
 pub(crate) mod scrub;
 pub(crate) mod segments;
 pub(crate) mod skips;

@@ -66,6 +66,11 @@ pub(crate) enum Job {
 pub(crate) struct WriterHandle(UnboundedSender<Job>);
 
 impl WriterHandle {
+    /// Returns the handle of a writer that has stopped, for a node that does not run.
+    pub(crate) fn stopped() -> WriterHandle {
+        WriterHandle(unbounded_channel().0)
+    }
+
     /// Adds a job without waiting for it. If the writer has stopped, the job fails with
     /// [`Fatal::Closed`].
     pub(crate) fn send(&self, job: Job) {

@@ -88,8 +88,8 @@ async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answ
 fn sees(state: &domain::State, agent: AgentId, valid: &Valid) -> bool {
     let holders = valid.lineage.iter().flat_map(|lineage| &lineage.holders);
     let target = &*crate::token::target::normalised(&valid.grant.target_service);
-    let is_for_service = state.resources.is_of(valid.agent.tenant, target, agent)
-        || target == ANY_TARGET && state.resources.is_service(agent);
+    let is_for_service = state.is_service_at(valid.agent.tenant, target, agent)
+        || target == ANY_TARGET && state.is_service(valid.agent.tenant, agent);
     valid.agent.id == agent || holders.into_iter().any(|holder| *holder == agent) || is_for_service
 }
 

@@ -73,6 +73,8 @@ pub async fn try_token(
         let chosen = workload::issuer_of(state, issuer.tenant, &jws, identity.is_none());
         if let Some(other) = chosen.filter(|chosen| chosen.id != issuer.id) {
             problems.push(format!("its iss selects the trusted issuer {}", other.id));
+        } else if let Some(why) = workload::suspension(state, &proof(issuer, &jws, *identity)) {
+            problems.push(why);
         } else if proof(issuer, &jws, *identity).check(state, now_ms, agent).is_err() {
             problems.push("it works once, and was used or can be older than a restore".into());
         }

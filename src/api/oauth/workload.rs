@@ -234,6 +234,9 @@ pub async fn identify(
     let proof = proof(&issuer, jws, Some(*identity));
     // The core refuses a replay too, but anyone who has seen the token could then fill the log.
     let serving = serve(request.app)?;
+    if let Some(why) = suspension(&serving.view().state, &proof) {
+        return Err(refused(format!("The token is refused: {why}.")));
+    }
     proof
         .check(&serving.view().state, serving.now().latest_ms, agent)
         .map_err(CommandError::Refused)?;
@@ -266,7 +269,20 @@ pub async fn identify_person(
     let person = PersonAssertion::read(jws, &server.issuer, &agent.id.to_string());
     let person = person.map_err(|why| refused(format!("The assertion is not valid: {why}.")))?;
     let proof = proof(&issuer, jws, None);
+    if let Some(why) = suspension(&serve(request.app)?.view().state, &proof) {
+        return Err(refused(format!("The assertion is refused: {why}.")));
+    }
     Ok((person, issuer, proof))
+}
+
+/// Returns the cause and the remedy, if a restore has suspended the issuer or the identity of a proof.
+pub fn suspension(state: &State, proof: &ForeignProof) -> Option<String> {
+    proof.suspended(state).map(|anchor| {
+        format!(
+            "{anchor} is suspended because the cluster was restored from a backup, until an operator \
+             runs `authrai backup lift --trust-anchor {anchor}`"
+        )
+    })
 }
 
 /// Returns the facts about a checked token that a command carries to the core.

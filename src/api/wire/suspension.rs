@@ -9,7 +9,7 @@ use crate::{
         fields::{Fields, FromFields},
         rules,
     },
-    domain::{self, State, Suspension, Tenant},
+    domain::{self, State, Suspension, Tenant, TrustAnchor},
 };
 
 /// The restore from which a cluster originates.
@@ -22,7 +22,7 @@ pub struct Restored {
     pub backup_cluster_id: String,
     /// The log index up to which the backup contains all writes.
     pub backup_index: u64,
-    /// The time at which the backup was created.
+    /// The time up to which the backup reaches.
     pub backup_made_at: schema::Timestamp,
     /// The number of API keys that are still suspended. They are not valid until an operator lifts
     /// their suspension.
@@ -30,6 +30,9 @@ pub struct Restored {
     /// The number of agents that are still suspended. They get no tokens until an operator lifts
     /// their suspension.
     pub suspended_agents: u64,
+    /// The number of trusted issuers, identities, resources with an agent, domains and webhooks that
+    /// are still suspended.
+    pub suspended_trust_anchors: u64,
 }
 
 impl Restored {
@@ -44,19 +47,20 @@ impl Restored {
             backup_made_at: time(restored.backup.at),
             suspended_api_keys,
             suspended_agents,
+            suspended_trust_anchors: state.suspended_anchors.len() as u64,
         })
     }
 }
 
-/// A suspended API key or agent.
+/// A suspended API key, agent or trust anchor.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Suspended {
     /// The kind of resource.
     pub kind: schema::SuspendedKind,
-    /// The id of the API key or agent.
+    /// Its id.
     #[schema(examples("key_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
     pub id: String,
-    /// The name of the API key or agent.
+    /// Its name, URL or host. For an identity, the ids of its agent and its issuer.
     pub name: String,
     /// The id of its organisation.
     pub organization_id: schema::OrganizationId,
@@ -65,13 +69,26 @@ pub struct Suspended {
 }
 
 impl Suspended {
-    /// Returns the suspended API keys of `state`, then the agents, each newest first.
+    /// Returns the suspended API keys of `state`, then the agents, each newest first, and then the
+    /// trust anchors.
     pub fn all(state: &State) -> impl Iterator<Item = Self> {
-        let [api_key, agent] = schema::SUSPENDED_KINDS;
+        let [api_key, agent, issuer, identity, resource, domain, webhook] = schema::SUSPENDED_KINDS;
         let keys = state.api_keys.suspended.iter().rev().filter_map(|id| state.api_keys.get(id));
         let agents = state.agents.suspended.iter().rev().filter_map(|id| state.agents.get(id));
         let keys = keys.map(move |key| Self::new(api_key, &key.id, &key.name, key.tenant));
-        keys.chain(agents.map(move |one| Self::new(agent, &one.id, &one.name, one.tenant)))
+        let agents = agents.map(move |one| Self::new(agent, &one.id, &one.name, one.tenant));
+        let anchors = state.suspended_anchors.iter().filter_map(move |anchor| {
+            let kind = match anchor {
+                TrustAnchor::Issuer(_) => issuer,
+                TrustAnchor::Identity(_) => identity,
+                TrustAnchor::Resource(_) => resource,
+                TrustAnchor::Domain(_) => domain,
+                TrustAnchor::Webhook(_) => webhook,
+            };
+            let (tenant, name) = state.find_anchor(*anchor).ok()?;
+            Some(Self::new(kind, anchor, &name, tenant))
+        });
+        keys.chain(agents).chain(anchors)
     }
 
     fn new(kind: &'static str, id: &impl ToString, name: &str, tenant: Tenant) -> Self {
@@ -99,6 +116,9 @@ pub struct LiftSuspension {
     /// Lifts the suspension of this agent.
     #[schema(required = false)]
     agent_id: schema::AgentId,
+    /// Lifts the suspension of this trusted issuer, identity, resource, domain or webhook.
+    #[schema(required = false)]
+    trust_anchor_id: schema::TrustAnchorId,
 }
 
 impl FromFields for domain::LiftSuspension {
@@ -107,12 +127,16 @@ impl FromFields for domain::LiftSuspension {
         let all = fields.optional("all", rules::boolean);
         let api_key = fields.optional("api_key_id", an_api_key);
         let agent = fields.optional("agent_id", rules::parsed(AN_AGENT_ID));
-        match (all, api_key, agent) {
-            (Some(true), None, None) => return Some(Self(Suspension::All(()))),
-            (None, Some(id), None) => return Some(Self(Suspension::ApiKey(id))),
-            (None, None, Some(id)) => return Some(Self(Suspension::Agent(id))),
+        let an_anchor =
+            "the id of a trusted issuer, an identity, a resource, a domain or a webhook";
+        let anchor = fields.optional("trust_anchor_id", rules::parsed(an_anchor));
+        match (all, api_key, agent, anchor) {
+            (Some(true), None, None, None) => return Some(Self(Suspension::All(()))),
+            (None, Some(id), None, None) => return Some(Self(Suspension::ApiKey(id))),
+            (None, None, Some(id), None) => return Some(Self(Suspension::Agent(id))),
+            (None, None, None, Some(id)) => return Some(Self(Suspension::Anchor(id))),
             _ if fields.is_faultless() => {
-                let message = "must contain exactly one of all (true), api_key_id and agent_id";
+                let message = "must contain exactly one of all (true), api_key_id, agent_id and trust_anchor_id";
                 fields.fault("body", message);
             }
             _ => {}
@@ -128,10 +152,14 @@ pub struct SuspensionsLifted {
     pub api_keys: u64,
     /// The number of agents whose suspension was lifted.
     pub agents: u64,
+    /// The number of trust anchors whose suspension was lifted.
+    pub trust_anchors: u64,
     /// The number of API keys that are still suspended.
     pub suspended_api_keys: u64,
     /// The number of agents that are still suspended.
     pub suspended_agents: u64,
+    /// The number of trust anchors that are still suspended.
+    pub suspended_trust_anchors: u64,
 }
 
 impl From<domain::SuspensionsLifted> for SuspensionsLifted {
@@ -141,6 +169,8 @@ impl From<domain::SuspensionsLifted> for SuspensionsLifted {
             agents: lifted.agents,
             suspended_api_keys: lifted.api_keys_left,
             suspended_agents: lifted.agents_left,
+            trust_anchors: lifted.trust_anchors,
+            suspended_trust_anchors: lifted.trust_anchors_left,
         }
     }
 }

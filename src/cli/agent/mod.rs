@@ -218,7 +218,7 @@ impl Asker {
                     "a person has to approve the request: authrai approval approve {approval}. Then \
                      run this command again"
                 );
-                return Err(Failure::new(Exit::Busy, message));
+                return Err(Failure::new(Exit::TryAgain, message));
             }
             if !is_announced {
                 eprintln!("Waiting for a person: authrai approval approve {approval}");

@@ -1,4 +1,5 @@
-//! `authrai backup create`: writes the backup that a running node streams to a file, atomically.
+//! `authrai backup create`: writes the backup that a running node streams, or that of a stopped
+//! node, to a file, atomically.
 
 use std::fs::File;
 use std::io::{self, Seek, Write};
@@ -11,11 +12,14 @@ use tempfile::NamedTempFile;
 use crate::cli::operator::{Target, connect};
 use crate::cli::output::buffered;
 use crate::cli::remote::{Client, Request};
+use crate::cli::serve::SkipEntries;
+use crate::cli::stopped::{Stopped, folder_of};
 use crate::cli::{Exit, Failure, print, progress};
 use crate::rfc3339;
 
 /// `authrai backup create`
 #[derive(Debug, Args)]
+#[command(mut_arg("entries", |skip| skip.requires("data_dir")))]
 pub struct Create {
     /// The file to write
     file: PathBuf,
@@ -24,6 +28,14 @@ pub struct Create {
     force: bool,
     #[command(flatten)]
     target: Target,
+    /// Read the data directory of a stopped node instead; needs no quorum and no operator key
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "config"])]
+    data_dir: Option<PathBuf>,
+    /// Accept that damage in the data directory has destroyed later entries
+    #[arg(long, requires = "data_dir")]
+    allow_damage: bool,
+    #[command(flatten)]
+    skip: SkipEntries,
 }
 
 /// Writes the backup to a temporary file, checks its frames, and then renames the file.
@@ -31,15 +43,23 @@ pub struct Create {
 /// # Errors
 /// If the node sends no complete backup, or the file cannot be written.
 pub async fn run(create: Create) -> Result<(), Failure> {
-    let Create { file, force, target } = create;
+    let Create { file, force, target, data_dir, allow_damage, skip } = create;
     if !force && file.exists() {
         return Err(exists_already(&file));
     }
-    let folder = file.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
+    let folder = folder_of(&file);
     let cannot = |error: io::Error| cannot_write(&file, &error);
     // Only the owner can read it, and it is deleted after an error.
     let mut draft = NamedTempFile::new_in(folder).map_err(cannot)?;
-    let bytes = receive(&connect(target)?, draft.as_file_mut(), &file).await?;
+    let mut reach = String::new();
+    if let Some(data_dir) = data_dir {
+        let stopped = Stopped::open(&data_dir, folder, skip.entries)?;
+        write_stopped(&stopped, allow_damage, draft.as_file_mut(), &file)?;
+        reach = stopped.reach() + "\n";
+    } else {
+        receive(&connect(target)?, draft.as_file_mut(), &file).await?;
+    }
+    let bytes = draft.as_file().metadata().map_err(cannot)?.len();
     draft.as_file().sync_all().map_err(cannot)?;
     let (origin, sha256) = checked(draft.as_file_mut(), &file)?;
     let named = if force { draft.persist(&file) } else { draft.persist_noclobber(&file) };
@@ -48,13 +68,40 @@ pub async fn run(create: Create) -> Result<(), Failure> {
         _ => cannot(error.error),
     })?;
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(cannot)?;
-    print(&report(&file, &origin, bytes, &sha256))
+    print(&report(&file, &origin, bytes, &sha256, &reach))
+}
+
+/// Writes the backup of a stopped node. Another node can reach further than a damaged one, so damage
+/// needs the operator's consent.
+fn write_stopped(
+    stopped: &Stopped,
+    allow_damage: bool,
+    out: &mut File,
+    file: &Path,
+) -> Result<(), Failure> {
+    if stopped.node.findings().damage.is_some() && !allow_damage {
+        let message = format!(
+            "{}Nothing was written. Use the data directory of another node. If none reaches \
+             further, add --allow-damage",
+            stopped.reach()
+        );
+        return Err(Failure::new(Exit::Data, message));
+    }
+    let program = format!("authrai {}", env!("CARGO_PKG_VERSION"));
+    stopped.node.back_up(out, program, stopped.last_command_ms()).map_err(|error| {
+        // Only the errors of the file come from the operating system.
+        if error.raw_os_error().is_some() {
+            return cannot_write(file, &error);
+        }
+        let remedy = "Nothing was written. Use the data directory of another node";
+        Failure::new(Exit::Data, format!("the node's audit log cannot be read: {error}. {remedy}"))
+    })
 }
 
 /// Receives the backup, and shows on a terminal how much has arrived.
-async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<u64, Failure> {
+async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failure> {
     let mut answer = node.open(&Request::get("/v1/cluster/backup")).await?;
-    let (mut bytes, bar) = (0, progress::of_bytes(answer.content_length()));
+    let bar = progress::of_bytes(answer.content_length());
     loop {
         let piece = answer.chunk().await.map_err(|error| {
             let why = std::error::Error::source(&error)
@@ -66,11 +113,10 @@ async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<u64, Fail
         })?;
         let Some(piece) = piece else { break };
         out.write_all(&piece).map_err(|error| cannot_write(file, &error))?;
-        bytes += piece.len() as u64;
-        bar.set_position(bytes);
+        bar.inc(piece.len() as u64);
     }
     bar.finish_and_clear();
-    Ok(bytes)
+    Ok(())
 }
 
 /// Reads the file back, because a connection can end early without an error.
@@ -84,17 +130,17 @@ fn checked(draft: &mut File, file: &Path) -> Result<(Origin, [u8; 32]), Failure>
     })
 }
 
-fn report(file: &Path, origin: &Origin, bytes: u64, sha256: &[u8; 32]) -> String {
+fn report(file: &Path, origin: &Origin, bytes: u64, sha256: &[u8; 32], reach: &str) -> String {
     format!(
         "\
 {file}: a backup of cluster {cluster}
 
   log index  {index}
-  made       {at}
+  up to      {at}
   bytes      {bytes}
   sha256     {sha256}
 
-Its secrets are encrypted with the cluster's key file (secrets.key_file), which is not in the backup: \
+{reach}Its secrets are encrypted with the cluster's key file (secrets.key_file), which is not in the backup: \
 keep a copy of the key file in another place. To check the backup and list its contents:
 
   authrai backup verify {file}

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use crate::cli::operator::{Target, connect, text, texts};
 use crate::cli::remote::Request;
 use crate::cli::{Failure, print};
+use crate::domain::Credential;
 
 /// The largest page of the API.
 const PAGE: u64 = 100;
@@ -29,7 +30,7 @@ pub struct Lift {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 struct Selection {
-    /// All API keys and agents
+    /// All API keys, agents and trust anchors
     #[arg(long)]
     all: bool,
     /// One API key
@@ -38,23 +39,31 @@ struct Selection {
     /// One agent
     #[arg(long, value_name = "ID")]
     agent: Option<String>,
+    /// One trusted issuer, identity, resource, domain or webhook
+    #[arg(long, value_name = "ID")]
+    trust_anchor: Option<String>,
 }
 
-/// Prints the suspended API keys and agents.
+/// Returns the table of what a restore does to each kind of credential and trust anchor.
+pub fn effects() -> String {
+    Credential::TABLE.iter().map(|(_, name, effect)| format!("  {name:<31} {effect}\n")).collect()
+}
+
+/// Prints everything that is suspended, and what a restore does to each kind.
 ///
 /// # Errors
 /// If the node does not answer, or refuses.
 pub async fn suspended(suspended: Suspended) -> Result<(), Failure> {
     let node = connect(suspended.target)?;
     let mut offset = 0;
-    let mut out = String::new();
+    let mut out = format!("After a restore:\n{}\nStill suspended:\n", effects());
     loop {
         let path = format!("/v1/cluster/suspensions?limit={PAGE}&offset={offset}");
         let page = node.send(&Request::get(&path)).await?;
         for item in page["data"].as_array().into_iter().flatten() {
             let names = ["kind", "id", "organization_id", "environment", "name"];
             let [kind, id, organization, environment, name] = texts(item, names);
-            out.push_str(&format!("{kind:<8} {id}  {organization}  {environment:<4}  {name}\n"));
+            out.push_str(&format!("{kind:<14} {id}  {organization}  {environment:<4}  {name}\n"));
         }
         print(&std::mem::take(&mut out))?;
         if page["has_more"] != true {
@@ -67,19 +76,21 @@ pub async fn suspended(suspended: Suspended) -> Result<(), Failure> {
 /// Lifts suspensions.
 ///
 /// # Errors
-/// If the API key or agent does not exist, or the node does not finish in time.
+/// If the API key, agent or trust anchor does not exist, or the node does not finish in time.
 pub async fn run(lift: Lift) -> Result<(), Failure> {
     let body: Value = match lift.selection {
         Selection { api_key: Some(id), .. } => json!({"api_key_id": id}),
         Selection { agent: Some(id), .. } => json!({"agent_id": id}),
+        Selection { trust_anchor: Some(id), .. } => json!({"trust_anchor_id": id}),
         Selection { .. } => json!({"all": true}),
     };
     let node = connect(lift.target)?;
     let lifted = node.send(&Request::post("/v1/cluster/suspensions/lift", body)).await?;
-    let names = ["api_keys", "agents", "suspended_api_keys", "suspended_agents"];
-    let [keys, agents, suspended_keys, suspended_agents] = texts(&lifted, names);
+    let [keys, agents, anchors] = texts(&lifted, ["api_keys", "agents", "trust_anchors"]);
+    let names = ["suspended_api_keys", "suspended_agents", "suspended_trust_anchors"];
+    let [keys_left, agents_left, anchors_left] = texts(&lifted, names);
     print(&format!(
-        "Lifted: {keys} API keys, {agents} agents. Still suspended: {suspended_keys} API keys, \
-         {suspended_agents} agents.\n"
+        "Lifted: {keys} API keys, {agents} agents, {anchors} trust anchors. Still suspended: \
+         {keys_left} API keys, {agents_left} agents, {anchors_left} trust anchors.\n"
     ))
 }

@@ -11,14 +11,18 @@ use super::{Failure, block_on};
 /// `authrai backup`
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Write a backup of a running cluster to a file
+    /// Write a backup of a running cluster, or of a stopped node, to a file
     #[command(after_help = "\
 The operator key is read from AUTHRAI_OPERATOR_KEY. Any node can write the backup, and the cluster \
 continues to accept writes. The file contains every write that was acknowledged before the command \
 started. It does not contain the key file: keep a copy of secrets.key_file in another place.
 
-Example:
-  authrai backup create authrai.backup --url http://10.0.0.1:8080")]
+With --data-dir, the file contains everything that one stopped node has, and the directory does not \
+change. This saves a cluster that has lost its quorum for good: see docs/runbooks/lost-majority.md.
+
+Examples:
+  authrai backup create authrai.backup --url http://10.0.0.1:8080
+  authrai backup create authrai.backup --data-dir /var/lib/authrai")]
     Create(create::Create),
     /// Check a backup and list its contents; needs no node
     #[command(after_help = "\
@@ -33,17 +37,17 @@ Stop the old cluster first, and put its key file at secrets.key_file. The new cl
 this node is its only member. Other nodes join as new nodes.
 
 Revocations that followed the backup are not in it. Therefore no token or operator key of the old \
-cluster works, and API keys and agents are suspended until you run `authrai backup lift`.
+cluster works, and API keys, agents and trust anchors are suspended until you run `authrai backup lift`.
 
 Example:
   authrai backup restore authrai.backup --config node-1.toml")]
     Restore(offline::Restore),
-    /// List the API keys and agents that a restore suspended
+    /// List everything that a restore suspended, and what it does to each kind of credential
     Suspended(lift::Suspended),
-    /// Lift the suspension of API keys and agents after a restore
+    /// Lift the suspension of API keys, agents and trust anchors after a restore
     #[command(after_help = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. API keys and agents return as they were in the \
-backup: first revoke again what was revoked after it.
+The operator key is read from AUTHRAI_OPERATOR_KEY. Everything returns as it was in the backup: first \
+revoke and delete again what was revoked or deleted after it.
 
 Examples:
   authrai backup lift --api-key key_01j1qz4zk8e6m2v7x9c3b5n0ah

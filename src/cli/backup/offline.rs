@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use authrai_cluster::backup::{self, BackupError};
 use clap::Args;
 
+use super::lift::effects;
 use crate::cli::output::{open, print_once};
 use crate::cli::{Exit, Failure, Overrides, invocation, logging, print};
 use crate::config::{Config, Profile};
@@ -82,7 +83,7 @@ fn contents_table(inventory: &Inventory) -> String {
     let rows = [
         ("cluster", contents.origin.cluster_hex()),
         ("log index", contents.origin.index.to_string()),
-        ("made", rfc3339::seconds(contents.origin.at_ms / 1000)),
+        ("up to", rfc3339::seconds(contents.origin.at_ms / 1000)),
         ("made by", contents.origin.program.clone()),
         ("organisations", state.organizations.len().to_string()),
         ("API keys", state.api_keys.len().to_string()),
@@ -107,10 +108,10 @@ A new cluster was created in {data_dir} from the backup of {made}.
   Operator key  {key}
                 Save it now: it is not shown again. Earlier operator keys do not work.
 
-Everything that happened after the backup is lost, including revocations. Therefore all earlier tokens \
-are invalid, {api_keys} API keys and {agents} agents are suspended, webhooks are disabled, and approvals \
-that were not collected have expired.
+Everything that happened after the backup is lost, including revocations. Therefore nothing that gave a \
+right works as before:
 
+{effects}
 Start the node:
 
   {serve}
@@ -121,14 +122,13 @@ Revoke again what was revoked after the backup. Then lift the suspensions:
 
   export AUTHRAI_OPERATOR_KEY={key}
   authrai backup suspended
-  authrai backup lift --api-key ID | --agent ID | --all
+  authrai backup lift --api-key ID | --agent ID | --trust-anchor ID | --all
 ",
         data_dir = config.data_dir.display(),
         made = rfc3339::seconds(inventory.contents.origin.at_ms / 1000),
         cluster = hex::encode(cluster),
         key = operator_key.expose(),
-        api_keys = inventory.state.api_keys.len(),
-        agents = inventory.state.agents.len(),
+        effects = effects(),
         serve = invocation::with_command_without(2, "serve", file),
     )
 }

@@ -15,7 +15,7 @@ use super::{
     request::Request,
 };
 use crate::{
-    cli::{Exit, Failure, output, print, progress},
+    cli::{Exit, Failure, output, print, progress, stopped_export},
     clock,
     domain::{Environment, Tenant},
     webhooks::{Message, SigningSecret, signature},
@@ -78,6 +78,7 @@ pub fn export_command() -> Command {
         .arg(
             Arg::new("out").value_name("FILE").required(true).help("The new file, *.json or *.csv"),
         )
+        .args(stopped_export::flags())
 }
 
 /// Runs `authrai audit export`.
@@ -85,8 +86,11 @@ pub fn export_command() -> Command {
 /// # Errors
 /// If the export is incomplete, or the file cannot be written.
 pub async fn export(flags: &ArgMatches) -> Result<(), Failure> {
-    let client = Client::new(flags, false)?;
     let path = flags.get_one::<String>("out").map_or("", String::as_str);
+    if let Some(data_dir) = flags.get_one::<std::path::PathBuf>("data-dir") {
+        return stopped_export::run(data_dir, path.as_ref(), flags);
+    }
+    let client = Client::new(flags, false)?;
     let format = if path.ends_with(".csv") { "csv" } else { "json" };
     let answer = client.open(&Request::get(&format!("/v1/audit/export?format={format}"))).await?;
     let head = answer.headers().get("authrai-audit-head").and_then(|head| head.to_str().ok());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{Restoration, RestoreSummary};
+use super::{Restoration, RestoreSummary, TrustAnchor};
 use crate::{
     domain::{
         Data, Hash, State,
@@ -70,9 +70,13 @@ events! {
         /// The cluster was restored, so the events after the previous one in this chain are lost.
         ChainRestored(restoration: Arc<Restoration>) =
             "cluster.restored", chain_restored(restoration);
-        /// An operator lifted the suspensions of all API keys and agents, so many of each.
-        SuspensionsLifted(api_keys: u64, agents: u64) =
-            "cluster.suspensions_lifted", object(json!({ "api_keys": api_keys, "agents": agents }));
+        /// An operator lifted the suspensions of all API keys, agents and trust anchors, so many of
+        /// each.
+        SuspensionsLifted(api_keys: u64, agents: u64, anchors: u64) = "cluster.suspensions_lifted",
+            object(json!({ "api_keys": api_keys, "agents": agents, "trust_anchors": anchors }));
+        /// An operator lifted the suspension of one trust anchor.
+        AnchorReinstated(anchor: TrustAnchor) = "trust_anchor.suspension_lifted",
+            object(json!({ "trust_anchor_id": anchor.to_string() }));
     }
     bookkeeping {}
 }
@@ -94,6 +98,7 @@ fn restored(restoration: &Restoration, summary: &RestoreSummary) -> Data {
         "backup_sha256": hex::encode(restoration.backup.sha256),
         "api_keys_suspended": summary.api_keys,
         "agents_suspended": summary.agents,
+        "trust_anchors_suspended": summary.trust_anchors,
         "webhooks_disabled": summary.webhooks,
         "approvals_expired": summary.approvals,
     })));
@@ -117,7 +122,9 @@ impl ClusterEvent {
             Self::SuspensionsLifted(..) => {
                 state.api_keys.suspended.clear();
                 state.agents.suspended.clear();
+                state.suspended_anchors.clone().into_iter().for_each(|it| state.reinstate(it));
             }
+            Self::AnchorReinstated(anchor) => state.reinstate(*anchor),
             // The log holds these changes, or the event only informs.
             Self::NodeAdmitted(..)
             | Self::AdmissionWithdrawn(_)

@@ -1,6 +1,10 @@
 //! The cluster itself: changes of its members and version, operations on it, and its restoration
 //! from a backup.
 
+mod anchors;
+mod credentials;
+#[cfg(test)]
+mod credentials_tests;
 mod events;
 mod operations;
 mod records;
@@ -8,7 +12,8 @@ mod restoration;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use credentials::Credential;
 pub use events::ClusterEvent;
 pub use operations::{ClusterOperation, RecordClusterOperation};
-pub use records::{BackupOrigin, Restoration, RestoreSummary};
+pub use records::{BackupOrigin, Restoration, RestoreSummary, TrustAnchor};
 pub use restoration::{LiftSuspension, Restore, Suspension};

@@ -1,16 +1,14 @@
 //! Restoration: founding a new cluster from a backup.
 //!
 //! The backup lacks every revocation that happened after it was made. So the first command of the
-//! new cluster takes away every right: it revokes all signing keys and tokens, replaces the
-//! operator keys, suspends API keys and agents until an operator lifts that, expires open
-//! approvals, disables webhooks and forgets idempotency records. Older signatures are invalid.
-//! Must not know the format of a backup.
+//! new cluster takes away every right, as [`super::Credential`] lists them. An operator lifts the
+//! suspensions among these. Must not know the format of a backup.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BackupOrigin, Restoration, RestoreSummary};
+use super::{BackupOrigin, Restoration, RestoreSummary, TrustAnchor};
 use crate::{
     codec::stored_enum,
     domain::{
@@ -76,6 +74,8 @@ stored_enum! {
         2 => ApiKey(ApiKeyId),
         /// The suspension of one agent.
         3 => Agent(AgentId),
+        /// The suspension of one trust anchor.
+        4 => Anchor(TrustAnchor),
     }
 }
 
@@ -88,35 +88,48 @@ impl Decide for LiftSuspension {
 
     fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
         let (api_keys, agents) = state.suspended();
-        let lifted = |lifted_keys: u64, lifted_agents: u64| SuspensionsLifted {
-            api_keys: lifted_keys,
-            agents: lifted_agents,
-            api_keys_left: api_keys.saturating_sub(lifted_keys),
-            agents_left: agents.saturating_sub(lifted_agents),
-        };
+        let anchors = state.suspended_anchors.len() as u64;
+        let lifted =
+            |lifted_keys: u64, lifted_agents: u64, lifted_anchors: u64| SuspensionsLifted {
+                api_keys: lifted_keys,
+                agents: lifted_agents,
+                trust_anchors: lifted_anchors,
+                api_keys_left: api_keys.saturating_sub(lifted_keys),
+                agents_left: agents.saturating_sub(lifted_agents),
+                trust_anchors_left: anchors.saturating_sub(lifted_anchors),
+            };
         match self.0 {
-            Suspension::All(()) if api_keys + agents == 0 => Ok(Decision::unchanged(lifted(0, 0))),
+            Suspension::All(()) if api_keys + agents + anchors == 0 => {
+                Ok(Decision::unchanged(lifted(0, 0, 0)))
+            }
             Suspension::All(()) => {
-                let event = ClusterEvent::SuspensionsLifted(api_keys, agents);
-                Ok(Decision::one(Tenant::SYSTEM, event, lifted(api_keys, agents)))
+                let event = ClusterEvent::SuspensionsLifted(api_keys, agents, anchors);
+                Ok(Decision::one(Tenant::SYSTEM, event, lifted(api_keys, agents, anchors)))
+            }
+            Suspension::Anchor(anchor) => {
+                let (tenant, _) = state.find_anchor(anchor)?;
+                if !state.is_suspended(anchor) {
+                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
+                }
+                Ok(Decision::one(tenant, ClusterEvent::AnchorReinstated(anchor), lifted(0, 0, 1)))
             }
             Suspension::ApiKey(id) => {
                 let key =
                     state.api_keys.get(&id).ok_or(Refusal::NotFound(ResourceKind::ApiKey(())))?;
                 if !state.api_keys.suspended.contains(&id) {
-                    return Ok(Decision::unchanged(lifted(0, 0)));
+                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
                 }
                 let event = ApiKeyEvent::SuspensionLifted(Arc::clone(key));
-                Ok(Decision::one(Tenant::live(key.tenant.org), event, lifted(1, 0)))
+                Ok(Decision::one(Tenant::live(key.tenant.org), event, lifted(1, 0, 0)))
             }
             Suspension::Agent(id) => {
                 let agent =
                     state.agents.get(&id).ok_or(Refusal::NotFound(ResourceKind::Agent(())))?;
                 if !state.agents.suspended.contains(&id) {
-                    return Ok(Decision::unchanged(lifted(0, 0)));
+                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
                 }
                 let event = AgentEvent::SuspensionLifted(Arc::clone(agent));
-                Ok(Decision::one(agent.tenant, event, lifted(0, 1)))
+                Ok(Decision::one(agent.tenant, event, lifted(0, 1, 0)))
             }
         }
     }
@@ -135,6 +148,7 @@ impl State {
         RestoreSummary {
             api_keys: self.api_keys.len() as u64,
             agents: active.count() as u64,
+            trust_anchors: self.anchors().count() as u64,
             webhooks: enabled.count() as u64,
             approvals: open.count() as u64,
         }
@@ -142,14 +156,49 @@ impl State {
 
     /// Applies [`ClusterEvent::Restored`].
     pub(super) fn restart_from_backup(&mut self, restoration: &Arc<Restoration>) {
-        self.api_keys.suspended = self.api_keys.values().map(|key| key.id).collect();
-        let active = self.agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
-        self.agents.suspended = active.map(|agent| agent.id).collect();
+        // The pattern names every part of the state. If a new part gives a right, take it away here,
+        // and add it to the table of credentials.
+        let Self {
+            api_keys,
+            agents,
+            replies,
+            restored,
+            // The further events of the command end these.
+            signing_keys: _,
+            tokens: _,
+            operator_keys: _,
+            // The calls below end or suspend these.
+            approvals: _,
+            trusted_issuers: _,
+            identities: _,
+            resources: _,
+            domains: _,
+            webhooks: _,
+            suspended_anchors: _,
+            // `restored` refuses every proof whose use the backup can lack.
+            nonces: _,
+            // These give no right to anybody who has none of the above.
+            version: _,
+            clock: _,
+            chains: _,
+            organizations: _,
+            plans: _,
+            usage: _,
+            retired_secrets: _,
+            policies: _,
+            denials: _,
+            persons: _,
+            recent_operations: _,
+        } = self;
+        api_keys.suspended = api_keys.values().map(|key| key.id).collect();
+        let active = agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
+        agents.suspended = active.map(|agent| agent.id).collect();
+        *replies = IdempotencyRecords::default();
+        *restored = Some(Arc::clone(restoration));
+        self.suspended_anchors = self.anchors().collect();
         self.expire_approvals();
         self.disable_webhooks(restoration.at);
         self.recheck_domains();
-        self.replies = IdempotencyRecords::default();
-        self.restored = Some(Arc::clone(restoration));
     }
 
     fn expire_approvals(&mut self) {

@@ -95,7 +95,14 @@ fn an_api_key_can_do_nothing_until_its_suspension_is_lifted() {
     let lift_one = lift(Suspension::ApiKey(key(1)));
     let (outcome, events) = world.run_as(OPERATOR, lift_one).expect("lifted");
     assert_eq!(events, ["api_key.suspension_lifted"]);
-    let left = SuspensionsLifted { api_keys: 1, agents: 0, api_keys_left: 3, agents_left: 2 };
+    let left = SuspensionsLifted {
+        api_keys: 1,
+        agents: 0,
+        api_keys_left: 3,
+        agents_left: 2,
+        trust_anchors: 0,
+        trust_anchors_left: 2,
+    };
     assert_eq!(outcome, Outcome::SuspensionsLifted(left));
     world.events(ALICE, create());
     world.refuses("another key", BOB, create(), suspended);
@@ -252,14 +259,41 @@ fn every_stored_form_of_a_restoration_keeps_its_meaning() {
         (lift(Suspension::All(())), "019701"),
         (lift(Suspension::ApiKey(key(1))), "01970200000000000000000000000000000001"),
         (lift(Suspension::Agent(agent(1))), "01970300000000000000000000000000000001"),
+        (
+            lift(Suspension::Anchor(TrustAnchor::Issuer(tis(1)))),
+            "0197040100000000000000000000000000000001",
+        ),
+        (
+            lift(Suspension::Anchor(TrustAnchor::Identity(idn(1)))),
+            "0197040200000000000000000000000000000001",
+        ),
+        (
+            lift(Suspension::Anchor(TrustAnchor::Resource(res(1)))),
+            "0197040300000000000000000000000000000001",
+        ),
+        (
+            lift(Suspension::Anchor(TrustAnchor::Domain(dom(1)))),
+            "0197040400000000000000000000000000000001",
+        ),
+        (
+            lift(Suspension::Anchor(TrustAnchor::Webhook(wh(1)))),
+            "0197040500000000000000000000000000000001",
+        ),
     ]);
-    let lifted = SuspensionsLifted { api_keys: 1, agents: 2, api_keys_left: 3, agents_left: 4 };
+    let lifted = SuspensionsLifted {
+        api_keys: 1,
+        agents: 2,
+        api_keys_left: 3,
+        agents_left: 4,
+        trust_anchors: 5,
+        trust_anchors_left: 6,
+    };
     check(&[
         (
             Outcome::Restored(Arc::new(a_restoration())),
             "0132010101010101010101010101010101010909090909090909090909090909090907fd00bffa1d9f010000080808080808080808080808080808080808080808080808080808080808080802",
         ),
-        (Outcome::SuspensionsLifted(lifted), "013301020304"),
+        (Outcome::SuspensionsLifted(lifted), "0133010203040506"),
     ]);
     check(&[(Refusal::CallerSuspended(()), "0132"), (Refusal::AgentSuspended(()), "0133")]);
 }

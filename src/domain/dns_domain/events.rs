@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::TxtLookup;
 use crate::domain::{
-    Data, DnsDomain, State,
+    Data, DnsDomain, State, TrustAnchor,
     audited::{events, object},
     stored::Size,
 };
@@ -66,7 +66,10 @@ impl DomainEvent {
             | Self::Failed(domain)
             | Self::Lost(domain)
             | Self::Checked(domain) => state.domains.insert(Arc::clone(domain)),
-            Self::Deleted(domain) => state.domains.remove(domain.id),
+            Self::Deleted(domain) => {
+                state.domains.remove(domain.id);
+                state.suspended_anchors.remove(&TrustAnchor::Domain(domain.id));
+            }
         }
     }
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::ProtectedResource;
 use crate::domain::{
-    Data, State,
+    Data, State, TrustAnchor,
     audited::{events, object, only, without_query},
     stored::Size,
 };
@@ -57,7 +57,10 @@ impl ProtectedResourceEvent {
             Self::Created(resource) | Self::Updated(resource, _) => {
                 state.resources.insert(Arc::clone(resource));
             }
-            Self::Deleted(resource) => state.resources.remove(resource.id),
+            Self::Deleted(resource) => {
+                state.resources.remove(resource.id);
+                state.suspended_anchors.remove(&TrustAnchor::Resource(resource.id));
+            }
         }
     }
 }

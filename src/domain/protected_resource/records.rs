@@ -106,13 +106,8 @@ impl ProtectedResources {
         self.get(self.by_name.get(&(name.into(), tenant))?)
     }
 
-    /// Returns whether the service with this identifier is that of `agent`.
-    pub fn is_of(&self, tenant: Tenant, identifier: &str, agent: AgentId) -> bool {
-        self.named(tenant, identifier).is_some_and(|resource| resource.agent == Some(agent))
-    }
-
-    /// Returns whether `agent` is that of any service.
-    pub fn is_service(&self, agent: AgentId) -> bool {
+    /// Returns whether `agent` is that of any resource.
+    pub fn names_agent(&self, agent: AgentId) -> bool {
         self.of_agent.get(&agent) > 0
     }
 

@@ -59,11 +59,11 @@ fn invalid_resources_are_refused() {
 fn a_service_is_known_by_its_agent() {
     let mut world = World::new();
     world.events(ALICE, CreateResource { agent: Some(agent(1)), ..new_resource(1) }.into());
-    assert!(world.state.resources.is_of(ALICE_TENANT, "https://R1.example/", agent(1)));
-    assert!(world.state.resources.is_service(agent(1)));
+    assert!(world.state.is_service_at(ALICE_TENANT, "https://R1.example/", agent(1)));
+    assert!(world.state.is_service(ALICE_TENANT, agent(1)));
     let clear = UpdateResource { agent: Some(None), ..update_resource(1) };
     assert_eq!(world.events(ALICE, clear.into()), ["resource.updated"]);
-    assert!(!world.state.resources.is_service(agent(1)));
+    assert!(!world.state.is_service(ALICE_TENANT, agent(1)));
     world.refuses("other tenant", BOB, update_resource(1).into(), Refusal::NotFound(KIND));
     world.refuses("other tenant", BOB, DeleteResource(res(1)).into(), Refusal::NotFound(KIND));
 }

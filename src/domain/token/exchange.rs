@@ -50,8 +50,8 @@ impl State {
         let grant = token.grant.as_ref().filter(|_| is_valid).ok_or_else(not_valid)?;
         let target = &*grant.target_service;
         let is_holder = token.live.agent == client.id;
-        let is_target = target == client.id.to_string()
-            || self.resources.is_of(client.tenant, target, client.id);
+        let is_target =
+            target == client.id.to_string() || self.is_service_at(client.tenant, target, client.id);
         let may_act = token.origin.as_ref().and_then(|origin| origin.may_act);
         if !is_holder && !is_target && may_act != Some(client.id) {
             return Err(invalid(

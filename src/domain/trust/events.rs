@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Identity, TrustedIssuer};
 use crate::domain::{
-    Data, State,
+    Data, State, TrustAnchor,
     audited::{events, object, only, without_query},
     jwk,
     stored::Size,
@@ -80,9 +80,13 @@ impl TrustEvent {
             }
             Self::Deleted(issuer) => {
                 state.trusted_issuers.remove(&issuer.id);
+                state.suspended_anchors.remove(&TrustAnchor::Issuer(issuer.id));
             }
             Self::IdentityAdded(identity) => state.identities.insert(Arc::clone(identity)),
-            Self::IdentityRemoved(identity) => state.identities.remove(identity.id),
+            Self::IdentityRemoved(identity) => {
+                state.identities.remove(identity.id);
+                state.suspended_anchors.remove(&TrustAnchor::Identity(identity.id));
+            }
         }
     }
 }

@@ -6,7 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{IssuerKind, TrustedIssuer};
 use crate::{
-    domain::{Agent, Hash, IdentityId, Millis, Refusal, Seconds, State, TrustedIssuerId, Version},
+    domain::{
+        Agent, Hash, IdentityId, Millis, Refusal, Seconds, State, TrustAnchor, TrustedIssuerId,
+        Version,
+    },
     limits,
 };
 
@@ -36,7 +39,7 @@ impl ForeignProof {
     ///
     /// # Errors
     ///
-    /// [`Refusal::ProofRefused`] if they have changed, or the token has expired or was used up.
+    /// [`Refusal::ProofRefused`] if they have changed or are suspended, or the token has expired or was used up.
     pub fn check<'a>(
         &self,
         state: &'a State,
@@ -58,12 +61,20 @@ impl ForeignProof {
         let is_current = self.expires_s.saturating_add(limits::FOREIGN_SKEW_S) > at / 1000;
         match has_identity
             && is_current
+            && self.suspended(state).is_none()
             && (!self.is_single_use(issuer) || self.is_unused(state, at, agent))
             && self.subject.len() <= limits::SUBJECT_MAX_BYTES
         {
             true => Ok(issuer),
             false => Err(refused),
         }
+    }
+
+    /// Returns the issuer or the identity, if a restore has suspended it.
+    pub fn suspended(&self, state: &State) -> Option<TrustAnchor> {
+        let anchors =
+            [Some(TrustAnchor::Issuer(self.issuer)), self.identity.map(TrustAnchor::Identity)];
+        anchors.into_iter().flatten().find(|anchor| state.is_suspended(*anchor))
     }
 
     fn is_single_use(&self, issuer: &TrustedIssuer) -> bool {

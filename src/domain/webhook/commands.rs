@@ -5,13 +5,12 @@ use std::{collections::BTreeSet, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DisabledReason, EVERY_EVENT, Outbox, PreviousSigningSecret, Progress, SealedSecret,
-    events::digest,
+    DisabledReason, EVERY_EVENT, Outbox, PreviousSigningSecret, SealedSecret, events::digest,
 };
 use crate::{
     domain::{
         Decide, Decided, Decision, Deleted, Fact, Millis, OrgId, Quota, Refusal, ResourceKind,
-        State, Version, Webhook, WebhookEvent, WebhookId,
+        State, TrustAnchor, Version, Webhook, WebhookEvent, WebhookId,
         api_key::check_retired_secrets,
         audited::set,
         billing,
@@ -185,20 +184,22 @@ impl Decide for UpdateWebhook {
             facts.push(WebhookEvent::Updated(Arc::new(webhook.clone()), changed).into());
         }
         let end = end.saturating_add(facts.len() as u64);
-        match (webhook.disabled.is_none(), self.enabled) {
-            (false, Some(true)) => {
+        // Lifting the suspension of a restore would enable the endpoint.
+        let is_suspended = state.is_suspended(TrustAnchor::Webhook(webhook.id));
+        match self.enabled {
+            Some(true) if webhook.disabled.is_some() => {
                 // The endpoint does not receive the event that enables it.
-                webhook.keep_choice(end.saturating_add(1), position);
-                webhook = Webhook { disabled: None, updated_at: at, ..webhook };
-                let progress = Progress { failing_since: None, ..outbox.progress.clone() };
-                let outbox = Arc::new(Outbox { progress, ..Outbox::clone(outbox) });
-                facts.push(WebhookEvent::Enabled(Arc::new(webhook.clone()), outbox).into());
+                let (enabled, outbox) = webhook.enabled(outbox, at, end.saturating_add(1));
+                webhook = enabled;
+                facts.push(
+                    WebhookEvent::Enabled(Arc::new(webhook.clone()), Arc::new(outbox)).into(),
+                );
             }
-            (true, Some(false)) => {
+            Some(false) if webhook.disabled.is_none() || is_suspended => {
                 webhook.disable(DisabledReason::Requested, at, end, position);
                 facts.push(WebhookEvent::Disabled(Arc::new(webhook.clone())).into());
             }
-            (true, Some(true) | None) | (false, Some(false) | None) => {}
+            Some(_) | None => {}
         }
         Ok(Decision::all(webhook.tenant, facts, Arc::new(webhook)))
     }

@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Outbox, SealedSecret};
 use crate::domain::{
-    Data, Hash, Millis, State, Webhook, WebhookId,
+    Data, Hash, Millis, State, TrustAnchor, Webhook, WebhookId,
     audited::{events, object, only, time, without_query},
     stored::Size,
 };
@@ -84,6 +84,11 @@ impl WebhookEvent {
     }
 
     pub(in crate::domain) fn apply(&self, state: &mut State) {
+        if let Self::Enabled(webhook, _) | Self::Disabled(webhook) | Self::Deleted(webhook, _) =
+            self
+        {
+            state.suspended_anchors.remove(&TrustAnchor::Webhook(webhook.id));
+        }
         let webhooks = &mut state.webhooks;
         match self {
             Self::Created(webhook, outbox) | Self::Enabled(webhook, outbox) => {

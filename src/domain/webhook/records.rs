@@ -119,6 +119,21 @@ impl Webhook {
         self.updated_at = at;
     }
 
+    /// Returns the endpoint and its outbox as they are once it is enabled at `at`, after event
+    /// `through` of its chain.
+    pub(in crate::domain) fn enabled(
+        &self,
+        outbox: &Outbox,
+        at: Millis,
+        through: u64,
+    ) -> (Self, Outbox) {
+        let mut webhook = self.clone();
+        webhook.keep_choice(through, outbox.progress.position);
+        let mut outbox = outbox.clone();
+        outbox.progress.failing_since = None;
+        (Self { disabled: None, updated_at: at, ..webhook }, outbox)
+    }
+
     /// Returns the secrets that sign messages at `at`, the newest first.
     pub fn secrets_at(&self, at: Millis) -> impl Iterator<Item = &SealedSecret> {
         let previous = self.previous.as_ref().filter(|previous| at < previous.works_until);

@@ -10,7 +10,7 @@ use crate::{
     codec,
     domain::{
         ApprovalId, Counted, DenialReason, EventDay, Head, OpenRetry, OrganizationStatus, Outcome,
-        PersonId, Refusal, Restrictions, Tenant, WebhookId, Window,
+        PersonId, Refusal, Restrictions, Tenant, TrustAnchor, WebhookId, Window,
         tests::{
             golden::*, golden_clients::*, golden_plans::*, golden_policy::*, golden_webhook::*,
             world::*,
@@ -165,6 +165,10 @@ fn every_snapshot_record_keeps_its_meaning() {
         (
             Record::RetiredSecretOwner((hash(2), org(1))),
             "01fbfc00020202020202020202020202020202020202020202020202020202020202020200000000000000000000000000000001",
+        ),
+        (
+            Record::SuspendedAnchor(TrustAnchor::Issuer(tis(1))),
+            "01be0100000000000000000000000000000001",
         ),
         (Record::SuspendedAgent(agent(1)), "013e00000000000000000000000000000001"),
         (

@@ -1,0 +1,290 @@
+//! The data of a stopped node, for a backup of a cluster that has lost its quorum for good.
+//!
+//! The node's snapshot is restored, and its whole log is applied. The stored commit index is only a
+//! lower bound, so later entries can have been acknowledged, too. An entry that was not belongs to a
+//! request with an unknown outcome, which can take effect. An election of this node would commit the
+//! same entries.
+//!
+//! The data directory can be the last copy, so nothing in it changes: the work happens in a scratch
+//! directory, with copies of the files that change and links to the others. Must not know the meaning
+//! of the state or the records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, TryLockError};
+use std::io::{self, Write};
+use std::os::unix::fs::symlink;
+use std::path::{self, Path, PathBuf};
+use std::sync::Arc;
+
+use super::Origin;
+use super::create::write;
+use crate::base::environment::files::if_exists;
+use crate::base::environment::tasks::Tasks;
+use crate::base::error::Fatal;
+use crate::base::fatal::FatalCell;
+use crate::base::machine::Machine;
+use crate::base::start_error::StartError;
+use crate::node::config::Config;
+use crate::node::membership::members::Members;
+use crate::store::apply::{Apply, Stores};
+use crate::store::data_dir::{DataDir, Lock};
+use crate::store::database::Store;
+use crate::store::identity::{self, Identity};
+use crate::store::journal::{Journal, JournalShared};
+use crate::store::journal_rows::damaged;
+use crate::store::log_files::{self, LogFiles};
+use crate::store::rebuild;
+use crate::store::salvage::Salvage;
+use crate::store::segments::Segments;
+use crate::store::skips::{self, Skips};
+use crate::store::snapshot::Snapshots;
+use crate::store::sync_mark::SyncMark;
+use crate::store::writer::WriterHandle;
+
+/// Why the data of a stopped node cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum StoppedError {
+    /// A process uses the directory.
+    #[error(
+        "a node is running in {}. Stop it first. While its cluster has a quorum, you can instead \
+         leave out --data-dir and ask the running node",
+        .0.display()
+    )]
+    Running(PathBuf),
+    /// The directory has no identity, or no entry.
+    #[error("{} holds no data of a node. Name the data_dir of a stopped node", .0.display())]
+    NoData(PathBuf),
+    /// A file cannot be read, or not be copied into the scratch directory.
+    #[error(
+        "cannot make a working copy of {}: {source}. Run the command as the user of the node, and \
+         write its result to a disk with enough space",
+        dir.display()
+    )]
+    Copy {
+        /// The data directory.
+        dir: PathBuf,
+        /// The error of the operating system.
+        source: io::Error,
+    },
+    /// The data is damaged, or this program cannot apply it.
+    #[error("{0}. Use the data directory of another node, or an earlier backup")]
+    Data(#[from] Fatal),
+    /// The directory cannot be opened for a reason that would also prevent a start.
+    #[error(transparent)]
+    Start(StartError),
+}
+
+impl From<StartError> for StoppedError {
+    fn from(error: StartError) -> StoppedError {
+        match error {
+            StartError::Damaged { what, place, detail } => {
+                Fatal::damaged(what, place, detail).into()
+            }
+            other => StoppedError::Start(other),
+        }
+    }
+}
+
+/// The irregularities in the data of a stopped node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Findings {
+    /// The number of flipped bits in the log that were corrected while it was read.
+    pub corrected_bits: u64,
+    /// The damage because of which the state lacks commands that the node once had.
+    pub damage: Option<String>,
+    /// The number of records in the journal whose commands the state lacks.
+    pub records_without_commands: u64,
+}
+
+/// The state and the journal of a stopped node, after all entries of its log.
+pub struct StoppedNode<M: Machine> {
+    identity: Identity,
+    apply: Apply<M>,
+    journal: Arc<JournalShared>,
+    findings: Findings,
+    _store: ClosedOnDrop,
+    _lock: Option<Lock>,
+}
+
+/// Ends the background work of the store, so that its directory can be removed.
+struct ClosedOnDrop(Arc<Store>);
+
+impl Drop for ClosedOnDrop {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+impl<M: Machine> StoppedNode<M> {
+    /// Reads `config.data_dir`, in which no node can start until the result is dropped. `scratch` is
+    /// an empty directory, which the caller removes afterwards. `machine` returns an empty state
+    /// machine. This function blocks.
+    pub fn open(
+        config: &Config,
+        scratch: &Path,
+        machine: impl Fn() -> M,
+    ) -> Result<StoppedNode<M>, StoppedError> {
+        let dir = DataDir::system(&config.data_dir);
+        let lock = lock(&dir)?;
+        if dir.is_restoring() {
+            return Err(StartError::RestoreUnfinished { dir: dir.to_path_buf() }.into());
+        }
+        let identity = identity::read_file(&dir)?;
+        let identity = identity.ok_or_else(|| StoppedError::NoData(dir.to_path_buf()))?;
+        let read = |from: &Path, name: &str| {
+            let copy = DataDir::system(&scratch.join(name));
+            working_copy(&dir, from, &copy)
+                .map_err(|source| StoppedError::Copy { dir: from.to_owned(), source })?;
+            let node = StoppedNode::read(config, &copy, identity, machine())?;
+            if node.index() == 0 && node.findings == Findings::default() {
+                return Err(StoppedError::NoData(from.to_owned()));
+            }
+            Ok(node)
+        };
+        let mut node = read(&dir, "node");
+        if rebuild::under_way(&dir) {
+            node = further(node, read(&dir.join(rebuild::ASIDE), rebuild::ASIDE));
+        }
+        node.map(|node| StoppedNode { _lock: lock, ..node })
+    }
+
+    fn read(
+        config: &Config,
+        dir: &DataDir,
+        identity: Identity,
+        machine: M,
+    ) -> Result<StoppedNode<M>, StoppedError> {
+        let io = |e: io::Error| StartError::io(dir, dir, "opening", &e);
+        let store = ClosedOnDrop(Arc::new(Store::open(dir, config.cache_bytes)?));
+        let segments = Segments::open(dir).map_err(io)?;
+        let journal = Arc::new(JournalShared::open(store.0.clone(), segments)?);
+        let snapshots = Arc::new(Snapshots::open(dir, identity.cluster)?);
+        let covered = snapshots.newest().and_then(|(meta, _)| meta.last_log_id);
+        let stores =
+            Stores { journal: journal.clone(), snapshots, writer: WriterHandle::stopped() };
+        let members = Arc::new(Members::new(identity.node, BTreeSet::new()));
+        let (fatal, tasks) = (FatalCell::default(), Tasks::default());
+        let mut apply = Apply::new(machine, stores, Arc::default(), members, fatal, tasks)
+            .with_skips(Skips::open(dir, &store.0, &config.skip_entries)?);
+        apply.restore_newest()?;
+        let (log, synced) = (LogFiles::open(dir).map_err(io)?, SyncMark::open(dir)?.next());
+        let from = covered.map_or(0, |id| id.index() + 1);
+        let pass = Salvage::read(&log, &dir.files, from, synced, |mut entries| {
+            // A snapshot from a later leader has replaced the entries of earlier terms.
+            entries.retain(|entry| Some(entry.log_id) > covered);
+            apply.apply_entries(entries)
+        })?;
+        let findings = Findings {
+            corrected_bits: pass.corrected_bits,
+            damage: pass.damage.map(|damage| damage.to_string()),
+            records_without_commands: adopt_later_records(&mut apply.machine, &journal)?,
+        };
+        Ok(StoppedNode { identity, apply, journal, findings, _store: store, _lock: None })
+    }
+
+    /// Returns the state machine.
+    pub fn machine(&self) -> &M {
+        &self.apply.machine
+    }
+
+    /// Returns the journal, which can be read until this value is dropped.
+    pub fn journal(&self) -> Journal {
+        Journal::new(self.journal.clone())
+    }
+
+    /// Returns the index of the last entry that the state includes.
+    pub fn index(&self) -> u64 {
+        self.apply.freeze().index
+    }
+
+    /// Returns the irregularities in the data.
+    pub fn findings(&self) -> &Findings {
+        &self.findings
+    }
+
+    /// Writes a backup. `program` and `at_ms` become part of its [`Origin`].
+    pub fn back_up(&self, to: impl Write, program: String, at_ms: u64) -> io::Result<()> {
+        let (state, cluster) = (self.apply.freeze(), self.identity.cluster);
+        let origin = Origin { cluster, index: state.index, version: state.version, at_ms, program };
+        write::<M>(to, &origin, state, &self.journal)
+    }
+
+    /// Returns the number of records and the index, by which two copies of a node compare.
+    fn reach(&self) -> (u64, u64) {
+        (self.machine().heads().iter().map(|(_, head)| head).sum(), self.index())
+    }
+}
+
+/// Locks the directory without creating or changing a file, so that it can be on a read-only disk.
+fn lock(dir: &DataDir) -> Result<Option<Lock>, StoppedError> {
+    let failed = |source| StoppedError::Copy { dir: dir.to_path_buf(), source };
+    let Some(file) = if_exists(dir.files.open(&dir.join("lock"))).map_err(failed)? else {
+        return Ok(None);
+    };
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(TryLockError::WouldBlock) => Err(StoppedError::Running(dir.to_path_buf())),
+        Err(TryLockError::Error(error)) => Err(failed(error)),
+    }
+}
+
+/// Chooses between the two copies of a node that was being rebuilt: the data that it has received
+/// since, and the files that it had moved aside.
+fn further<M: Machine>(
+    received: Result<StoppedNode<M>, StoppedError>,
+    aside: Result<StoppedNode<M>, StoppedError>,
+) -> Result<StoppedNode<M>, StoppedError> {
+    match (received, aside) {
+        (Ok(received), Ok(aside)) if received.reach() >= aside.reach() => Ok(received),
+        (Ok(mut received), Err(error)) => {
+            let damage =
+                format!("the node was being rebuilt, and its earlier data is lost ({error})");
+            received.findings.damage = Some(damage);
+            Ok(received)
+        }
+        (_, aside) => aside,
+    }
+}
+
+/// Fills `to` with the data in `from`, which is the data directory `dir` or a folder in it.
+fn working_copy(dir: &Path, from: &Path, to: &Path) -> io::Result<()> {
+    let from = path::absolute(from)?;
+    fs::create_dir(to)?;
+    mirror(&from.join("store"), &to.join("store"), |from, to| fs::copy(from, to).map(drop))?;
+    for name in [log_files::DIR, "journal", "snapshots"] {
+        mirror(&from.join(name), &to.join(name), |from, to| symlink(from, to))?;
+    }
+    if_exists(fs::copy(from.join("mark"), to.join("mark")))?;
+    if_exists(fs::copy(dir.join(skips::FILE), to.join(skips::FILE)))?;
+    Ok(())
+}
+
+/// Creates the directories of `from` in `to`, and calls `file` for every file. `from` can be missing.
+fn mirror(from: &Path, to: &Path, file: fn(&Path, &Path) -> io::Result<()>) -> io::Result<()> {
+    fs::create_dir(to)?;
+    for found in if_exists(fs::read_dir(from))?.into_iter().flatten() {
+        let name = found?.file_name();
+        let (from, to) = (from.join(&name), to.join(&name));
+        if from.is_dir() { mirror(&from, &to, file) } else { file(&from, &to) }?;
+    }
+    Ok(())
+}
+
+/// Ends each chain of the state where the journal ends it. The journal is ahead after damage in the
+/// log, and after a crash between applying an entry and storing it. Returns the number of records by
+/// which it was.
+fn adopt_later_records<M: Machine>(machine: &mut M, journal: &JournalShared) -> Result<u64, Fatal> {
+    let heads: BTreeMap<Vec<u8>, u64> = machine.heads().into_iter().collect();
+    let mut later = 0;
+    for (chain, head) in journal.heads_after(&[], usize::MAX) {
+        let known = heads.get(&chain).copied().unwrap_or(0);
+        if head > known {
+            let last = journal.read_records(&chain, head, 1, usize::MAX);
+            for record in last.map_err(|e| damaged(&chain, head, &e.to_string()))? {
+                machine.adopt(&chain, head, &record.bytes);
+            }
+            later += head - known;
+        }
+    }
+    Ok(later)
+}

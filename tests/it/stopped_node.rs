@@ -1,0 +1,196 @@
+//! Backups and audit exports from the data directory of a stopped node. `guides` runs the runbook
+//! with a whole cluster.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::{
+    backup::{ended, run},
+    harness::{Caller, until_true},
+    process::{Node, authrai, word_in},
+    recovery::{Pair, admit},
+};
+
+const DATA: i32 = 65;
+const NO_INPUT: i32 = 66;
+const TRY_AGAIN: i32 = 75;
+const OFTEN_SNAPSHOTS: [&str; 2] = ["--set", "storage.snapshot_every_entries=100"];
+
+/// A folder with the data directory `data`.
+struct Place(TempDir);
+
+impl Place {
+    fn new() -> Self {
+        Self(tempfile::tempdir().expect("a folder"))
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).to_str().expect("a name").to_owned()
+    }
+
+    async fn start(&self, more: &[&str]) -> Node {
+        Node::dev(self.path("data").as_ref(), more).ready().await
+    }
+
+    /// Runs `backup create` or `audit export` on the data directory, and returns its output.
+    #[track_caller]
+    fn read(&self, command: [&str; 2], out: &str, more: &[&str], code: i32) -> String {
+        let (out, data) = (self.path(out), self.path("data"));
+        ended(&run(&[&command[..], &[&out, "--data-dir", &data], more].concat(), ""), code)
+    }
+
+    /// Restores the file `backup`, and returns the node with a client that has the key of `api`.
+    async fn restore(&self, api: &Caller) -> (Node, Caller) {
+        let new = self.path("new");
+        fs::create_dir(&new).expect("made");
+        fs::copy(self.path("data/secrets.key"), self.path("new/secrets.key")).expect("copied");
+        let restore = ["backup", "restore", &self.path("backup"), "--data-dir", &new];
+        let operator_key = word_in(&ended(&run(&restore, ""), 0), "rai_op_");
+        let serve = ["serve", "--data-dir", &new, "--set", "metrics.listen=127.0.0.1:0"];
+        let node = Node::spawn(authrai(&serve)).ready().await;
+        ended(&run(&["backup", "lift", "--all", "--url", &node.url()], &operator_key), 0);
+        let api = Caller { url: node.url(), ..api.clone() };
+        (node, api)
+    }
+}
+
+const BACKUP: [&str; 2] = ["backup", "create"];
+const EXPORT: [&str; 2] = ["audit", "export"];
+
+fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for path in fs::read_dir(dir).expect("a folder").map(|entry| entry.expect("read").path()) {
+        match fs::read(&path) {
+            Ok(bytes) => drop(found.insert(path, bytes)),
+            Err(_) => found.extend(files(&path)),
+        }
+    }
+    found
+}
+
+async fn events(api: &Caller) -> Vec<Value> {
+    api.get("/v1/audit/export").await.expect(200).as_array().expect("events").clone()
+}
+
+async fn agents(api: &Caller) -> Value {
+    api.get("/v1/agents").await.expect(200)["total"].clone()
+}
+
+async fn await_snapshot(data_dir: &Path) {
+    let is_complete = |file: &PathBuf| file.extension().is_some_and(|end| end == "snap");
+    let has_one = || {
+        let all = fs::read_dir(data_dir.join("snapshots")).expect("a folder");
+        all.flatten().any(|file| is_complete(&file.path()))
+    };
+    until_true("a snapshot", async || has_one()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_killed_node_yields_every_acknowledged_write_and_stays_unchanged() {
+    let place = Place::new();
+    assert!(place.read(BACKUP, "backup", &[], NO_INPUT).contains("holds no data of a node"));
+    let mut node = place.start(&OFTEN_SNAPSHOTS).await;
+    let api = node.api();
+    for (command, out) in [(BACKUP, "backup"), (EXPORT, "audit.json")] {
+        assert!(place.read(command, out, &[], TRY_AGAIN).contains("a node is running"));
+    }
+    for _ in 0..110 {
+        api.agent("before the snapshot").await;
+    }
+    await_snapshot(place.path("data").as_ref()).await;
+    // The stored commit index lags behind these writes.
+    for _ in 0..10 {
+        api.agent("a;=1+2;b").await;
+    }
+    let org = api.get("/v1/session").await.expect(200)["organization_id"].clone();
+    let (org, before) = (org.as_str().expect("an id"), events(&api).await);
+    node.kill();
+
+    let untouched = files(place.path("data").as_ref());
+    let printed = place.read(BACKUP, "backup", &[], 0);
+    assert!(printed.contains("reaches up to log entry") && !printed.contains("lost"), "{printed}");
+    place.read(EXPORT, "logs", &[], 0);
+    let exported = fs::read(place.path(&format!("logs/{org}-live.json"))).expect("an export");
+    assert_eq!(serde_json::from_slice::<Vec<Value>>(&exported).expect("JSON"), before);
+    place.read(EXPORT, "audit.csv", &["--organization-id", org], 0);
+    let (csv, head) = (place.path("audit.csv"), &before.last().expect("an event")["hash"]);
+    ended(&run(&["audit", "verify", &csv, "--head", head.as_str().expect("a hash")], ""), 0);
+    assert!(!fs::read_to_string(csv).expect("text").contains(";="), "a formula");
+    assert!(files(place.path("data").as_ref()) == untouched, "the data directory has changed");
+    assert_eq!(fs::read_dir(place.0.path()).expect("read").count(), 4, "a working copy is left");
+
+    let (_node, api) = place.restore(&api).await;
+    assert!(events(&api).await.starts_with(&before));
+    assert_eq!(agents(&api).await, 120);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_entries_need_consent_and_their_audit_events_are_kept() {
+    let place = Place::new();
+    let mut node = place.start(&[]).await;
+    let api = node.api();
+    for name in ["kept", "destroyed", "later"] {
+        api.agent(name).await;
+    }
+    let before = events(&api).await;
+    node.stop();
+    let (log, mut bytes) = files(place.path("data/log").as_ref()).pop_last().expect("a file");
+    let at = bytes.windows(9).position(|text| text == b"destroyed").expect("the entry");
+    bytes[at..at + 9].fill(b'x');
+    fs::write(log, bytes).expect("written");
+
+    let refusal = place.read(BACKUP, "backup", &[], DATA);
+    assert!(refusal.contains("damaged log") && refusal.contains("--allow-damage"), "{refusal}");
+    let printed = place.read(BACKUP, "backup", &["--allow-damage"], 0);
+    assert!(printed.contains("audit events are kept"), "{printed}");
+    let (_node, api) = place.restore(&api).await;
+    assert!(events(&api).await.starts_with(&before));
+    assert_eq!(api.get("/v1/audit/verify").await.expect(200)["ok"], true);
+    assert_eq!(agents(&api).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_its_next_start_repairs_exits_with_a_code_after_which_systemd_restarts_it() {
+    let place = Place::new();
+    let (pair, operator_key) = Pair::found(place.0.path());
+    let serve = |config: &Path| {
+        let mut serve = authrai(&["serve", "--config"]);
+        serve.arg(config).args(OFTEN_SNAPSHOTS);
+        Node::spawn(serve)
+    };
+    let first = serve(&pair.first).ready().await;
+    let (operator, second) = (first.caller(&operator_key), pair.join(&[]));
+    admit(&operator).await;
+    second.ready().await.stop();
+    let old_store = files(place.path("node-2/store").as_ref());
+    let mut second = serve(&pair.second).ready().await;
+    let organization = json!({"name": "Acme"});
+    for _ in 0..11 {
+        for created in
+            join_all((0..10).map(|_| operator.post("/v1/organizations", &organization))).await
+        {
+            created.expect(201);
+        }
+    }
+    await_snapshot(place.path("node-2").as_ref()).await;
+    second.stop();
+    // The journal now lacks records of the snapshot.
+    for path in files(place.path("node-2/store").as_ref()).keys() {
+        fs::remove_file(path).expect("removed");
+    }
+    for (path, bytes) in old_store {
+        fs::write(path, bytes).expect("written");
+    }
+    let mut second = serve(&pair.second);
+    assert_eq!(second.ended().code(), Some(TRY_AGAIN), "{}", second.log());
+    assert!(second.log().contains("Start this node again"), "{}", second.log());
+    let second = serve(&pair.second);
+    until_true("the rebuild", async || second.log().contains("is being rebuilt")).await;
+}
