@@ -1,67 +1,139 @@
 //! The one JSON reader. An object that names a member twice is an error, because parsers disagree
 //! on the member that counts (RFC 8725, section 2.4; RFC 7515, section 4).
 //!
+//! A short text can become a large value: `{"":` has four bytes, and the object needs more than 600.
+//! So the reader counts values and levels while it reads, and stops at the first one too many.
+//!
 //! Must not know the meaning of any member.
 
-use std::fmt;
+use std::{cell::Cell, fmt};
 
 use serde::{
     Deserialize, Deserializer,
-    de::{Error as _, MapAccess, SeqAccess, Visitor},
+    de::{DeserializeSeed, Error, MapAccess, SeqAccess, Visitor},
 };
 use serde_json::{Map, Value};
+use serde_path_to_error::{Path, Segment, Track};
+
+/// The number of values that an object counts as, apart from its members. It needs that much more
+/// memory and time than any other value.
+pub const OBJECT_VALUES: usize = 8;
+
+/// The limits on what a text can become.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// Most values at all levels together. An object counts as [`OBJECT_VALUES`].
+    pub values: usize,
+    /// Most arrays and objects inside each other.
+    pub depth: usize,
+}
 
 /// Why [`parse`] refused a text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum JsonError {
-    /// The text is not JSON, or an object in it names a member twice. Holds the reason and the
-    /// position.
+    /// The text is not JSON, is nested too deeply, or an object in it names a member twice. Holds
+    /// the reason and the position.
     Malformed(String),
     /// The text is JSON, but the number at this path, such as `a.b[2]`, does not fit into a float.
     /// Empty if the whole text is that number.
     NumberTooLarge(String),
+    /// The text has too many values. Holds the member of the outermost object in which they reach
+    /// the limit, which is empty if the text is no object.
+    TooManyValues(String),
 }
 
 /// The beginning of serde_json's message for a number that does not fit into a float.
 const OUT_OF_RANGE: &str = "number out of range";
+/// The beginning of the message for too many values.
+const TOO_MANY: &str = "there are too many values";
 
-/// Reads a text that consists of one JSON value.
+/// Reads a text that consists of one JSON value within `limits`.
 ///
 /// # Errors
 ///
 /// [`JsonError`] for any other text.
-pub fn parse(text: &[u8]) -> Result<Value, JsonError> {
-    match serde_json::from_slice(text) {
-        Ok(Strict(value)) => Ok(value),
-        Err(error) if error.to_string().starts_with(OUT_OF_RANGE) => {
-            Err(JsonError::NumberTooLarge(path_of_error(text)))
-        }
-        Err(error) => Err(JsonError::Malformed(error.to_string())),
-    }
+pub fn parse(text: &[u8], limits: Limits) -> Result<Value, JsonError> {
+    let mut source = serde_json::Deserializer::from_slice(text);
+    let error = match read(&mut source, limits).and_then(|value| source.end().map(|()| value)) {
+        Ok(value) => return Ok(value),
+        Err(error) => error.to_string(),
+    };
+    Err(if error.starts_with(OUT_OF_RANGE) {
+        let path = path_of_error(text, limits);
+        JsonError::NumberTooLarge(path.iter().next().map(|_| path.to_string()).unwrap_or_default())
+    } else if error.starts_with(TOO_MANY) {
+        JsonError::TooManyValues(match path_of_error(text, limits).iter().next() {
+            Some(Segment::Map { key }) => key.clone(),
+            _ => String::new(),
+        })
+    } else {
+        JsonError::Malformed(error)
+    })
+}
+
+/// Returns a number of values that `text` does not exceed, in much less time than reading it takes.
+pub fn values_at_most(text: &[u8]) -> usize {
+    let count = |wanted: u8| text.iter().filter(|byte| **byte == wanted).count();
+    1 + count(b',') + count(b'[') + count(b'{') * OBJECT_VALUES
 }
 
 /// Reads `text` again, to find the path of the value at which reading fails.
-fn path_of_error(text: &[u8]) -> String {
-    let mut reader = serde_json::Deserializer::from_slice(text);
-    match serde_path_to_error::deserialize::<_, Strict>(&mut reader) {
-        Err(error) if error.path().iter().next().is_some() => error.path().to_string(),
-        _ => String::new(),
-    }
+fn path_of_error(text: &[u8], limits: Limits) -> Path {
+    let (mut source, mut track) = (serde_json::Deserializer::from_slice(text), Track::new());
+    let _ = read(serde_path_to_error::Deserializer::new(&mut source, &mut track), limits);
+    track.path()
 }
 
-/// A JSON value in which no object names a member twice.
+fn read<'de, D: Deserializer<'de>>(source: D, limits: Limits) -> Result<Value, D::Error> {
+    Reader { limits, values: &Cell::new(0), depth: 0 }.deserialize(source)
+}
+
+/// A JSON value of any size in which no object names a member twice. It is for local files, and
+/// never for the input of a node.
 #[derive(Debug)]
 pub struct Strict(pub Value);
 
 impl<'de> Deserialize<'de> for Strict {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(StrictVisitor).map(Self)
+        read(deserializer, Limits { values: usize::MAX, depth: usize::MAX }).map(Self)
     }
 }
 
-struct StrictVisitor;
+/// Reads one value of a text.
+#[derive(Clone, Copy)]
+struct Reader<'a> {
+    limits: Limits,
+    /// The values of the text so far.
+    values: &'a Cell<usize>,
+    /// The arrays and objects around this value.
+    depth: usize,
+}
 
-impl<'de> Visitor<'de> for StrictVisitor {
+impl Reader<'_> {
+    fn count<E: Error>(self, values: usize) -> Result<(), E> {
+        self.values.set(self.values.get().saturating_add(values));
+        if self.values.get() > self.limits.values { Err(E::custom(TOO_MANY)) } else { Ok(()) }
+    }
+
+    /// Returns the reader of the values in an array or an object.
+    fn inside<E: Error>(self) -> Result<Self, E> {
+        match self.depth < self.limits.depth {
+            true => Ok(Self { depth: self.depth + 1, ..self }),
+            false => Err(E::custom(format!("it is nested more than {} levels deep", self.depth))),
+        }
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Reader<'_> {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        self.count::<D::Error>(1)?;
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Reader<'_> {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -93,35 +165,61 @@ impl<'de> Visitor<'de> for StrictVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
+        let inside = self.inside::<A::Error>()?;
         let mut array = Vec::new();
-        while let Some(Strict(item)) = items.next_element()? {
+        while let Some(item) = items.next_element_seed(inside)? {
             array.push(item);
         }
         Ok(array.into())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
+        let inside = self.inside::<A::Error>()?;
+        self.count::<A::Error>(OBJECT_VALUES - 1)?;
         let mut object = Map::new();
         while let Some(name) = members.next_key::<String>()? {
             if object.contains_key(&name) {
                 return Err(A::Error::custom("a name occurs twice in one object"));
             }
-            let Strict(value) = members.next_value()?;
-            object.insert(name, value);
+            object.insert(name, members.next_value_seed(inside)?);
         }
         Ok(object.into())
     }
 }
 
-/// Reads an object in which no object names a member twice. Returns `None` for any other text.
-pub fn object<T: Deserialize<'static>>(text: &[u8]) -> Option<T> {
-    let object = parse(text).ok().filter(Value::is_object)?;
+/// Reads an object within `limits` in which no object names a member twice. Returns `None` for any
+/// other text.
+pub fn object<T: Deserialize<'static>>(text: &[u8], limits: Limits) -> Option<T> {
+    let object = parse(text, limits).ok().filter(Value::is_object)?;
     T::deserialize(object).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(text: &[u8]) -> Result<Value, JsonError> {
+        super::parse(text, Limits { values: 100, depth: 4 })
+    }
+
+    #[test]
+    fn reading_stops_at_the_first_value_or_level_too_many() {
+        let list = |item: &str, items: usize| format!("[{}]", vec![item; items].join(","));
+        let too_many = |member: &str| Err(JsonError::TooManyValues(member.into()));
+        for (text, expected) in [
+            (list("0", 99), Ok(())),
+            (list("0", 100), too_many("")),
+            (list("{}", 12), Ok(())),
+            (list("{}", 13), too_many("")),
+            (format!(r#"{{"a":1,"b":{} and no JSON"#, list("[]", 100)), too_many("b")),
+            (r#"[{"":[{}]}]"#.into(), Ok(())),
+        ] {
+            assert_eq!(parse(text.as_bytes()).map(drop), expected, "{text}");
+            assert!(expected.is_ok() || values_at_most(text.as_bytes()) > 100, "{text}");
+        }
+        let deep = parse(br#"[{"":[{"":[]}]}]"#);
+        assert!(matches!(deep, Err(JsonError::Malformed(why)) if why.contains("than 4 levels")));
+    }
 
     #[test]
     fn json_reads_as_serde_json_reads_it() {

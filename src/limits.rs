@@ -2,6 +2,7 @@
 //!
 //! A request that exceeds a limit gets an error that names the limit. No limit applies silently.
 
+mod admission;
 mod audit;
 mod connections;
 mod idempotency;
@@ -11,6 +12,7 @@ mod token_requests;
 mod verification;
 mod webhooks;
 
+pub use admission::*;
 pub use audit::*;
 pub use connections::*;
 pub use idempotency::*;

@@ -113,7 +113,7 @@ impl Server {
         permissions::restrict(&config.data_dir)?;
         install_crypto_provider();
         let transport = Transport {
-            limiter: connection_limiter(&config.server),
+            limiter: connection_limiter::configured(&config.server),
             tls: Tls::start(&config.tls)?,
             proxies: TrustedProxies::new(&config.server),
         };
@@ -212,6 +212,9 @@ impl Server {
             public_url: config.public_url.as_str().into(),
             rounds: Arc::new(api::ReadRounds::default()),
             signature_checks: api::SignatureChecks::default(),
+            long_work: api::LongWork::new()
+                .map_err(|error| StartError::Actors(error.to_string()))?,
+            refusals: api::Refusals::new(config.server.connections_per_address_max),
             stopping: CancellationToken::new(),
             aborting: CancellationToken::new(),
             key_rates: Arc::new(api::KeyRates::default()),
@@ -371,18 +374,6 @@ async fn without_quorum(handle: &Handle<AuthMachine>) {
             last_quorum = Instant::now();
         }
     }
-}
-
-/// Returns the configured limits on connections, reduced to fit the limit on open files.
-fn connection_limiter(config: &config::Server) -> Arc<ConnectionLimiter> {
-    let configured = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
-    let possible = descriptors::for_connections();
-    let total = configured(config.connections_max).min(possible);
-    // If the limit on open files applies, one address gets at most half of the connections.
-    let per_address = configured(config.connections_per_address_max);
-    let per_address =
-        if total < possible { per_address } else { per_address.min(total.div_ceil(2)) };
-    ConnectionLimiter::new(total, per_address)
 }
 
 /// Selects the TLS implementation of this process. Later calls have no effect.

@@ -17,6 +17,8 @@ pub struct RequestContext {
     /// The organisation whose share of this node's limits the command uses: that of the caller, or
     /// [`OrgId::SYSTEM`] for operators and nodes.
     pub org: OrgId,
+    /// The part of the organisation's share that the command uses.
+    pub lane: Lane,
     /// The `X-Request-Id`, for the audit log.
     pub request_id: String,
     /// Set if the request takes effect only once, however often the client sends it.
@@ -25,10 +27,21 @@ pub struct RequestContext {
     pub credential: Option<Credential>,
 }
 
+/// The kind of a request. Requests of one kind cannot use up the rates and the queues of another.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Lane {
+    /// Whether an agent is the caller, and not a key.
+    pub is_agent: bool,
+    /// Whether the caller belongs to the test environment.
+    pub is_test: bool,
+    /// Whether the request is for a command that is [urgent](crate::domain::Action::is_urgent).
+    pub is_urgent: bool,
+}
+
 impl RequestContext {
     /// Creates the context of a request without an `Idempotency-Key` and a credential.
     pub fn new(actor: Actor, org: OrgId, request_id: String) -> Self {
-        Self { actor, org, request_id, idempotency: None, credential: None }
+        Self { actor, org, lane: Lane::default(), request_id, idempotency: None, credential: None }
     }
 
     /// Creates the context of a command that `node` proposes on its own, with a new request id.

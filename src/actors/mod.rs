@@ -34,7 +34,9 @@ mod upkeep;
 mod webhooks;
 
 pub use agents::{Agents, IssuedToken, TokenAnswer};
-pub use command::{CommandError, Completed, IdempotentRequest, ProposalResult, RequestContext};
+pub use command::{
+    CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext,
+};
 pub use domains::{DomainLookups, LookupError};
 pub use key_store::{KeyStore, KeyStoreError};
 pub use keys::Keys;

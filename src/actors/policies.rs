@@ -470,6 +470,6 @@ mod tests {
         let resources = PolicyResources::new(Views::default()).expect("threads");
         let [attacker, other] = [1, 2].map(OrgId::from_ulid);
         assert_fair_limiter(&resources.limiter, attacker, other);
-        assert_fair_queue(&resources.threads.queue, attacker, other);
+        assert_fair_queue(&resources.threads.0.queue, attacker, other);
     }
 }

@@ -1,8 +1,8 @@
 //! Proposals are the only way in which a node changes the state.
 //!
-//! A limit and a fair queue bound the concurrent commands. The reply to a request with an
-//! `Idempotency-Key` is stored, and any secret in it encrypted. Every repetition of the request
-//! gets the stored reply.
+//! A limit and a fair queue bound the concurrent commands, and urgent commands have both of their
+//! own. The reply to a request with an `Idempotency-Key` is stored, and any secret in it encrypted.
+//! Every repetition of the request gets the stored reply.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use authrai_cluster::Handle;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use super::{CommandError, Completed, IdempotentRequest, ProposalResult, RequestContext};
+use super::{CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext};
 use crate::{
     clock, codec,
     domain::{
@@ -31,16 +31,43 @@ pub(super) type ReplySecret = Zeroizing<String>;
 pub struct Proposals {
     handle: Handle<AuthMachine>,
     views: Views,
+    ordinary: Entrance,
+    urgent: Entrance,
+}
+
+/// The callers that have one share of an [`Entrance`].
+type Share = (OrgId, Lane);
+
+/// A way into the log.
+#[derive(Clone)]
+struct Entrance {
     /// Limits the commands in progress.
-    pub(super) limiter: Limiter<OrgId>,
+    limiter: Limiter<Share>,
     /// The queue of commands for the log.
-    queue: FairQueue<OrgId>,
+    queue: FairQueue<Share>,
+}
+
+impl Entrance {
+    fn new() -> Self {
+        let of_one = limits::COMMANDS_IN_FLIGHT_PER_ORGANIZATION_MAX;
+        let limiter = Limiter::new(Capacity::new(limits::COMMANDS_IN_FLIGHT_MAX, of_one));
+        let of_one = limits::COMMANDS_AT_THE_LOG_PER_ORGANIZATION_MAX;
+        let queue = FairQueue::new(Capacity::new(limits::COMMANDS_AT_THE_LOG_MAX, of_one));
+        Self { limiter, queue }
+    }
 }
 
 impl Proposals {
     /// Creates proposals for the cluster of `handle`, whose state machine publishes to `views`.
     pub fn new(handle: Handle<AuthMachine>, views: Views) -> Self {
-        Self { handle, views, limiter: command_limiter(), queue: log_queue() }
+        Self { handle, views, ordinary: Entrance::new(), urgent: Entrance::new() }
+    }
+
+    /// Returns the way of a command into the log, and the share that it uses there.
+    fn entrance(&self, context: &RequestContext, action: &Action) -> (&Entrance, Share) {
+        let is_urgent = context.lane.is_urgent || action.is_urgent();
+        let entrance = if is_urgent { &self.urgent } else { &self.ordinary };
+        (entrance, (context.org, Lane { is_urgent, ..context.lane }))
     }
 
     /// Estimates the time that the log would give to a command proposed now: the earlier of the
@@ -61,8 +88,7 @@ impl Proposals {
         context: RequestContext,
         command: C,
     ) -> ProposalResult<C::Reply> {
-        let permit = self.limiter.enter(context.org)?;
-        let completed = self.propose_admitted(&permit, context, command, None).await?;
+        let completed = self.admit(context, command.into(), None).await?;
         Ok(completed.map(|(reply, _)| reply))
     }
 
@@ -78,36 +104,45 @@ impl Proposals {
         command: C,
         secret: &str,
     ) -> ProposalResult<(C::Reply, ReplySecret)> {
-        let permit = self.limiter.enter(context.org)?;
         let secret = Some(Zeroizing::new(secret.to_owned()));
-        let completed = self.propose_admitted(&permit, context, command, secret).await?;
+        let completed = self.admit(context, command.into(), secret).await?;
         Ok(completed.map(|(reply, secret)| (reply, secret.unwrap_or_default())))
     }
 
-    /// Does the same as [`Proposals::propose_with_secret`] for a command that has a permit.
+    /// Proposes a command if its share has room.
+    async fn admit<R: Reply>(
+        &self,
+        context: RequestContext,
+        action: Action,
+        secret: Option<ReplySecret>,
+    ) -> ProposalResult<(R, Option<ReplySecret>)> {
+        let (entrance, share) = self.entrance(&context, &action);
+        let _permit = entrance.limiter.enter(share)?;
+        // Boxed, because every caller's future would otherwise contain this large one.
+        typed(Box::pin(self.commit(context, action, secret)).await?)
+    }
+
+    /// Does the same as [`Proposals::propose_with_secret`] for a command that another limiter has
+    /// admitted.
     pub(super) async fn propose_admitted<C: Decide + Into<Action>>(
         &self,
-        permit: &Permit<OrgId>,
+        _permit: &Permit<OrgId>,
         context: RequestContext,
         command: C,
         secret: Option<ReplySecret>,
     ) -> ProposalResult<(C::Reply, Option<ReplySecret>)> {
-        // Boxed, because every caller's future would otherwise contain this large one.
-        let committed = Box::pin(self.commit(permit, context, command.into(), secret)).await?;
-        committed.try_map(|(outcome, secret)| match C::Reply::read(outcome) {
-            Some(reply) => Ok((reply, secret)),
-            None => Err(CommandError::Failed("another node sent a reply of the wrong type".into())),
-        })
+        typed(Box::pin(self.commit(context, command.into(), secret)).await?)
     }
 
     async fn commit(
         &self,
-        permit: &Permit<OrgId>,
         context: RequestContext,
         action: Action,
         secret: Option<ReplySecret>,
     ) -> ProposalResult<(Outcome, Option<ReplySecret>)> {
-        let RequestContext { actor, org: _, request_id, idempotency, credential } = context;
+        let (entrance, share) = self.entrance(&context, &action);
+        let RequestContext { actor, org: _, lane: _, request_id, idempotency, credential } =
+            context;
         let claim =
             idempotency.as_ref().map(|IdempotentRequest { key, request }| IdempotencyClaim {
                 record: key.record(),
@@ -123,7 +158,7 @@ impl Proposals {
         let deadline = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
         // A command that waits too long in the queue is never proposed, so it has no effect.
         let wait_max = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
-        let slot = timeout(wait_max, self.queue.take(*permit.key(), cost_of(&command))).await;
+        let slot = timeout(wait_max, entrance.queue.take(share, cost_of(&command))).await;
         let _slot = slot.map_err(|_| CommandError::Overloaded)?;
         let committed = match (repeat, visible) {
             (Repeat::RestoresRight, Visible::Everywhere | Visible::Committed) => {
@@ -160,14 +195,14 @@ impl Proposals {
     }
 }
 
-fn command_limiter() -> Limiter<OrgId> {
-    let of_one = limits::COMMANDS_IN_FLIGHT_PER_ORGANIZATION_MAX;
-    Limiter::new(Capacity::new(limits::COMMANDS_IN_FLIGHT_MAX, of_one))
-}
-
-fn log_queue() -> FairQueue<OrgId> {
-    let of_one = limits::COMMANDS_AT_THE_LOG_PER_ORGANIZATION_MAX;
-    FairQueue::new(Capacity::new(limits::COMMANDS_AT_THE_LOG_MAX, of_one))
+/// Returns the outcome of a command as the reply of its type.
+fn typed<R: Reply>(
+    committed: Completed<(Outcome, Option<ReplySecret>)>,
+) -> ProposalResult<(R, Option<ReplySecret>)> {
+    committed.try_map(|(outcome, secret)| match R::read(outcome) {
+        Some(reply) => Ok((reply, secret)),
+        None => Err(CommandError::Failed("another node sent a reply of the wrong type".into())),
+    })
 }
 
 /// Returns the cost of a command in the queue for the log. Large commands take longer to apply.
@@ -217,10 +252,18 @@ mod tests {
     use crate::fair::check::{assert_fair_limiter, assert_fair_queue};
 
     #[test]
-    fn one_organisation_does_not_block_the_commands_of_others() {
-        let [attacker, other] = [1, 2].map(OrgId::from_ulid);
-        assert_fair_limiter(&command_limiter(), attacker, other);
-        assert_fair_queue(&log_queue(), attacker, other);
+    fn neither_an_organisation_nor_its_agents_nor_its_tests_block_the_commands_of_others() {
+        let [own, other] = [1, 2].map(OrgId::from_ulid);
+        let keys = Lane::default();
+        for attacker in [
+            (other, keys),
+            (own, Lane { is_agent: true, ..keys }),
+            (own, Lane { is_test: true, ..keys }),
+        ] {
+            let Entrance { limiter, queue } = Entrance::new();
+            assert_fair_limiter(&limiter, attacker, (own, keys));
+            assert_fair_queue(&queue, attacker, (own, keys));
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
@@ -31,8 +31,6 @@ use crate::{
 #[derive(Clone)]
 pub struct TokenQueue {
     requests: Limiter<OrgId>,
-    /// Limits the clients that wait for a refusal, because each occupies a connection.
-    refusals: Limiter<OrgId>,
     turns: FairQueue<OrgId>,
     has_verified: Arc<AtomicBool>,
     _pace: Arc<AbortOnDropHandle<()>>,
@@ -58,13 +56,7 @@ impl TokenQueue {
                 requests.resize(at_least_one(pace.requests()));
             }
         };
-        Self {
-            requests,
-            refusals: refusal_limiter(),
-            turns,
-            has_verified,
-            _pace: Arc::new(pace::start(progress, adapt)),
-        }
+        Self { requests, turns, has_verified, _pace: Arc::new(pace::start(progress, adapt)) }
     }
 
     /// Records that this node verifies tokens, which token requests must not delay.
@@ -85,14 +77,9 @@ impl TokenQueue {
         self.requests.is_half_full()
     }
 
-    /// Returns the reason if a request of `org` would be refused. The client waits for it, because
-    /// one that retries at once would get the next refusal in the same millisecond.
-    pub async fn refusal(&self, org: OrgId) -> Option<CommandError> {
-        let reason = self.requests.check(&org).err()?;
-        if let Ok(_waiting) = self.refusals.enter(org) {
-            sleep(Duration::from_millis(limits::TOKEN_REFUSAL_DELAY_MS)).await;
-        }
-        Some(reason.into())
+    /// Returns the reason if a request of `org` would be refused.
+    pub fn refusal(&self, org: OrgId) -> Option<CommandError> {
+        self.requests.check(&org).err().map(Into::into)
     }
 
     /// Waits for the turn of an admitted request, which lasts until the slot is dropped.
@@ -116,11 +103,6 @@ fn token_limiter() -> Limiter<OrgId> {
     Limiter::new(Capacity::new(limits::TOKEN_REQUESTS_MAX, limits::TOKEN_REQUESTS_MAX))
 }
 
-fn refusal_limiter() -> Limiter<OrgId> {
-    let most = limits::TOKEN_REFUSALS_DELAYED_MAX;
-    Limiter::new(Capacity::new(most, most))
-}
-
 fn token_queue() -> FairQueue<OrgId> {
     FairQueue::new(Capacity::new(limits::TOKEN_TURNS_MAX, limits::TOKEN_TURNS_MAX))
 }
@@ -138,7 +120,6 @@ mod tests {
     fn one_organisation_does_not_block_the_token_requests_of_others() {
         let [attacker, other] = [1, 2].map(OrgId::from_ulid);
         assert_fair_limiter(&token_limiter(), attacker, other);
-        assert_fair_limiter(&refusal_limiter(), attacker, other);
         let queue = token_queue();
         for turns in [limits::TOKEN_TURNS_MIN, limits::TOKEN_TURNS_MAX / 8] {
             queue.resize(at_least_one(turns));

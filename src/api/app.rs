@@ -9,8 +9,10 @@ use tokio_util::sync::CancellationToken;
 use super::{
     auth_failures::AuthFailures,
     budget::Budgets,
+    long_work::LongWork,
     page_renderer::PageRenderer,
     rate::{AddressRates, KeyRates},
+    refusals::Refusals,
     rounds::ReadRounds,
     signature_checks::SignatureChecks,
     views::PublishedViews,
@@ -76,6 +78,10 @@ pub struct Parts {
     pub rounds: Arc<ReadRounds>,
     /// The queue for signature checks of unknown tokens.
     pub signature_checks: SignatureChecks,
+    /// The threads for large bodies, many keys and many identities.
+    pub long_work: LongWork,
+    /// Delays the refusals of clients that ignore them.
+    pub refusals: Refusals,
     /// Cancelled when the node begins to stop. Streams end then.
     pub stopping: CancellationToken,
     /// Cancelled when a stopping node no longer waits for open requests.

@@ -24,13 +24,14 @@ use super::{
     notes::Notes,
     pagination::List,
     problem::{Code, Problem},
+    purpose::Purpose,
     reply::{Answer, PathId},
     request_id::RequestId,
     serving::serve,
     wire::session::Identity,
 };
 use crate::{
-    actors::{Completed, RequestContext},
+    actors::{Completed, Lane, RequestContext},
     clock,
     domain::{
         self, Action, Actor, Agent, AgentId, ApiKey, ClusterOperation, Decide, Environment, Hash,
@@ -106,11 +107,16 @@ impl<P, K> Caller<P, K> {
         org: OrgId,
         key_id: &[u8; 16],
     ) -> Result<Self, Problem> {
-        if wait_for_min_index(app, Client::Organization(org), &parts.headers).await? {
+        let mut context = RequestContext::new(actor, org, RequestId::of(&parts.extensions));
+        context.lane = Lane {
+            is_agent: false,
+            is_test: credential.kind == KeyKind::ApiTest,
+            is_urgent: Purpose::of(&parts.extensions) == Purpose::Urgent,
+        };
+        if wait_for_min_index(app, waiter(&context), &parts.headers).await? {
             // The key can have been revoked during the wait.
             authenticate(app, credential)?;
         }
-        let context = RequestContext::new(actor, org, RequestId::of(&parts.extensions));
         let secret = domain::Credential::ApiKeySecret(credential.hash);
         let secret = (credential.kind != KeyKind::Operator).then_some(secret);
         Ok(Self {
@@ -153,7 +159,7 @@ impl<P, K> Caller<P, K> {
         search: impl Fn(&State) -> Option<T>,
     ) -> Answer<T> {
         let search = || Ok(search(&self.app.views.without_lease().state));
-        let found = find(&self.app, Client::Organization(self.org()), search).await?;
+        let found = find(&self.app, waiter(&self.context), search).await?;
         found.ok_or_else(|| not_found(kind))
     }
 
@@ -164,6 +170,15 @@ impl<P, K> Caller<P, K> {
     ) -> Answer<Response> {
         let view = self.app.views.without_lease();
         self.app.pages.render(self.org(), move || make(&view.state)).await
+    }
+}
+
+/// Returns the client whose share a request uses while it waits for this node to catch up.
+fn waiter(context: &RequestContext) -> Client {
+    if context.lane.is_urgent {
+        Client::Urgent(context.org)
+    } else {
+        Client::Organization(context.org)
     }
 }
 
@@ -189,13 +204,16 @@ impl<P> Caller<P> {
     }
 
     /// Checks that this node can hold another unread answer for the caller's organisation. A write
-    /// with a large answer calls this first. A command that takes a right away never does.
+    /// with a large answer calls this first. An urgent request always passes.
     ///
     /// # Errors
     ///
     /// [`Code::LIMIT_REACHED`] if the organisation does not read its answers.
     pub fn check_unread_answers(&self) -> Result<(), Problem> {
-        self.app.budgets.check_unread_answers(Client::Organization(self.org()))
+        match self.context.lane.is_urgent {
+            true => Ok(()),
+            false => self.app.budgets.check_unread_answers(Client::Organization(self.org())),
+        }
     }
 }
 
@@ -204,7 +222,8 @@ impl<P: Requires> FromRequestParts<App> for Caller<P> {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let credential = Credential::read(&parts.headers)?;
-        let ValidKey::ApiKey(key) = admit(app, &credential, &parts.extensions)? else {
+        let permits = |key: &ApiKey| P::permissions().all(|it| key.permissions.contains(it));
+        let ValidKey::ApiKey(key) = admit(app, &credential, &parts.extensions, permits)? else {
             return Err(wrong_kind("an API key (rai_pk_…)", "an operator key"));
         };
         if let Some(missing) = P::permissions().find(|needed| !key.permissions.contains(*needed)) {
@@ -226,7 +245,7 @@ impl FromRequestParts<App> for Operator {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let credential = Credential::read(&parts.headers)?;
-        let ValidKey::Operator(key) = admit(app, &credential, &parts.extensions)? else {
+        let ValidKey::Operator(key) = admit(app, &credential, &parts.extensions, |_| false)? else {
             return Err(wrong_kind("an operator key (rai_op_…)", "an API key"));
         };
         let id = key.id;
@@ -243,6 +262,14 @@ pub fn client_of(app: &App, headers: &HeaderMap, extensions: &Extensions) -> Cli
     key.map_or_else(|| Client::anonymous(extensions), |key| key.client())
 }
 
+/// Returns the id of the key in `headers`, if it is valid. Does not count as a request.
+pub fn key_id(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
+    Some(match authenticate(app, &Credential::read(headers).ok()?).ok()? {
+        ValidKey::ApiKey(key) => key.id.0,
+        ValidKey::Operator(key) => key.id.0,
+    })
+}
+
 /// Returns the key in `headers`, whatever it permits.
 ///
 /// # Errors
@@ -253,7 +280,7 @@ pub fn identify(
     headers: &HeaderMap,
     extensions: &Extensions,
 ) -> Result<Identity, Problem> {
-    Ok(match admit(app, &Credential::read(headers)?, extensions)? {
+    Ok(match admit(app, &Credential::read(headers)?, extensions, |_| true)? {
         ValidKey::ApiKey(key) => {
             let view = app.views.without_lease();
             let organization = view.state.organizations.get(&key.tenant.org);
@@ -346,20 +373,22 @@ impl ValidKey {
     }
 }
 
-/// Checks the key, then its rate limit.
+/// Checks the key, then its rate limit. `permits` says whether an API key can make the request.
 fn admit(
     app: &App,
     credential: &Credential<'_>,
     extensions: &Extensions,
+    permits: impl Fn(&ApiKey) -> bool,
 ) -> Result<ValidKey, Problem> {
     let key = authenticate(app, credential)?;
-    let notes = Notes::of(extensions);
-    let _ = notes.client.set(key.client());
-    let caller = match &key {
-        ValidKey::ApiKey(key) => Rated::ApiKey(key),
-        ValidKey::Operator(key) => Rated::Operator(key),
+    let _ = Notes::of(extensions).client.set(key.client());
+    let (caller, is_permitted) = match &key {
+        ValidKey::ApiKey(key) => (Rated::ApiKey(key), permits(key)),
+        ValidKey::Operator(key) => (Rated::Operator(key), true),
     };
-    caller_rate::count(app, caller, &notes)?;
+    if Purpose::of(extensions) != Purpose::Introspection {
+        caller_rate::count(app, caller, is_permitted, extensions)?;
+    }
     Ok(key)
 }
 

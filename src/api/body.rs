@@ -1,15 +1,15 @@
-//! JSON bodies: answers, and extractors for requests, bounded in size and in time.
+//! JSON bodies: answers, and extractors for requests, bounded in bytes, in values and in time.
 //!
-//! Malformed JSON, a wrong content type and an incomplete body are a 400, a large body is a 413, a
-//! slow one a 408, and JSON with invalid fields a 422 that names each of them. Must not know any
-//! route.
+//! Malformed or too deeply nested JSON, a wrong content type and an incomplete body are a 400, a large
+//! body is a 413, a slow one a 408, and JSON with too many values or invalid fields a 422 that names
+//! each of them. Receiving and reading a large body is long work. Must not know any route.
 
 use std::time::Duration;
 
 use axum::{
     body::Body,
     extract::{FromRequest, Request},
-    http::{HeaderMap, header, request::Parts},
+    http::{Extensions, HeaderMap, header, request::Parts},
     response::{IntoResponse, Response},
 };
 use http_body_util::BodyExt;
@@ -18,12 +18,15 @@ use serde_json::Value;
 
 use super::{
     budget::BodyCharge,
+    client::Client,
     fields::{self, FromFields},
-    idempotency::note_body,
+    idempotency::{IDEMPOTENCY_KEY, digest},
+    long_work::LongWork,
+    notes::Notes,
     problem::{Code, FieldError, Problem},
 };
 use crate::{
-    json::{self, JsonError},
+    json::{self, JsonError, Limits},
     limits,
 };
 
@@ -45,8 +48,7 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for Json<T> {
         let (parts, body) = request.into_parts();
         check_content_type(&parts.headers)?;
         let bytes = receive(&parts, body).await?;
-        note_body(&parts, &bytes, false);
-        read_object(&bytes).map(Self)
+        read(&parts, bytes, false).await.map(Self)
     }
 }
 
@@ -60,30 +62,81 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for OptionalBody<T> {
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
         let (parts, body) = request.into_parts();
         let bytes = receive(&parts, body).await?;
-        note_body(&parts, &bytes, false);
         if bytes.is_empty() {
-            return read_object(b"{}").map(Self);
+            return read(&parts, b"{}".to_vec(), false).await.map(Self);
         }
         check_content_type(&parts.headers)?;
-        read_object(&bytes).map(Self)
+        read(&parts, bytes, false).await.map(Self)
     }
 }
 
-/// Reads a JSON object.
-pub fn read_object<T: FromFields>(bytes: &[u8]) -> Result<T, Problem> {
-    let value: Value = json::parse(bytes).map_err(|error| match error {
+/// The extension of a request whose body can be large.
+#[derive(Clone)]
+pub struct LargeBody {
+    /// The memory of the body.
+    pub charge: BodyCharge,
+    /// The threads that read it.
+    pub work: LongWork,
+    /// The client that pays for both.
+    pub client: Client,
+}
+
+impl LargeBody {
+    /// Returns whether a rate limit has counted the request, or the node that has forwarded it.
+    fn is_paid(&self, extensions: &Extensions) -> bool {
+        self.client.is_node() || Notes::of(extensions).rate.get().is_some()
+    }
+}
+
+/// Reads a JSON object within the limits of its route, and notes its digest if the request has an
+/// `Idempotency-Key`. `is_signed` says whether an agent has signed the request.
+pub async fn read<T: FromFields>(
+    parts: &Parts,
+    bytes: Vec<u8>,
+    is_signed: bool,
+) -> Result<T, Problem> {
+    let most = parts.extensions.get().copied().unwrap_or(limits::SHORT_BODY_JSON);
+    let notes = parts.headers.contains_key(&IDEMPOTENCY_KEY).then(|| Notes::of(&parts.extensions));
+    let large = parts.extensions.get::<LargeBody>().filter(|_| {
+        bytes.len() > limits::SHORT_BODY_MAX_BYTES
+            || json::values_at_most(&bytes) > limits::SHORT_BODY_JSON.values
+    });
+    let work = move || {
+        let value = parse(&bytes, most)?;
+        if let Some(notes) = notes {
+            let _ = notes.body.set(digest(&value, is_signed));
+        }
+        fields::read(value).map_err(Problem::invalid)
+    };
+    match large {
+        None => work(),
+        Some(large) if large.is_paid(&parts.extensions) => {
+            Box::pin(large.work.run_paid(large.client.into(), work)).await?
+        }
+        Some(large) => Box::pin(large.work.run(large.client.into(), work)).await?,
+    }
+}
+
+fn parse(bytes: &[u8], most: Limits) -> Result<Value, Problem> {
+    let invalid = |path: &str, message: String| {
+        let field = if path.is_empty() { "body".to_owned() } else { fields::shortened(path) };
+        Problem::invalid(vec![FieldError { field, message }])
+    };
+    json::parse(bytes, most).map_err(|error| match error {
         JsonError::Malformed(error) => Code::INVALID_JSON.problem(format!(
             "The body is not valid JSON: {error}. Send one JSON object in UTF-8."
         )),
         JsonError::NumberTooLarge(path) => {
-            let field = if path.is_empty() { "body".to_owned() } else { fields::shortened(&path) };
-            Problem::invalid(vec![FieldError {
-                field,
-                message: "is a number outside every supported range".into(),
-            }])
+            invalid(&path, "is a number outside every supported range".into())
         }
-    })?;
-    fields::read(value).map_err(Problem::invalid)
+        JsonError::TooManyValues(member) => {
+            let (most, object) = (most.values, json::OBJECT_VALUES);
+            let message = format!(
+                "has too many values: this route reads at most {most}, and an object counts as {object}"
+            );
+            invalid(&member, message)
+        }
+    })
 }
 
 /// Checks that the body is declared as JSON: `application/json`, or `application/…+json` as of a
@@ -118,15 +171,18 @@ pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
     if declared > limits::BODY_DRAIN_MAX_BYTES {
         return Err(too_large());
     }
+    in_time(collect(body, declared, &parts.extensions)).await?
+}
+
+/// Returns the result of `receiving`, if it takes no longer than a body can.
+pub async fn in_time<T>(receiving: impl Future<Output = T>) -> Result<T, Problem> {
     let limit = Duration::from_secs(limits::BODY_TIMEOUT_S);
-    tokio::time::timeout(limit, collect(body, declared, BodyCharge::of(&parts.extensions)))
-        .await
-        .unwrap_or_else(|_| {
-            Err(Code::REQUEST_TOO_SLOW.problem(format!(
-                "The body did not arrive within {} seconds. Nothing was done; send it again.",
-                limits::BODY_TIMEOUT_S
-            )))
-        })
+    tokio::time::timeout(limit, receiving).await.map_err(|_| {
+        Code::REQUEST_TOO_SLOW.problem(format!(
+            "The body did not arrive within {} seconds. Nothing was done; send it again.",
+            limits::BODY_TIMEOUT_S
+        ))
+    })
 }
 
 /// Reads some bytes beyond the limit, because a client can miss the answer if the connection closes
@@ -134,21 +190,31 @@ pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
 async fn collect(
     mut body: Body,
     declared: usize,
-    charge: Option<BodyCharge>,
+    extensions: &Extensions,
 ) -> Result<Vec<u8>, Problem> {
+    let large = extensions.get::<LargeBody>();
+    let unpaid = large.filter(|large| !large.is_paid(extensions));
+    let mut paid = limits::SHORT_BODY_MAX_BYTES;
     // Content-Length alone allocates no more than this.
     let mut whole = Vec::with_capacity(declared.min(limits::UNCOUNTED_MAX_BYTES));
     let (mut received, mut counted) = (0, limits::UNCOUNTED_MAX_BYTES);
     while let Some(frame) = body.frame().await {
         let Ok(data) = frame.map_err(|_| incomplete())?.into_data() else { continue };
         received += data.len();
+        while received > paid
+            && let Some(large) = unpaid
+        {
+            let pause = Duration::from_millis(limits::BODY_STEP_PAUSE_MS);
+            Box::pin(large.work.pay(large.client.into(), pause)).await?;
+            paid += limits::SHORT_BODY_MAX_BYTES;
+        }
         if received <= limits::BODY_MAX_BYTES {
             if received > counted
-                && let Some(charge) = &charge
+                && let Some(large) = large
             {
                 // In steps, so that not every frame takes the lock of the budget.
                 let step = (received - counted).next_multiple_of(limits::UNCOUNTED_MAX_BYTES);
-                charge.add(step)?;
+                large.charge.add(step)?;
                 counted += step;
             }
             whole.extend_from_slice(&data);

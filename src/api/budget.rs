@@ -14,7 +14,7 @@ use std::{
 
 use axum::{
     body::{Body, Bytes, HttpBody},
-    http::{Extensions, HeaderValue, Method, header},
+    http::{HeaderValue, Method, header},
     response::Response,
 };
 use hyper::body::{Frame, SizeHint};
@@ -201,11 +201,6 @@ impl BodyCharge {
     pub fn new(budgets: &Budgets, client: Client) -> Self {
         let budget = client.choose(&budgets.requests, &budgets.anonymous_requests);
         Self(Arc::new(Mutex::new(budget.open(client))))
-    }
-
-    /// Returns the charge of the request with these extensions.
-    pub fn of(extensions: &Extensions) -> Option<Self> {
-        extensions.get().cloned()
     }
 
     /// Holds `bytes` more.

@@ -1,17 +1,23 @@
 //! Counts the request of an authenticated caller: towards its own rate limit, and towards that of its
-//! organisation. The plan sets both. Must not know how the caller has proved its identity.
+//! group. The plan sets both.
+//!
+//! The keys of a tenant are one group, and its agents are another. Each purpose has rates of its own, so
+//! that nobody can prevent a revocation with other requests. Must not know how the caller has proved its
+//! identity.
 
-use super::{app::App, notes::Notes, problem::Problem, rate::too_many_of};
+use axum::http::Extensions;
+
+use super::{
+    app::App,
+    notes::Notes,
+    problem::Problem,
+    purpose::Purpose,
+    rate::{RateKey, too_many_of},
+};
 use crate::{
     domain::{Agent, ApiKey, OperatorKey, OrgId},
     limits,
 };
-
-/// The first part of a [`super::rate::RateKey`], which keeps the rates of the four kinds apart.
-const API_KEY: u8 = 1;
-const OPERATOR_KEY: u8 = 2;
-const ORGANIZATION: u8 = 3;
-const AGENT: u8 = 4;
 
 /// A caller that has a rate limit of its own.
 #[derive(Clone, Copy)]
@@ -24,28 +30,46 @@ pub enum Rated<'a> {
     Agent(&'a Agent),
 }
 
-/// Counts a request, and notes the status of the tighter limit for the headers of the answer.
+/// Counts the request with these extensions, and notes the status of the tighter limit for the headers
+/// of the answer. `is_permitted` is false if the request will be refused anyway.
 ///
 /// # Errors
 ///
 /// [`super::problem::Code::RATE_LIMITED`].
-pub fn count(app: &App, caller: Rated<'_>, notes: &Notes) -> Result<(), Problem> {
-    let (mut whose, own, org) = match caller {
-        Rated::ApiKey(key) => ("This key", (API_KEY, key.id.0), Some(key.tenant.org)),
-        Rated::Operator(key) => ("This key", (OPERATOR_KEY, key.id.0), None),
-        Rated::Agent(agent) => ("This agent", (AGENT, agent.id.0), Some(agent.tenant.org)),
+pub fn count(
+    app: &App,
+    caller: Rated<'_>,
+    is_permitted: bool,
+    extensions: &Extensions,
+) -> Result<(), Problem> {
+    let purpose = Purpose::of(extensions);
+    let (id, tenant, are_agents) = match caller {
+        Rated::ApiKey(key) => (key.id.0, Some(key.tenant), false),
+        Rated::Operator(key) => (key.id.0, None, false),
+        Rated::Agent(agent) => (agent.id.0, Some(agent.tenant), true),
     };
-    let per_second = org.map_or(limits::OPERATOR_REQUESTS_PER_SECOND_MAX, |org| of_plan(app, org));
+    let (mut whose, of_group) = match are_agents {
+        true => ("This agent", "All agents of this organisation together, in this environment,"),
+        false => ("This key", "All keys of this organisation together, in this environment,"),
+    };
+    let is_urgent = purpose == Purpose::Urgent;
+    let of_plan =
+        tenant.map_or(limits::OPERATOR_REQUESTS_PER_SECOND_MAX, |it| of_plan(app, it.org));
+    let per_second = if is_urgent { of_plan.max(limits::URGENT_PER_SECOND_MIN) } else { of_plan };
+    let own = RateKey::Caller(purpose, id);
     let mut taken = app.key_rates.take(&own, per_second);
-    // A caller over its limit takes nothing from the others in its organisation.
-    if let (Ok(status), Some(org)) = (taken, org) {
-        whose = "All keys of this organisation together";
-        let of_all = app.key_rates.take(&(ORGANIZATION, org.0), per_second);
-        taken = of_all.map(|of_all| status.tighter(of_all));
+    // A caller over its limit takes nothing from the others in its group.
+    if let (Ok(status), Some(tenant)) = (taken, tenant) {
+        whose = of_group;
+        let group = RateKey::Group { purpose, tenant, are_agents, are_permitted: is_permitted };
+        taken = match app.key_rates.take(&group, per_second) {
+            Err(_) if is_urgent && app.key_rates.take_reserve(&own) => Ok(status),
+            of_all => of_all.map(|of_all| status.tighter(of_all)),
+        };
     }
     let (Ok(status) | Err(status)) = taken;
-    let _ = notes.rate.set(status);
-    taken.map(drop).map_err(|status| too_many_of(whose, status))
+    let _ = Notes::of(extensions).rate.set(status);
+    taken.map(drop).map_err(|status| too_many_of(whose, purpose, status))
 }
 
 /// Returns the requests a second that the plan of `org` allows.

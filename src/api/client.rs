@@ -4,15 +4,37 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use axum::{extract::ConnectInfo, http::Extensions};
 
-use crate::domain::OrgId;
+use crate::domain::{OrgId, Tenant};
 
 /// The client of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Client {
     /// The organisation of the API key; [`OrgId::SYSTEM`] for all operator keys together.
     Organization(OrgId),
+    /// The same for urgent requests, which have shares of their own.
+    Urgent(OrgId),
     /// The network of a client without a valid key, see [`network`].
     Anonymous(IpAddr),
+}
+
+/// The party that is charged for checking a credential or reading a body, before the work begins.
+///
+/// Many clients can share one address. So a client of one authorization server takes nothing from those
+/// of another, and no other request takes anything from a revocation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Payer {
+    /// The client.
+    pub client: Client,
+    /// The tenant of the authorization server, for a request to one.
+    pub server: Option<Tenant>,
+    /// Whether the request takes a right away.
+    pub is_urgent: bool,
+}
+
+impl From<Client> for Payer {
+    fn from(client: Client) -> Self {
+        Self { client, server: None, is_urgent: false }
+    }
 }
 
 impl Client {
@@ -33,7 +55,7 @@ impl Client {
     /// Returns the value for clients of this kind.
     pub fn choose<T>(self, organization: T, anonymous: T) -> T {
         match self {
-            Self::Organization(_) => organization,
+            Self::Organization(_) | Self::Urgent(_) => organization,
             Self::Anonymous(_) => anonymous,
         }
     }

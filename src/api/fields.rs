@@ -12,7 +12,7 @@ use super::problem::FieldError;
 use crate::{limits, spelling::nearest};
 
 /// A request body.
-pub trait FromFields: Sized {
+pub trait FromFields: Sized + Send + 'static {
     /// Reads the fields. Returns `None` only after an error was recorded in `fields`.
     fn read(fields: &mut Fields) -> Option<Self>;
 }

@@ -1,8 +1,8 @@
 //! Forwarding of requests from a node without a vote (a learner) to a voter.
 //!
 //! A learner answers reads and verifications, and forwards writes as they are. The voter checks the
-//! key as for its own clients, so a learner can do no more than its clients can. Must not know any
-//! route except verification.
+//! key as for its own clients, so a learner can do no more than its clients can. Must not know the
+//! work of a route.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,31 +11,33 @@ use axum::{
     Router,
     body::{Body, Bytes, to_bytes},
     extract::{ConnectInfo, Request, State},
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
     middleware::Next,
     response::Response,
 };
 use serde::{Deserialize, Serialize};
-use tokio_util::sync::CancellationToken;
+use tokio_util::{either::Either, sync::CancellationToken};
 use tower::ServiceExt;
 
 use super::{
     app::App,
-    auth::client_of,
+    auth::{client_of, key_id},
+    auth_failures::FAILED,
     body::receive,
-    budget::{self, BodyCharge},
-    client::{Client, address_of_node},
+    budget,
+    client::{Client, Payer, address_of_node},
     error_format::ErrorFormat,
-    malformed,
+    malformed, oauth,
     problem::{Code, Problem, internal_error},
+    purpose::{self, Purpose},
     reply::LOG_INDEX,
-    request::{may_be_large, unless_aborted},
+    request::{charge_body, unless_aborted},
     request_id::RequestId,
     session,
 };
 use crate::{
     codec,
-    fair::{Capacity, Full, Limiter, Permit},
+    fair::{Capacity, FairQueue, Full, Limiter, Permit},
     handover::FORWARDED_REQUEST,
     limits,
     machine::AuthMachine,
@@ -140,20 +142,36 @@ pub async fn forward_writes(
     if !has_assertion && is_local(request.method(), request.uri().path(), has_session) {
         return next.run(request).await;
     }
-    let is_authentication = request.uri().path().contains("/oauth/");
-    let client = Client::anonymous(request.extensions());
     let forwarded = async {
         malformed::check(&request)?;
-        if is_authentication {
-            app.auth_failures.check(client)?;
+        let request = purpose::mark(request).await?;
+        let payer = Payer {
+            client: Client::anonymous(request.extensions()),
+            server: oauth::tenant_in(request.uri().path()),
+            is_urgent: Purpose::of(request.extensions()) == Purpose::Urgent,
+        };
+        let is_of_agent =
+            oauth::is_endpoint(request.uri().path()) && key_of(&app, request.headers()).is_none();
+        if is_of_agent {
+            app.auth_failures.admit(payer)?;
         }
-        unless_aborted(&app, false, forward(&app, &forwarding, request, &id)).await?
+        let answer = forward(&app, &forwarding, payer, request, &id);
+        let mut response = unless_aborted(&app, false, answer).await??;
+        let has_failed = response.headers_mut().remove(&FAILED).is_some();
+        if is_of_agent && (has_failed || response.status() == StatusCode::UNAUTHORIZED) {
+            app.auth_failures.fail(payer)?;
+        }
+        Ok(response)
     };
-    let response = forwarded.await.unwrap_or_else(failed);
-    if is_authentication && response.status() == StatusCode::UNAUTHORIZED {
-        app.auth_failures.note(client);
+    forwarded.await.unwrap_or_else(failed)
+}
+
+/// Returns the id of the valid key in `headers`, which OAuth clients can send as HTTP Basic credentials.
+fn key_of(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
+    match oauth::bearer_of_basic(headers) {
+        Some(bearer) => key_id(app, &HeaderMap::from_iter([(header::AUTHORIZATION, bearer)])),
+        None => key_id(app, headers),
     }
-    response
 }
 
 /// The start of a form parameter with which an agent authenticates itself.
@@ -172,26 +190,29 @@ async fn find_assertion(app: &App, mut request: Request) -> Result<(Request, boo
     Ok((Request::from_parts(parts, Body::from(body)), found))
 }
 
-/// Counts a large body towards the budget of the client.
-fn charge_body(app: &App, request: &mut Request) {
-    if may_be_large(request) {
-        let client = client_of(app, request.headers(), request.extensions());
-        request.extensions_mut().insert(BodyCharge::new(&app.budgets, client));
-    }
-}
-
 /// The limits on the requests that a learner forwards. Organisations and clients without a key have
-/// separate limits, so that neither displaces the other.
+/// separate limits, so that neither displaces the other. Urgent requests are never refused: they have a
+/// queue, in which each key takes its turn.
 #[derive(Clone)]
 pub struct ForwardingLimits {
     organizations: Limiter<Client>,
     anonymous: Limiter<Client>,
+    urgent: FairQueue<UrgentCaller>,
 }
+
+/// The sender of an urgent request, with the id of its key if it has a valid one.
+type UrgentCaller = (Payer, Option<[u8; 16]>);
 
 impl Default for ForwardingLimits {
     fn default() -> Self {
         let capacity = Capacity::new(limits::FORWARDED_MAX, limits::FORWARDED_PER_CLIENT_MAX);
-        Self { organizations: Limiter::new(capacity), anonymous: Limiter::new(capacity) }
+        let urgent =
+            Capacity::new(limits::URGENT_FORWARDED_MAX, limits::URGENT_FORWARDED_PER_CALLER_MAX);
+        Self {
+            organizations: Limiter::new(capacity),
+            anonymous: Limiter::new(capacity),
+            urgent: FairQueue::new(urgent),
+        }
     }
 }
 
@@ -214,6 +235,7 @@ fn too_many(full: Full) -> Problem {
 async fn forward(
     app: &App,
     forwarding: &ForwardingLimits,
+    payer: Payer,
     mut request: Request,
     id: &RequestId,
 ) -> Result<Response, Problem> {
@@ -221,7 +243,10 @@ async fn forward(
     charge_body(app, &mut request);
     let (mut parts, body) = request.into_parts();
     let body = receive(&parts, body).await?;
-    let _permit = forwarding.enter(client)?;
+    let _place = match payer.is_urgent && body.len() <= limits::FORM_MAX_BYTES {
+        true => Either::Left(forwarding.urgent.take((payer, key_of(app, &parts.headers)), 1).await),
+        false => Either::Right(forwarding.enter(client)?),
+    };
     id.write_to(&mut parts.headers);
     let head = Head {
         method: parts.method.to_string(),

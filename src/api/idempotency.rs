@@ -89,21 +89,12 @@ fn record(id: &[u8; 16], path: &str, name: &[u8]) -> Hash {
         .into()
 }
 
-/// Notes the digest of the body if the request has an `Idempotency-Key`. The digest covers
-/// canonical JSON, so that the order of members does not matter, and whether the agent signed the
-/// request.
-pub fn note_body(parts: &Parts, bytes: &[u8], is_signed: bool) {
-    if !parts.headers.contains_key(&IDEMPOTENCY_KEY) {
-        return;
-    }
-    let canonical = serde_json::from_slice::<Value>(bytes)
-        .ok()
-        .and_then(|value| serde_json_canonicalizer::to_vec(&value).ok());
-    let digest = Sha256::new()
-        .chain_update([is_signed.into()])
-        .chain_update(canonical.as_deref().unwrap_or(bytes))
-        .finalize();
-    let _ = Notes::of(&parts.extensions).body.set(digest.into());
+/// Returns the digest of a body. It covers canonical JSON, so that the order of members does not
+/// matter, and whether the agent signed the request.
+pub fn digest(body: &Value, is_signed: bool) -> Hash {
+    let canonical = serde_json_canonicalizer::to_vec(body);
+    let canonical = canonical.unwrap_or_else(|_| body.to_string().into_bytes());
+    Sha256::new().chain_update([is_signed.into()]).chain_update(canonical).finalize().into()
 }
 
 #[cfg(test)]
@@ -165,15 +156,12 @@ mod tests {
 
     #[test]
     fn only_the_order_of_members_does_not_change_the_digest() {
-        let digest = |body: &[u8], is_signed| {
-            let parts = parts(Method::POST, "/v1/tokens", &[b"a"]);
-            note_body(&parts, body, is_signed);
-            Notes::of(&parts.extensions).body.get().copied()
-        };
+        let digest =
+            |body: &[u8], is_signed| digest(&serde_json::from_slice(body).unwrap(), is_signed);
         let first = digest(br#"{"a":1,"b":[1,2]}"#, false);
         assert_eq!(first, digest(br#" { "b" : [1, 2], "a" : 1 } "#, false));
         assert_ne!(first, digest(br#"{"a":1,"b":[2,1]}"#, false));
         assert_ne!(first, digest(br#"{"a":1,"b":[1,2]}"#, true));
-        assert_ne!(first, digest(b"", false));
+        assert_ne!(first, digest(b"{}", false));
     }
 }

@@ -47,6 +47,7 @@ const REQUESTS: &str = "authrai_http_requests_total";
 const REQUEST_SECONDS: &str = "authrai_http_request_seconds";
 const CONNECTIONS_SHED: &str = "authrai_connections_shed_total";
 const VERDICTS: &str = "authrai_verdicts_total";
+const SHORT_WAY: &str = "authrai_quick_verifications_total";
 const UNAVAILABLE: &str = "authrai_verification_unavailable_total";
 const MAY_SERVE: &str = "authrai_may_serve";
 const LEASE_LEFT: &str = "authrai_lease_left_seconds";
@@ -134,6 +135,7 @@ fn recorder() -> Option<&'static PrometheusHandle> {
                 "Connections refused or closed by the node, by reason."
             );
             describe_counter!(VERDICTS, "Tokens verified, by verdict: valid, or the reason.");
+            describe_counter!(SHORT_WAY, "Verifications that were answered before the router.");
             describe_counter!(
                 ATTEMPTS_METRIC,
                 "Attempts to deliver webhooks, by outcome: delivered, or the failure."
@@ -295,6 +297,14 @@ pub fn register() {
     }
     counter!(UNAVAILABLE).increment(0);
     LazyLock::force(&VERDICT_COUNTERS);
+    LazyLock::force(&SHORT_WAY_COUNTER);
+}
+
+static SHORT_WAY_COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(SHORT_WAY));
+
+/// Counts a verification that took the short way.
+pub fn short_way() {
+    SHORT_WAY_COUNTER.increment(1);
 }
 
 /// Counts a connection that the node refused or closed.

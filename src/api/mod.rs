@@ -17,6 +17,7 @@ mod backup;
 mod before_routing;
 mod billing;
 mod body;
+mod body_limits;
 mod budget;
 mod caller_rate;
 mod catch_up;
@@ -33,6 +34,7 @@ mod forwarding;
 mod health;
 mod idempotency;
 mod identities;
+mod long_work;
 mod malformed;
 mod metrics;
 mod notes;
@@ -43,9 +45,11 @@ mod page_renderer;
 mod pagination;
 mod policies;
 mod problem;
+mod purpose;
 mod query;
 mod quick;
 mod rate;
+mod refusals;
 mod reply;
 mod request;
 mod request_id;
@@ -75,6 +79,7 @@ use std::sync::Arc;
 use axum::{Router, middleware};
 use utoipa_axum::router::OpenApiRouter;
 
+use body_limits::BodyLimits;
 use unknown_parameters::Parameterless;
 
 pub use app::{App, Parts};
@@ -83,6 +88,7 @@ pub use before_routing::{starting, too_many_fields, too_many_requests};
 pub use budget::Budgets;
 pub use client::network;
 pub use forwarding::{ForwardedRequests, other_voters_stop};
+pub use long_work::LongWork;
 pub use malformed::AmbiguousLength;
 pub use metrics::{ShedReason, connection_shed, install as install_metrics, metrics_router};
 pub use openapi::{Access, Route};
@@ -90,6 +96,7 @@ pub use page_renderer::PageRenderer;
 pub use problem::Code;
 pub use quick::Api;
 pub use rate::{AddressRates, KeyRates};
+pub use refusals::Refusals;
 pub use rounds::ReadRounds;
 pub use signature_checks::SignatureChecks;
 pub use views::PublishedViews;
@@ -99,13 +106,14 @@ pub fn router(app: App) -> Router {
     let (routes, description) = routes(app.address_rates.as_ref()).split_for_parts();
     let table = openapi::route_table(&description);
     series::register(&table);
-    let parameterless = Parameterless::of(table);
+    let state =
+        (app.clone(), Parameterless::of(table), BodyLimits::of(&openapi::complete(&description)));
     let router = routes
         .merge(openapi::router(&description, &app.public_url))
         .merge(dashboard::router())
         .merge(oauth::router())
         .fallback(|| async { problem::no_such_route() })
-        .layer(middleware::from_fn_with_state((app.clone(), parameterless), request::layer));
+        .layer(middleware::from_fn_with_state(state, request::layer));
     let router = match app.voter {
         true => router,
         false => {

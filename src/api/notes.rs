@@ -17,6 +17,8 @@ pub struct Notes {
     pub rate: OnceLock<RateStatus>,
     /// The client whose budget holds the answer, if the key is valid.
     pub client: OnceLock<Client>,
+    /// Set if an agent has failed to authenticate itself.
+    pub failure: OnceLock<()>,
     /// The digest of the body.
     pub body: OnceLock<Hash>,
 }

@@ -17,6 +17,7 @@ use super::{
     problem::{Code, FieldError, Problem},
     rules,
 };
+use crate::limits::PARAMETERS_MAX;
 
 /// The query parameters of a route.
 pub trait FromQuery: Sized {
@@ -62,7 +63,12 @@ pub struct Parameters {
 /// A 400 or a 422 that names each invalid parameter.
 pub fn read<T: FromQuery>(uri: &Uri) -> Result<T, Problem> {
     let mut parameters = Parameters::default();
-    for pair in uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty()) {
+    let pairs = uri.query().unwrap_or_default().split('&');
+    if pairs.clone().nth(PARAMETERS_MAX).is_some() {
+        let detail = format!("The query string has more than {PARAMETERS_MAX} parameters.");
+        return Err(Code::INVALID_QUERY.problem(detail));
+    }
+    for pair in pairs.filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         let (Some(name), Some(value)) = (decode(name), decode(value)) else {
             let detail = "The query string is not percent-encoded UTF-8.";

@@ -3,9 +3,9 @@
 //! Almost all requests to a node verify a live token, without a key, in one small packet. Such a
 //! request needs no queue, no timeout, no budget for memory and no other node, so this module only
 //! applies the checks of the general way that can fail, and looks the token up. Every other request
-//! continues on the general way, as if this module did not exist: one with a key, with a body that
-//! is incomplete or wrong, or with a token that the node does not know. Both ways give the same
-//! answer, which a test compares. Must not know the rules of a verdict.
+//! continues on the general way, as if this module did not exist: one with a key or a cookie, with a
+//! body that is incomplete or wrong, or with a token that the node does not know. Both ways give the
+//! same answer, which a test compares. Must not know the rules of a verdict.
 
 use std::{
     ops::ControlFlow::{self, Break, Continue},
@@ -28,15 +28,16 @@ use super::{
     app::App,
     body,
     catch_up::MIN_INDEX,
-    malformed,
-    metrics::Answers,
+    client::Client,
+    fields, malformed,
+    metrics::{self, Answers},
     request_id::RequestId,
     shedding, trace,
     verify::{Evaluation, counted, judge},
     wire::verdict::VerifyToken,
 };
 use crate::{
-    limits,
+    json, limits,
     verify::{VerifyRequest, decide_hit},
 };
 
@@ -72,21 +73,29 @@ impl Api {
     where
         B: HttpBody<Data = Bytes, Error = axum::BoxError> + Send + Unpin + 'static,
     {
-        if let Some(app) = &self.app
-            && let Some(refusal) = shedding::refusal(app, &request).await
-        {
+        let Some(app) = &self.app else { return self.route(request.map(Body::new)).await };
+        let client = Client::anonymous(request.extensions());
+        if let Some(refusal) = shedding::refusal(app, &request) {
+            drop(request);
+            app.refusals.delay(client).await;
             return refusal;
         }
-        let request = match &self.app {
-            // A layer of the router limits the verifications of each address, if they are limited.
-            Some(app) if app.address_rates.is_none() && is_verification(&request) => {
-                match verify(app, request) {
-                    Break(response) => return response,
-                    Continue(request) => request,
-                }
-            }
-            _ => request.map(Body::new),
+        // A layer of the router limits the verifications of each address, if they are limited.
+        let request = match app.address_rates.is_none() && is_verification(&request) {
+            true => match verify(app, request) {
+                Break(response) => return response,
+                Continue(request) => request,
+            },
+            false => request.map(Body::new),
         };
+        let response = self.route(request).await;
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            app.refusals.delay(client).await;
+        }
+        response
+    }
+
+    async fn route(&self, request: Request<Body>) -> Response<Body> {
         let Ok(response) = self.router.clone().oneshot(request).await;
         response
     }
@@ -100,6 +109,7 @@ fn is_verification<B: HttpBody>(request: &Request<B>) -> bool {
         && request.uri().query().is_none()
         && request.body().size_hint().upper().is_some_and(|most| most <= LONGEST)
         && !headers.contains_key(header::AUTHORIZATION)
+        && !headers.contains_key(header::COOKIE)
         && !trace::continues_trace(headers)
         && !headers.contains_key(&MIN_INDEX)
         && malformed::check(request).is_ok()
@@ -138,6 +148,7 @@ where
     id.write_to(headers);
     let (status, took) = (StatusCode::OK, started.elapsed());
     ANSWERS.count(took);
+    metrics::short_way();
     tracing::debug!(method = %Method::POST, route = PATH, %status, request_id = id.as_str(), ?took, "request");
     Break(response)
 }
@@ -152,10 +163,13 @@ struct OnlyToken<'a> {
 /// Returns the body of the answer, if this node can answer at once.
 fn verdict(app: &App, body: &[u8]) -> Option<Vec<u8>> {
     let with_conditions: VerifyToken;
-    let request = match serde_json::from_slice::<OnlyToken<'_>>(body) {
-        Ok(OnlyToken { token }) => VerifyRequest::of(token),
-        Err(_) => {
-            with_conditions = body::read_object(body).ok()?;
+    // serde would also read a struct from an array.
+    let object = body.starts_with(b"{").then_some(body);
+    let request = match object.and_then(|body| serde_json::from_slice(body).ok()) {
+        Some(OnlyToken { token }) => VerifyRequest::of(token),
+        None => {
+            with_conditions =
+                fields::read(json::parse(body, limits::SHORT_BODY_JSON).ok()?).ok()?;
             with_conditions.as_request()
         }
     };

@@ -1,7 +1,6 @@
-//! Rate limits of this node: for an API key, for all keys of an organisation together, and for an
-//! address that verifies tokens.
+//! Rate limits of this node: for a caller, for a group of callers together, and for an address that
+//! verifies tokens.
 //!
-//! The plan of an organisation sets one rate, which holds for each key and for all keys together.
 //! Each limit is a bucket with the requests of one second that fills evenly (GCRA). The headers
 //! follow draft-ietf-httpapi-ratelimit-headers-11. Nodes count separately; quotas and policy
 //! throttles are exact in the whole cluster. Must not know plans.
@@ -32,10 +31,11 @@ use governor::{
 };
 
 use super::{
-    client::network,
+    client::{Client, network},
     problem::{Code, Problem},
+    purpose::Purpose,
 };
-use crate::{clock, limits};
+use crate::{clock, domain::Tenant, limits};
 
 static RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 static RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
@@ -80,10 +80,14 @@ struct Buckets<K: Hash + Eq + Clone> {
 
 impl<K: Hash + Eq + Clone> Buckets<K> {
     fn new(per_second: NonZeroU32) -> Self {
-        let limiter = RateLimiter::dashmap(Quota::per_second(per_second));
+        Self::with_quota(per_second, Quota::per_second(per_second))
+    }
+
+    /// Creates buckets that fill at another rate than their status says.
+    fn with_quota(per_second: NonZeroU32, quota: Quota) -> Self {
         Self {
             per_second: per_second.get(),
-            limiter: limiter.with_middleware(),
+            limiter: RateLimiter::dashmap(quota).with_middleware(),
             swept_at_ms: AtomicU64::new(clock::now_ms()),
         }
     }
@@ -116,42 +120,79 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
     }
 }
 
-/// The kind and the id of a key or organisation with a rate limit.
-pub type RateKey = (u8, [u8; 16]);
+/// The requests that share one rate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum RateKey {
+    /// Those with this purpose of the key or the agent with this id.
+    Caller(Purpose, [u8; 16]),
+    /// Those with one purpose of all keys, or of all agents, of a tenant.
+    Group {
+        /// The purpose.
+        purpose: Purpose,
+        /// The tenant.
+        tenant: Tenant,
+        /// Whether the callers are agents.
+        are_agents: bool,
+        /// Whether the callers can make such requests. The others take nothing from them.
+        are_permitted: bool,
+    },
+}
 
-/// The rate limits of keys on this node, by the rate of the plan.
-#[derive(Default)]
-pub struct KeyRates(ArcSwap<BTreeMap<u32, Arc<Buckets<RateKey>>>>);
+/// The rate limits of keys and agents on this node.
+pub struct KeyRates {
+    by_rate: ArcSwap<BTreeMap<u32, Arc<Buckets<RateKey>>>>,
+    reserves: Buckets<RateKey>,
+}
+
+impl Default for KeyRates {
+    fn default() -> Self {
+        let reserve =
+            NonZeroU32::new(limits::URGENT_RESERVED_PER_MINUTE).unwrap_or(NonZeroU32::MIN);
+        let reserves = Buckets::with_quota(reserve, Quota::per_minute(reserve));
+        Self { by_rate: ArcSwap::default(), reserves }
+    }
+}
 
 impl KeyRates {
+    /// Counts a request towards the small rate that `key` keeps while its group has none left. Returns
+    /// whether there was room.
+    pub(super) fn take_reserve(&self, key: &RateKey) -> bool {
+        self.reserves.take(key).is_ok()
+    }
+
     /// Counts a request of `key`, whose limit is `per_second`.
     ///
     /// # Errors
     ///
     /// The status of the limit if it is reached.
-    pub fn take(&self, key: &RateKey, per_second: u32) -> Result<RateStatus, RateStatus> {
+    pub(super) fn take(&self, key: &RateKey, per_second: u32) -> Result<RateStatus, RateStatus> {
         self.buckets(NonZeroU32::new(per_second).unwrap_or(NonZeroU32::MIN)).take(key)
     }
 
     fn buckets(&self, per_second: NonZeroU32) -> Arc<Buckets<RateKey>> {
-        if let Some(known) = self.0.load().get(&per_second.get()) {
+        if let Some(known) = self.by_rate.load().get(&per_second.get()) {
             return Arc::clone(known);
         }
         let new = Arc::new(Buckets::new(per_second));
-        self.0.rcu(|tables| {
+        self.by_rate.rcu(|tables| {
             let mut tables = BTreeMap::clone(tables);
             tables.entry(per_second.get()).or_insert_with(|| Arc::clone(&new));
             tables
         });
-        self.0.load().get(&per_second.get()).map_or(new, Arc::clone)
+        self.by_rate.load().get(&per_second.get()).map_or(new, Arc::clone)
     }
 }
 
-/// Returns the refusal for a key, or for all keys of an organisation, over the limit.
-pub fn too_many_of(keys: &str, status: RateStatus) -> Problem {
+/// Returns the refusal of `callers` that are over their limit for requests with this purpose.
+pub fn too_many_of(callers: &str, purpose: Purpose, status: RateStatus) -> Problem {
     let RateStatus { per_second, reset_s, .. } = status;
+    let requests = match purpose {
+        Purpose::Ordinary => "requests",
+        Purpose::Urgent => "requests that revoke, delete, disable or rotate",
+        Purpose::Introspection => "introspections with an assertion",
+    };
     let detail = format!(
-        "{keys} can send {per_second} requests per second to this node, by the plan of the \
+        "{callers} can send {per_second} {requests} per second to this node, by the plan of the \
          organisation. Nothing was done; wait {reset_s} s, and spread requests out."
     );
     Code::RATE_LIMITED.problem(detail).retry_after(reset_s)
@@ -165,6 +206,16 @@ impl AddressRates {
     pub fn new(per_second: u64) -> Option<Arc<Self>> {
         let per_second = u32::try_from(per_second).unwrap_or(u32::MAX);
         NonZeroU32::new(per_second).map(Buckets::new).map(Self).map(Arc::new)
+    }
+
+    /// Counts a request of `client`.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::RATE_LIMITED`].
+    pub(super) fn check(&self, client: Client) -> Result<(), Problem> {
+        let Client::Anonymous(address) = client else { return Ok(()) };
+        self.take(address).transpose().map(drop).map_err(too_many_of_address)
     }
 
     /// Counts a request from `address`. `None` if the table is full: an attacker with that many
@@ -215,7 +266,7 @@ mod tests {
     #[test]
     fn each_key_has_its_own_bucket() {
         let rates = KeyRates::default();
-        let (a, b) = ((1, [1; 16]), (1, [2; 16]));
+        let [a, b] = [1, 2].map(|id| RateKey::Caller(Purpose::Ordinary, [id; 16]));
         for left in (0..3).rev() {
             let status = RateStatus { per_second: 3, remaining: left, reset_s: 1 };
             assert_eq!(rates.take(&a, 3), Ok(status));

@@ -22,6 +22,9 @@ use tracing::{Instrument, Span};
 use super::{
     app::App,
     auth::client_of,
+    auth_failures::FAILED,
+    body::LargeBody,
+    body_limits::BodyLimits,
     budget::{self, BodyCharge},
     client::Client,
     error::shutting_down,
@@ -29,6 +32,7 @@ use super::{
     malformed, metrics,
     notes::Notes,
     problem::{Code, Problem, internal_error},
+    purpose,
     request_id::RequestId,
     session, trace,
     unknown_parameters::Parameterless,
@@ -37,7 +41,7 @@ use crate::limits;
 
 /// The layer.
 pub async fn layer(
-    State((app, parameterless)): State<(App, Parameterless)>,
+    State((app, parameterless, body_limits)): State<(App, Parameterless, BodyLimits)>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -62,12 +66,9 @@ pub async fn layer(
 
     let anonymous = Client::anonymous(request.extensions());
     // Held until the handler returns.
-    let body_charge = may_be_large(&request).then(|| {
-        let client = client_of(&app, request.headers(), request.extensions());
-        BodyCharge::new(&app.budgets, client)
-    });
-    if let Some(charge) = &body_charge {
-        request.extensions_mut().insert(charge.clone());
+    let body_charge = charge_body(&app, &mut request);
+    if let Some(limits) = body_limits.get(&method, route) {
+        request.extensions_mut().insert(limits);
     }
     let work = async {
         session?;
@@ -97,6 +98,9 @@ pub async fn layer(
     if let Some(rate) = notes.as_ref().and_then(|notes| notes.rate.get()) {
         rate.write_to(response.headers_mut());
     }
+    if anonymous.is_node() && notes.is_some_and(|notes| notes.failure.get().is_some()) {
+        response.headers_mut().insert(FAILED.clone(), HeaderValue::from_static("1"));
+    }
     let (status, took) = (response.status(), started.elapsed());
     metrics::request(&method, route, status, took);
     trace::answered(&trace, status);
@@ -115,23 +119,32 @@ fn span(id: &RequestId) -> Span {
     tracing::error_span!("request", request_id = id.as_str())
 }
 
-/// Whether the body can be so large that the budget must count it.
-pub fn may_be_large(request: &Request) -> bool {
+/// Charges the body to its client if it can be large. The memory counts until the request and the
+/// result are both dropped.
+pub fn charge_body(app: &App, request: &mut Request) -> Option<BodyCharge> {
     let most = request.body().size_hint().upper().unwrap_or(u64::MAX);
-    most > limits::UNCOUNTED_MAX_BYTES as u64
+    if most <= limits::UNCOUNTED_MAX_BYTES as u64 {
+        return None;
+    }
+    let client = client_of(app, request.headers(), request.extensions());
+    let charge = BodyCharge::new(&app.budgets, client);
+    let large = LargeBody { charge: charge.clone(), work: app.long_work.clone(), client };
+    request.extensions_mut().insert(large);
+    Some(charge)
 }
 
 async fn within_time(app: &App, request: Request, next: Next) -> Result<Response, Problem> {
     let is_safe = request.method().is_safe();
     let limit = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
-    let answered = tokio::time::timeout(limit, next.run(request));
+    let answer = async { Ok(next.run(purpose::mark(request).await?).await) };
+    let answered = tokio::time::timeout(limit, answer);
     unless_aborted(app, is_safe, answered).await?.map_err(|_| {
         Code::TIMED_OUT.problem(format!(
             "The request did not finish within {} seconds, and this node no longer waits for it. A \
              write can still take effect: read the resource before you try again.",
             limits::REQUEST_TIMEOUT_S
         ))
-    })
+    })?
 }
 
 /// Returns the result of `work`, unless a stopping node no longer waits for it.

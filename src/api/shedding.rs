@@ -15,7 +15,7 @@ use super::{app::App, auth::client_of, before_routing, client::Client};
 const PATH: &str = "/v1/tokens";
 
 /// Returns the response to a token request that would be refused, or `None` for any other request.
-pub async fn refusal<B>(app: &App, request: &Request<B>) -> Option<Response<Body>> {
+pub fn refusal<B>(app: &App, request: &Request<B>) -> Option<Response<Body>> {
     let queue = app.requests.token_queue();
     let is_token_request = request.method() == Method::POST && request.uri().path() == PATH;
     if !is_token_request || !queue.is_busy() {
@@ -23,9 +23,9 @@ pub async fn refusal<B>(app: &App, request: &Request<B>) -> Option<Response<Body
     }
     match client_of(app, request.headers(), request.extensions()) {
         Client::Organization(organization) => {
-            let reason = queue.refusal(organization).await?;
+            let reason = queue.refusal(organization)?;
             Some(before_routing::refused(request, PATH, reason.into()))
         }
-        Client::Anonymous(_) => None,
+        Client::Urgent(_) | Client::Anonymous(_) => None,
     }
 }

@@ -1,11 +1,11 @@
-//! The queue for signature checks of unknown tokens.
+//! The queue for signature checks of unknown tokens, and of the credentials of agents.
 //!
 //! A verification finds an issued token by its hash. Any other token costs a signature check, and
 //! clients can send such tokens without a key. The same threads also serve the log and the leases.
 //! Therefore only a few checks run at the same time, clients take turns, and each check yields to
 //! other tasks. Must not know the result of a check.
 
-use super::{client::Client, problem::Problem};
+use super::{client::Payer, problem::Problem};
 use crate::{
     fair::{Capacity, FairQueue, Full, Limiter, Permit},
     limits,
@@ -14,8 +14,8 @@ use crate::{
 /// The queue of a node. Clones share it.
 #[derive(Clone)]
 pub struct SignatureChecks {
-    waiting: Limiter<Client>,
-    turns: FairQueue<Client>,
+    waiting: Limiter<Payer>,
+    turns: FairQueue<Payer>,
 }
 
 impl Default for SignatureChecks {
@@ -37,8 +37,8 @@ impl SignatureChecks {
     /// # Errors
     ///
     /// If the queue, or the client's share of it, is full.
-    pub fn enter(&self, client: Client) -> Result<Permit<Client>, Problem> {
-        self.waiting.enter(client).map_err(too_many)
+    pub fn enter(&self, client: impl Into<Payer>) -> Result<Permit<Payer>, Problem> {
+        self.waiting.enter(client.into()).map_err(too_many)
     }
 
     /// Runs `check` for a request of `client`.
@@ -46,14 +46,14 @@ impl SignatureChecks {
     /// # Errors
     ///
     /// As [`SignatureChecks::enter`].
-    pub async fn run<T>(&self, client: Client, check: impl FnOnce() -> T) -> Result<T, Problem> {
+    pub async fn run<T>(&self, client: Payer, check: impl FnOnce() -> T) -> Result<T, Problem> {
         let _permit = self.enter(client)?;
         Ok(self.in_turn(client, check).await)
     }
 
     /// Waits for the turn of `client`, then runs `check`.
-    pub async fn in_turn<T>(&self, client: Client, check: impl FnOnce() -> T) -> T {
-        let _turn = self.turns.take(client, 1).await;
+    pub async fn in_turn<T>(&self, client: impl Into<Payer>, check: impl FnOnce() -> T) -> T {
+        let _turn = self.turns.take(client.into(), 1).await;
         let found = check();
         // Yields before the next turn begins.
         tokio::task::yield_now().await;
@@ -82,7 +82,10 @@ mod tests {
     };
 
     use super::*;
-    use crate::fair::check::{assert_fair_limiter, assert_fair_queue};
+    use crate::{
+        api::client::Client,
+        fair::check::{assert_fair_limiter, assert_fair_queue},
+    };
 
     const ONE: Client = Client::Anonymous(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1)));
     const OTHER: Client = Client::Anonymous(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2)));
@@ -90,8 +93,8 @@ mod tests {
     #[test]
     fn forged_tokens_from_one_network_do_not_delay_another() {
         let checks = SignatureChecks::default();
-        assert_fair_limiter(&checks.waiting, ONE, OTHER);
-        assert_fair_queue(&checks.turns, ONE, OTHER);
+        assert_fair_limiter(&checks.waiting, ONE.into(), OTHER.into());
+        assert_fair_queue(&checks.turns, ONE.into(), OTHER.into());
     }
 
     /// Runs ten requests, each with as many forged tokens as possible, on one thread with a task

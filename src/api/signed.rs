@@ -10,9 +10,8 @@ use axum::{
 use sha2::{Digest, Sha256};
 
 use super::{
-    body::{check_content_type, read_object, receive},
+    body::{check_content_type, read, receive},
     fields::FromFields,
-    idempotency::note_body,
     problem::{Code, Problem},
 };
 use crate::{
@@ -41,8 +40,7 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for SignedBody<T> {
         let uri = original.map_or(&parts.uri, |OriginalUri(uri)| uri).clone();
         let bytes = receive(&parts, body).await?;
         let signature = read_signature(&parts.method, &uri, &parts.headers, &bytes)?;
-        note_body(&parts, &bytes, signature.is_some());
-        Ok(Self { body: read_object(&bytes)?, signature })
+        Ok(Self { body: read(&parts, bytes, signature.is_some()).await?, signature })
     }
 }
 

@@ -241,7 +241,8 @@ settings! {
             /// The available plans, the smallest first. The limits hold for both environments of an
             /// organisation together; a plan without a certain limit does not limit that resource.
             /// `requests_per_second` holds on each node, for each API key and for all keys of an
-            /// organisation together. An organisation can change to a plan with `self_service`
+            /// environment together, and apart from them for its agents in the same way.
+            /// An organisation can change to a plan with `self_service`
             /// itself, and only an operator can assign the others. A node applies this setting to
             /// the whole cluster when it starts, so use the same value on all nodes. An
             /// organisation keeps its plan even if that is no longer available. These limits also
@@ -259,10 +260,12 @@ settings! {
             /// The maximum number of verifications in a second from one address, or from one /64
             /// network of IPv6, on each node; 0 means no limit. Behind a reverse proxy, all clients
             /// have the proxy's address, unless `server.trusted_proxies` contains it.
+            /// An introspection counts as a verification.
             verify_per_address: u64, in (0..=1_000_000) = "0";
 
             /// The number of failed authentications in a second after which the OAuth endpoints of this
             /// node refuse an address for a second, or a /64 network of IPv6; 0 means no limit.
+            /// Each tenant counts separately. A revocation with valid credentials is never refused.
             oauth_per_address: u64, in (0..=1_000_000) = "20";
         }
 

@@ -101,7 +101,8 @@ impl Resource {
     }
 }
 
-/// How a quota limits a command of an API key.
+/// How a quota limits a command of an API key. A command that is not stopped at the quota is urgent:
+/// it also has rates and queues that other commands cannot use up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Limited {
     /// Not at all: the command takes a right away, once for each resource, or no API key can give
@@ -174,6 +175,14 @@ macro_rules! commands {
             /// The name of each command, and when its caller gets the reply.
             pub const VISIBLE: &[(&str, Visible)] =
                 &[$( (stringify!($name), Visible::$visible) ),+];
+
+            /// Returns the names of the commands of API keys that are urgent in at least one form.
+            pub fn urgent_for_api_keys() -> impl Iterator<Item = &'static str> {
+                [$( (stringify!($name), stringify!($callers), stringify!($limited)) ),+]
+                    .into_iter()
+                    .filter(|(_, callers, limited)| callers.contains("api_key") && *limited != "AtQuota")
+                    .map(|(name, ..)| name)
+            }
 
             #[allow(unused_variables, reason = "most rows are the same for every command of their kind")]
             pub(super) fn rules(&self) -> CommandRules {
@@ -288,7 +297,8 @@ commands! { command;
     170 CreateTrustedIssuer: api_key(TrustedIssuersWrite).with(AgentsWrite),
             Committed, Harmless, AtQuota, 5;
     // For introspection, only the node checks the token of a workload.
-    171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight, AtQuota, 5;
+    171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight,
+            if command.only_disables() { Never } else { AtQuota }, 5;
     172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
             Deletes(Resource::TrustedIssuer(command.0)), Never, 5;
     175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;
@@ -309,6 +319,12 @@ impl Action {
     /// Returns when the caller gets the reply.
     pub fn visible(&self) -> Visible {
         self.rules().visible
+    }
+
+    /// Returns whether the command takes a right away, or can be needed in an emergency for another
+    /// reason.
+    pub fn is_urgent(&self) -> bool {
+        self.rules().limited != AtQuota
     }
 
     /// Returns the first version in which the command can be proposed. The members of an older

@@ -12,16 +12,17 @@
 //!
 //! | resource | key | mechanism |
 //! | --- | --- | --- |
-//! | commands | organisation | limit, then queue for the log |
+//! | commands | keys or agents of a tenant | limit, then queue for the log; urgent ones have their own |
 //! | token requests | organisation | limit, then queue; both adapt to the load |
-//! | delayed refusals of token requests | organisation | limit |
+//! | delayed refusals | network | limit |
+//! | large bodies, many keys, many identities | organisation, or network and tenant | limit, turn, then queue for threads |
 //! | policy evaluations, simulations, checks | organisation | limit, then queue for threads |
 //! | reads of the audit log | organisation | limit, then queue for threads |
 //! | exports and streams of the audit log | organisation | limit |
 //! | pages of lists | organisation | limit, then queue for threads |
 //! | read-index rounds, waits for an index | organisation or network | separate limits |
-//! | signature checks of unknown tokens | organisation or network | limit, then queue for threads |
-//! | requests that a non-voter forwards | organisation or network | separate limits |
+//! | signature checks | organisation, or network and tenant | limit, then queue for threads |
+//! | requests that a non-voter forwards | organisation or network | separate limits; a queue for urgent ones |
 //! | webhook deliveries | organisation | queue; another one for failing endpoints |
 //! | results of webhook deliveries | organisation | limit, then the queue of the recorder |
 //! | webhook tests, domain checks | organisation | limit |
@@ -30,8 +31,10 @@
 pub mod check;
 mod limiter;
 mod queue;
+mod threads;
 mod usage;
 
 pub use limiter::{Limiter, Permit};
 pub use queue::{FairQueue, Slot};
+pub use threads::Threads;
 pub use usage::{Capacity, Full};

@@ -63,8 +63,6 @@ pub const SUBJECT_MAX_BYTES: usize = 1_024;
 pub const IDENTITIES_PER_AGENT_MAX: usize = 20;
 /// Most identities at one trusted issuer, all of which a token without `client_id` is compared with.
 pub const IDENTITIES_PER_ISSUER_MAX: u64 = 10_000;
-/// Identities that a node compares with a token before it serves another client.
-pub const IDENTITIES_IN_TURN: usize = 64;
 /// Most claims of an identity.
 pub const IDENTITY_CLAIMS_MAX: usize = 10;
 /// Most items of an array in a token that a node compares with the required value. Further ones are ignored.

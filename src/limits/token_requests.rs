@@ -9,11 +9,6 @@ pub const TOKEN_REQUESTS_MIN: usize = 512;
 pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 /// The same behind few others, where only a short stall, for example of the disk, makes it wait.
 pub const TOKEN_WAIT_BEHIND_FEW_MAX_MS: u64 = 3_000;
-/// How long a client waits for the refusal of a token request, so that it cannot repeat the request
-/// at once.
-pub const TOKEN_REFUSAL_DELAY_MS: u64 = 500;
-/// Clients of a node that wait for such a refusal. Further ones get it at once.
-pub const TOKEN_REFUSALS_DELAYED_MAX: usize = 2_048;
 /// Token requests that one node processes at a time. The others wait for their turn.
 pub const TOKEN_TURNS_MAX: usize = 512;
 /// The same for a node whose threads have too much to do.

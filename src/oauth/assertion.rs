@@ -1,7 +1,7 @@
 //! Assertions with which an agent proves its identity to the token endpoint (RFC 7523, section 3).
 //!
 //! An assertion is a JWT that the agent signs with one of its keys. Reading one checks its claims; the
-//! caller then finds the agent and checks the signature with [`Assertion::is_signed_by`]. The cluster
+//! caller then finds the agent and checks the signature with [`Assertion::keys`]. The cluster
 //! accepts an assertion once, which the core decides.
 
 use super::{jws::Jws, thumbprint};
@@ -44,7 +44,8 @@ pub struct Assertion<'a> {
     pub nonce: [u8; 32],
     /// Its `iat`, or else the start of the longest lifetime that ends with its `exp`.
     issued_s: u64,
-    jws: Jws<'a>,
+    /// The JWT.
+    pub jws: Jws<'a>,
 }
 
 impl<'a> Assertion<'a> {
@@ -89,15 +90,14 @@ impl<'a> Assertion<'a> {
         self.issued_s > time_s.saturating_add(SKEW_S)
     }
 
-    /// Returns whether the agent signed the assertion: with the private half of `own`, its Ed25519
-    /// key, or with one of its `other` keys. A `kid` selects one of them; that of the Ed25519 key is
-    /// its thumbprint.
-    pub fn is_signed_by(&self, own: &[u8; 32], others: &[NamedKey]) -> bool {
+    /// Returns the keys of the agent that can have signed the assertion: `own`, its Ed25519 key, and
+    /// its `other` keys. A `kid` selects one of them; that of the Ed25519 key is its thumbprint.
+    pub fn keys(&self, own: &[u8; 32], others: &[NamedKey]) -> Vec<PublicKey> {
         let key_id = self.jws.key_id.as_ref();
         let is_own = key_id.is_none_or(|id| *id == thumbprint(own));
         let is_named = |key: &&NamedKey| key_id.is_none() || key.id.as_ref() == key_id;
-        is_own && self.jws.is_signed_by(&PublicKey::Ed25519(*own))
-            || others.iter().filter(is_named).any(|key| self.jws.is_signed_by(&key.key))
+        let others = others.iter().filter(is_named).map(|key| key.key.clone());
+        is_own.then_some(PublicKey::Ed25519(*own)).into_iter().chain(others).collect()
     }
 }
 
@@ -188,8 +188,10 @@ mod tests {
             let text = sign(&json!({"alg": "EdDSA", "kid": kid}), &claims());
             let jws = Jws::read(&text, 10_000).unwrap();
             let assertion = Assertion::read(jws, &["I".into()], NOW, 600).unwrap();
-            assert_eq!(assertion.is_signed_by(&own, &[]), is_signed);
-            assert!(!assertion.is_signed_by(&other, &[]));
+            let is_signed_by =
+                |key| assertion.keys(key, &[]).iter().any(|key| assertion.jws.is_signed_by(key));
+            assert_eq!(is_signed_by(&own), is_signed);
+            assert!(!is_signed_by(&other));
         }
     }
 }

@@ -26,6 +26,8 @@ pub struct Jws<'a> {
     pub key_id: Option<String>,
     /// The claims.
     pub claims: Map<String, Value>,
+    /// The whole JWT, from which another thread can read it again.
+    pub compact: &'a str,
     signed: &'a str,
     signature: Vec<u8>,
 }
@@ -48,20 +50,30 @@ impl<'a> Jws<'a> {
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
         let (signed, signature) = text.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
-        let header: Header = json::object(&decode(header)?)?;
+        let header: Header = json::object(&decode(header)?, limits::ASSERTION_JSON)?;
         let typ = header.typ.map(|typ| {
             let typ = typ.to_ascii_lowercase();
             typ.strip_prefix("application/").map_or_else(|| typ.clone(), str::to_owned)
         });
-        let Ok(Value::Object(claims)) = json::parse(&decode(claims)?) else { return None };
+        let Ok(Value::Object(claims)) = json::parse(&decode(claims)?, limits::ASSERTION_JSON)
+        else {
+            return None;
+        };
         header.crit.is_none().then_some(Self {
             algorithm: header.alg,
             typ,
             key_id: header.kid,
             claims,
+            compact: text,
             signed,
             signature: decode(signature)?,
         })
+    }
+
+    /// Returns whether the signature is of a size that takes some 0.1 ms to check: that of Ed25519,
+    /// P-256, or RSA with 2048 bits. Larger keys take up to ten times as long.
+    pub fn is_quick_to_check(&self) -> bool {
+        matches!(self.signature.len(), 64 | 256)
     }
 
     /// Returns a claim that is a text.

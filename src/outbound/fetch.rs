@@ -82,7 +82,8 @@ impl Fetcher {
                 return Err(FetchError::Document);
             }
         }
-        let document = json::parse(&body).map_err(|_| FetchError::Document)?;
+        let document =
+            json::parse(&body, limits::FETCHED_JSON).map_err(|_| FetchError::Document)?;
         Ok(Fetched { document, max_age_s })
     }
 }

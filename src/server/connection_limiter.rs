@@ -15,7 +15,10 @@ use std::{
 };
 
 use super::{connection_state::ConnectionState, request_limiter::RequestLimiter};
-use crate::api::{ShedReason, network};
+use crate::{
+    api::{ShedReason, network},
+    config, descriptors,
+};
 
 #[derive(Debug)]
 pub struct ConnectionLimiter {
@@ -37,6 +40,18 @@ pub struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
     number: u64,
     pub state: Arc<ConnectionState>,
+}
+
+/// Returns the configured limits on connections, reduced to fit the limit on open files.
+pub fn configured(config: &config::Server) -> Arc<ConnectionLimiter> {
+    let to_usize = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
+    let possible = descriptors::for_connections();
+    let total = to_usize(config.connections_max).min(possible);
+    // If the limit on open files applies, one address gets at most half of the connections.
+    let per_address = to_usize(config.connections_per_address_max);
+    let per_address =
+        if total < possible { per_address } else { per_address.min(total.div_ceil(2)) };
+    ConnectionLimiter::new(total, per_address)
 }
 
 impl ConnectionLimiter {

@@ -12,6 +12,8 @@ use crate::json;
 
 /// Longest accepted `kid`.
 const KID_MAX_BYTES: usize = 64;
+/// The limits on the header and on the claims, which nest one level for each token of a chain.
+const PART: json::Limits = json::Limits { values: 512, depth: 16 };
 
 /// Why a text is not a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -82,7 +84,7 @@ pub fn parse(token: &str) -> Result<ParsedToken<'_>, Malformed> {
     }
     let kid = read_header(&decode(header, "header")?)?;
     let claims: Claims<'static> =
-        json::object(&decode(claims, "claims")?).ok_or(Malformed::Claims)?;
+        json::object(&decode(claims, "claims")?, PART).ok_or(Malformed::Claims)?;
     let prefix = read_environment(prefix, &claims)?;
     let signature = decode(signature, "signature")?.try_into().map_err(|_| Malformed::Signature)?;
     Ok(ParsedToken { prefix, kid, claims, signed, signature })
@@ -125,7 +127,7 @@ fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<bool, D:
 }
 
 fn read_header(text: &[u8]) -> Result<String, Malformed> {
-    let header: Header = json::object(text).ok_or(Malformed::Header)?;
+    let header: Header = json::object(text, PART).ok_or(Malformed::Header)?;
     let alg_fits = matches!(header.alg.as_str(), "EdDSA" | "Ed25519");
     let kid_fits = (1..=KID_MAX_BYTES).contains(&header.kid.len())
         && header.kid.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'));

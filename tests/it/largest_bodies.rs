@@ -208,6 +208,7 @@ async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body:
             "{method} {path}: status {status} for {size} bytes: {}",
             answer.text
         );
+        assert!(!answer.text.contains("has too many values"), "{method} {path}: {}", answer.text);
         if status < 300 {
             return true;
         }

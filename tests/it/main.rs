@@ -1,6 +1,7 @@
 //! The integration tests: one binary with a file per subject.
 
 mod actors;
+mod admission;
 mod ambiguous_requests;
 mod api_answers;
 mod api_authority;
@@ -62,6 +63,7 @@ mod tidy;
 mod tls;
 mod token_requests;
 mod traces;
+mod urgent;
 mod webhook_crash;
 mod webhooks;
 mod wrong_clock;

@@ -90,7 +90,7 @@ fn split(issuer: &str) -> (&str, &str) {
     issuer.find("/o/").map_or((issuer, ""), |at| issuer.split_at(at))
 }
 
-async fn post(
+pub async fn post(
     caller: &Caller,
     path: &str,
     form: &[(&str, &str)],
@@ -99,7 +99,7 @@ async fn post(
     Answer::to(request(caller, path, form, basic)).await.expect("an answer")
 }
 
-fn request(
+pub fn request(
     caller: &Caller,
     path: &str,
     form: &[(&str, &str)],

@@ -7,7 +7,15 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::harness::{Caller, TestNode, text};
+use crate::{
+    harness::{Caller, TestNode, text},
+    process::Node,
+};
+
+/// Returns the number of verifications that have taken the short way.
+async fn short_ways(node: &Caller) -> f64 {
+    node.metric("authrai_quick_verifications_total").await.expect("a number")
+}
 
 /// Sends a verification, and returns the status, the headers and the body of the answer.
 async fn answer(anyone: &Caller, body: &str, extra: &[(&str, &str)]) -> (u16, Vec<String>, String) {
@@ -30,12 +38,18 @@ async fn answer(anyone: &Caller, body: &str, extra: &[(&str, &str)]) -> (u16, Ve
 
 #[tokio::test]
 async fn both_ways_of_a_verification_give_the_same_answer() {
-    let node = TestNode::start().await;
-    let agent = node.api.agent("a").await;
-    let (live, _) = node.api.token(&agent, &["db.*", "web.read"]).await;
-    let (revoked, id) = node.api.token(&agent, &["db.read"]).await;
-    node.api.post("/v1/tokens/revoke", &json!({ "token_id": id })).await.expect(200);
-    let anyone = node.api.with_key(None);
+    // A process of its own, because the nodes of one process share their metrics.
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut node = Node::dev(folder.path(), &[]).ready().await;
+    let api = node.api();
+    let agent = api.agent("a").await;
+    let (live, _) = api.token(&agent, &["db.*", "web.read"]).await;
+    let (revoked, id) = api.token(&agent, &["db.read"]).await;
+    api.post("/v1/tokens/revoke", &json!({ "token_id": id })).await.expect(200);
+    let session = api.send(Method::POST, "/v1/session", None).await;
+    let cookie = session.header("set-cookie").and_then(|text| text.split(';').next());
+    let cookie = cookie.expect("a session");
+    let anyone = api.with_key(None);
     let with = |conditions: Value| {
         let mut body = json!({ "token": live });
         body.as_object_mut()
@@ -61,22 +75,52 @@ async fn both_ways_of_a_verification_give_the_same_answer() {
         "[]".into(),
         String::new(),
     ];
-    for body in &bodies {
-        for extra in [
-            &[][..],
-            &[("content-type", "application/json; charset=utf-8")],
-            &[("content-type", "text/plain")],
-            &[("content-encoding", "gzip")],
-        ] {
-            let short = answer(&anyone, body, extra).await;
-            // A request with this header takes the general way.
-            let extra = [extra, &[("authrai-min-index", "0")]].concat();
-            assert_eq!(short, answer(&anyone, body, &extra).await, "{body} {extra:?}");
-        }
+    // Returns whether the short way has answered.
+    let compare = async |body: &str, extra: &[(&str, &str)]| {
+        let before = short_ways(&anyone).await;
+        // A request with this header takes the general way.
+        let general = answer(&anyone, body, &[extra, &[("authrai-min-index", "0")]].concat()).await;
+        let unchanged = short_ways(&anyone).await == before;
+        assert!(unchanged, "the general way was not taken");
+        assert_eq!(answer(&anyone, body, extra).await, general, "{body} {extra:?}");
+        short_ways(&anyone).await > before
+    };
+    for body in &bodies[..5] {
+        assert!(compare(body, &[]).await, "the short way was not taken for {body}");
+    }
+    for extra in [
+        ("content-type", "application/json; charset=utf-8"),
+        ("content-type", "text/plain"),
+        ("content-encoding", "gzip"),
+        ("cookie", cookie),
+    ] {
+        compare(&bodies[0], &[extra]).await;
+    }
+    for body in bodies[5..].iter().chain(&shapes(&live)) {
+        let general = answer(&anyone, body, &[("authrai-min-index", "0")]).await;
+        assert_eq!(answer(&anyone, body, &[]).await, general, "{body}");
     }
     let verdict = anyone.post("/v1/tokens/verify", &json!({ "token": live })).await.expect(200);
     assert_eq!((&verdict["valid"], text(&verdict, "agent_id")), (&json!(true), agent));
-    node.stop().await;
+    node.stop();
+}
+
+/// Returns bodies with the token in every shape of up to three levels, and with other text around it.
+fn shapes(token: &str) -> Vec<String> {
+    const AROUND: [(&str, &str); 7] = [
+        (r#"{"token":"#, "}"),
+        ("[", "]"),
+        (r#"["token","#, "]"),
+        (r#"{"token":null,"token":"#, "}"),
+        (" ", "\n"),
+        ("\u{feff}", ""),
+        ("", ","),
+    ];
+    let wrapped = |inner: &Vec<String>| {
+        let wrap = |body: &String| AROUND.map(|(before, after)| format!("{before}{body}{after}"));
+        Some(inner.iter().flat_map(wrap).collect())
+    };
+    std::iter::successors(Some(vec![format!("{token:?}")]), wrapped).take(4).flatten().collect()
 }
 
 #[tokio::test]

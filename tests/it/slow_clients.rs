@@ -201,22 +201,24 @@ async fn unfinished_bodies_use_bounded_memory() {
         let _ = stream.write_all(&large).await;
         held.push(stream);
     }
-    // Requests beyond the bound are rejected immediately, with a reason.
+    // Requests beyond the bound are rejected with a reason. The node reads the bodies in turns, so any
+    // of them can be the one too many.
     let mut refused = 0;
-    for stream in held.iter_mut().rev().take(4) {
-        let mut bytes = [0; 4096];
-        if let Ok(Ok(read @ 1..)) =
-            timeout(Duration::from_millis(300), stream.read(&mut bytes)).await
-        {
-            let response = String::from_utf8_lossy(&bytes[..read]).to_lowercase();
-            assert!(
-                response.starts_with("http/1.1 429") && response.contains("retry-after"),
-                "{response}"
-            );
-            refused += 1;
+    until_true("the refusals", async || {
+        for stream in &held {
+            let mut bytes = [0; 4096];
+            if let Ok(read @ 1..) = stream.try_read(&mut bytes) {
+                let response = String::from_utf8_lossy(&bytes[..read]).to_lowercase();
+                assert!(
+                    response.starts_with("http/1.1 429") && response.contains("retry-after"),
+                    "{response}"
+                );
+                refused += 1;
+            }
         }
-    }
-    assert!(refused >= 3, "{refused} were refused");
+        refused >= 3
+    })
+    .await;
     drop(held);
     let body = json!({"token": "x".repeat(100_000)});
     until_true("the release of the memory", async || {

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use super::server::Server;
 use crate::{
-    api::{problem::Problem, wire::token::check_scope},
+    api::{problem::Problem, rules::check_line, wire::token::check_scope},
     domain::{ANY_TARGET, Agent, ClientSettings, Exchange, OrgId, ProtectedResource, State},
     limits,
     oauth::{Bounds, Form, read_scope_list, resource_key},
@@ -90,6 +90,7 @@ impl Target {
                 (None, None) => (ANY_TARGET, false),
             },
         };
+        check_line(name, &(1..=limits::TARGET_SERVICE_MAX_CHARS)).map_err(refused)?;
         let key = resource_key(name);
         if is_url && key.is_none() {
             let most = limits::TARGET_SERVICE_MAX_CHARS;
@@ -196,6 +197,10 @@ fn granted_scopes(
     let none = || {
         Problem::invalid_field("scope", "has no scope that this agent can have for this service")
     };
+    if scope.len() > limits::SCOPES_MAX {
+        let (most, got) = (limits::SCOPES_MAX, scope.len());
+        return Err(Problem::invalid_field("scope", format!("can have {most} scopes; got {got}")));
+    }
     if scope.is_empty() { Err(none()) } else { Ok(scope) }
 }
 

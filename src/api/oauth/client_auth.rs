@@ -14,23 +14,25 @@ use zeroize::Zeroizing;
 
 use super::{
     error::{as_error, as_grant, invalid_client, invalid_request},
+    proofs,
     request::Request,
     workload::{self, Vouched},
 };
 use crate::{
-    actors::{CommandError, RequestContext},
+    actors::{CommandError, Lane, RequestContext},
     api::{
         caller_rate::{self, Rated},
         catch_up::find,
         error::organization_suspended,
-        notes::Notes,
         problem::{Code, Problem},
+        purpose::Purpose,
         request_id::RequestId,
         serving::serve,
     },
     domain::{
-        Actor, Agent, AgentId, AgentStatus, ClientAuth, Credential, OrganizationStatus, Refusal,
-        SignedRequest, State, UseAssertion, Version, assertion_ttl_max_s,
+        Actor, Agent, AgentId, AgentStatus, ClientAuth, Credential, Environment,
+        OrganizationStatus, Refusal, SignedRequest, State, UseAssertion, Version,
+        assertion_ttl_max_s,
     },
     limits,
     oauth::{Assertion, CLIENT_ASSERTION, Jws},
@@ -91,11 +93,8 @@ impl Request<'_> {
     ///
     /// `invalid_client` if the agent does not prove its identity, `invalid_request` if it uses two ways.
     pub async fn authenticate(&self) -> Result<AgentClient, Problem> {
-        self.app.auth_failures.check(self.client())?;
-        let found = self.find_client().await;
-        if found.as_ref().is_err_and(|problem| problem.code.status == 401) {
-            self.app.auth_failures.note(self.client());
-        }
+        self.app.auth_failures.admit(self.payer())?;
+        let found = self.count_failure(self.find_client().await);
         self.admit(found?).await
     }
 
@@ -110,13 +109,10 @@ impl Request<'_> {
             true => Some(self.authenticate().await?),
             false => None,
         };
-        self.app.auth_failures.check(self.client())?;
+        self.app.auth_failures.admit(self.payer())?;
         let id = client.as_ref().map(|client| client.agent.id.to_string());
         let named = id.as_deref().or(self.form.get("client_id"));
-        let found = workload::identify(self, jws, named).await;
-        if found.as_ref().is_err_and(|problem| problem.code.status == 401) {
-            self.app.auth_failures.note(self.client());
-        }
+        let found = self.count_failure(workload::identify(self, jws, named).await);
         if let (Err(_), Some(client)) = (&found, &client) {
             self.use_up(client.agent.id, client.signed).await?;
         }
@@ -127,14 +123,19 @@ impl Request<'_> {
 
     /// Refuses a client that has proved its identity, but cannot make this request.
     async fn admit(&self, client: AgentClient) -> Result<AgentClient, Problem> {
-        // A caller that is over its rate or suspended must cause no write, so its assertion stays unused.
-        caller_rate::count(self.app, Rated::Agent(&client.agent), &Notes::of(self.extensions))?;
+        let refusal = self.refusal(&client);
+        // An introspection is as free as a verification, unless it writes to use up an assertion.
+        if Purpose::of(self.extensions) != Purpose::Introspection || client.signed.is_some() {
+            // A caller that is over its rate or suspended must cause no write, so its assertion stays unused.
+            let agent = Rated::Agent(&client.agent);
+            caller_rate::count(self.app, agent, refusal.is_none(), self.extensions)?;
+        }
         let org = client.agent.tenant.org;
         let status = self.app.views.without_lease().state.organizations.restrictions(org).status;
         if status == OrganizationStatus::Suspended {
             return Err(organization_suspended());
         }
-        let Some(refused) = self.refusal(&client) else { return Ok(client) };
+        let Some(refused) = refusal else { return Ok(client) };
         self.use_up(client.agent.id, client.signed).await?;
         Err(refused)
     }
@@ -179,7 +180,9 @@ impl Request<'_> {
     pub fn context(&self, agent: AgentId, credential: Option<Credential>) -> RequestContext {
         let request_id = RequestId::of(self.extensions);
         let context = RequestContext::new(Actor::Agent(agent), self.server.tenant.org, request_id);
-        RequestContext { credential, ..context }
+        let is_test = self.server.tenant.environment == Environment::Test;
+        let lane = Lane { is_agent: true, is_test, is_urgent: self.payer().is_urgent };
+        RequestContext { lane, credential, ..context }
     }
 
     /// Returns whether the client tries to authenticate itself.
@@ -265,7 +268,8 @@ impl Request<'_> {
         let assertion = assertion.map_err(|error| not_valid(&error))?;
         let agent = self.find_agent(&assertion.subject).await?;
         let keys = serve(self.app)?.view().state.agents.client(&agent).keys;
-        if !self.in_turn(|| assertion.is_signed_by(&agent.public_key, &keys)).await? {
+        let keys = assertion.keys(&agent.public_key, &keys);
+        if !proofs::is_signed_by_any(self.app, self.payer(), &assertion.jws, keys).await? {
             return Err(unknown_agent());
         }
         check_unused(&serve(self.app)?.view().state, &agent, &assertion)?;

@@ -38,6 +38,9 @@ use crate::{
     verify::{Reason, Valid, Verdict},
 };
 
+/// The refusals of an assertion that the cluster has no room to remember.
+const QUOTAS: [Code; 2] = [Code::LIMIT_REACHED, Code::PLAN_LIMIT_REACHED];
+
 /// The party that asks about a token.
 struct Asker {
     context: RequestContext,
@@ -77,7 +80,11 @@ async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answ
             ));
         }
         let id = client.agent.id;
-        request.use_up(id, client.signed).await?;
+        match request.use_up(id, client.signed).await {
+            // No quota stops a revocation, and the same quota stops a replay of the assertion.
+            Err(problem) if request.payer().is_urgent && QUOTAS.contains(&problem.code) => {}
+            used => used?,
+        }
         Asker { context: request.context(id, client.credential), agent: Some(id) }
     };
     Ok((form, asker))
@@ -103,6 +110,10 @@ pub async fn introspect(
     server: Server,
     request: Request,
 ) -> Result<Json<Value>, Problem> {
+    let address = Client::anonymous(request.extensions());
+    if let Some(rates) = &app.address_rates {
+        rates.check(address)?;
+    }
     let read = read::<perm::TokensRead>(&app, &server, request).await;
     // A key without the right is a 401 here (RFC 7662, section 2.3).
     let (form, asker) = read.map_err(|problem| {
@@ -111,11 +122,14 @@ pub async fn introspect(
             false => problem,
         }
     })?;
+    // An agent takes nothing from the shares of the keys.
+    let client =
+        if asker.agent.is_some() { address } else { Client::Organization(server.tenant.org) };
     let token = token_in(&form)?;
-    let verdict = match verify_for_own_target(&app, &server, token).await? {
+    let verdict = match verify_for_own_target(&app, client, &server, token).await? {
         // Another node issued the token a moment ago, and this one has only now learned its target.
         Verdict::Invalid(Reason::WrongTarget) => {
-            verify_for_own_target(&app, &server, token).await?
+            verify_for_own_target(&app, client, &server, token).await?
         }
         verdict => verdict,
     };
@@ -129,7 +143,12 @@ pub async fn introspect(
 }
 
 /// Verifies a token as its own service would. Introspection leaves the check of `aud` to the caller.
-async fn verify_for_own_target(app: &App, server: &Server, token: &str) -> Answer<Verdict> {
+async fn verify_for_own_target(
+    app: &App,
+    client: Client,
+    server: &Server,
+    token: &str,
+) -> Answer<Verdict> {
     let issued = app.views.without_lease().state.tokens.issued(&token::hash(token)).cloned();
     let question = VerifyToken {
         token: token.to_owned(),
@@ -138,7 +157,7 @@ async fn verify_for_own_target(app: &App, server: &Server, token: &str) -> Answe
         organization_id: Some(server.tenant.org),
         ..VerifyToken::default()
     };
-    Ok(verdict_on(app, Client::Organization(server.tenant.org), &question).await?.verdict)
+    Ok(verdict_on(app, client, &question).await?.verdict)
 }
 
 /// Returns the members of RFC 7662, section 2.2, and our own.

@@ -12,6 +12,7 @@ mod error;
 mod exchange;
 mod inspect;
 mod metadata;
+mod proofs;
 mod request;
 mod server;
 mod token;
@@ -31,9 +32,11 @@ use super::app::App;
 use crate::domain::Tenant;
 
 pub(super) use access::is_of_another;
+pub(super) use client_auth::bearer_of_basic;
 pub(super) use description::describe;
 pub(super) use error::{challenge_for, oauth_for};
 pub(super) use metadata::without_server_error;
+pub(super) use server::tenant_in;
 pub(super) use try_token::try_token;
 
 /// The well-known path of the metadata (RFC 8414, section 3).

@@ -4,7 +4,13 @@ use axum::http::{Extensions, HeaderMap, header, request::Parts};
 
 use super::{error::invalid_request, server::Server};
 use crate::{
-    api::{app::App, client::Client, problem::Problem},
+    api::{
+        app::App,
+        client::{Client, Payer},
+        notes::Notes,
+        problem::{Code, Problem},
+        purpose::Purpose,
+    },
     limits,
     oauth::Form,
 };
@@ -30,9 +36,25 @@ impl Request<'_> {
         Client::anonymous(self.extensions)
     }
 
+    /// Returns the party that is charged for checking the credentials.
+    pub fn payer(&self) -> Payer {
+        let is_urgent = Purpose::of(self.extensions) == Purpose::Urgent;
+        Payer { client: self.client(), server: Some(self.server.tenant), is_urgent }
+    }
+
     /// Checks a signature when it is the turn of this client.
     pub async fn in_turn<T>(&self, check: impl FnOnce() -> T) -> Result<T, Problem> {
-        self.app.signature_checks.run(self.client(), check).await
+        self.app.signature_checks.run(self.payer(), check).await
+    }
+
+    /// Returns the result of an attempt to authenticate, and counts it if the credentials were wrong.
+    pub fn count_failure<T>(&self, attempt: Result<T, Problem>) -> Result<T, Problem> {
+        let is_wrong = |it: &Problem| it.code.status == 401 || it.code == Code::ASSERTION_REFUSED;
+        if attempt.as_ref().is_err_and(is_wrong) {
+            let _ = Notes::of(self.extensions).failure.set(());
+            self.app.auth_failures.fail(self.payer())?;
+        }
+        attempt
     }
 }
 
@@ -83,6 +105,10 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
             "The form has more than {} bytes.",
             limits::FORM_MAX_BYTES
         )));
+    }
+    let most = limits::PARAMETERS_MAX;
+    if body.split(|byte| *byte == b'&').nth(most).is_some() {
+        return Err(invalid_request(format!("The form has more than {most} parameters.")));
     }
     Form::read(body).map_err(|name| match name.as_str() {
         // Both can be repeated (RFC 8707, section 2; RFC 8693, section 2.1), but a token has one target.

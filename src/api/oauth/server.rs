@@ -59,6 +59,12 @@ impl FromRequestParts<App> for Server {
     }
 }
 
+/// Returns the tenant that a path names, without checking that it exists.
+pub fn tenant_in(path: &str) -> Option<Tenant> {
+    let mut segments = path.strip_prefix("/o/")?.split('/');
+    tenant(segments.next()?, segments.next()?)
+}
+
 /// Returns the tenant with these two segments of a path.
 fn tenant(org: &str, environment: &str) -> Option<Tenant> {
     let environment = Environment::ALL.into_iter().find(|it| it.as_str() == environment)?;

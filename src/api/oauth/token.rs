@@ -30,8 +30,10 @@ use crate::{
         body::receive,
         catch_up::catch_up_for_min_index,
         error::{policy_denied, policy_throttled},
+        fields::Faults,
         problem::{Code, Extension, OAuthError, Problem},
         reply::{Answer, LOG_INDEX},
+        rules,
         serving::{now_s, serve},
     },
     domain::{
@@ -279,7 +281,7 @@ impl Grant {
             scope,
             ttl_s,
             target_service: target.name,
-            intent: form.get("intent").map(str::to_owned),
+            intent: form.get("intent").map(read_intent).transpose()?,
             signed: client.signed,
             approval: parsed::<ApprovalId>(form, "approval_id", "an approval")?,
             has_prefix: format == Some(domain::TokenFormat::Prefixed),
@@ -297,6 +299,12 @@ fn read_ttl(text: Option<&str>) -> Answer<u64> {
             Err(Problem::invalid_field("ttl", message))
         }
     }
+}
+
+fn read_intent(text: &str) -> Answer<String> {
+    rules::lines(0..=limits::INTENT_MAX_CHARS)(text.into()).map_err(|Faults(faults)| {
+        Problem::invalid_field("intent", faults.into_iter().map(|(_, why)| why).collect::<String>())
+    })
 }
 
 fn parsed<T: std::str::FromStr>(form: &Form, field: &'static str, what: &str) -> Answer<Option<T>> {

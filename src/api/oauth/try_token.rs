@@ -7,7 +7,10 @@ use std::sync::Arc;
 
 use serde_json::Map;
 
-use super::workload::{self, identified, is_signed, no_keys, proof, remove_wide};
+use super::{
+    proofs::identified,
+    workload::{self, is_signed, no_keys, proof, remove_wide},
+};
 use crate::{
     actors::KeysError,
     api::{
@@ -36,7 +39,7 @@ pub async fn try_token(
     }
     // The problems name an unknown algorithm already.
     problems.extend(jws.known_algorithm().and_then(|_| jws.check_verifiable().err()));
-    match is_signed(app, client, issuer, &jws).await {
+    match is_signed(app, client.into(), issuer, &jws).await {
         Ok(Ok(true)) => {}
         Ok(Ok(false)) => {
             let key_id = jws.key_id.as_deref();
@@ -96,7 +99,7 @@ async fn of_workload(
     problems: &mut Vec<String>,
 ) -> Result<Option<(Arc<Agent>, IdentityId)>, Problem> {
     problems.extend(Bounds::of_workload(jws).err());
-    let mut found = identified(app, client, issuer, jws, None).await?;
+    let mut found = identified(app, client.into(), issuer, jws, None).await?;
     let too_wide = remove_wide(&app.views.without_lease().state, issuer, &mut found);
     match found.first() {
         None => problems

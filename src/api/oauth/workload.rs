@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     error::{as_error, invalid_client},
+    proofs::{identified, is_signed_by_any},
     request::Request,
 };
 use crate::{
@@ -16,16 +17,14 @@ use crate::{
     api::{
         app::App,
         catch_up::{catch_up, find},
-        client::Client,
+        client::Payer,
         problem::{Code, Problem},
         serving::serve,
     },
     domain::{
-        Agent, AgentId, AgentStatus, ForeignProof, Hash, Identity, IdentityId, IssuerKind,
-        NamedKey, State, Tenant, TrustedIssuer,
+        Agent, ForeignProof, Hash, IdentityId, IssuerKind, NamedKey, State, Tenant, TrustedIssuer,
     },
-    limits,
-    oauth::{Bounds, Customers, Jws, PersonAssertion, is_workload_grant, matches, problems},
+    oauth::{Bounds, Customers, Jws, PersonAssertion, is_workload_grant, problems},
 };
 
 /// An agent for which a trusted issuer vouches.
@@ -78,35 +77,6 @@ pub fn issuer_of(
     found.min_by_key(|known| known.kind == IssuerKind::Spiffe).cloned()
 }
 
-/// Returns the agents, each with the identity that matches the token, that are not revoked. With a
-/// `client_id`, compares the token only with the identities of that agent.
-///
-/// # Errors
-///
-/// If the client has too many requests in progress.
-pub async fn identified(
-    app: &App,
-    client: Client,
-    issuer: &TrustedIssuer,
-    jws: &Jws<'_>,
-    client_id: Option<&str>,
-) -> Result<Vec<(Arc<Agent>, IdentityId)>, Problem> {
-    let candidates = candidates(&serve(app)?.view().state, issuer, client_id);
-    let _permit = app.signature_checks.enter(client)?;
-    let mut matching: Vec<&Arc<Identity>> = Vec::new();
-    // An issuer can have many identities, so others get their turn in between.
-    for some in candidates.chunks(limits::IDENTITIES_IN_TURN) {
-        let fits = |it: &&Arc<Identity>| matches(&it.claims, &jws.claims);
-        let compare = || some.iter().filter(fits).collect::<Vec<_>>();
-        matching.extend(app.signature_checks.in_turn(client, compare).await);
-    }
-    let serving = serve(app)?;
-    let agents = &serving.view().state.agents;
-    let with_agent = matching.into_iter().filter_map(|it| Some((agents.get(&it.agent)?, it.id)));
-    let usable = with_agent.filter(|(agent, _)| agent.status != AgentStatus::Revoked);
-    Ok(usable.map(|(agent, id)| (Arc::clone(agent), id)).collect())
-}
-
 /// Removes the matches of identities that are too wide for the issuer as it is now. Returns why, if that leaves
 /// none, as a sentence without a full stop.
 pub fn remove_wide(
@@ -125,22 +95,6 @@ pub fn remove_wide(
     Some(format!("the identity {id} matches, but is too wide. {why}"))
 }
 
-/// Returns the identities with which a token of the issuer is compared.
-fn candidates(
-    state: &State,
-    issuer: &TrustedIssuer,
-    client_id: Option<&str>,
-) -> Vec<Arc<Identity>> {
-    match client_id.map(str::parse::<AgentId>) {
-        None => state.identities.at(issuer.id).cloned().collect(),
-        Some(Ok(agent)) => {
-            let of_agent = state.identities.list(&agent);
-            of_agent.filter(|identity| identity.issuer == issuer.id).cloned().collect()
-        }
-        Some(Err(_)) => Vec::new(),
-    }
-}
-
 /// The refusal of a token with an unknown issuer or a wrong signature. A stranger does not learn which.
 const NOT_TRUSTED: &str = "Neither an agent nor a trusted issuer here has signed the token. `authrai \
                            issuer check` says why a token is refused.";
@@ -156,7 +110,7 @@ pub async fn check(
     issuer: &TrustedIssuer,
     jws: &Jws<'_>,
 ) -> Result<(), Problem> {
-    let is_signed = is_signed(request.app, request.client(), issuer, jws).await?;
+    let is_signed = is_signed(request.app, request.payer(), issuer, jws).await?;
     let now_s = serve(request.app)?.now().latest_ms / 1000;
     let problems = problems(jws, issuer, now_s).join("; ");
     match is_signed {
@@ -174,7 +128,7 @@ pub async fn check(
 /// Returns whether a key of `issuer` has signed the token, or why the keys are missing.
 pub async fn is_signed(
     app: &App,
-    client: Client,
+    payer: Payer,
     issuer: &TrustedIssuer,
     jws: &Jws<'_>,
 ) -> Result<Result<bool, KeysError>, Problem> {
@@ -184,8 +138,8 @@ pub async fn is_signed(
         Err(error) => return Ok(Err(error)),
     };
     let is_named = |key: &&NamedKey| key_id.is_none() || key.id.as_deref() == key_id;
-    let is_signed = || keys.iter().filter(is_named).any(|key| jws.is_signed_by(&key.key));
-    app.signature_checks.run(client, is_signed).await.map(Ok)
+    let named = keys.iter().filter(is_named).map(|key| key.key.clone()).collect();
+    is_signed_by_any(app, payer, jws, named).await.map(Ok)
 }
 
 /// Returns the refusal of a request whose keys are missing.
@@ -216,7 +170,7 @@ pub async fn identify(
     jws.check_verifiable().map_err(|why| refused(format!("The token is not valid: {why}.")))?;
     let issuer = find_issuer(request, jws, false).await?.ok_or_else(|| refused(NOT_TRUSTED))?;
     check(request, &issuer, jws).await?;
-    let identified = || identified(request.app, request.client(), &issuer, jws, named);
+    let identified = || identified(request.app, request.payer(), &issuer, jws, named);
     let mut found = identified().await?;
     if found.is_empty() {
         catch_up(request.app, request.client()).await?;

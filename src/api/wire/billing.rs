@@ -48,7 +48,7 @@ pub struct PlanLimits {
     #[schema(required)]
     pub webhooks: Option<u64>,
     /// The maximum number of requests per second to each node, for each API key and for all keys
-    /// together.
+    /// of an environment together.
     pub requests_per_second: u32,
     /// The maximum size of all stored data, in bytes. It follows from the other limits.
     pub state_bytes: u64,

@@ -159,6 +159,26 @@ pub struct UpdateTrustedIssuer {
     pub skipped_keys: Option<Vec<SkippedKey>>,
 }
 
+impl UpdateTrustedIssuer {
+    /// Returns whether the command does nothing but disable the issuer.
+    pub(in crate::domain) fn only_disables(&self) -> bool {
+        *self
+            == Self {
+                id: self.id,
+                name: None,
+                audiences: None,
+                keys: None,
+                jwks_uri: None,
+                algorithms: None,
+                max_age_s: None,
+                single_use: None,
+                enabled: Some(false),
+                dedicated: None,
+                skipped_keys: None,
+            }
+    }
+}
+
 impl Decide for UpdateTrustedIssuer {
     type Reply = Arc<TrustedIssuer>;
 

@@ -1,0 +1,101 @@
+//! The expensive parts of checking a JWT: trying keys, and comparing identities.
+//!
+//! A tenant chooses how many there are, and anyone can send the JWT. A little of this work takes its turn
+//! on the threads that serve requests, and more is long work. Must not know whom a JWT identifies.
+
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+
+use crate::{
+    api::{app::App, client::Payer, problem::Problem, serving::serve},
+    domain::{
+        Agent, AgentId, AgentStatus, Identity, IdentityId, PublicKey, State, TrustedIssuer,
+        TrustedIssuerId,
+    },
+    limits,
+    oauth::{Jws, matches},
+};
+
+/// Returns whether one of the keys has signed the JWT.
+///
+/// # Errors
+///
+/// If the payer has too many requests in progress.
+pub async fn is_signed_by_any(
+    app: &App,
+    payer: Payer,
+    jws: &Jws<'_>,
+    keys: Vec<PublicKey>,
+) -> Result<bool, Problem> {
+    let is_short =
+        keys.is_empty() || keys.len() <= limits::SHORT_KEYS_MAX && jws.is_quick_to_check();
+    let check = move |jws: &Jws<'_>| keys.iter().any(|key| jws.is_signed_by(key));
+    if is_short {
+        return app.signature_checks.run(payer, || check(jws)).await;
+    }
+    let text = jws.compact.to_owned();
+    let check = move || Jws::read(&text, text.len()).iter().any(check);
+    Box::pin(app.long_work.run(payer, check)).await
+}
+
+/// Returns the agents, each with the identity that matches the token, that are not revoked. With a
+/// `client_id`, compares the token only with the identities of that agent.
+///
+/// # Errors
+///
+/// If the payer has too many requests in progress.
+pub async fn identified(
+    app: &App,
+    payer: Payer,
+    issuer: &TrustedIssuer,
+    jws: &Jws<'_>,
+    client_id: Option<&str>,
+) -> Result<Vec<(Arc<Agent>, IdentityId)>, Problem> {
+    let Ok(agent) = client_id.map(str::parse::<AgentId>).transpose() else { return Ok(Vec::new()) };
+    serve(app)?;
+    let (view, issuer) = (app.views.without_lease(), issuer.id);
+    let few = limits::SHORT_MATCH_MAX_BYTES / jws.compact.len();
+    let first = candidates(&view.state, issuer, agent, few + 1);
+    if first.len() <= few {
+        return app
+            .signature_checks
+            .run(payer, || matching(&view.state, &first, &jws.claims))
+            .await;
+    }
+    // The view is loaded in the turn, because a waiting request must not keep an old state in memory.
+    drop((first, view));
+    let (views, claims) = (app.views.clone(), jws.claims.clone());
+    let compare = move || {
+        let state = &views.without_lease().state;
+        matching(state, &candidates(state, issuer, agent, usize::MAX), &claims)
+    };
+    Box::pin(app.long_work.run(payer, compare)).await
+}
+
+/// Returns the first identities at the issuer, of one agent or of all.
+fn candidates(
+    state: &State,
+    issuer: TrustedIssuerId,
+    agent: Option<AgentId>,
+    most: usize,
+) -> Vec<Arc<Identity>> {
+    match agent {
+        None => state.identities.at(issuer).take(most).cloned().collect(),
+        Some(agent) => {
+            let of_agent = state.identities.list(&agent);
+            of_agent.filter(|identity| identity.issuer == issuer).take(most).cloned().collect()
+        }
+    }
+}
+
+fn matching(
+    state: &State,
+    candidates: &[Arc<Identity>],
+    claims: &Map<String, Value>,
+) -> Vec<(Arc<Agent>, IdentityId)> {
+    let matching = candidates.iter().filter(|it| matches(&it.claims, claims));
+    let with_agent = matching.filter_map(|it| Some((state.agents.get(&it.agent)?, it.id)));
+    let usable = with_agent.filter(|(agent, _)| agent.status != AgentStatus::Revoked);
+    usable.map(|(agent, id)| (Arc::clone(agent), id)).collect()
+}
