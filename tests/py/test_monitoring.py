@@ -126,7 +126,13 @@ def test_every_rule_evaluates_and_names_existing_metrics(prometheus):
     names.add("authrai_certificate_expiry_timestamp_seconds")
     for rule in rules():
         assert set(re.findall(r"authrai_\w+", rule["expr"])) <= names, rule["alert"]
-    loaded = [rule for group in prometheus("rules")["groups"] for rule in group["rules"]]
+    deadline = time.monotonic() + TIMEOUT_S
+    while True:
+        loaded = [rule for group in prometheus("rules")["groups"] for rule in group["rules"]]
+        # The health of a rule is unknown until its first evaluation.
+        if all(rule["health"] != "unknown" for rule in loaded) or time.monotonic() > deadline:
+            break
+        time.sleep(0.1)
     assert len(loaded) == len(rules())
     for rule in loaded:
-        assert rule["health"] in ("ok", "unknown"), rule
+        assert rule["health"] == "ok", rule
