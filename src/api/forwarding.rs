@@ -110,10 +110,13 @@ fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
 /// The stream never ends, and the clock is that of this node, so neither can be forwarded.
 const NOT_FORWARDED: [&str; 2] = ["/v1/audit/stream", "/v1/cluster/clock"];
 
-/// Whether a learner answers a request itself: a read, a verification, or a confirmation of its own
-/// clock. It forwards all other requests of a browser's session, because only voters have the key
+/// Whether a learner answers a request itself: a read, a verification, the end of a session, or a
+/// confirmation of its own clock. It forwards all other requests of a browser's session, because only voters have the key
 /// file that opens it.
 fn is_local(method: &Method, path: &str, has_session: bool) -> bool {
+    if session::is_end(method, path) {
+        return true;
+    }
     if has_session {
         return NOT_FORWARDED.contains(&path);
     }
@@ -134,7 +137,7 @@ pub async fn forward_writes(
     let id = RequestId::from_headers(request.headers());
     let format = ErrorFormat::of(&request);
     let failed = |problem: Problem| format.finish(problem, id.as_str());
-    let has_session = session::is_used(request.headers());
+    let has_session = session::is_used(&app, &request);
     let (request, has_assertion) = match find_assertion(&app, request).await {
         Ok(found) => found,
         Err(problem) => return failed(problem),

@@ -7,10 +7,14 @@
 //! No other site can use the cookie. `SameSite=Strict` keeps it out of the requests of other sites.
 //! In addition, every request that changes something needs a header that a browser sends to another
 //! site only with permission (CORS), which no node gives.
+//!
+//! No other site can plant a cookie either. On https its name begins with `__Host-`, which a browser
+//! accepts only from this very host (RFC 6265bis, section 4.1.3.2), and no other name counts. Plain http
+//! has no such protection, but a request with two session cookies is refused.
 
 use axum::{
-    extract::{FromRequestParts, Request},
-    http::{HeaderMap, HeaderName, HeaderValue, Method, header, request::Parts},
+    extract::{FromRequestParts, Request, State},
+    http::{HeaderName, HeaderValue, Method, header, request::Parts},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -18,6 +22,7 @@ use zeroize::Zeroizing;
 
 use super::{
     App,
+    anyone::Anyone,
     auth::{client_of, identify},
     body::Json,
     catch_up::wait_for_min_index,
@@ -28,7 +33,6 @@ use super::{
 use crate::{clock, limits, secrets::KeyFile};
 
 const PATH: &str = "/v1/session";
-const COOKIE: &str = "authrai_session";
 /// The header that a request with a cookie needs to change something.
 const PROOF: &str = "authrai-session";
 /// Binds the encrypted text to its purpose.
@@ -74,14 +78,16 @@ async fn get(Known { identity, .. }: Known, Query(()): Query<()>) -> Json<Identi
 
 /// End the session
 ///
-/// Deletes the cookie. The key stays valid.
+/// Deletes the cookie. The key stays valid. Needs no key, so it also works without a quorum, and after the
+/// key has ended.
 #[utoipa::path(
     delete, path = "/session", tag = "Sessions", operation_id = "deleteSession",
     responses((status = 200, description = "The session has ended.", body = Deleted)),
-    security(("api_key" = []), ("operator_key" = [])),
+    security(()),
 )]
 async fn delete(
-    Known { app, .. }: Known,
+    _: Anyone,
+    State(app): State<App>,
     Query(()): Query<()>,
 ) -> ([(HeaderName, String); 1], Json<Deleted>) {
     let body = Json(Deleted { id: "session".into(), deleted: true });
@@ -115,9 +121,17 @@ fn bearer(key: &str) -> Option<HeaderValue> {
     Some(value)
 }
 
+/// Returns the name of the cookie, and the attributes that this name needs.
+fn name_and_scope(app: &App) -> (&'static str, &'static str) {
+    match app.public_url.starts_with("https://") {
+        true => ("__Host-authrai_session", "Path=/; Secure"),
+        false => ("authrai_session", "Path=/v1"),
+    }
+}
+
 fn cookie(app: &App, value: &str, max_age_s: u64) -> String {
-    let secure = if app.public_url.starts_with("https://") { "; Secure" } else { "" };
-    format!("{COOKIE}={value}; Path=/v1; Max-Age={max_age_s}; HttpOnly; SameSite=Strict{secure}")
+    let (name, scope) = name_and_scope(app);
+    format!("{name}={value}; {scope}; Max-Age={max_age_s}; HttpOnly; SameSite=Strict")
 }
 
 /// Encrypts `key` and the time at which the session ends.
@@ -134,19 +148,32 @@ fn open(key_file: &KeyFile, sealed: &str, now_ms: u64) -> Option<Zeroizing<Strin
     is_open.then(|| String::from_utf8(key.to_vec()).ok().map(Zeroizing::new))?
 }
 
-/// Returns the session cookie of a request without a key.
-fn session_of(headers: &HeaderMap) -> Option<&str> {
-    if headers.contains_key(header::AUTHORIZATION) {
-        return None;
+/// Returns the session cookies that count: those of a request to the API without a key. Reads bytes,
+/// because other hosts can set cookies that are not ASCII.
+fn sessions_of<'a>(app: &App, request: &'a Request) -> Vec<&'a [u8]> {
+    let (headers, path) = (request.headers(), request.uri().path());
+    // Only a key starts a session. Otherwise, a stolen cookie could be renewed for ever.
+    let starts_session = request.method() == Method::POST && path == PATH;
+    if headers.contains_key(header::AUTHORIZATION) || !path.starts_with("/v1/") || starts_session {
+        return Vec::new();
     }
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|it| it.split_once('='));
-    pairs.find(|(name, _)| name.trim() == COOKIE).map(|(_, sealed)| sealed.trim())
+    let (name, _) = name_and_scope(app);
+    let value = |pair: &'a [u8]| {
+        let rest = pair.trim_ascii().strip_prefix(name.as_bytes())?;
+        Some(rest.trim_ascii_start().strip_prefix(b"=")?.trim_ascii_start())
+    };
+    let lines = headers.get_all(header::COOKIE).iter().map(HeaderValue::as_bytes);
+    lines.flat_map(|line| line.split(|byte| *byte == b';')).filter_map(value).collect()
 }
 
 /// Returns whether a request has a session cookie instead of a key.
-pub fn is_used(headers: &HeaderMap) -> bool {
-    session_of(headers).is_some()
+pub fn is_used(app: &App, request: &Request) -> bool {
+    !sessions_of(app, request).is_empty()
+}
+
+/// Returns whether a request ends a session, for which no node needs to read the cookie.
+pub fn is_end(method: &Method, path: &str) -> bool {
+    method == Method::DELETE && path == PATH
 }
 
 /// Replaces the session cookie of a request by the `Authorization` header that it stands for. A
@@ -154,14 +181,23 @@ pub fn is_used(headers: &HeaderMap) -> bool {
 ///
 /// # Errors
 ///
-/// [`Code::CROSS_SITE_REQUEST`] if the request changes something and could come from another site.
+/// [`Code::INVALID_API_KEY`] for two session cookies, and [`Code::CROSS_SITE_REQUEST`] if the request
+/// changes something and could come from another site.
 pub fn authorize(app: &App, request: &mut Request) -> Result<(), Problem> {
     let method = request.method().clone();
-    // Only a key starts a session. Otherwise, a stolen cookie could be renewed for ever.
-    let starts_session = method == Method::POST && request.uri().path() == PATH;
-    let headers = request.headers_mut();
-    let Some(sealed) = session_of(headers).filter(|_| !starts_session) else { return Ok(()) };
+    let sealed = match sessions_of(app, request)[..] {
+        [] => return Ok(()),
+        [sealed] => str::from_utf8(sealed).unwrap_or_default(),
+        _ if is_end(&method, request.uri().path()) => return Ok(()),
+        _ => {
+            return Err(Code::INVALID_API_KEY.problem(
+                "The request has more than one session cookie, so another host can have planted \
+                 one. Nothing was done. Delete the cookies of this domain, and sign in again.",
+            ));
+        }
+    };
     let key = open(&app.key_file, sealed, clock::now_ms());
+    let headers = request.headers_mut();
     let Some(authorization) = key.and_then(|key| bearer(&key)) else { return Ok(()) };
     if !method.is_safe() && !headers.contains_key(PROOF) {
         return Err(Code::CROSS_SITE_REQUEST.problem(

@@ -46,7 +46,11 @@ async fn no_other_site_can_use_a_session_and_nobody_can_renew_it() {
     let node = TestNode::start_with(&[("public_url", "https://auth.example.com")]).await;
     let nobody = node.api.with_key(None);
     let started = send(&node.operator, Method::POST, "/v1/session", &[]).await;
-    assert!(started.header("set-cookie").is_some_and(|set| set.ends_with("; Secure")));
+    assert!(
+        started
+            .header("set-cookie")
+            .is_some_and(|set| set.starts_with("__Host-") && set.contains("; Path=/; Secure;"))
+    );
     let cookie = cookie(&started);
     let path = "/v1/cluster/keys/rotate";
     let forged = send(&nobody, Method::POST, path, &[("cookie", &cookie)]).await;
@@ -61,5 +65,30 @@ async fn no_other_site_can_use_a_session_and_nobody_can_renew_it() {
     renewed.expect_problem(401, "missing_api_key");
     let ended = send(&nobody, Method::DELETE, "/v1/session", &own).await;
     assert!(ended.header("set-cookie").is_some_and(|set| set.contains("Max-Age=0")));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn no_other_host_can_plant_a_session_and_signing_out_always_works() {
+    let node = TestNode::start_with(&[("public_url", "https://auth.example.com")]).await;
+    let nobody = node.api.with_key(None);
+    let own = cookie(&send(&node.api, Method::POST, "/v1/session", &[]).await);
+    let planted = own.strip_prefix("__Host-").expect("the prefix");
+    let (both, foreign) = (format!("{own}; {own}"), format!("é=é; {planted}; {own}"));
+    let disguised = format!("\u{2000}{own}");
+    for (lines, status) in [
+        (&[foreign.as_str()][..], 200),
+        (&[planted], 401),
+        (&[disguised.as_str()], 401),
+        (&[both.as_str()], 401),
+        (&[own.as_str(), foreign.as_str()], 401),
+    ] {
+        let mut headers: Vec<_> = lines.iter().map(|line| ("cookie", *line)).collect();
+        send(&nobody, Method::GET, "/v1/session", &headers).await.expect(status);
+        headers.push(("authrai-session", "1"));
+        let ended = send(&nobody, Method::DELETE, "/v1/session", &headers).await;
+        let set = ended.header("set-cookie").expect("a cookie");
+        assert!(set.starts_with("__Host-authrai_session=; Path=/; Secure; Max-Age=0;"), "{set}");
+    }
     node.stop().await;
 }
