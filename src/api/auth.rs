@@ -27,7 +27,7 @@ use super::{
     purpose::Purpose,
     reply::{Answer, PathId},
     request_id::RequestId,
-    serving::serve,
+    serving::{serve, unavailable},
     wire::session::Identity,
 };
 use crate::{
@@ -310,6 +310,16 @@ pub fn is_still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> bool {
 /// If this node knows that the key is no longer valid.
 pub fn recheck(app: &App, headers: &HeaderMap) -> Result<(), Problem> {
     look_up(&app.views.without_lease(), 0, &Credential::read(headers)?).map(drop)
+}
+
+/// Checks, without a lease, that this node knows the operator key of a request, then its rate limit.
+pub fn admit_known_operator(app: &App, parts: &Parts) -> Result<(), Problem> {
+    match look_up(&app.views.without_lease(), 0, &Credential::read(&parts.headers)?) {
+        Ok(ValidKey::Operator(key)) => {
+            caller_rate::count(app, Rated::Operator(&key), &Notes::of(&parts.extensions))
+        }
+        Ok(ValidKey::ApiKey(_)) | Err(_) => Err(unavailable(app)),
+    }
 }
 
 /// The key in the `Authorization` header, with a correct checksum. Nothing is known of its

@@ -11,6 +11,7 @@ use super::{
     auth::{Operator, recheck},
     body::Json,
     error::shutting_down,
+    last_known::{Observer, Stale},
     pagination::{List, Page},
     problem::{Code, Problem},
     query::Query,
@@ -50,15 +51,18 @@ pub(super) fn router() -> OpenApiRouter<App> {
 ///
 /// Returns the status of the node that answers, and of every member: roles, logs, replication lag
 /// and leases. Also lists the nodes that wait for an operator to admit them.
+///
+/// A node without a quorum answers too, with what it knows, to the operator keys that it knows. Then
+/// `node.may_serve` is false, and the response has the header `AuthRAI-Stale: true`.
 #[utoipa::path(
     get, path = "/cluster", tag = "Cluster", operation_id = "getCluster",
     responses((status = 200, description = "The status of the cluster.", body = Cluster)),
     security(("operator_key" = [])),
 )]
-async fn status(Operator { app, .. }: Operator) -> Json<Cluster> {
+async fn status(Observer { app, stale }: Observer) -> (Stale, Json<Cluster>) {
     let (members, waiting) = tokio::join!(app.handle.members(), app.handle.waiting());
     let state = &app.views.without_lease().state;
-    Json(Cluster::new(&app.handle, &app.host.status(), members, waiting, state))
+    (stale, Json(Cluster::new(&app.handle, &app.host.status(), members, waiting, state)))
 }
 
 /// Admit a node

@@ -16,11 +16,12 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::{
     app::App,
     body::Json,
+    last_known::{Stale, is_only_behind},
     oauth,
     problem::{Check, Code, Extension},
     reply::Answer,
     schema::NO_SIGNING_KEY,
-    serving::{advice, serve},
+    serving::{advice, now_ms, unavailable},
 };
 use crate::token::{Jwk, Jwks};
 
@@ -137,18 +138,24 @@ const NO_SIGNING_KEY_WHY: &str = "This node has no active signing key yet, so it
 /// Returns the public keys that verify tokens, as a JWK Set (RFC 7517, RFC 8037). A key stays in
 /// the set until its last token has expired, or until the key is revoked. An offline check of a
 /// token does not detect a revocation.
+///
+/// A node without a quorum returns the keys that it knows, with the header `AuthRAI-Stale: true`.
 #[utoipa::path(
     get, path = "/.well-known/jwks.json", tag = "Tokens", operation_id = "getJwks",
     responses((status = 200, description = "The keys.", body = JwksBody)),
     security(()),
 )]
 async fn jwks(State(app): State<App>) -> Answer<impl IntoResponse> {
-    let serving = serve(&app)?;
-    let state = &serving.view().state;
-    let keys = state.signing_keys.published(serving.now().earliest_ms.max(state.clock));
-    let keys = keys.map(|key| Jwk::ed25519(key.id.to_string(), &key.public_key)).collect();
+    let stale = Stale::of(&app);
+    let state = &app.views.without_lease().state;
+    let keys = state.signing_keys.published(now_ms(&app, state));
+    let keys: Vec<_> = keys.map(|key| Jwk::ed25519(key.id.to_string(), &key.public_key)).collect();
+    // A service replaces its keys by this set, so no answer is better than an empty or a wrong one.
+    if stale.0 && (keys.is_empty() || !is_only_behind(&app)) {
+        return Err(unavailable(&app));
+    }
     // A revoked key must disappear at once, so no cache can keep the set.
-    Ok(([(header::CACHE_CONTROL, "no-cache")], Json(Jwks { keys })))
+    Ok((stale, [(header::CACHE_CONTROL, "no-cache")], Json(Jwks { keys })))
 }
 
 /// A JWK Set.

@@ -35,6 +35,7 @@ mod health;
 mod idempotency;
 mod identities;
 mod long_work;
+mod last_known;
 mod malformed;
 mod metrics;
 mod notes;

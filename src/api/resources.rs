@@ -15,6 +15,7 @@ use super::{
     body::Json,
     catch_up::find,
     error::not_found,
+    last_known::Stale,
     oauth::{allow_browsers, is_of_another, issuer_of},
     pagination::{List, Page},
     problem::Problem,
@@ -170,7 +171,8 @@ async fn metadata(
     Anyone(client): Anyone,
     AppState(app): AppState<App>,
     Id(id): Id<ResourceId>,
-) -> Answer<([(HeaderName, &'static str); 1], Json<ResourceMetadata>)> {
+) -> Answer<(Stale, [(HeaderName, &'static str); 1], Json<ResourceMetadata>)> {
+    let stale = Stale::of(&app);
     let search = || {
         let state = &app.views.without_lease().state;
         let resource = state.resources.get(&id).cloned();
@@ -179,5 +181,5 @@ async fn metadata(
     let resource = find(&app, client, search).await?.ok_or_else(|| not_found(ResourceId::KIND))?;
     let issuer = issuer_of(&app, resource.tenant);
     let headers = [(header::CACHE_CONTROL, "max-age=300")];
-    Ok((headers, Json(ResourceMetadata::new(&resource, issuer))))
+    Ok((stale, headers, Json(ResourceMetadata::new(&resource, issuer))))
 }

@@ -24,8 +24,12 @@ pub fn serve(app: &App) -> Result<Serving, Problem> {
 /// Returns the time, in seconds since the Unix epoch, by which lists omit expired tokens. Needs no
 /// lease: without one, the time is the timestamp of the newest log entry.
 pub fn now_s(app: &App, state: &State) -> u64 {
-    let now = app.handle.time_bounds().unwrap_or_default();
-    now.earliest_ms.max(state.clock) / 1000
+    now_ms(app, state) / 1000
+}
+
+/// Returns the same time in milliseconds.
+pub fn now_ms(app: &App, state: &State) -> u64 {
+    app.handle.time_bounds().unwrap_or_default().earliest_ms.max(state.clock)
 }
 
 /// Returns the 503 for a node that cannot answer safely. The problem contains no more than

@@ -52,7 +52,7 @@ impl PublishedViews {
     }
 
     /// Loads the newest view of this node, which can lack a revocation that another node has
-    /// acknowledged. Never use it to authenticate a caller or to verify a token. It is safe after the
+    /// acknowledged. Never use it to verify a token or, outside `last_known`, to authenticate a caller. It is safe after the
     /// caller was authenticated: views only advance, so this view is no older than the one that the
     /// authentication used.
     pub fn without_lease(&self) -> Arc<View> {

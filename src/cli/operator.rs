@@ -120,6 +120,12 @@ pub async fn status(status: Status) -> Result<(), Failure> {
     }
     let [cluster, term, leader, level] = texts(&answer, ["cluster_id", "term", "leader", "level"]);
     let mut out = format!("cluster {cluster}, term {term}, leader {leader}, level {level}\n\n");
+    if answer["node"]["may_serve"] == false {
+        out.push_str(
+            "This node has no lease, so no quorum confirms this status: it is what the node knows, \
+             and can be out of date.\n\n",
+        );
+    }
     let row = |[id, role, vote, applied, lag, lease, address]: [&str; 7]| {
         format!("{id:>5}  {role:<10} {vote:<6} {applied:>10} {lag:>8} {lease:>9}  {address}\n")
     };

@@ -302,8 +302,8 @@ async fn an_isolated_node_reports_the_missing_leader_and_recovers() {
     assert_eq!(alone.metric(&series).await, Some(1.0));
     assert_eq!(alone.metric(&format!("authrai_ready{{node=\"{id}\"}}")).await, Some(0.0));
     let status = operate(&operator_there, &["cluster", "status"]).await;
-    let errors = String::from_utf8_lossy(&status.stderr);
-    assert!(errors.contains("This node reaches no leader"), "{errors}");
+    let printed = String::from_utf8_lossy(&status.stdout);
+    assert!(printed.contains("no quorum confirms") && printed.contains("no_leader"), "{printed}");
     tokio::task::block_in_place(|| script.start());
     assert_eq!(alone.verdict(&token).await, "valid");
     alone.agent("c").await;

@@ -66,4 +66,5 @@ mod traces;
 mod urgent;
 mod webhook_crash;
 mod webhooks;
+mod without_quorum;
 mod wrong_clock;

@@ -70,6 +70,10 @@ pub(crate) const LOG_READ_MAX_ENTRIES: u64 = 4_096;
 pub(crate) const LOG_READ_MAX_BYTES: usize = 2 * 1024 * 1024;
 /// Committed entries after which the writer records the last committed entry.
 pub(crate) const COMMITTED_RECORDED_EVERY: u64 = 1_024;
+/// The pause in writes after which a node records the last committed entry.
+pub(crate) const COMMIT_RECORD_PAUSE: Duration = Duration::from_millis(100);
+/// The time after which a node with few writes does so without a pause.
+pub(crate) const COMMIT_RECORD_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Jobs that the writer takes from its queue before it syncs.
 pub(crate) const WRITER_DRAIN_MAX_JOBS: usize = 4_096;
 /// Bytes that the writer takes from its queue before it syncs.

@@ -10,6 +10,7 @@ pub(crate) mod answerer;
 pub(crate) mod attempt;
 pub(crate) mod backfill;
 pub(crate) mod cluster_time;
+mod commit_record;
 pub(crate) mod config;
 pub(crate) mod core;
 pub(crate) mod endpoint;

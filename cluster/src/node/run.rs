@@ -30,7 +30,7 @@ use super::open::{NewDirectory, Opened, Parts, open};
 use super::round_trips::RoundTrips;
 use super::stalls::Stalls;
 use super::timestamps::Timestamps;
-use super::{leadership, readiness, rebuild, repair, snapshots, version};
+use super::{commit_record, leadership, readiness, rebuild, repair, snapshots, version};
 use crate::base::environment::Environment;
 use crate::base::environment::tasks::{Task, Worker};
 use crate::base::error::Fatal;
@@ -234,6 +234,7 @@ impl<M: Machine> Node<M> {
             tasks.spawn(readiness::watch(core.clone())),
             tasks.spawn(keep_clock(core.clone())),
             tasks.spawn(voters_file::keep(core.clone(), opened.writer.clone())),
+            tasks.spawn(commit_record::keep(core.clone(), opened.writer.clone())),
             tasks.spawn(rolled_back::watch_logs(core.clone())),
             tasks.spawn(unfinished::finish_changes(core.clone())),
             tasks.spawn(repair::repair(core.clone())),

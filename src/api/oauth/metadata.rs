@@ -16,6 +16,7 @@ use super::server::Server;
 use crate::{
     api::{
         app::App,
+        last_known::Stale,
         problem::{Code, Problem},
     },
     domain::{Algorithm, GrantType, IssuerKind, TrustedIssuer},
@@ -26,9 +27,10 @@ use crate::{
 pub async fn document(
     State(app): State<App>,
     server: Server,
-) -> ([(HeaderName, &'static str); 1], Json<Value>) {
+) -> (Stale, [(HeaderName, &'static str); 1], Json<Value>) {
     let issuer = &server.issuer;
-    let public_url = app.public_url.trim_end_matches('/');
+    let public_url = &app.public_url;
+    let stale = Stale::of(&app);
     let view = app.views.without_lease();
     let (state, tenant) = (&view.state, server.tenant);
     let grants = GrantType::ALL.into_iter().filter(|kind| *kind != GrantType::None);
@@ -65,7 +67,7 @@ pub async fn document(
         body["authorization_grant_profiles_supported"] =
             json!(["urn:ietf:params:oauth:grant-profile:id-jag"]);
     }
-    ([(header::CACHE_CONTROL, "max-age=60")], Json(body))
+    (stale, [(header::CACHE_CONTROL, "max-age=60")], Json(body))
 }
 
 /// Turns the problem of a node that cannot answer now into a 404. Its `code` and `Retry-After` stay.

@@ -330,7 +330,9 @@ impl Api {
 
     pub async fn leader(&self, node: SocketAddr) -> Option<u64> {
         let (status, body) = self.read(&self.operator_key, node, "/v1/cluster").await?;
-        status.is_success().then(|| body["leader"].as_u64()).flatten()
+        // A node without a lease can name a leader that was deposed.
+        let is_current = status.is_success() && body["node"]["may_serve"] == true;
+        is_current.then(|| body["leader"].as_u64()).flatten()
     }
 }
 
