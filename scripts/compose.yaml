@@ -26,7 +26,7 @@ services:
       certs: { condition: service_completed_successfully }
     environment: &node-1
       AUTHRAI__NODE_ID: "1"
-      AUTHRAI_TOKENS__ISSUER: "http://localhost:8081"
+      AUTHRAI__PUBLIC_URL: "http://localhost:8081"
       AUTHRAI_PEERS__LISTEN: "0.0.0.0:7600"
       AUTHRAI_PEERS__ADVERTISE: "node-1:7600"
       AUTHRAI_PEERS__CA_FILE: "/etc/authrai/certs/ca.pem"
@@ -57,7 +57,7 @@ services:
       init: { condition: service_completed_successfully }
     environment:
       AUTHRAI__NODE_ID: "2"
-      AUTHRAI_TOKENS__ISSUER: "http://localhost:8081"
+      AUTHRAI__PUBLIC_URL: "http://localhost:8081"
       AUTHRAI_PEERS__LISTEN: "0.0.0.0:7600"
       AUTHRAI_PEERS__ADVERTISE: "node-2:7600"
       AUTHRAI_PEERS__CA_FILE: "/etc/authrai/certs/ca.pem"
@@ -76,7 +76,7 @@ services:
       init: { condition: service_completed_successfully }
     environment:
       AUTHRAI__NODE_ID: "3"
-      AUTHRAI_TOKENS__ISSUER: "http://localhost:8081"
+      AUTHRAI__PUBLIC_URL: "http://localhost:8081"
       AUTHRAI_PEERS__LISTEN: "0.0.0.0:7600"
       AUTHRAI_PEERS__ADVERTISE: "node-3:7600"
       AUTHRAI_PEERS__CA_FILE: "/etc/authrai/certs/ca.pem"

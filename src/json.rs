@@ -29,16 +29,19 @@ pub struct Limits {
 }
 
 /// Why [`parse`] refused a text.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JsonError {
     /// The text is not JSON, is nested too deeply, or an object in it names a member twice. Holds
     /// the reason and the position.
+    #[error("{0}")]
     Malformed(String),
     /// The text is JSON, but the number at this path, such as `a.b[2]`, does not fit into a float.
     /// Empty if the whole text is that number.
+    #[error("a number is outside every supported range")]
     NumberTooLarge(String),
     /// The text has too many values. Holds the member of the outermost object in which they reach
     /// the limit, which is empty if the text is no object.
+    #[error("it has too many values")]
     TooManyValues(String),
 }
 
@@ -67,7 +70,7 @@ pub fn parse(text: &[u8], limits: Limits) -> Result<Value, JsonError> {
             _ => String::new(),
         })
     } else {
-        JsonError::Malformed(error)
+        JsonError::Malformed(why_not_json(text, &error))
     })
 }
 
@@ -75,6 +78,26 @@ pub fn parse(text: &[u8], limits: Limits) -> Result<Value, JsonError> {
 pub fn values_at_most(text: &[u8]) -> usize {
     let count = |wanted: u8| text.iter().filter(|byte| **byte == wanted).count();
     1 + count(b',') + count(b'[') + count(b'{') * OBJECT_VALUES
+}
+
+/// Returns the reason why `text` is not JSON: its real format if that is known, or else `error`.
+pub fn why_not_json(text: &[u8], error: &dyn fmt::Display) -> String {
+    other_format(text).map_or_else(|| error.to_string(), str::to_owned)
+}
+
+/// Recognises what is often sent instead of plain UTF-8 text, and says so in a clause.
+pub fn other_format(text: &[u8]) -> Option<&'static str> {
+    Some(match text.trim_ascii_start() {
+        [] => "it is empty",
+        [0xef, 0xbb, 0xbf, ..] => "it begins with a byte order mark (BOM)",
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
+            "it is UTF-16, and not UTF-8"
+        }
+        [0x1f, 0x8b, ..] => "it is compressed with gzip",
+        [b'<', ..] => "it is HTML or XML",
+        _ if str::from_utf8(text).is_err() => "it has bytes that are not UTF-8",
+        _ => return None,
+    })
 }
 
 /// Reads `text` again, to find the path of the value at which reading fails.

@@ -3,6 +3,7 @@
 
 mod admission;
 pub mod backup;
+mod configured_plans;
 mod connection;
 mod connection_limiter;
 mod connection_state;
@@ -35,7 +36,10 @@ use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-pub use self::start_error::StartError;
+pub use self::{
+    configured_plans::{operator_plans, plans},
+    start_error::StartError,
+};
 use self::{
     connection_limiter::ConnectionLimiter, forwarded::TrustedProxies, listener::Listener, tls::Tls,
     transport::Transport,
@@ -45,15 +49,15 @@ use crate::{
     actors::{KeyStore, NodeContext, Proposals, Supervisor, TrustedKeys},
     api::{self, Api},
     audit::AuditLog,
-    config::{self, Config, OfferedPlan, OfferedPlans, Peers, RootIssuer},
+    config::{self, Config, Peers, RootIssuer},
     descriptors,
     dns::Resolver,
-    domain::{ClusterOperation, Plan, PlanLimits, RootOrganization},
+    domain::{ClusterOperation, RootOrganization},
     handover::{self, Handover, HandoverError},
     host::Host,
     limits,
     machine::AuthMachine,
-    outbound::{Fetcher, Guard},
+    outbound::{Fetcher, Guard, Network},
     requests::Requests,
     secrets::KeyFile,
     verify::Views,
@@ -112,6 +116,7 @@ impl Server {
         descriptors::raise_limit();
         permissions::restrict(&config.data_dir)?;
         install_crypto_provider();
+        let network = Network::new(&config.outbound)?;
         let transport = Transport {
             limiter: connection_limiter::configured(&config.server),
             tls: Tls::start(&config.tls)?,
@@ -166,8 +171,8 @@ impl Server {
         let signing_keys = config.data_dir.join(SIGNING_KEYS);
         let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
         key_store.check()?;
-        let deliverer = Deliverer::new(Guard::of_system(config.webhooks.allow_private))?;
-        let fetcher = Fetcher::new(Guard::of_system(config.oauth.allow_private))?;
+        let deliverer = Deliverer::new(Guard::of_system(config.webhooks.allow_private), &network);
+        let fetcher = Fetcher::new(Guard::of_system(config.oauth.allow_private), &network);
         let root = root_organization(config);
         let audit = AuditLog::new(Arc::new(node.handle().journal()));
         let sessions = Arc::clone(&key_file);
@@ -382,29 +387,6 @@ pub fn install_crypto_provider() {
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-/// Returns the configured plans, each ranked above the previous one.
-pub fn plans(offered: &OfferedPlans) -> Vec<Plan> {
-    let plan = |(rank, plan): (usize, &OfferedPlan)| Plan {
-        name: plan.name.clone(),
-        price: plan.price.clone(),
-        rank: u16::try_from(rank).unwrap_or(u16::MAX),
-        limits: PlanLimits {
-            agents: plan.agents,
-            tokens_per_month: plan.tokens_per_month,
-            webhooks: plan.webhooks,
-            requests_per_second: plan.requests_per_second,
-        },
-        is_offered: true,
-    };
-    offered.iter().enumerate().map(plan).collect()
-}
-
-/// Returns the names of the configured plans that only an operator can assign.
-pub fn operator_plans(offered: &OfferedPlans) -> Vec<String> {
-    let operators = offered.iter().filter(|plan| !plan.self_service);
-    operators.map(|plan| plan.name.clone()).collect()
-}
-
 fn root_organization(config: &Config) -> RootOrganization {
     match &config.oauth.root_organization {
         None => RootOrganization::None,
@@ -482,7 +464,7 @@ fn peers(peers: &Peers) -> Result<Option<PeerConfig>, StartError> {
     let file = |path: &Option<PathBuf>, missing| path.clone().ok_or(StartError::Peers { missing });
     Ok(Some(PeerConfig {
         listen,
-        advertise: peers.advertise.clone().unwrap_or_default(),
+        advertise: peers.advertise.clone().map(|address| address.0).unwrap_or_default(),
         connect_from: peers.connect_from,
         ca: file(&peers.ca_file, "peers.ca_file")?,
         certificate: file(&peers.certificate_file, "peers.certificate_file")?,

@@ -17,6 +17,7 @@
 
 mod agents;
 mod command;
+mod discovery;
 mod domains;
 mod key_store;
 mod keys;

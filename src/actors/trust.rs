@@ -14,12 +14,13 @@ use std::{
 
 use tokio::time::Instant;
 
+use super::discovery;
 use crate::{
     domain::{OrgId, TrustedIssuer},
     fair::{Capacity, Full, Limiter},
     limits,
     oauth::KeySet,
-    outbound::{FetchError, Fetcher},
+    outbound::Fetcher,
 };
 
 /// Why the keys of an issuer are missing.
@@ -117,6 +118,9 @@ impl TrustedKeys {
             // of fetches, and let none finish.
             let fetch = tokio::spawn(async move {
                 let fetched = store.fetch(&issuer).await;
+                if let Err(why) = &fetched {
+                    tracing::info!(issuer = %issuer.id, why, "cannot fetch the keys of a trusted issuer");
+                }
                 keys.kept().update(fetched);
                 drop((turn, permit));
             });
@@ -125,27 +129,27 @@ impl TrustedKeys {
         keys.kept().result()
     }
 
+    /// Returns why the last fetch of an issuer's keys has failed, even if older keys are still in use.
+    pub fn last_failure(&self, issuer: &TrustedIssuer) -> Option<String> {
+        let keys = Arc::clone(&self.cache().0.get(&Source::of(issuer))?.keys);
+        let error = keys.kept().error.clone();
+        (issuer.keys.is_empty() && !error.is_empty()).then_some(error)
+    }
+
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Fetches the keys of an issuer, and the seconds for which they can be kept. Without a `jwks_uri`,
     /// the metadata of the issuer names it (OpenID Connect Discovery 1.0, section 4).
-    async fn fetch(&self, issuer: &TrustedIssuer) -> Result<(Arc<KeySet>, u64), FetchError> {
+    async fn fetch(&self, issuer: &TrustedIssuer) -> Result<(Arc<KeySet>, u64), String> {
         let url = match &issuer.jwks_uri {
             Some(url) => url.clone(),
-            None => {
-                let base = issuer.issuer.trim_end_matches('/');
-                let metadata = format!("{base}/.well-known/openid-configuration");
-                let metadata = self.fetcher.get(&metadata).await?.document;
-                let uri = metadata["jwks_uri"].as_str().filter(|_| {
-                    metadata["issuer"].as_str().is_some_and(|own| own == issuer.issuer)
-                });
-                uri.ok_or(FetchError::Document)?.to_owned()
-            }
+            None => discovery::jwks_uri(&self.fetcher, &issuer.issuer).await?,
         };
-        let fetched = self.fetcher.get(&url).await?;
-        let keys = fetched.document["keys"].as_array().ok_or(FetchError::Document)?;
+        let fetched = self.fetcher.get(&url).await;
+        let fetched = fetched.map_err(|error| format!("the key set cannot be read: {error}"))?;
+        let keys = discovery::keys_of(&fetched.document)?;
         let kept_s = fetched.max_age_s.unwrap_or(limits::FETCHED_KEPT_MIN_S);
         let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
         Ok((Arc::new(KeySet::read(keys, limits::FETCHED_KEYS_MAX)), kept_s))
@@ -213,16 +217,17 @@ impl Kept {
         is_due && !(is_fresh && is_known)
     }
 
-    fn update(&mut self, fetched: Result<(Arc<KeySet>, u64), FetchError>) {
+    fn update(&mut self, fetched: Result<(Arc<KeySet>, u64), String>) {
         let now = Instant::now();
         self.tried_at = Some(now);
         match fetched {
             Ok((keys, kept_s)) => {
                 self.keys = Some(keys);
+                self.error.clear();
                 self.fresh_until = Some(now + Duration::from_secs(kept_s));
             }
             Err(error) => {
-                self.error = error.to_string();
+                self.error = error;
                 let grace = Duration::from_secs(limits::FETCHED_STALE_MAX_S);
                 if self.fresh_until.is_none_or(|until| now >= until + grace) {
                     self.keys = None;
@@ -287,7 +292,7 @@ mod tests {
                 [(fresh_s, true), (limits::FETCHED_STALE_MAX_S - 1, true), (1, false)]
             {
                 advance(Duration::from_secs(later_s)).await;
-                kept.update(Err(FetchError::Document));
+                kept.update(Err("no answer".into()));
                 assert_eq!(kept.result().is_ok(), has_keys, "fresh for {fresh_s} s");
             }
         }

@@ -316,7 +316,7 @@ pub fn recheck(app: &App, headers: &HeaderMap) -> Result<(), Problem> {
 pub fn admit_known_operator(app: &App, parts: &Parts) -> Result<(), Problem> {
     match look_up(&app.views.without_lease(), 0, &Credential::read(&parts.headers)?) {
         Ok(ValidKey::Operator(key)) => {
-            caller_rate::count(app, Rated::Operator(&key), &Notes::of(&parts.extensions))
+            caller_rate::count(app, Rated::Operator(&key), true, &parts.extensions)
         }
         Ok(ValidKey::ApiKey(_)) | Err(_) => Err(unavailable(app)),
     }

@@ -28,6 +28,7 @@ use super::{
 use crate::{
     json::{self, JsonError, Limits},
     limits,
+    outbound::fault,
 };
 
 /// The valid body of a request, or the body of an answer. utoipa finds the type of a request's body
@@ -199,7 +200,7 @@ async fn collect(
     let mut whole = Vec::with_capacity(declared.min(limits::UNCOUNTED_MAX_BYTES));
     let (mut received, mut counted) = (0, limits::UNCOUNTED_MAX_BYTES);
     while let Some(frame) = body.frame().await {
-        let Ok(data) = frame.map_err(|_| incomplete())?.into_data() else { continue };
+        let Ok(data) = frame.map_err(|error| incomplete(&error))?.into_data() else { continue };
         received += data.len();
         while received > paid
             && let Some(large) = unpaid
@@ -225,9 +226,11 @@ async fn collect(
     if received > limits::BODY_MAX_BYTES { Err(too_large()) } else { Ok(whole) }
 }
 
-fn incomplete() -> Problem {
+/// Returns the problem for a body that ends early, or whose chunks are malformed.
+fn incomplete(error: &axum::Error) -> Problem {
+    let why = fault::chain(error).last().map(ToString::to_string).unwrap_or_default();
     Code::BODY_INCOMPLETE
-        .problem("The connection ended before the whole body had arrived. Nothing was done.")
+        .problem(format!("The body cannot be read to its end: {why}. Nothing was done."))
 }
 
 fn too_large() -> Problem {

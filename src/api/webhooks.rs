@@ -22,6 +22,7 @@ use super::{
 use crate::{
     domain::{self, DeleteWebhook, DeliveryId, RetryDelivery, State, UpdateWebhook, WebhookId},
     limits,
+    outbound::fault,
     requests::NewWebhook,
 };
 
@@ -155,16 +156,16 @@ async fn test(
 ) -> Answer<Json<TestResult>> {
     find_webhook(&caller, id).await?;
     let answer = caller.app.requests.test_webhook(caller.tenant(), id).await?;
+    let cause = answer.fault.map(fault::explain).unwrap_or_default();
     TestResult::of(answer).map(Json).map_err(|target| {
-        let outcome = match target.response_status {
-            Some(status) => format!("answered with the status {status}"),
-            None => format!("did not answer ({})", target.error),
+        let detail = match target.response_status {
+            Some(status @ 300..400) => format!(
+                "The target answered with the status {status}, a redirect, which is not followed. \
+                 Register the final URL."
+            ),
+            Some(status) => format!("The target answered with the status {status}, and not 2xx."),
+            None => format!("The test failed after {} ms: {cause}.", target.latency_ms),
         };
-        let detail = format!(
-            "The target {outcome} after {} ms. It must answer with a 2xx status within 15 seconds, \
-             and must not redirect.",
-            target.latency_ms
-        );
         Code::WEBHOOK_TEST_FAILED.problem(detail).with(Extension::Target(target))
     })
 }

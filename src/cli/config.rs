@@ -59,19 +59,34 @@ pub fn run(command: Command) -> Result<(), Failure> {
                 Format::Toml => config::as_toml(&resolved),
                 Format::Json => config::as_json(&resolved),
             })?;
-            warn(&resolved.config);
+            for warning in warnings(&resolved.config) {
+                // Standard error can be closed.
+                let _ = writeln!(io::stderr(), "Warning: {warning}");
+            }
             Ok(())
         }
     }
 }
 
-/// Warns about valid settings that switch a part of the API off.
-fn warn(config: &Config) {
-    if !can_be_found(&config.tokens.issuer, config.public_url.as_str()) {
-        let _ = writeln!(io::stderr(), "{NO_OAUTH}");
-    }
+/// Returns the warnings about valid settings that are right only in rare installations.
+pub(super) fn warnings(config: &Config) -> impl Iterator<Item = &'static str> + use<> {
+    let (url, peers) = (config.public_url.as_str(), &config.peers);
+    let listens_everywhere = peers.listen.is_some_and(|address| address.ip().is_unspecified());
+    let all = [
+        (!can_be_found(config.tokens.issuer.as_str(), url), NO_OAUTH),
+        (config.tls.certificate_file.is_some() && url.starts_with("http://"), NOT_HTTPS),
+        (listens_everywhere && peers.advertise.is_none(), NO_ADDRESS),
+        (peers.listen.is_none() && peers.certificate_file.is_some(), NO_PEERS),
+    ];
+    all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning))
 }
 
-const NO_OAUTH: &str = "\
-Warning: the OAuth routes answer 404, because `tokens.issuer` differs from `public_url` and OAuth clients
-would reject the issuer (RFC 8414, section 3.3). Remove `tokens.issuer`, or set it to the public URL.";
+const NO_OAUTH: &str = "the OAuth routes answer 404, because `tokens.issuer` differs from `public_url` and \
+    OAuth clients would reject the issuer (RFC 8414, section 3.3). Remove `tokens.issuer`, or set it to \
+    the public URL.";
+const NOT_HTTPS: &str = "this node takes only https, but `public_url` sends OAuth clients to http, and \
+    the cookies of the dashboard are not marked as secure. Begin `public_url` with https://.";
+const NO_ADDRESS: &str = "`peers.listen` names no specific address, so nodes on other machines cannot \
+    reach this one. Set `peers.advertise`.";
+const NO_PEERS: &str = "`peers.certificate_file` has no effect without `peers.listen`: this node is a \
+    cluster of one.";

@@ -4,8 +4,6 @@
 //! A supervisor decides by the code whether to start a node again (`deploy/authrai.service`). So
 //! [`Exit::Usage`], [`Exit::Data`] and [`Exit::Config`] are only for failures that need a person.
 
-use std::{error::Error, iter::successors};
-
 use authrai_cluster::Fatal;
 
 use crate::actors::{CommandError, KeyStoreError};
@@ -55,21 +53,6 @@ impl Failure {
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
         Self { exit, message: message.into() }
     }
-
-    /// Creates the failure for a request to `url` that got no answer.
-    pub fn no_answer(url: &str, error: &reqwest::Error) -> Self {
-        let causes = successors(error.source(), |cause: &&dyn Error| Error::source(*cause));
-        let why = causes.last().map(|why| format!(": {why}")).unwrap_or_default();
-        let remedy = match why.contains("certificate") {
-            true => {
-                "Use the name that the certificate of the node contains. If a CA of your own has \
-                 signed it, add --ca-file FILE"
-            }
-            false => "Check the URL, and that the node runs",
-        };
-        let message = format!("{url} does not answer{why}. {remedy}");
-        Self::new(Exit::Unavailable, message)
-    }
 }
 
 impl From<ConfigError> for Failure {
@@ -90,10 +73,11 @@ impl From<StartError> for Failure {
             | StartError::KeyFile(_)
             | StartError::Peers { .. }
             | StartError::Tls { .. }
+            | StartError::CaFile(_)
             | StartError::Lease(_) => Exit::Config,
             StartError::KeyStore(KeyStoreError::Io { .. }) => Exit::Io,
             StartError::KeyStore(KeyStoreError::Sealed { .. }) => Exit::Data,
-            StartError::Deliverer(_) | StartError::Actors(_) => Exit::Internal,
+            StartError::Actors(_) => Exit::Internal,
             StartError::Store(store) => match store {
                 Store::Locked { .. } | Store::RebuildsAtNextStart(_) => Exit::TryAgain,
                 Store::Unwritable { .. } => Exit::CannotCreate,

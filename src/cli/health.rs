@@ -4,11 +4,10 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use serde_json::Value;
 
 use super::operator::Target;
-use super::remote::text;
-use super::{Exit, Failure, print};
+use super::remote::{CA_FILE, text};
+use super::{Exit, Failure, http, print};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -34,11 +33,10 @@ pub async fn run(health: Health) -> Result<(), Failure> {
     if !url.contains("://") {
         url.insert_str(0, "http://");
     }
-    let client = reqwest::Client::builder()
-        .timeout(TIMEOUT)
-        .tls_danger_accept_invalid_certs(is_own_node)
-        .build()
-        .map_err(|error| Failure::no_answer(&url, &error))?;
+    let ca_file = std::env::var(CA_FILE).ok().filter(|_| !is_own_node);
+    let client = http::client_with(&url, ca_file.as_deref(), |client| {
+        client.timeout(TIMEOUT).tls_danger_accept_invalid_certs(is_own_node)
+    })?;
     let until = Instant::now() + Duration::from_secs(health.wait);
     loop {
         match check(&client, &url).await {
@@ -51,16 +49,19 @@ pub async fn run(health: Health) -> Result<(), Failure> {
 
 /// Succeeds if the node is ready.
 async fn check(client: &reqwest::Client, url: &str) -> Result<(), Failure> {
-    let answer = client.get(url).send().await.map_err(|error| Failure::no_answer(url, &error))?;
+    let answer = client.get(url).send().await.map_err(|error| http::no_answer(url, &error))?;
     let status = answer.status();
+    let problem = http::json_of(url, answer).await?;
     if status.is_success() {
         return Ok(());
     }
-    let problem: Value = answer.json().await.unwrap_or_default();
     let failed = problem["failed_checks"].as_array().into_iter().flatten();
     let failed =
         failed.map(|check| format!("\n  {}: {}", text(&check["code"]), text(&check["detail"])));
-    let message =
-        format!("{url} answered {status}: the node is not ready.{}", failed.collect::<String>());
+    let mut why = failed.collect::<String>();
+    if why.is_empty() {
+        why = problem["detail"].as_str().map(|detail| format!(" {detail}")).unwrap_or_default();
+    }
+    let message = format!("{url} answered {status}: the node is not ready.{why}");
     Err(Failure::new(Exit::Negative, message))
 }

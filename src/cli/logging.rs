@@ -71,6 +71,9 @@ pub fn start(config: &Config) -> Result<LogGuard, Failure> {
         Some(traces) => subscriber.with(traces).init(),
         None => subscriber.init(),
     }
+    for warning in super::config::warnings(config) {
+        tracing::warn!("{warning}");
+    }
     panic::set_hook(Box::new(|info| {
         let place = info.location().map(ToString::to_string).unwrap_or_default();
         let message = info.payload_as_str().unwrap_or("no message");

@@ -15,6 +15,7 @@ mod dev;
 mod exit;
 mod explain;
 mod health;
+mod http;
 mod invocation;
 mod key;
 mod logging;

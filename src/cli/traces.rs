@@ -20,6 +20,9 @@ use super::{Exit, Failure};
 /// The variables that name a collector.
 const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
 
+/// The variables that name a protocol. The first takes precedence.
+const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
+
 /// The export of traces, if it is configured.
 pub struct Traces(Option<SdkTracerProvider>);
 
@@ -35,6 +38,15 @@ impl Traces {
             || ENDPOINTS.iter().all(|name| value(name).is_empty());
         if is_off {
             return Ok(Self(None));
+        }
+        let protocol = PROTOCOLS.into_iter().find(|name| !value(name).is_empty());
+        if let Some(name) = protocol.filter(|name| value(name) != "http/protobuf") {
+            let message = format!(
+                "cannot export traces: {name} is {:?}, but only http/protobuf is supported. Remove \
+                 the variable, and name the HTTP port of the collector, usually 4318",
+                value(name)
+            );
+            return Err(Failure::new(Exit::Config, message));
         }
         let exporter = SpanExporter::builder().with_http().build().map_err(|error| {
             Failure::new(

@@ -5,6 +5,7 @@
 //! because figment and config stop at the first invalid value, and do not know its line in the
 //! file. Must not know the use of a key.
 
+mod addresses;
 mod error;
 mod key;
 mod layers;
@@ -13,14 +14,14 @@ mod schema;
 mod setting;
 mod show;
 
+pub use addresses::{HostPort, Hosts, Issuer, ProxyUrl, PublicUrl};
 pub use error::{ConfigError, Problem};
 pub use key::{Initial, Key, Origin};
 pub use layers::{Flag, Profile, Resolved, Sources};
 pub use plans::{OfferedPlan, OfferedPlans, PlanName};
 pub use schema::*;
 pub use setting::{
-    DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, PublicUrl, RetrySchedule,
-    RootIssuer, Setting,
+    DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, RetrySchedule, RootIssuer, Setting,
 };
 pub use show::{as_json, as_toml, reference};
 

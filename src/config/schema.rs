@@ -8,11 +8,12 @@ use std::{
 use secrecy::SecretString;
 
 use super::{
+    addresses::{HostPort, Hosts, Issuer, ProxyUrl, PublicUrl},
     key::{Initial, Key, Values, settings},
     plans::{OfferedPlans, PlanName},
     setting::{
-        DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, PublicUrl, RetrySchedule,
-        RootIssuer, Setting,
+        DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, RetrySchedule, RootIssuer,
+        Setting,
     },
 };
 
@@ -26,8 +27,9 @@ settings! {
             /// `tls.certificate_file` or use a reverse proxy on the same machine.
             listen: SocketAddr = "127.0.0.1:8080";
 
-            /// The URL at which clients reach the API, without `/v1`. The OpenAPI document contains
-            /// it, and it is the default of `tokens.issuer`.
+            /// The URL at which clients reach the API: scheme, host and port. AuthRAI needs a host name
+            /// of its own, and cannot run below a path. The OpenAPI document contains the URL, and it is
+            /// the default of `tokens.issuer`. Both have the host in lower case, and no default port.
             public_url: PublicUrl = from "`listen`, with `https://` if there is a certificate";
 
             /// The directory for the replicated log, the snapshots and the audit journal. Only one
@@ -58,7 +60,7 @@ settings! {
             /// The start of the `iss` claim of every token, before `/o/ORGANISATION/ENVIRONMENT`.
             /// OAuth clients need the default. Use the same value on all nodes, and do not change it
             /// once services verify tokens offline.
-            issuer: String = from "`public_url`";
+            issuer: Issuer = from "`public_url`";
 
             /// The number of hours after which the node creates a new signing key. The public key
             /// of the old one stays published until its last token has expired.
@@ -84,7 +86,7 @@ settings! {
 
             /// The address at which the other nodes reach this one, as `host:port`, if it differs
             /// from `peers.listen`.
-            advertise: Option<String> = "";
+            advertise: Option<HostPort> = "";
 
             /// The local address for connections to the other nodes, if the machine has several and
             /// the firewalls allow only one. By default, the system selects it.
@@ -152,6 +154,22 @@ settings! {
             /// would let every owner of an API key send requests into the network of this node, so leave
             /// it off.
             allow_private: bool = "false";
+        }
+
+        /// The requests of this node to webhooks, and for the keys of trusted issuers.
+        section outbound: Outbound {
+            /// The HTTP proxy for requests to webhooks and for the keys of trusted issuers, such as
+            /// `http://user:password@proxy.example.com:3128`. The proxy must allow `CONNECT`. Without this
+            /// key, the node connects directly, whatever `HTTPS_PROXY` says. See docs/production.md.
+            proxy: Option<ProxyUrl> = "";
+
+            /// The hosts to which the node connects without `outbound.proxy`, separated by commas. A name
+            /// includes its subdomains. An address or a network applies to URLs that contain an address.
+            no_proxy: Hosts = "";
+
+            /// The certificates of private CAs, as PEM. The node trusts them for webhooks and for the keys
+            /// of trusted issuers, in addition to the CAs of the machine. It reads the file at its start.
+            ca_file: Option<PathBuf> = "";
         }
 
         /// Metrics.

@@ -86,26 +86,18 @@ impl Setting for RootIssuer {
             return Some(Self::First);
         }
         let id = text.strip_prefix("org_")?;
-        let is_id =
-            id.len() == 26 && id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
+        let is_id = ulid::Ulid::from_string(id).is_ok_and(|it| it.to_string().to_lowercase() == id);
         is_id.then(|| Self::Named(text.to_owned()))
     }
 }
 
-impl Setting for String {
-    const EXPECTED: &'static str = "text of 1 to 200 printable characters";
-
-    fn parse(text: &str) -> Option<Self> {
-        let fits = (1..=200).contains(&text.chars().count()) && !text.chars().any(char::is_control);
-        fits.then(|| text.to_owned())
-    }
-}
-
 impl Setting for PathBuf {
-    const EXPECTED: &'static str = "a path";
+    const EXPECTED: &'static str = "a path that does not begin with `~`";
 
     fn parse(text: &str) -> Option<Self> {
-        (!text.is_empty() && !text.contains('\0')).then(|| PathBuf::from(text))
+        // Only a shell knows the home directory by that name.
+        let is_path = !text.is_empty() && !text.contains('\0') && !text.starts_with('~');
+        is_path.then(|| PathBuf::from(text))
     }
 }
 
@@ -206,33 +198,6 @@ impl Setting for ForwardedHeader {
 
     fn parse(text: &str) -> Option<Self> {
         serde_json::from_value(text.to_ascii_lowercase().into()).ok()
-    }
-}
-
-/// The URL of the API, without a slash at the end.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PublicUrl(String);
-
-impl PublicUrl {
-    /// Returns the URL.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl Setting for PublicUrl {
-    const EXPECTED: &'static str =
-        "an http or https URL without user, query or fragment, such as https://auth.example.com";
-
-    fn parse(text: &str) -> Option<Self> {
-        let url = url::Url::parse(text).ok()?;
-        let plain = matches!(url.scheme(), "http" | "https")
-            && url.has_host()
-            && url.username().is_empty()
-            && url.password().is_none()
-            && url.query().is_none()
-            && url.fragment().is_none();
-        plain.then(|| Self(text.trim_end_matches('/').to_owned()))
     }
 }
 

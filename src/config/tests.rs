@@ -59,12 +59,12 @@ fn a_flag_precedes_the_environment_the_file_and_the_default() {
 fn some_defaults_depend_on_other_keys() {
     let config = resolve("listen = \"0.0.0.0:9000\"\ndata_dir = \"/srv/a\"", &[]).unwrap().config;
     assert_eq!(config.public_url.as_str(), "http://127.0.0.1:9000");
-    assert_eq!(config.tokens.issuer, "http://127.0.0.1:9000");
+    assert_eq!(config.tokens.issuer.as_str(), "http://127.0.0.1:9000");
     assert_eq!(config.secrets.key_file, PathBuf::from("/srv/a/secrets.key"));
 
     let config = resolve("public_url = \"https://a.example/\"", &[]).unwrap().config;
     assert_eq!(config.public_url.as_str(), "https://a.example");
-    assert_eq!(config.tokens.issuer, "https://a.example");
+    assert_eq!(config.tokens.issuer.as_str(), "https://a.example");
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn an_error_has_a_position_and_describes_valid_values() {
             "public_url = \"https://u:p@a.example\"",
             &[],
             "FILE:1: `public_url` is \"https://u:p@a.example\", but it must be an http or https \
-             URL without user, query or fragment, such as https://auth.example.com",
+             URL without a path, user, query or fragment, such as https://auth.example.com",
         ),
     ];
     for (file, env, expected) in cases {

@@ -21,10 +21,16 @@ pub struct HostLookup {
     search: bool,
 }
 
-/// The host has no address, or the lookup failed.
+/// Why a lookup has found no address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the name does not resolve to any address")]
-pub struct NoAddress;
+pub enum NoAddress {
+    /// The host has none.
+    #[error("the name does not resolve to any address")]
+    Unknown,
+    /// No DNS server gave an answer.
+    #[error("the DNS server failed or did not answer")]
+    DnsFailed,
+}
 
 impl HostLookup {
     /// Treats every name as fully qualified. For names from untrusted sources, which must not
@@ -42,26 +48,26 @@ impl HostLookup {
     ///
     /// # Errors
     ///
-    /// If the host has none.
+    /// If the host has none, or the DNS fails.
     pub async fn find(&self, host: &str) -> Result<Vec<IpAddr>, NoAddress> {
         if let Ok(address) = host.parse() {
             return Ok(vec![address]);
         }
         // Relaxed, because the hosts file can contain names that the DNS does not allow.
-        let mut name = Name::from_str_relaxed(host).map_err(|_| NoAddress)?;
+        let mut name = Name::from_str_relaxed(host).map_err(|_| NoAddress::Unknown)?;
         if !self.search {
             name.set_fqdn(true);
         }
         let resolver = system_resolver().map_err(|error| {
             tracing::warn!(%error, "host names cannot be resolved: the resolver failed to start");
-            NoAddress
+            NoAddress::DnsFailed
         })?;
         let found = resolver.lookup_ip(name).await.map_err(|error| {
             tracing::debug!(%error, host, "a host was not found");
-            NoAddress
+            if error.is_no_records_found() { NoAddress::Unknown } else { NoAddress::DnsFailed }
         })?;
         let addresses: Vec<IpAddr> = found.iter().collect();
-        if addresses.is_empty() { Err(NoAddress) } else { Ok(addresses) }
+        if addresses.is_empty() { Err(NoAddress::Unknown) } else { Ok(addresses) }
     }
 }
 
@@ -102,7 +108,11 @@ mod tests {
     async fn an_invalid_name_has_no_address() {
         let long = "a".repeat(64);
         for host in ["", "a..b", &long] {
-            assert_eq!(HostLookup::absolute().find(host).await, Err(NoAddress), "{host:?}");
+            assert_eq!(
+                HostLookup::absolute().find(host).await,
+                Err(NoAddress::Unknown),
+                "{host:?}"
+            );
         }
     }
 }

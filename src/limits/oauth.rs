@@ -74,6 +74,8 @@ pub const CLAIM_MAX_CHARS: usize = 500;
 
 /// Longest time to fetch a document of another server.
 pub const FETCH_TIMEOUT_S: u64 = 5;
+/// Most characters of another server's answer that an error message repeats.
+pub const FETCHED_QUOTE_MAX_CHARS: usize = 300;
 /// Largest document of another server.
 pub const FETCHED_MAX_BYTES: usize = 256 * 1024;
 /// Most keys in a fetched document. Further ones are ignored.

@@ -2,11 +2,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use reqwest::{Client, header};
+use http_body_util::BodyExt;
+use hyper::{HeaderMap, Request, StatusCode, body::Incoming, header};
 use serde_json::Value;
 
-use super::{Guard, check_url, guarded_client};
+use super::{
+    client::{Client, Connections},
+    fault::{self, Fault},
+    guard::{Guard, check_url},
+    network::Network,
+};
 use crate::{json, limits};
+
+const TIMEOUT: Duration = Duration::from_secs(limits::FETCH_TIMEOUT_S);
 
 /// Why a document was not fetched.
 #[derive(Debug, thiserror::Error)]
@@ -14,15 +22,56 @@ pub enum FetchError {
     /// The URL leads to a private address, or is not https.
     #[error("the URL {0}")]
     Url(String),
-    /// There was no complete answer within [`limits::FETCH_TIMEOUT_S`].
-    #[error("there was no answer in time: {0}")]
-    Unreachable(#[from] reqwest::Error),
+    /// There was no complete answer.
+    #[error("{}", fault::explain(*.0))]
+    Request(Fault),
+    /// The server redirects.
+    #[error("the server answered {status}, a redirect to {to:?}, which is not followed")]
+    Redirect {
+        /// The status, 3xx.
+        status: u16,
+        /// The location, without its query.
+        to: String,
+    },
     /// The server answered with this status.
     #[error("the server answered with the status {0}")]
-    Status(u16),
-    /// The document is too long, or not JSON.
-    #[error("the answer is not a JSON document of at most {} bytes", limits::FETCHED_MAX_BYTES)]
-    Document,
+    Status(StatusCode),
+    /// The body has this `Content-Encoding`.
+    #[error("the answer has the Content-Encoding {0:?}, although none was requested")]
+    Encoded(String),
+    /// The document is too long.
+    #[error("the answer is larger than {} bytes", limits::FETCHED_MAX_BYTES)]
+    TooLarge,
+    /// The document is not JSON, for this reason.
+    #[error("the answer is not valid JSON: {0}")]
+    NotJson(String),
+}
+
+impl FetchError {
+    /// Returns the error for a response with an unwanted status.
+    pub fn of_status(status: StatusCode, headers: &HeaderMap) -> Self {
+        match shown(headers, &header::LOCATION).filter(|_| status.is_redirection()) {
+            // A query can contain a secret.
+            Some(to) => {
+                let to = to.split(['?', '#']).next().unwrap_or_default().to_owned();
+                Self::Redirect { status: status.as_u16(), to }
+            }
+            None => Self::Status(status),
+        }
+    }
+
+    /// Returns the error for a response whose body is not JSON, for the reason `why`.
+    pub fn of_body(headers: &HeaderMap, why: String) -> Self {
+        let encoding = shown(headers, &header::CONTENT_ENCODING);
+        let encoding = encoding.filter(|name| !name.eq_ignore_ascii_case("identity"));
+        encoding.map_or(Self::NotJson(why), Self::Encoded)
+    }
+}
+
+/// Returns the beginning of a header, for a message.
+fn shown(headers: &HeaderMap, name: &header::HeaderName) -> Option<String> {
+    let value = String::from_utf8_lossy(headers.get(name)?.as_bytes());
+    Some(value.chars().take(limits::FETCHED_QUOTE_MAX_CHARS).collect())
 }
 
 /// A document.
@@ -43,16 +92,10 @@ pub struct Fetcher {
 
 impl Fetcher {
     /// Creates a fetcher that only connects to addresses that `guard` allows.
-    ///
-    /// # Errors
-    ///
-    /// If TLS cannot be set up.
-    pub fn new(guard: Guard) -> Result<Self, reqwest::Error> {
+    pub fn new(guard: Guard, network: &Network) -> Self {
         let allow_private = guard.allows_private();
-        let timeout = Duration::from_secs(limits::FETCH_TIMEOUT_S);
-        let client =
-            guarded_client(&Arc::new(guard), timeout, |client| client.pool_max_idle_per_host(0))?;
-        Ok(Self { client, allow_private })
+        let client = Client::new(&Arc::new(guard), network, TIMEOUT, Connections::Closed);
+        Self { client, allow_private }
     }
 
     /// Returns whether private addresses and http URLs are allowed.
@@ -68,24 +111,33 @@ impl Fetcher {
     pub async fn get(&self, url: &str) -> Result<Fetched, FetchError> {
         // An IP address in the URL is never resolved, so the guard does not see it.
         let url = check_url(url, self.allow_private).map_err(FetchError::Url)?;
-        let request = self.client.get(url).header(header::ACCEPT, "application/json");
-        let mut response = request.send().await?;
-        if response.status() != 200 {
-            return Err(FetchError::Status(response.status().as_u16()));
+        let deadline = tokio::time::Instant::now() + TIMEOUT;
+        let request = Request::builder().header(header::ACCEPT, "application/json");
+        let response = self.client.send(&url, request, Vec::new()).await;
+        let (head, body) = response.map_err(FetchError::Request)?.into_parts();
+        if head.status != StatusCode::OK {
+            return Err(FetchError::of_status(head.status, &head.headers));
         }
-        let cache_control = response.headers().get(header::CACHE_CONTROL);
+        let cache_control = head.headers.get(header::CACHE_CONTROL);
         let max_age_s = cache_control.and_then(|value| max_age_s(value.to_str().ok()?));
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await? {
-            body.extend_from_slice(&chunk);
-            if body.len() > limits::FETCHED_MAX_BYTES {
-                return Err(FetchError::Document);
-            }
-        }
-        let document =
-            json::parse(&body, limits::FETCHED_JSON).map_err(|_| FetchError::Document)?;
+        let body = tokio::time::timeout_at(deadline, read(body)).await;
+        let body = body.map_err(|_| FetchError::Request(Fault::Timeout))??;
+        let document = json::parse(&body, limits::FETCHED_JSON)
+            .map_err(|error| FetchError::of_body(&head.headers, error.to_string()))?;
         Ok(Fetched { document, max_age_s })
     }
+}
+
+async fn read(mut body: Incoming) -> Result<Vec<u8>, FetchError> {
+    let mut whole = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| FetchError::Request(fault::of(&error)))?;
+        whole.extend_from_slice(&frame.into_data().unwrap_or_default());
+        if whole.len() > limits::FETCHED_MAX_BYTES {
+            return Err(FetchError::TooLarge);
+        }
+    }
+    Ok(whole)
 }
 
 /// Returns the seconds for which a `Cache-Control` header allows to use a document without another fetch.

@@ -16,7 +16,10 @@ use ipnet::IpNet;
 use reqwest::dns::{Name, Resolve, Resolving};
 use url::{Host, Url};
 
-use crate::{dns::HostLookup, limits};
+use crate::{
+    dns::{HostLookup, NoAddress},
+    limits,
+};
 
 const fn v4(a: u8, b: u8, c: u8, prefix: u8) -> IpNet {
     IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(a, b, c, 0)), prefix)
@@ -76,9 +79,6 @@ pub struct Forbidden {
     address: IpAddr,
     what: &'static str,
 }
-
-/// The name has no address.
-pub use crate::dns::NoAddress as Unresolved;
 
 fn check_address(address: IpAddr) -> Result<(), Forbidden> {
     refusal_reason(address).map_or(Ok(()), |what| Err(Forbidden { address, what }))
@@ -169,7 +169,7 @@ impl Resolve for Guard {
         Box::pin(async move {
             let addresses: Vec<SocketAddr> = found.await?.collect();
             if addresses.is_empty() {
-                return Err(Unresolved.into());
+                return Err(NoAddress::Unknown.into());
             }
             if !allow_private {
                 for address in &addresses {

@@ -1,12 +1,17 @@
 //! Requests to URLs that tenants choose: webhooks, and the keys of trusted issuers.
 //!
-//! All of them use the same address guard and have limits on time and size. Must not know the purpose of
-//! a request.
+//! All of them use the same address guard, the same proxy and the same CAs, and have limits on time and
+//! size. The command line shares the diagnosis of a failure. Must not know the purpose of a request.
 
 mod client;
+mod connector;
+pub mod fault;
 mod fetch;
 pub mod guard;
+mod network;
 
-pub use client::guarded_client;
+pub use client::{Client, Connections};
+pub use fault::Fault;
 pub use fetch::{FetchError, Fetched, Fetcher};
-pub use guard::{Forbidden, Guard, Unresolved, check_url};
+pub use guard::{Forbidden, Guard, check_url};
+pub use network::{BadCaFile, Network};

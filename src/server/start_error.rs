@@ -4,7 +4,9 @@ use std::{io, net::SocketAddr, path::PathBuf};
 
 use authrai_cluster::lease::InvalidParams;
 
-use crate::{actors::KeyStoreError, handover::HandoverError, secrets::KeyFileError};
+use crate::{
+    actors::KeyStoreError, handover::HandoverError, outbound::BadCaFile, secrets::KeyFileError,
+};
 
 /// Why a node cannot start. Each message contains the cause and a remedy.
 #[derive(Debug, thiserror::Error)]
@@ -77,9 +79,9 @@ pub enum StartError {
     /// The signing keys cannot be used.
     #[error(transparent)]
     KeyStore(#[from] KeyStoreError),
-    /// The HTTP client for webhooks cannot be created.
-    #[error("cannot create the HTTP client for webhooks: {0}")]
-    Deliverer(#[from] reqwest::Error),
+    /// The CAs for outbound requests cannot be used.
+    #[error(transparent)]
+    CaFile(#[from] BadCaFile),
     /// An actor cannot be started.
     #[error("cannot start the actors of the node: {0}")]
     Actors(String),

@@ -1,16 +1,17 @@
 //! Delivers a webhook: one signed POST with a time limit and a limit on the response.
 //!
-//! A connection is kept open briefly for the next delivery. Since tenants can create many targets, the
+//! The status alone decides: a receiver that has answered 2xx has the message, whatever becomes of the
+//! body. A connection is kept open briefly for the next delivery. Since tenants can create many targets, the
 //! number of open connections is limited. This module does not know retries.
 
 use std::{
     collections::HashMap,
-    error::Error,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use reqwest::{Client, header};
+use http_body_util::BodyExt;
+use hyper::{Method, Request, body::Incoming, header};
 use tokio::time::Instant;
 
 use super::{SigningSecret, sign::signature};
@@ -18,7 +19,7 @@ use crate::{
     descriptors,
     domain::DeliveryFault,
     limits,
-    outbound::{Forbidden, Guard, Unresolved, check_url, guarded_client},
+    outbound::{Client, Connections, Guard, Network, check_url},
 };
 
 const IDLE_FOR: Duration = Duration::from_secs(limits::WEBHOOK_IDLE_S);
@@ -60,6 +61,7 @@ pub struct Deliverer {
     unpooled: Client,
     kept: Arc<KeptConnections>,
     allow_private: bool,
+    timeout: Duration,
 }
 
 /// The targets to which connections can stay open.
@@ -122,24 +124,22 @@ impl Drop for KeepPermit<'_> {
 
 impl Deliverer {
     /// Creates a client that only connects to addresses that `guard` allows.
-    ///
-    /// # Errors
-    ///
-    /// If TLS cannot be set up.
-    pub fn new(guard: Guard) -> Result<Self, reqwest::Error> {
-        Self::with_timeout(guard, Duration::from_secs(limits::WEBHOOK_TIMEOUT_S))
+    pub fn new(guard: Guard, network: &Network) -> Self {
+        Self::with_timeout(guard, network, Duration::from_secs(limits::WEBHOOK_TIMEOUT_S))
     }
 
-    fn with_timeout(guard: Guard, timeout: Duration) -> Result<Self, reqwest::Error> {
+    fn with_timeout(guard: Guard, network: &Network, timeout: Duration) -> Self {
         let allow_private = guard.allows_private();
         let guard = Arc::new(guard);
-        let client = |idle_max| {
-            guarded_client(&guard, timeout, |client| {
-                client.pool_max_idle_per_host(idle_max).pool_idle_timeout(IDLE_FOR)
-            })
-        };
+        let client = |connections| Client::new(&guard, network, timeout, connections);
         let kept = KeptConnections::new(descriptors::at_most(limits::WEBHOOK_IDLE_CONNECTIONS_MAX));
-        Ok(Self { pooled: client(1)?, unpooled: client(0)?, kept: Arc::new(kept), allow_private })
+        Self {
+            pooled: client(Connections::KeptFor(IDLE_FOR)),
+            unpooled: client(Connections::Closed),
+            kept: Arc::new(kept),
+            allow_private,
+            timeout,
+        }
     }
 
     /// Whether private addresses and http URLs are allowed.
@@ -167,29 +167,37 @@ impl Deliverer {
             check_url(parcel.url, self.allow_private).map_err(|_| DeliveryFault::Forbidden)?;
         let keep = self.kept.keep(url.origin().ascii_serialization());
         let client = if keep.is_some() { &self.pooled } else { &self.unpooled };
-        let sent = client
-            .post(url)
+        let deadline = Instant::now() + self.timeout;
+        let head = Request::builder()
+            .method(Method::POST)
+            .header(header::ACCEPT, "*/*")
             .header(header::CONTENT_TYPE, "application/json")
             .header("webhook-id", parcel.id)
             .header("webhook-timestamp", parcel.timestamp_s)
             .header(
                 "webhook-signature",
                 signature(parcel.secrets, parcel.id, parcel.timestamp_s, &parcel.body),
-            )
-            .body(parcel.body)
-            .send();
-        let mut response = sent.await.map_err(|error| fault_of(&error))?;
+            );
+        let response = client.send(&url, head, parcel.body).await?;
         let status = response.status().as_u16();
-        let mut body = Vec::new();
-        while body.len() < limits::WEBHOOK_BODY_KEPT_BYTES {
-            match response.chunk().await {
-                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
-                Ok(None) => break,
-                Err(error) => return Err(fault_of(&error)),
-            }
-        }
-        Ok((status, excerpt(&body)))
+        let soon = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
+        Ok((status, excerpt(&beginning(response.into_body(), deadline.min(soon)).await)))
     }
+}
+
+/// Reads a body until it ends, breaks or is long enough, or until `deadline`.
+async fn beginning(mut body: Incoming, deadline: Instant) -> Vec<u8> {
+    let mut read = Vec::new();
+    let reading = async {
+        while read.len() < limits::WEBHOOK_BODY_KEPT_BYTES
+            && let Some(Ok(frame)) = body.frame().await
+        {
+            read.extend_from_slice(&frame.into_data().unwrap_or_default());
+        }
+    };
+    // What has arrived by then is enough.
+    let _ = tokio::time::timeout_at(deadline, reading).await;
+    read
 }
 
 /// Returns the beginning of a body as text, with at most [`limits::WEBHOOK_BODY_KEPT_BYTES`] bytes.
@@ -198,20 +206,6 @@ fn excerpt(body: &[u8]) -> String {
     let mut text = String::from_utf8_lossy(kept).into_owned();
     text.truncate(text.floor_char_boundary(limits::WEBHOOK_BODY_KEPT_BYTES));
     text
-}
-
-fn fault_of(error: &reqwest::Error) -> DeliveryFault {
-    let mut cause: Option<&(dyn Error + 'static)> = Some(error);
-    while let Some(inner) = cause {
-        if inner.is::<Forbidden>() {
-            return DeliveryFault::Forbidden;
-        }
-        if inner.is::<Unresolved>() {
-            return DeliveryFault::Unresolved;
-        }
-        cause = inner.source();
-    }
-    if error.is_timeout() { DeliveryFault::Timeout } else { DeliveryFault::Unreachable }
 }
 
 #[cfg(test)]

@@ -42,7 +42,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("policy", &["domain", "token"]),
     ("signature", &[]),
     ("oauth", &["domain", "policy", "token"]),
-    ("outbound", &["dns"]),
+    ("outbound", &["config", "dns", "domain"]),
     ("audit/chain", &["domain", "token"]),
     ("audit", &["domain", "token", "codec", "fair", "cluster"]),
     ("machine", &["cluster", "domain", "audit", "verify", "codec"]),
@@ -132,8 +132,8 @@ const MODULES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "actors", "api", "audit", "clock", "cluster", "config", "domain", "oauth", "secrets",
-            "server", "setup", "token", "webhooks",
+            "actors", "api", "audit", "clock", "cluster", "config", "domain", "oauth", "outbound",
+            "secrets", "server", "setup", "token", "webhooks",
         ],
     ),
     ("main", &["cli"]),

@@ -219,7 +219,7 @@ async fn a_target_receives_all_events_after_an_outage() {
     let made = agents(&node.api, 150).await;
     until_true("failed deliveries", async || {
         let log = deliveries(&node.api, &webhook).await;
-        log.len() == 100 && log.iter().all(|delivery| delivery["error"] == "unreachable")
+        log.len() == 100 && log.iter().all(|delivery| delivery["error"] == "connection_refused")
     })
     .await;
     let receiver = Receiver::start_at(address).await;
@@ -369,7 +369,7 @@ async fn a_webhook_test_returns_the_response_of_the_target() {
     let (dead, _) = register(&node.api, &dead, &["*"]).await;
     let unreachable = node.api.send(Method::POST, &format!("/v1/webhooks/{dead}/test"), None).await;
     let unreachable = unreachable.expect_problem(502, "webhook_test_failed");
-    assert_eq!(unreachable["target"]["error"], "unreachable");
+    assert_eq!(unreachable["target"]["error"], "connection_refused");
     let log = deliveries(&node.api, &webhook).await;
     assert!(log.is_empty(), "a test must not appear as a delivery: {log:?}");
     node.stop().await;

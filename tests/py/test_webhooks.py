@@ -110,7 +110,7 @@ def test_messages_are_sent_only_to_trusted_certificates(tmp_path):
                 headers, body = server.arrived.get(timeout=TIMEOUT_S)
                 standardwebhooks.Webhook(hook["secret"]).verify(body, headers)
             else:
-                assert answer.json()["target"]["error"] == "unreachable", answer.text
+                assert answer.json()["target"]["error"] == "certificate_of_unknown_ca", answer.text
                 assert server.arrived.empty()
 
 

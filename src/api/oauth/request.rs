@@ -11,7 +11,7 @@ use crate::{
         problem::{Code, Problem},
         purpose::Purpose,
     },
-    limits,
+    json, limits,
     oauth::Form,
 };
 
@@ -106,6 +106,11 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
             limits::FORM_MAX_BYTES
         )));
     }
+    if let Some(why) = why_not_form(body) {
+        return Err(invalid_request(format!(
+            "The body is not a form: {why}. Send application/x-www-form-urlencoded, in UTF-8."
+        )));
+    }
     let most = limits::PARAMETERS_MAX;
     if body.split(|byte| *byte == b'&').nth(most).is_some() {
         return Err(invalid_request(format!("The form has more than {most} parameters.")));
@@ -119,4 +124,14 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
         }
         _ => invalid_request("A parameter occurs more than once."),
     })
+}
+
+/// Recognises a body in another format, which would seem to be a form without the wanted parameters.
+fn why_not_form(body: &[u8]) -> Option<&'static str> {
+    match body.trim_ascii_start() {
+        [] => None,
+        [b'{', ..] => Some("it is JSON"),
+        [b'-', b'-', ..] => Some("it is multipart/form-data"),
+        _ => json::other_format(body),
+    }
 }

@@ -45,6 +45,8 @@ pub async fn try_token(
             let key_id = jws.key_id.as_deref();
             let keys = app.trusted_keys.of(issuer, key_id).await.map_err(|it| no_keys(&it))?;
             problems.extend(keys.explain(key_id));
+            let failure = app.trusted_keys.last_failure(issuer);
+            problems.extend(failure.map(|why| format!("newer keys can be missing: {why}")));
         }
         Ok(Err(KeysError::Fetch(why))) => problems.push(format!("its keys are missing: {why}")),
         Ok(Err(full @ KeysError::Full(_))) => return Err(no_keys(&full)),

@@ -174,7 +174,7 @@ codes! {
         "Use another node, or try again as soon as `Retry-After` says. Until then, treat the \
          token as not valid. `reason` names the cause.";
     503 ISSUER_UNREACHABLE = "issuer_unreachable", "The keys of a trusted issuer are missing",
-        "Try again shortly. `detail` says why this node cannot fetch them.";
+        "Try again shortly. `authrai issuer check` says why this node cannot fetch them.";
     503 INDEX_NOT_REACHED = "index_not_reached", "This node has not caught up in time",
         "Try again, or send the request to the node that answered the write.";
     503 OVERLOADED = "overloaded", "This node is overloaded",

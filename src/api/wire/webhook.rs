@@ -15,6 +15,7 @@ use crate::{
     },
     domain::{self, DeliveryFault, EVERY_EVENT, event_names},
     limits,
+    outbound::fault,
     requests::WebhookWithSecret,
     webhooks::Answer,
 };
@@ -201,6 +202,9 @@ pub struct Delivery {
     /// The reason why the latest attempt failed, or null if it succeeded.
     #[schema(required)]
     pub error: Option<schema::DeliveryFault>,
+    /// The same reason as text, with a remedy, or null if the attempt succeeded.
+    #[schema(required)]
+    pub error_detail: Option<String>,
 }
 
 impl From<&domain::Delivery> for Delivery {
@@ -217,6 +221,7 @@ impl From<&domain::Delivery> for Delivery {
             latency_ms: delivery.latency_ms,
             response_body: delivery.response_body.clone(),
             error: delivery.fault.map(|fault| schema::DeliveryFault(fault.as_str())),
+            error_detail: delivery.fault.map(fault::explain),
         }
     }
 }

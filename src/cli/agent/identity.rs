@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    cli::{Exit, Failure, output::unreadable},
+    cli::{Exit, Failure, http, output::unreadable},
     clock,
     oauth::{CLIENT_ASSERTION, thumbprint},
     secrets::{self, KeyKind},
@@ -107,7 +107,7 @@ impl Identity {
     /// If the token of the platform cannot be read.
     pub async fn prove(
         &self,
-        http: &reqwest::Client,
+        ca_file: Option<&str>,
         issuer: &str,
     ) -> Result<Vec<(&'static str, String)>, Failure> {
         let (id, assertion) = match self {
@@ -117,12 +117,16 @@ impl Identity {
                 (id.as_ref(), text.trim().to_owned())
             }
             Self::GitHub(id, url, token) => {
-                let request = http.get(url).query(&[("audience", issuer)]).bearer_auth(token);
+                let github = http::client(url, ca_file)?;
+                let request = github.get(url).query(&[("audience", issuer)]).bearer_auth(token);
                 let answer = request.send().await;
-                let answer = answer.map_err(|error| Failure::no_answer(url, &error))?;
-                let body: Value = answer.json().await.unwrap_or_default();
+                let answer = answer.map_err(|error| http::no_answer(url, &error))?;
+                let status = answer.status();
+                let body = http::json_of(url, answer).await?;
                 let token = body["value"].as_str().ok_or_else(|| {
-                    Failure::new(Exit::Unavailable, "GitHub has returned no token for this job")
+                    let message =
+                        format!("GitHub has answered {status}, without a token for this job");
+                    Failure::new(Exit::Unavailable, message)
                 })?;
                 (id.as_ref(), token.to_owned())
             }

@@ -12,7 +12,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::{Value, json};
 
 use self::{cache::Cache, identity::Identity};
-use super::{Exit, Failure, output::print, remote::http_client};
+use super::{Exit, Failure, http, output::print};
 
 const ENVIRONMENT: &str = "\
 The agent proves its identity with one of these:
@@ -161,6 +161,7 @@ fn show(answer: &Value, flags: &ArgMatches) -> Result<(), Failure> {
 /// Requests tokens as one agent.
 struct Asker {
     http: reqwest::Client,
+    ca_file: Option<String>,
     issuer: String,
     identity: Identity,
     waits: bool,
@@ -174,9 +175,15 @@ impl Asker {
             Failure::new(Exit::Usage, message)
         })?;
         let issuer = issuer.trim_end_matches('/').to_owned();
-        let ca_file = flags.get_one::<String>("ca-file").map(String::as_str);
-        let http = http_client(&issuer, ca_file)?;
-        Ok(Self { http, identity: Identity::find()?, issuer, waits: !flags.get_flag("no-wait") })
+        let ca_file = flags.get_one::<String>("ca-file").cloned();
+        let http = http::client(&issuer, ca_file.as_deref())?;
+        Ok(Self {
+            http,
+            ca_file,
+            identity: Identity::find()?,
+            issuer,
+            waits: !flags.get_flag("no-wait"),
+        })
     }
 
     /// Returns whether the cluster says that a kept token is no longer valid.
@@ -194,16 +201,16 @@ impl Asker {
         let mut is_announced = false;
         loop {
             // An assertion works once.
-            let proof = self.identity.prove(&self.http, &self.issuer).await?;
+            let proof = self.identity.prove(self.ca_file.as_deref(), &self.issuer).await?;
             let form: Form = form.iter().cloned().chain(proof).collect();
             let body =
                 url::form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
             let request = self.http.post(&url).body(body);
             let request = request.header("content-type", "application/x-www-form-urlencoded");
             let sent = request.send().await;
-            let answer = sent.map_err(|error| Failure::no_answer(&url, &error))?;
+            let answer = sent.map_err(|error| http::no_answer(&url, &error))?;
             let status = answer.status();
-            let body: Value = answer.json().await.unwrap_or_default();
+            let body = http::json_of(&url, answer).await?;
             if status.is_success() && has_token(&body) {
                 return Ok(body);
             }

@@ -15,6 +15,7 @@ use crate::cli::remote::{Client, Request};
 use crate::cli::serve::SkipEntries;
 use crate::cli::stopped::{Stopped, folder_of};
 use crate::cli::{Exit, Failure, print, progress};
+use crate::outbound::fault;
 use crate::rfc3339;
 
 /// `authrai backup create`
@@ -104,8 +105,7 @@ async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failu
     let bar = progress::of_bytes(answer.content_length());
     loop {
         let piece = answer.chunk().await.map_err(|error| {
-            let why = std::error::Error::source(&error)
-                .map_or_else(|| error.to_string(), ToString::to_string);
+            let why = fault::cause(fault::of(&error));
             Failure::new(
                 Exit::Unavailable,
                 format!("the backup was interrupted: {why}. Nothing was written; try again"),

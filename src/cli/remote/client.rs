@@ -3,17 +3,15 @@
 use std::time::Duration;
 
 use clap::{ArgMatches, parser::ValueSource};
-use reqwest::{Certificate, Response, redirect::Policy};
+use reqwest::Response;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
 use super::{contexts::Contexts, render, request::Request};
-use crate::cli::{Exit, Failure};
+use crate::cli::{Exit, Failure, http};
 
 /// Longer than a node takes for any change.
 const TIMEOUT: Duration = Duration::from_secs(40);
-/// The longest pause in an answer, while the node waits for its disk or for the leader.
-const PAUSE_MAX: Duration = Duration::from_secs(90);
 /// The variable with the file of additional certificates.
 pub const CA_FILE: &str = "AUTHRAI_CA_FILE";
 /// The node of `authrai dev`.
@@ -68,7 +66,12 @@ impl Client {
     /// If the URL has no scheme, or the CA file cannot be read.
     pub fn with(url: &str, key: SecretString, ca_file: Option<&str>) -> Result<Self, Failure> {
         let url = url.trim_end_matches('/').to_owned();
-        Ok(Self { http: http_client(&url, ca_file)?, url, key })
+        if url.contains(['?', '#', '@']) || url.ends_with("/v1") {
+            let message =
+                "the URL of a node has no user, query or fragment, and does not end in /v1";
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        Ok(Self { http: http::client(&url, ca_file)?, url, key })
     }
 
     /// Sends a request, and returns a successful response with its unread body.
@@ -82,12 +85,12 @@ impl Client {
         if let Some(body) = &request.body {
             sent = sent.json(body);
         }
-        let answer = sent.send().await.map_err(|error| Failure::no_answer(&url, &error))?;
+        let answer = sent.send().await.map_err(|error| http::no_answer(&url, &error))?;
         let status = answer.status();
         if status.is_success() {
             return Ok(answer);
         }
-        let problem: Value = answer.json().await.unwrap_or_default();
+        let problem = http::json_of(&url, answer).await?;
         let exit = if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
         Err(Failure::new(exit, refusal(&problem, status.as_u16())))
     }
@@ -99,36 +102,13 @@ impl Client {
     pub async fn send(&self, request: &Request) -> Result<Value, Failure> {
         let work = async {
             let answer = self.open(request).await?;
-            answer.json().await.map_err(|error| Failure::no_answer(&self.url, &error))
+            http::json_of(&self.url, answer).await
         };
         tokio::time::timeout(TIMEOUT, work).await.unwrap_or_else(|_| {
             let message = format!("{} did not answer within {TIMEOUT:?}", self.url);
             Err(Failure::new(Exit::Unavailable, message))
         })
     }
-}
-
-/// Returns an HTTP client for `url` that also trusts the certificates in `ca_file`.
-///
-/// # Errors
-/// If the URL has no scheme, or the CA file cannot be read.
-pub fn http_client(url: &str, ca_file: Option<&str>) -> Result<reqwest::Client, Failure> {
-    if !url.starts_with("http://") && !url.starts_with("https://") {
-        // To add http:// could send the key over a network in plain text.
-        let message = format!("the URL {url} must begin with http:// or https://");
-        return Err(Failure::new(Exit::Usage, message));
-    }
-    // Following a redirect could send a secret to another server.
-    let mut http = reqwest::Client::builder().read_timeout(PAUSE_MAX).redirect(Policy::none());
-    if let Some(path) = ca_file {
-        let pem = std::fs::read(path);
-        let pem = pem.map_err(|error| crate::cli::output::unreadable(&path, &error))?;
-        let certificates = Certificate::from_pem_bundle(&pem).map_err(|error| {
-            Failure::new(Exit::Data, format!("{path} contains no certificate: {error}"))
-        })?;
-        http = http.tls_certs_merge(certificates);
-    }
-    http.build().map_err(|error| Failure::no_answer(url, &error))
 }
 
 /// Returns the sentence for a refusal, with the fields that cause it.

@@ -15,7 +15,7 @@ use super::{
     request::Request,
 };
 use crate::{
-    cli::{Exit, Failure, output, print, progress, stopped_export},
+    cli::{Exit, Failure, http, output, print, progress, stopped_export},
     clock,
     domain::{Environment, Tenant},
     webhooks::{Message, SigningSecret, signature},
@@ -57,7 +57,7 @@ async fn events(
     let answer = client.open(&Request::get(&format!("/v1/audit/stream{query}"))).await?;
     let (mut stream, mut unread) = (answer.bytes_stream(), Vec::new());
     while let Some(piece) = stream.next().await {
-        unread.extend_from_slice(&piece.map_err(|error| Failure::no_answer(&client.url, &error))?);
+        unread.extend_from_slice(&piece.map_err(|error| http::no_answer(&client.url, &error))?);
         while let Some(end) = unread.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = unread.drain(..=end).collect();
             let data = line.strip_prefix(b"data:").map(<[u8]>::trim_ascii);
@@ -102,7 +102,7 @@ pub async fn export(flags: &ArgMatches) -> Result<(), Failure> {
     let bar = progress::of_bytes(answer.content_length());
     let mut stream = answer.bytes_stream();
     while let Some(piece) = stream.next().await {
-        let piece = piece.map_err(|error| Failure::no_answer(&client.url, &error))?;
+        let piece = piece.map_err(|error| http::no_answer(&client.url, &error))?;
         file.write_all(&piece).map_err(failed)?;
         bar.inc(piece.len() as u64);
     }
@@ -222,14 +222,14 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
     let tenant = Tenant { org, environment };
     let secret = SigningSecret::mint();
     print(&format!("Signing secret: {}\nForwarding events to {to}\n", &*secret.text()))?;
-    let http = reqwest::Client::new();
+    let receiver = http::client(&to, flags.get_one::<String>("ca-file").map(String::as_str))?;
     events(&client, "", async |event| {
         let message = Message::of(tenant, &event.to_string())
             .map_err(|error| Failure::new(Exit::Data, error.to_string()))?;
         let now_s = clock::now_ms() / 1_000;
         let id = message.event.to_string();
         let signature = signature(std::slice::from_ref(&secret), &id, now_s, &message.body);
-        let request = http
+        let request = receiver
             .post(&to)
             .header("content-type", "application/json")
             .header("webhook-id", id)
@@ -238,7 +238,7 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
             .body(message.body);
         let answer = match request.send().await {
             Ok(answer) => answer.status().to_string(),
-            Err(error) => Failure::no_answer(&to, &error).message,
+            Err(error) => http::no_answer(&to, &error).message,
         };
         print(&format!("{}: {answer}\n", text(&event["event"])))
     })

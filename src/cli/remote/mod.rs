@@ -22,7 +22,7 @@ use clap::{ArgMatches, Command};
 use futures_util::{FutureExt, future::LocalBoxFuture};
 
 pub use self::{
-    client::{CA_FILE, Client, http_client},
+    client::{CA_FILE, Client},
     contexts::Contexts,
     render::text,
     request::Request,

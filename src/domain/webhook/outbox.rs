@@ -33,12 +33,48 @@ stored_tags! {
         1 => Status = "bad_status",
         /// The endpoint did not respond in time.
         2 => Timeout = "timed_out",
-        /// No connection was possible, or it broke.
+        /// The network has no route to the host, or allows no connection.
         3 => Unreachable = "unreachable",
         /// Webhooks cannot use the endpoint's address.
         4 => Forbidden = "forbidden_address",
         /// The host name does not resolve.
         5 => Unresolved = "name_not_resolved",
+        /// The DNS server failed or did not answer.
+        6 => DnsFailed = "dns_failed",
+        /// Nothing listens on the port.
+        7 => Refused = "connection_refused",
+        /// No connection was established in time.
+        8 => ConnectTimeout = "connection_timed_out",
+        /// The connection ended before the response.
+        9 => Closed = "connection_closed",
+        /// The response is not HTTP.
+        10 => NotHttp = "not_http",
+        /// The port of an https URL does not speak TLS.
+        11 => NotTls = "not_tls",
+        /// The handshake failed for another reason than a certificate.
+        12 => TlsFailed = "tls_failed",
+        /// No trusted CA has signed the certificate.
+        13 => UnknownCa = "certificate_of_unknown_ca",
+        /// The certificate is for other hosts.
+        14 => WrongName = "certificate_for_other_name",
+        /// The validity of the certificate has ended.
+        15 => CertificateExpired = "certificate_expired",
+        /// The validity of the certificate has not begun.
+        16 => CertificateNotYetValid = "certificate_not_yet_valid",
+        /// The server presents the certificate of a CA as its own.
+        17 => CertificateOfCa = "certificate_is_ca",
+        /// The certificate has another defect.
+        18 => BadCertificate = "certificate_invalid",
+        /// The server demands a certificate of the client.
+        19 => ClientCertificate = "client_certificate_required",
+        /// There is no connection to the proxy.
+        20 => ProxyUnreachable = "proxy_unreachable",
+        /// The proxy answered 407.
+        21 => ProxyLogin = "proxy_authentication_failed",
+        /// The proxy did not open the tunnel.
+        22 => ProxyRefused = "proxy_refused",
+        /// HTTP cannot carry the URL.
+        23 => InvalidUrl = "invalid_url",
     }
 }
 

@@ -192,5 +192,5 @@ async fn a_name_is_checked_again_for_each_connection() {
 #[tokio::test]
 async fn a_name_without_an_address_is_an_error() {
     let guard = ScriptedResolver::guarded(&[&[]], false);
-    assert!(resolves(&guard).await.expect_err("nothing").is::<Unresolved>());
+    assert!(resolves(&guard).await.expect_err("nothing").is::<NoAddress>());
 }

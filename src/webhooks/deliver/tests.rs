@@ -52,8 +52,7 @@ async fn post(deliverer: &Deliverer, url: &str) -> Answer {
 }
 
 fn deliverer(guard: Guard) -> Deliverer {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    Deliverer::new(guard).expect("a client")
+    Deliverer::new(guard, &Network::default())
 }
 
 #[tokio::test]
@@ -134,20 +133,22 @@ async fn the_result_says_why_a_target_cannot_be_reached() {
     let closed = listener.local_addr().expect("an address");
     drop(listener);
     let result = post(&deliverer, &format!("http://{closed}/")).await;
-    assert_eq!((result.status, result.fault), (None, Some(DeliveryFault::Unreachable)));
+    assert_eq!((result.status, result.fault), (None, Some(DeliveryFault::Refused)));
     let result = post(&deliverer, "http://no-such-name.invalid/").await;
     assert_eq!(result.fault, Some(DeliveryFault::Unresolved));
     let (garbled, _) = target("nonsense\r\n\r\n".to_owned()).await;
     let result = post(&deliverer, &format!("http://{garbled}/")).await;
-    assert_eq!(result.fault, Some(DeliveryFault::Unreachable));
+    assert_eq!(result.fault, Some(DeliveryFault::NotHttp));
 }
 
 #[tokio::test]
-async fn a_slow_response_times_out_even_if_its_body_has_begun() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let timeout = Duration::from_millis(150);
-    let impatient = Deliverer::with_timeout(Guard::of_system(true), timeout).expect("a client");
-    for answer in ["", "HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\na"] {
+async fn an_attempt_ends_at_its_time_limit_and_fails_only_without_a_status() {
+    let timeout = Duration::from_millis(500);
+    let impatient = Deliverer::with_timeout(Guard::of_system(true), &Network::default(), timeout);
+    for (answer, fault) in [
+        ("", Some(DeliveryFault::Timeout)),
+        ("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\na", None),
+    ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
         let holding = tokio::spawn(async move {
@@ -157,8 +158,8 @@ async fn a_slow_response_times_out_even_if_its_body_has_begun() {
             std::future::pending::<()>().await;
         });
         let result = post(&impatient, &format!("http://{address}/")).await;
-        assert_eq!(result.fault, Some(DeliveryFault::Timeout), "{answer:?}");
-        assert!(result.latency_ms >= 150);
+        assert_eq!(result.fault, fault, "{answer:?}");
+        assert!(result.latency_ms >= 500);
         holding.abort();
     }
 }

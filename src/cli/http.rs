@@ -1,0 +1,134 @@
+//! HTTP for all commands: the client, the way to a server, and the message for a failed request.
+//!
+//! A command uses the proxy that `HTTPS_PROXY` or `HTTP_PROXY` names, unless `NO_PROXY` excepts the
+//! server or the server is this machine. Must not know the API.
+
+use std::{
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    time::Duration,
+};
+
+use hyper_util::client::proxy::matcher::Matcher;
+use reqwest::{Certificate, Client, ClientBuilder, Response, redirect::Policy};
+use serde_json::Value;
+use url::Url;
+
+use super::{Exit, Failure, output::unreadable};
+use crate::{
+    json,
+    outbound::{Fault, FetchError, fault},
+};
+
+/// The longest wait for a connection.
+const CONNECT_MAX: Duration = Duration::from_secs(20);
+/// The longest pause in an answer, while the node waits for its disk or for the leader.
+const PAUSE_MAX: Duration = Duration::from_secs(90);
+
+/// Returns a client for `url` that also trusts the certificates in `ca_file`.
+///
+/// # Errors
+/// If the URL is wrong, or the CA file cannot be read.
+pub fn client(url: &str, ca_file: Option<&str>) -> Result<Client, Failure> {
+    client_with(url, ca_file, |builder| builder)
+}
+
+/// Returns the same client with further `options`.
+///
+/// # Errors
+/// As [`client`].
+pub fn client_with(
+    url: &str,
+    ca_file: Option<&str>,
+    options: impl FnOnce(ClientBuilder) -> ClientBuilder,
+) -> Result<Client, Failure> {
+    let wrong = |why: &str| Failure::new(Exit::Usage, format!("the URL {url} {why}"));
+    if !url.starts_with("http://") && !url.starts_with("https://") {
+        // To add http:// could send the key over a network in plain text.
+        return Err(wrong("must begin with http:// or https://"));
+    }
+    Url::parse(url).map_err(|error| wrong(&format!("is not valid: {error}")))?;
+    // Following a redirect could send a secret to another server.
+    let mut http = Client::builder().redirect(Policy::none());
+    http = http.connect_timeout(CONNECT_MAX).read_timeout(PAUSE_MAX);
+    if !uses_proxy(url) {
+        http = http.no_proxy();
+    }
+    if let Some(path) = ca_file {
+        http = http.tls_certs_merge(certificates(path)?);
+    }
+    options(http).build().map_err(|error| {
+        let message =
+            format!("cannot set up TLS: {}. Check the CA certificates", innermost(&error));
+        Failure::new(Exit::Config, message)
+    })
+}
+
+fn certificates(path: &str) -> Result<Vec<Certificate>, Failure> {
+    let pem = std::fs::read(path).map_err(|error| unreadable(&path, &error))?;
+    let found = Certificate::from_pem_bundle(&pem).ok().filter(|found| !found.is_empty());
+    found.ok_or_else(|| Failure::new(Exit::Data, format!("{path} contains no certificate as PEM")))
+}
+
+fn uses_proxy(url: &str) -> bool {
+    let Ok(url) = Url::parse(url) else { return false };
+    let origin = url.origin().ascii_serialization().parse();
+    origin.is_ok_and(|origin| Matcher::from_env().intercept(&origin).is_some())
+        && !url.socket_addrs(|| None).is_ok_and(|addresses| addresses.iter().any(is_this_machine))
+}
+
+/// Returns whether the system would send to `address` from the same address. No packet is sent.
+fn is_this_machine(address: &SocketAddr) -> bool {
+    let ip = address.ip();
+    let any: IpAddr =
+        if ip.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let source = || {
+        let socket = UdpSocket::bind((any, 0))?;
+        socket.connect(address)?;
+        socket.local_addr()
+    };
+    ip.is_loopback() || ip.is_unspecified() || source().is_ok_and(|source| source.ip() == ip)
+}
+
+/// Returns the failure for a request to `url` that got no complete answer.
+pub fn no_answer(url: &str, error: &reqwest::Error) -> Failure {
+    let fault = fault::of(error);
+    let remedy = match fault {
+        Fault::UnknownCa => "To trust a CA of your own, name its PEM file in AUTHRAI_CA_FILE",
+        Fault::WrongName => "Use the name that the certificate of the node contains",
+        Fault::CertificateExpired | Fault::CertificateNotYetValid => {
+            "Renew it, or correct the clock of this machine"
+        }
+        Fault::CertificateOfCa | Fault::BadCertificate => "Give the server another certificate",
+        Fault::ClientCertificate => "The command line cannot send one; use curl with --cert",
+        Fault::NotTls | Fault::NotHttp => "Check the scheme and the port of the URL",
+        _ if uses_proxy(url) => {
+            "The request used a proxy: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY"
+        }
+        _ => "Check the URL, and that the node runs",
+    };
+    let (cause, detail) = (fault::cause(fault), innermost(error));
+    Failure::new(Exit::Unavailable, format!("{url} does not answer: {cause} ({detail}). {remedy}"))
+}
+
+fn innermost(error: &reqwest::Error) -> String {
+    fault::chain(error).last().map(ToString::to_string).unwrap_or_default()
+}
+
+/// Reads the JSON body of an answer from `url`, whatever its status.
+///
+/// # Errors
+/// If the answer breaks off or has no JSON, as that of a proxy or of another server.
+pub async fn json_of(url: &str, answer: Response) -> Result<Value, Failure> {
+    let (status, headers) = (answer.status(), answer.headers().clone());
+    let body = answer.bytes().await.map_err(|error| no_answer(url, &error))?;
+    let why = match serde_json::from_slice(&body) {
+        Ok(document) if !status.is_redirection() => return Ok(document),
+        Err(error) if status.is_success() => {
+            FetchError::of_body(&headers, json::why_not_json(&body, &error))
+        }
+        _ => FetchError::of_status(status, &headers),
+    };
+    let way = if uses_proxy(url) { ", and the proxy in HTTPS_PROXY or HTTP_PROXY" } else { "" };
+    let exit = if status.is_client_error() { Exit::Negative } else { Exit::Unavailable };
+    Err(Failure::new(exit, format!("{url}: {why}. Check the URL with its scheme{way}")))
+}

@@ -1,0 +1,134 @@
+//! The configuration values that are URLs or hosts. Each type accepts only what works everywhere, and
+//! keeps one spelling of it.
+
+use std::net::{IpAddr, SocketAddr};
+
+use ipnet::IpNet;
+use secrecy::SecretString;
+use url::Url;
+
+use super::setting::Setting;
+use crate::limits;
+
+/// Parses an http or https URL without a query and without a fragment.
+fn http_url(text: &str) -> Option<Url> {
+    let url = Url::parse(text).ok()?;
+    let is_plain = url.query().is_none() && url.fragment().is_none();
+    (matches!(url.scheme(), "http" | "https") && is_plain).then_some(url)
+}
+
+/// Returns the URL as clients spell it (RFC 3986, section 6.2), without a slash at the end. Returns
+/// `None` if it has a user.
+fn normal_form(url: &Url) -> Option<String> {
+    let has_user = !url.username().is_empty() || url.password().is_some();
+    (!has_user).then(|| url.as_str().trim_end_matches('/').to_owned())
+}
+
+fn has_path(url: &Url) -> bool {
+    url.path().bytes().any(|byte| byte != b'/')
+}
+
+fn is_host_name(text: &str) -> bool {
+    (1..=limits::DOMAIN_NAME_MAX_BYTES).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+}
+
+/// The URL of the API, without a slash at the end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PublicUrl(String);
+
+impl PublicUrl {
+    /// Returns the URL.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Setting for PublicUrl {
+    const EXPECTED: &'static str = "an http or https URL without a path, user, query or fragment, \
+                                    such as https://auth.example.com";
+
+    fn parse(text: &str) -> Option<Self> {
+        normal_form(&http_url(text).filter(|url| !has_path(url))?).map(Self)
+    }
+}
+
+/// The start of the `iss` claim, to which the path of a tenant is appended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Issuer(String);
+
+impl Issuer {
+    /// Returns the text, without a slash at the end.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Setting for Issuer {
+    const EXPECTED: &'static str = "a URL without a user, query or fragment, or a name without \
+                                    spaces, of at most 200 characters";
+
+    fn parse(text: &str) -> Option<Self> {
+        let issuer = match text.contains("://") {
+            true => normal_form(&http_url(text)?)?,
+            false => text.trim_end_matches('/').to_owned(),
+        };
+        let is_odd = |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#');
+        ((1..=200).contains(&issuer.chars().count()) && !issuer.contains(is_odd))
+            .then_some(Self(issuer))
+    }
+}
+
+/// The URL of an HTTP proxy, which can contain a password.
+#[derive(Debug, Clone)]
+pub struct ProxyUrl(pub SecretString);
+
+impl Setting for ProxyUrl {
+    const EXPECTED: &'static str = "an http URL without a path, such as \
+                                    `http://user:password@proxy.example.com:3128`, with special \
+                                    characters of the password percent-encoded";
+    const SECRET: bool = true;
+
+    fn parse(text: &str) -> Option<Self> {
+        let url = http_url(text).filter(|url| url.scheme() == "http" && !has_path(url))?;
+        // The HTTP client would ignore a proxy whose URL it cannot read.
+        url.as_str().parse::<hyper::Uri>().is_ok().then(|| Self(url.as_str().into()))
+    }
+}
+
+/// Names of hosts, IP addresses and networks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hosts(pub Vec<String>);
+
+impl Setting for Hosts {
+    const EXPECTED: &'static str = "host names without a port or `*`, IP addresses or networks, \
+                                    separated by commas, such as corp.example,10.0.0.0/8";
+
+    fn parse(text: &str) -> Option<Self> {
+        let host = |text: &str| {
+            let is_address = text.parse::<IpNet>().is_ok() || text.parse::<IpAddr>().is_ok();
+            (is_address || is_host_name(text)).then(|| text.to_ascii_lowercase())
+        };
+        let named = text.split(',').map(str::trim).filter(|text| !text.is_empty());
+        named.map(host).collect::<Option<_>>().map(Self)
+    }
+}
+
+/// An address to which other machines can connect, as `host:port`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HostPort(pub String);
+
+impl Setting for HostPort {
+    const EXPECTED: &'static str = "a host name or a specific IP address, with a port, such as \
+                                    node-1.example.com:7600";
+
+    fn parse(text: &str) -> Option<Self> {
+        let (host, port) = text.rsplit_once(':')?;
+        let is_host = match text.parse::<SocketAddr>() {
+            Ok(address) => !address.ip().is_unspecified(),
+            Err(_) => is_host_name(host),
+        };
+        let is_port = !port.starts_with('+') && port.parse::<u16>().is_ok_and(|port| port != 0);
+        (is_host && is_port).then(|| Self(text.to_owned()))
+    }
+}

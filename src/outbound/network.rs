@@ -1,0 +1,96 @@
+//! What the operator has configured for all outbound requests: the trusted CAs and the proxy.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use hyper::Uri;
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use rustls::{
+    ClientConfig, RootCertStore,
+    crypto::ring,
+    pki_types::{CertificateDer, pem::PemObject},
+};
+use rustls_platform_verifier::Verifier;
+use secrecy::ExposeSecret;
+use tracing::warn;
+
+use crate::config::Outbound;
+
+/// `outbound.ca_file` cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "outbound.ca_file: cannot use {}: {why}. The file must contain the certificates of CAs, as PEM",
+    path.display()
+)]
+pub struct BadCaFile {
+    path: PathBuf,
+    why: String,
+}
+
+/// The trusted CAs and the proxy. Clones share them. The default has neither.
+#[derive(Clone)]
+pub struct Network {
+    pub(super) tls: Arc<ClientConfig>,
+    proxies: Arc<Matcher>,
+}
+
+impl Network {
+    /// Reads the CAs of the system and those of the configuration. Variables such as `HTTPS_PROXY` have
+    /// no effect.
+    ///
+    /// # Errors
+    ///
+    /// If the configured file has no usable certificates.
+    pub fn new(config: &Outbound) -> Result<Self, BadCaFile> {
+        let own_cas = config.ca_file.as_deref().map(read_cas).transpose()?.unwrap_or_default();
+        let verifier = Verifier::new_with_extra_roots(own_cas, Arc::new(ring::default_provider()));
+        let verifier = verifier.inspect_err(|error| {
+            warn!(
+                %error,
+                "this machine has no CA certificates, so requests to https URLs will fail: install the \
+                 package ca-certificates and restart the node"
+            );
+        });
+        let proxy = config.proxy.as_ref().map_or("", |proxy| proxy.0.expose_secret());
+        let proxies = Matcher::builder().all(proxy.to_owned()).no(config.no_proxy.0.join(","));
+        Ok(Self { tls: tls(verifier.ok()), proxies: Arc::new(proxies.build()) })
+    }
+
+    /// Returns the proxy for `target`, or `None` for a direct connection.
+    pub(super) fn proxy_for(&self, target: &Uri) -> Option<Intercept> {
+        self.proxies.intercept(target)
+    }
+}
+
+impl Default for Network {
+    fn default() -> Self {
+        Self { tls: tls(None), proxies: Arc::new(Matcher::builder().build()) }
+    }
+}
+
+/// Returns the TLS settings of a client. Without a verifier, the client trusts no certificate.
+fn tls(verifier: Option<Verifier>) -> Arc<ClientConfig> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default versions of TLS");
+    let builder = match verifier {
+        Some(verifier) => builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)),
+        None => builder.with_root_certificates(RootCertStore::empty()),
+    };
+    let mut config = builder.with_no_client_auth();
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Arc::new(config)
+}
+
+fn read_cas(path: &Path) -> Result<Vec<CertificateDer<'static>>, BadCaFile> {
+    let bad = |why: String| BadCaFile { path: path.to_owned(), why };
+    let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let certificates = read.map_err(|error| bad(error.to_string()))?;
+    match RootCertStore::empty().add_parsable_certificates(certificates.iter().cloned()) {
+        (0, 0) => Err(bad("it has no certificate".into())),
+        (_, 0) => Ok(certificates),
+        _ => Err(bad("a certificate in it is malformed".into())),
+    }
+}

@@ -1,0 +1,29 @@
+//! Converts the plans of the configuration to those of the state.
+
+use crate::{
+    config::{OfferedPlan, OfferedPlans},
+    domain::{Plan, PlanLimits},
+};
+
+/// Returns the configured plans, each ranked above the previous one.
+pub fn plans(offered: &OfferedPlans) -> Vec<Plan> {
+    let plan = |(rank, plan): (usize, &OfferedPlan)| Plan {
+        name: plan.name.clone(),
+        price: plan.price.clone(),
+        rank: u16::try_from(rank).unwrap_or(u16::MAX),
+        limits: PlanLimits {
+            agents: plan.agents,
+            tokens_per_month: plan.tokens_per_month,
+            webhooks: plan.webhooks,
+            requests_per_second: plan.requests_per_second,
+        },
+        is_offered: true,
+    };
+    offered.iter().enumerate().map(plan).collect()
+}
+
+/// Returns the names of the configured plans that only an operator can assign.
+pub fn operator_plans(offered: &OfferedPlans) -> Vec<String> {
+    let operators = offered.iter().filter(|plan| !plan.self_service);
+    operators.map(|plan| plan.name.clone()).collect()
+}

@@ -1,0 +1,229 @@
+"""Outbound requests against real TLS, odd servers and a real proxy: each failure names its cause."""
+
+import contextlib
+import datetime
+import gzip
+import json
+import os
+import socket
+import ssl
+import subprocess
+import threading
+import time
+from pathlib import Path
+
+import jwt
+import pytest
+import requests
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from conftest import TIMEOUT_S, free_port, run_shell, running_node
+
+KEY = ec.generate_private_key(ec.SECP256R1())
+KEYS = json.dumps({"keys": [jwt.algorithms.ECAlgorithm.to_jwk(KEY.public_key(), as_dict=True)]}).encode()
+
+
+def certificate(folder, name, signer=None, host="localhost", days=(-1, 1)):
+    """Writes a certificate and its key. Without a signer, it is that of a CA. Returns the path, key and name."""
+    key, subject = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
+    _, signing_key, issuer = signer or (None, key, subject)
+    start, end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=day) for day in days)
+    builder = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), start, end)
+    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), False)
+    builder = builder.add_extension(x509.BasicConstraints(signer is None, None), True)
+    pem, path = serialization.Encoding.PEM, folder / f"{name}.pem"
+    path.write_bytes(builder.sign(signing_key, hashes.SHA256()).public_bytes(pem))
+    private = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    path.with_suffix(".key").write_bytes(private)
+    return path, key, subject
+
+
+def response(body=KEYS, status="200 OK", headers=""):
+    return f"HTTP/1.1 {status}\r\n{headers}Content-Length: {len(body)}\r\nConnection: close\r\n\r\n".encode() + body
+
+
+def serve(answer, tls=None, holds=False):
+    """Starts a server that sends `answer`, or its result for the server's URL. Returns the URL."""
+    listener = socket.create_server(("127.0.0.1", 0))
+    url = f"{'https' if tls else 'http'}://localhost:{listener.getsockname()[1]}"
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    if tls:
+        context.load_cert_chain(tls[0], tls[0].with_suffix(".key"))
+
+    def exchange(plain):
+        with contextlib.suppress(OSError), context.wrap_socket(plain, server_side=True) if tls else plain as stream:
+            stream.recv(65536)
+            stream.sendall(answer(url) if callable(answer) else answer)
+            if not holds and not tls:
+                stream.shutdown(socket.SHUT_WR)
+            while stream.recv(65536):
+                pass
+
+    def accept():
+        while True:
+            threading.Thread(target=exchange, args=(listener.accept()[0],), daemon=True).start()
+
+    threading.Thread(target=accept, daemon=True).start()
+    return url
+
+
+def deliver(node, url):
+    """Returns the answer to a test of a new webhook."""
+    hook = node.post("/v1/webhooks", {"url": url, "events": ["token.revoked"]}, 201)["id"]
+    answer = node.call("POST", f"/v1/webhooks/{hook}/test").json()
+    node.call("DELETE", f"/v1/webhooks/{hook}")
+    return answer
+
+
+def fetch(node, url, discover=False):
+    """Returns the problems with the keys of a new issuer."""
+    issuer = {"name": "platform", "kind": "workload", "issuer": url, **({} if discover else {"jwks_uri": url})}
+    path = "/v1/trusted-issuers/" + node.post("/v1/trusted-issuers", issuer, 201)["id"]
+    token = jwt.encode({"iss": url, "sub": "job"}, KEY, algorithm="ES256")
+    problems = node.post(f"{path}/check", {"token": token}, 200)["problems"]
+    node.call("DELETE", path)
+    return " ".join(problem for problem in problems if "key" in problem)
+
+
+@pytest.fixture(scope="module")
+def ca(tmp_path_factory):
+    return certificate(tmp_path_factory.mktemp("ca"), "company")
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory, ca):
+    # The variables of other programs have no effect on a node.
+    ignored = dict.fromkeys(("HTTP_PROXY", "HTTPS_PROXY"), "http://127.0.0.1:1")
+    with running_node(tmp_path_factory.mktemp("node"), AUTHRAI_OUTBOUND__CA_FILE=str(ca[0]), **ignored) as node:
+        yield node
+
+
+def test_a_private_ca_is_trusted_for_webhooks_and_keys(node, ca, tmp_path):
+    url = serve(response(), certificate(tmp_path, "good", ca))
+    assert deliver(node, url).get("delivered") and fetch(node, url) == ""
+
+
+def test_webhooks_keys_and_commands_name_the_cause_of_a_failed_request(node, ca, tmp_path):
+    def tls(name, signer=ca, **options):
+        return serve(response(), certificate(tmp_path, name, signer, **options))
+
+    for url, code, words in (
+        (tls("foreign", certificate(tmp_path, "stranger")), "certificate_of_unknown_ca", "unknown CA"),
+        (tls("other", host="other.example"), "certificate_for_other_name", "not valid for this host name"),
+        (tls("old", days=(-2, -1)), "certificate_expired", "has expired"),
+        (tls("early", days=(1, 2)), "certificate_not_yet_valid", "not valid yet"),
+        (tls("own", None), "certificate_is_ca", "self-signed"),
+        (serve(response()).replace("http:", "https:"), "not_tls", "does not speak TLS"),
+        (f"http://127.0.0.1:{free_port()}", "connection_refused", "was refused"),
+        ("http://nowhere.invalid", "name_not_resolved", "does not resolve"),
+        (serve(b""), "connection_closed", "closed the connection"),
+        (serve(b"SSH-2.0-OpenSSH\r\n\r\n"), "not_http", "not valid HTTP"),
+    ):
+        answer = deliver(node, url)
+        assert answer["target"]["error"] == code and words in answer["detail"], answer
+        assert words in fetch(node, url), code
+        done = run_shell(node, "authrai agent list", tmp_path, AUTHRAI_URL=url, AUTHRAI_CA_FILE=str(ca[0]))
+        assert done.returncode == 69 and words in done.stderr, done.stderr
+
+
+def test_an_unusable_document_is_named_with_its_defect(node):
+    for answer, words in (
+        (response(b"", "302 Found", "Location: /keys?secret\r\n"), 'a redirect to "/keys"'),
+        (response(b"", "403 Forbidden"), "403"),
+        (response(b" " * 300_000), "larger than"),
+        (response(gzip.compress(KEYS), headers="Content-Encoding: gzip\r\n"), 'Content-Encoding "gzip"'),
+        (response(b"\xef\xbb\xbf" + KEYS), "byte order mark"),
+        (response(b"<html>Log in</html>"), "HTML"),
+        (response(b'{"jwks_uri": "x"}'), "is a discovery document"),
+        (response()[:-5], "closed the connection"),
+    ):
+        assert words in fetch(node, serve(answer))
+    slash = serve(lambda url: response(json.dumps({"issuer": url + "/", "jwks_uri": url}).encode()))
+    assert "trailing slash" in fetch(node, slash, discover=True)
+
+
+def test_an_unreadable_request_body_is_named_with_its_defect(node):
+    for path, body, words in (
+        ("/v1/tokens/verify", b"\xef\xbb\xbf{}", "byte order mark"),
+        ("/v1/tokens/verify", "{}".encode("utf-16"), "UTF-16"),
+        ("/v1/tokens/verify", gzip.compress(b"{}"), "gzip"),
+        ("/oauth/token", b'{"grant_type": "client_credentials"}', "it is JSON"),
+    ):
+        answer = requests.post(node.url + path, body, headers={"Content-Type": "application/json"}, timeout=TIMEOUT_S)
+        assert answer.status_code == 400 and words in answer.text, answer.text
+
+
+def test_a_receiver_that_answers_2xx_has_the_message_whatever_follows(node):
+    chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+    for answer, holds in (
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 20\r\n\r\nok", False),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 20\r\n\r\nok", True),
+        (chunked + b"nonsense\r\n", False),
+        (chunked + b"1000\r\n" + b"x" * 4096, True),
+        (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\n\r\n" + response(), False),
+        (b"HTTP/1.0 200 OK\r\nA header: x\r\nB : y\r\n folded\r\n\r\n", False),
+    ):
+        result = deliver(node, serve(answer, holds=holds))
+        assert result.get("delivered") and result["latency_ms"] < 10_000, (answer, result)
+
+
+@contextlib.contextmanager
+def proxy(folder):
+    """Runs Tinyproxy, which connects only to localhost. Yields its address and its log."""
+    port, log = free_port(), folder / "proxy.log"
+    (folder / "filter").write_text("^localhost$\n")
+    settings = f'Port {port}\nListen 127.0.0.1\nBasicAuth user hunter2\nFilter "{folder}/filter"\nFilterDefaultDeny Yes\n'
+    (folder / "proxy.conf").write_text(settings)
+    command = [Path(os.environ["SERVERS"]) / "usr/bin/tinyproxy", "-d", "-c", folder / "proxy.conf"]
+    with log.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
+        try:
+            deadline = time.monotonic() + TIMEOUT_S
+            while "Accepting connections" not in log.read_text():
+                assert time.monotonic() < deadline, log.read_text()
+                time.sleep(0.02)
+            yield f"127.0.0.1:{port}", log
+        finally:
+            process.kill()
+
+
+def test_requests_pass_the_proxy_behind_the_address_guard(ca, tmp_path):
+    url = serve(response(), certificate(tmp_path, "good", ca))
+    with proxy(tmp_path) as (address, log):
+        settings = {"AUTHRAI_OUTBOUND__PROXY": f"http://user:hunter2@{address}", "AUTHRAI_LOG__LEVEL": "debug"}
+        settings |= {"AUTHRAI_OUTBOUND__CA_FILE": str(ca[0]), "AUTHRAI_OUTBOUND__NO_PROXY": "127.0.0.0/8"}
+        with running_node(tmp_path, **settings) as node:
+            assert deliver(node, url).get("delivered") and fetch(node, url) == ""
+            assert log.read_text().count(f"CONNECT {url.removeprefix('https://')} ") == 2
+            assert deliver(node, serve(response()).replace("localhost", "127.0.0.1")).get("delivered")
+            assert deliver(node, "https://blocked.example")["target"]["error"] == "proxy_refused"
+            shown = run_shell(node, "authrai config show", tmp_path, **settings)
+            assert shown.returncode == 0 and "hunter2" not in shown.stdout + (tmp_path / "log").read_text()
+        (tmp_path / "guarded").mkdir()
+        with running_node(tmp_path / "guarded", **settings, AUTHRAI_WEBHOOKS__ALLOW_PRIVATE="false") as node:
+            assert deliver(node, "https://nowhere.invalid")["target"]["error"] == "name_not_resolved"
+            assert "nowhere.invalid" not in log.read_text(), "the proxy must never resolve a name that is guarded"
+
+
+def test_commands_reach_this_machine_without_a_proxy(node, tmp_path):
+    variables = dict.fromkeys(("HTTP_PROXY", "http_proxy", "ALL_PROXY"), "http://127.0.0.1:1")
+    variables |= {"NO_PROXY": "", "no_proxy": "", "AUTHRAI__LISTEN": node.url.removeprefix("http://")}
+    done = run_shell(node, "authrai health; authrai agent list; env -u AUTHRAI_URL authrai health", tmp_path, **variables)
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_setting_that_would_half_work_is_refused_or_gets_its_normal_form(node, tmp_path):
+    for setting in (
+        "public_url=https://example.com/auth",
+        "tokens.issuer=https://example.com?x",
+        "peers.advertise=https://node-1:7600",
+        "oauth.root_organization=org_" + "u" * 26,
+        "outbound.proxy=socks5://user:hunter2@proxy:1080",
+        "outbound.no_proxy=*.example.com",
+    ):
+        done = run_shell(node, f"authrai config show --set '{setting}'", tmp_path)
+        assert done.returncode == 78 and setting.split("=")[0] in done.stderr and "hunter2" not in done.stderr, setting
+    with running_node(tmp_path, AUTHRAI__PUBLIC_URL="HTTPS://Auth.Example.com:443/") as other:
+        metadata = other.call("GET", "/.well-known/oauth-authorization-server").json()
+        assert metadata["issuer"] == "https://auth.example.com"
