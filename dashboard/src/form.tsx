@@ -35,6 +35,8 @@ export function ActionForm<T>(props: {
   submit: string;
   action: (values: Values) => Action<T>;
   done?: (result: T) => void;
+  /** Shows the result below the fields, until one of them changes. */
+  result?: (result: T) => ReactNode;
   children?: ReactNode;
   /** Renders a part after the form that depends on its present values. */
   beside?: (values: Values) => ReactNode;
@@ -56,10 +58,14 @@ export function ActionForm<T>(props: {
           field={field}
           error={errors.find((error) => error.field.split(/[.[]/)[0] === field.name)?.message ?? field.check?.(values[field.name])}
           text={texts[field.name] ?? ""}
-          change={(text) => setTexts((old) => ({ ...old, [field.name]: text }))}
+          change={(text) => {
+            setTexts((old) => ({ ...old, [field.name]: text }));
+            if (props.result) mutation.reset();
+          }}
         />
       ))}
       {props.children}
+      {props.result && <div role="status">{mutation.isSuccess && props.result(mutation.data)}</div>}
       {mutation.error && <Notice error={mutation.error} />}
       <div className="actions">
         <CurlButton action={props.action(values)} />

@@ -18,6 +18,7 @@ import { Policies } from "./pages/policies";
 import { Tokens } from "./pages/tokens";
 import { Webhooks } from "./pages/webhooks";
 import { SessionGate, signOut, useIdentity } from "./session";
+import { Untrusted } from "./untrusted";
 import "./style.css";
 
 type Entry = [path: string, title: string, page: () => ReactNode];
@@ -53,7 +54,7 @@ function Layout() {
       <aside>
         <p className="brand">AuthRAI</p>
         <p className="scope">
-          {scope}{" "}
+          <Untrusted text={scope} />{" "}
           {identity.environment && <span className={`status ${identity.environment}`}>{identity.environment}</span>}
         </p>
         <nav aria-label="Pages">
@@ -63,7 +64,9 @@ function Layout() {
           <a href="/docs">API documentation</a>
         </nav>
         <div className="account">
-          <span title={identity.key_id}>{identity.name}</span>
+          <span title={identity.key_id}>
+            <Untrusted text={identity.name} />
+          </span>
           <Theme />
           <button type="button" className="quiet" onClick={signOut}>
             Sign out

@@ -1,18 +1,21 @@
 // The latest audit events, as they happen.
 
 import { useEffect, useState } from "react";
-import type { Schema } from "./api";
+import { ApiError, type Schema } from "./api";
 
 const KEPT = 12;
 
-/** Follows the audit log, and returns its latest events, the newest first. */
-export function useLatestEvents(): Schema<"AuditEvent">[] {
+/** Follows the audit log, and returns its latest events, the newest first, and why it cannot be read. */
+export function useLatestEvents(): { events: Schema<"AuditEvent">[]; error: Error | null } {
   const [events, setEvents] = useState<Schema<"AuditEvent">[]>([]);
+  const [error, setError] = useState<Error | null>(null);
   useEffect(() => {
     const end = new AbortController();
     const follow = async () => {
       const first = await fetch("/v1/audit?limit=1", { signal: end.signal });
-      if (!first.ok) return;
+      if (!first.ok) throw new ApiError(await first.json());
+      setError(null);
+      setEvents([]);
       const { total } = await first.json();
       const after = Math.max(0, (total ?? 0) - KEPT);
       const response = await fetch(`/v1/audit/stream?after_seq=${after}`, { signal: end.signal });
@@ -31,16 +34,22 @@ export function useLatestEvents(): Schema<"AuditEvent">[] {
     const poll = async (after: number): Promise<void> => {
       while (!end.signal.aborted) {
         const page = await fetch(`/v1/audit?after_seq=${after}&limit=100`, { signal: end.signal });
-        if (!page.ok) return;
+        if (!page.ok) throw new ApiError(await page.json());
         const found = ((await page.json()) as Schema<"AuditPage">).data;
         after = Math.max(after, ...found.map((event) => event.seq));
         if (found.length) setEvents((old) => [...found.reverse(), ...old].slice(0, KEPT));
         await new Promise((resolve) => setTimeout(resolve, 3000));
       }
     };
-    // The stream ends with the page, or with the session.
-    follow().catch(() => undefined);
+    // The stream ends with the page, or with the session. After a failure, it begins again.
+    const start = (): Promise<void> =>
+      follow().catch((failure: Error) => {
+        if (end.signal.aborted) return;
+        setError(failure);
+        setTimeout(start, 5000);
+      });
+    void start();
     return () => end.abort();
   }, []);
-  return events;
+  return { events, error };
 }

@@ -4,6 +4,7 @@ import { type UseQueryResult, useMutation, useQueryClient } from "@tanstack/reac
 import { AlertDialog, Dialog } from "radix-ui";
 import { type ReactNode, useState } from "react";
 import { type Action, ApiError, asCurl, send } from "./api";
+import { Untrusted, visible } from "./untrusted";
 
 /** An error with its remedy. */
 export function Notice({ error }: { error: unknown }) {
@@ -11,12 +12,12 @@ export function Notice({ error }: { error: unknown }) {
   return (
     <div role="alert" className="notice">
       <strong>{problem?.title ?? "Something went wrong"}</strong>
-      <p>{error instanceof Error ? error.message : String(error)}</p>
+      <p>{visible(error instanceof Error ? error.message : String(error))}</p>
       {problem?.errors && (
         <ul>
           {problem.errors.map(({ field, message }) => (
             <li key={field + message}>
-              <code>{field}</code> {message}
+              <code>{visible(field)}</code> {visible(message)}
             </li>
           ))}
         </ul>
@@ -82,7 +83,7 @@ export function Table<Row>(props: {
           {props.rows.map((row) => (
             <tr key={props.id(row)}>
               {props.columns.map(([heading, cell]) => (
-                <td key={heading}>{cell(row)}</td>
+                <Cell key={heading} content={cell(row)} />
               ))}
             </tr>
           ))}
@@ -90,6 +91,11 @@ export function Table<Row>(props: {
       </table>
     </div>
   );
+}
+
+/** A cell of a table. Plain text in it is that of a tenant. */
+function Cell({ content }: { content: ReactNode }) {
+  return <td>{typeof content === "string" ? <Untrusted text={content} /> : content}</td>;
 }
 
 /** Sends an action, and reads all shown data again afterwards. */
@@ -113,7 +119,7 @@ export function CopyButton(props: { text: string | (() => Promise<string>); labe
     setTimeout(() => setCopied(false), 2_000);
   };
   return (
-    <button type="button" className="quiet" aria-label={about && "Copy as curl"} title={about} onClick={copy}>
+    <button type="button" className="quiet" aria-label={about && "Copy as curl"} title={about && visible(about)} onClick={copy}>
       <span aria-live="polite">{copied ? "Copied" : label}</span>
     </button>
   );
@@ -138,7 +144,7 @@ export function ActionButton<T>(props: {
     setOpen(false);
     props.done?.(result);
   });
-  const name = props.about ? `${props.label} ${props.about}` : props.label;
+  const name = props.about ? `${props.label} ${visible(props.about)}` : props.label;
   const style = props.danger ? "danger" : "";
   if (!props.confirm) {
     return (
@@ -199,14 +205,14 @@ export function Opener(props: {
     <Dialog.Root open={open} onOpenChange={setOpen}>
       <Dialog.Trigger
         className={props.primary ? "primary" : ""}
-        aria-label={props.about ? `${props.label} ${props.about}` : undefined}
+        aria-label={props.about ? `${props.label} ${visible(props.about)}` : undefined}
       >
         {props.label}
       </Dialog.Trigger>
       <Dialog.Portal>
         <Dialog.Overlay className="overlay" />
         <Dialog.Content className="dialog" aria-describedby={undefined}>
-          <Dialog.Title>{props.title}</Dialog.Title>
+          <Dialog.Title>{visible(props.title)}</Dialog.Title>
           {props.children(() => setOpen(false))}
         </Dialog.Content>
       </Dialog.Portal>

@@ -94,6 +94,54 @@ test("approvals can be answered by keyboard alone", async ({ page, node, api }) 
   await expect(page.getByRole("row", { name: /approved/ })).toBeVisible();
 });
 
+test("an agent can neither reverse text nor move the facts away from the buttons", async ({ page, node, api }) => {
+  await api.post("/policies", { name: "payments", rules: [{ effect: "require_approval", scopes: ["payments.*"] }] });
+  const agent = await api.post("/agents", { name: "a\u202Eb", owner: "c\u200Bd" });
+  const intent = `${"\n".repeat(120)}\u202Edocs.read`;
+  const asked = await api.post("/tokens", { agent_id: agent.id, scope: ["payments.*"], intent, target_service: "b\u0430nk" });
+  await signIn(page, node);
+  await open(page, "Approvals");
+  const request = page.getByRole("listitem", { name: String.raw`Request of a\u{202e}b` });
+  await expect(request.getByRole("blockquote")).toContainText(String.raw`\n\u{202e}docs.read`);
+  await expect(request.getByRole("definition").last()).toHaveText("payments.*");
+  await expect(request).toContainText(String.raw`b\u{430}nk`);
+  await api.post(`/approvals/${asked.approval_id}/deny`, { reason: "too\u202Ewide" });
+  await page.reload();
+  await expect(page.getByRole("cell", { name: String.raw`too\u{202e}wide` })).toBeVisible();
+  for (const title of ["Agents", "Audit log"]) {
+    await open(page, title);
+    await expect(page.getByRole("table")).toContainText(String.raw`a\u{202e}b`);
+    expect(await page.locator("body").textContent()).not.toMatch(/[\u202E\u200B]/);
+  }
+});
+
+test("a verdict belongs to the input that was verified", async ({ page, node }) => {
+  await signIn(page, node);
+  await open(page, "Tokens");
+  const verdict = page.getByText("Not valid: malformed");
+  for (const field of ["Token", "Required scopes"]) {
+    await page.getByRole("button", { name: "Verify token" }).click();
+    await expect(verdict).toBeHidden();
+    await page.getByLabel("Token", { exact: true }).fill("one");
+    await page.getByRole("button", { name: "Verify", exact: true }).click();
+    await expect(verdict).toBeVisible();
+    await page.getByLabel(field, { exact: true }).fill("another");
+    await expect(verdict).toBeHidden();
+    await page.keyboard.press("Escape");
+  }
+});
+
+test("the overview shows a count that the node has refused as unknown", async ({ page, node }) => {
+  const problem = { status: 429, title: "Too many requests", detail: "Wait a second." };
+  await page.route(/\/v1\/audit\?.*token\.denied/, (route) => route.fulfill({ status: 429, json: problem }));
+  await signIn(page, node);
+  await expect(page.getByRole("alert")).toContainText("Wait a second.");
+  await expect(page.getByRole("img", { name: /^\d+ tokens issued/ })).toBeVisible();
+  await expect(page.getByRole("img", { name: /^unknown tokens denied/ })).toBeVisible();
+  await page.unrouteAll();
+  await expect(page.getByRole("img", { name: /^\d+ tokens denied/ })).toBeVisible();
+});
+
 test("a policy is written, simulated and switched off", async ({ page, node, api }) => {
   const agent = await api.post("/agents", { name: "reporter", owner: "finance" });
   await signIn(page, node);

@@ -5,6 +5,7 @@ import { type Action, type Schema } from "../api";
 import { ActionForm } from "../form";
 import { PagedTable } from "../list";
 import { ActionButton, Opener, Page, Secret, Status, Time } from "../ui";
+import { visible } from "../untrusted";
 
 type Agent = Schema<"Agent">;
 type Found = "active" | "paused" | "revoked";
@@ -103,7 +104,7 @@ function Actions({ agent, told }: { agent: Agent; told: (message: string) => voi
         confirm="All its tokens end at once, on every node. This cannot be undone."
         action={revoke}
         done={({ tokens, ms }) =>
-          told(`${agent.name} is revoked, with ${tokens} tokens. No node has accepted them since ${ms} ms after the click.`)}
+          told(`${visible(agent.name)} is revoked, with ${tokens} tokens. No node has accepted them since ${ms} ms after the click.`)}
       />
     </div>
   );

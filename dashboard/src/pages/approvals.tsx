@@ -5,6 +5,7 @@ import { type KeyboardEvent, useRef } from "react";
 import { type Action, type Schema, send } from "../api";
 import { PagedTable } from "../list";
 import { CurlButton, Notice, Page, Result, Status, Time, useAction } from "../ui";
+import { Untrusted, visible } from "../untrusted";
 
 type Approval = Schema<"Approval">;
 
@@ -35,6 +36,7 @@ export function Approvals() {
           ["Scopes", (approval) => approval.request.scope.join(" ")],
           ["Requested", (approval) => <Time at={approval.created_at} />],
           ["Answered", (approval) => <Time at={approval.answered_at} />],
+          ["Reason", (approval) => approval.reason ?? "–"],
         ]}
       />
     </Page>
@@ -78,6 +80,26 @@ function Party({ label, id }: { label: string; id?: string }) {
   );
 }
 
+function Said({ label, text, most }: { label: string; text?: string | null; most?: number }) {
+  return (
+    <>
+      <dt>{label}</dt>
+      <dd>{text ? <Untrusted text={text} most={most} /> : "not stated"}</dd>
+    </>
+  );
+}
+
+/** Returns the scopes with the widest last, where they stand next to the buttons. */
+function widestLast(scopes: string[]): string[] {
+  return [...scopes].sort((a, b) => Number(a.endsWith("*")) - Number(b.endsWith("*")) || b.length - a.length);
+}
+
+/** Returns a target in ASCII, because a letter of another alphabet can look like one of a known service. */
+function inAscii(target: string): string {
+  return target.replace(/[^!-~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+}
+
+/** A request. What the agent says comes first, and the facts stand next to the buttons. */
 function Waiting({ approval }: { approval: Approval }) {
   const mutation = useAction<Approval>();
   const { request, agent } = approval;
@@ -86,25 +108,20 @@ function Waiting({ approval }: { approval: Approval }) {
     if (verb && !event.ctrlKey && !event.metaKey && !mutation.isPending) mutation.mutate(answer(approval, verb));
   };
   return (
-    <li className="card" tabIndex={0} onKeyDown={shortcut} aria-label={`Request of ${agent?.name ?? request.agent_id}`}>
-      <h2>{agent?.name ?? request.agent_id}</h2>
+    <li className="card" tabIndex={0} onKeyDown={shortcut} aria-label={`Request of ${visible(agent?.name ?? request.agent_id)}`}>
+      <h2>
+        Request of <code>{request.agent_id}</code>
+      </h2>
+      <blockquote className="said">
+        <p className="hint">The agent and its owner say this, and nobody has checked it:</p>
+        <dl>
+          <Said label="Name" text={agent?.name} />
+          <Said label="Owner" text={agent?.owner} />
+          <Said label="Model" text={[agent?.model_provider, agent?.model_name].filter(Boolean).join(" ")} />
+          <Said label="Intent" text={request.intent} most={600} />
+        </dl>
+      </blockquote>
       <dl>
-        <dt>Access</dt>
-        <dd>
-          {request.scope.map((scope) => (
-            <code key={scope}>{scope} </code>
-          ))}
-          at {request.target_service === "any" ? "any service" : request.target_service}, for {request.ttl} s
-        </dd>
-        <Party label="On behalf of" id={request.subject} />
-        <Party label="Derived from" id={request.parent_token_id} />
-        <Party label="Can be passed to" id={request.may_act} />
-        <dt>Intent</dt>
-        <dd>{request.intent ?? "not stated"}</dd>
-        <dt>Owner</dt>
-        <dd>{agent?.owner ?? "–"}</dd>
-        <dt>Model</dt>
-        <dd>{[agent?.model_provider, agent?.model_name].filter(Boolean).join(" ") || "not stated"}</dd>
         <dt>Requested by</dt>
         <dd>
           <code>{approval.asked_by.join(", ")}</code> <Time at={approval.created_at} />
@@ -112,6 +129,19 @@ function Waiting({ approval }: { approval: Approval }) {
         <dt>Waits until</dt>
         <dd>
           <Time at={approval.expires_at} />
+        </dd>
+        <Party label="On behalf of" id={request.subject} />
+        <Party label="Derived from" id={request.parent_token_id} />
+        <Party label="Can be passed to" id={request.may_act} />
+        <dt>Lifetime</dt>
+        <dd>{request.ttl} s</dd>
+        <dt>Target</dt>
+        <dd>{request.target_service === "any" ? "any service" : <code>{inAscii(request.target_service)}</code>}</dd>
+        <dt>Scopes ({request.scope.length})</dt>
+        <dd>
+          {widestLast(request.scope).map((scope) => (
+            <code key={scope}>{scope} </code>
+          ))}
         </dd>
       </dl>
       {mutation.error && <Notice error={mutation.error} />}

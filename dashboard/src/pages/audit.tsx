@@ -5,6 +5,7 @@ import { useEffect, useState } from "react";
 import { type Schema, send } from "../api";
 import { HASH, check, describe } from "../sha";
 import { ActionButton, CurlButton, Page, Result, Table, Time } from "../ui";
+import { visible } from "../untrusted";
 
 type Event = Schema<"AuditEvent">;
 type Verified = Schema<"AuditVerified">;
@@ -93,7 +94,7 @@ function Details({ event }: { event: Event }) {
   return (
     <details>
       <summary>{event.agent_id ?? event.token_id ?? "show"}</summary>
-      <pre>{JSON.stringify(event, null, 2)}</pre>
+      <pre>{JSON.stringify(event, null, 2).split("\n").map(visible).join("\n")}</pre>
     </details>
   );
 }

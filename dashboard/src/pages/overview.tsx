@@ -5,7 +5,7 @@ import { Link } from "wouter";
 import { send } from "../api";
 import { useIdentity } from "../session";
 import { useLatestEvents } from "../stream";
-import { Page, Result, Status, Time } from "../ui";
+import { Notice, Page, Result, Status, Time } from "../ui";
 
 const EVENTS = ["token.issued", "token.denied", "token.revoked"] as const;
 const BUCKETS = 12;
@@ -75,26 +75,31 @@ function Chart() {
   const now = Math.floor(Date.now() / BUCKET_MS) * BUCKET_MS;
   const starts = Array.from({ length: BUCKETS }, (_, at) => now - (BUCKETS - 1 - at) * BUCKET_MS);
   const cells = EVENTS.flatMap((event) => starts.map((start) => ({ event, start })));
-  const counts = useQueries({
+  const { counts, error } = useQueries({
     queries: cells.map(({ event, start }) => ({
       queryKey: ["count", event, start],
       queryFn: async () => {
         const [from, to] = [start, start + BUCKET_MS].map((at) => new Date(at).toISOString());
         const page = await send((api) => api.GET("/v1/audit", { params: { query: { event, from, to, limit: 1 } } }));
-        return page.total ?? 0;
+        return page.total;
       },
       staleTime: start === now ? 0 : Number.POSITIVE_INFINITY,
-      refetchInterval: start === now ? 5_000 : (false as const),
+      refetchInterval: (query: { state: { error: unknown } }) => (start === now || query.state.error ? 5_000 : false),
     })),
-    combine: (results) => results.map((result) => result.data ?? 0),
+    // A count that the node has not given is unknown, and not zero.
+    combine: (results) => ({
+      counts: results.map((result) => (result.isSuccess ? result.data : null)),
+      error: results.find((result) => result.error)?.error,
+    }),
   });
-  const most = Math.max(1, ...counts);
+  const most = Math.max(1, ...counts.map((count) => count ?? 0));
   return (
     <section className="card">
       <h2>Tokens in the last hour</h2>
+      {error && <Notice error={error} />}
       {EVENTS.map((event, row) => {
         const values = counts.slice(row * BUCKETS, (row + 1) * BUCKETS);
-        const total = values.reduce((sum, value) => sum + value, 0);
+        const total = values.includes(null) ? "unknown" : values.reduce<number>((sum, value) => sum + (value ?? 0), 0);
         const name = event.replace("token.", "");
         return (
           <div key={event} className="bars">
@@ -103,6 +108,7 @@ function Chart() {
             </span>
             <svg viewBox="0 0 240 40" preserveAspectRatio="none" role="img" aria-label={`${total} tokens ${name} in the last hour`}>
               {values.map((value, at) => {
+                if (value === null) return null;
                 const height = value ? Math.max(2, (38 * value) / most) : 0.5;
                 return (
                   <rect key={starts[at]} className={name} x={at * 20 + 2} width={16} y={40 - height} height={height}>
@@ -119,11 +125,12 @@ function Chart() {
 }
 
 function Latest() {
-  const events = useLatestEvents();
+  const { events, error } = useLatestEvents();
   return (
     <section className="card">
       <h2>Latest events</h2>
-      {events.length === 0 && <p className="empty">Events appear here as they happen.</p>}
+      {error && <Notice error={error} />}
+      {events.length === 0 && !error && <p className="empty">Events appear here as they happen.</p>}
       <ol className="events" aria-live="polite">
         {events.map((event) => (
           <li key={event.id}>

@@ -86,7 +86,6 @@ export function Tokens() {
 }
 
 function Verify() {
-  const [verdict, setVerdict] = useState<string | null>(null);
   return (
     <Opener label="Verify token" title="Verify a token">
       {() => (
@@ -102,10 +101,8 @@ function Verify() {
               api.POST("/v1/tokens/verify", {
                 body: { token, required_scope: scope ? words(scope) : undefined, target_service: target },
               })}
-          done={(answer) => setVerdict(answer.valid ? "The token is valid." : `Not valid: ${answer.reason}`)}
-        >
-          <p role="status">{verdict}</p>
-        </ActionForm>
+          result={(answer) => <p>{answer.valid ? "The token is valid." : `Not valid: ${answer.reason}`}</p>}
+        />
       )}
     </Opener>
   );
