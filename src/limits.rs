@@ -153,6 +153,8 @@ pub const API_KEYS_PER_ORGANIZATION_MAX: usize = 1_000;
 pub const API_KEY_GENERATIONS_MAX: usize = 8;
 /// Most agents of one organisation in one environment.
 pub const AGENTS_PER_TENANT_MAX: usize = 1_000_000;
+/// How long a revoked agent stays on record.
+pub const REVOKED_AGENT_RETENTION_S: u64 = 40 * 86_400;
 /// From this encoded size on, the digest of an agent's attributes for policies is stored, so that a
 /// token request does not take longer for a large agent.
 pub const AGENT_DIGEST_KEPT_FROM_BYTES: usize = 2 * 1024;

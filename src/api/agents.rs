@@ -17,8 +17,7 @@ use super::{
     },
 };
 use crate::domain::{
-    AgentId, ClientSettings, RevokeAgent, RevokeAgentTokens, State, UpdateClient,
-    collections::Found,
+    AgentId, ClientSettings, RevokeAgent, RevokeAgentTokens, State, UpdateClient, collections::Span,
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -61,8 +60,8 @@ async fn create(
 /// List agents
 ///
 /// Returns the agents of the environment that match all filters, newest first. Without `status`,
-/// the list includes revoked agents. The other filters examine the newest 100,000 agents; if there
-/// are more, `searched` says so.
+/// the list includes revoked agents. The other filters examine 100,000 agents for each page; if there
+/// are more, `searched` says so, and a page can be short or empty although more follow.
 #[utoipa::path(
     get, path = "/agents", tag = "Agents", operation_id = "listAgents",
     params(Page, AgentFilter),
@@ -71,14 +70,12 @@ async fn create(
 )]
 async fn list(
     caller: Caller<perm::AgentsRead>,
-    Query((filter, page)): Query<(AgentFilter, Page)>,
+    Query((filter, span)): Query<(AgentFilter, Span<AgentId>)>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
-        let found = state.agents.search(tenant, &filter.into(), page.skip(), page.take());
-        let Found { page: agents, total, searched } = found;
-        let agents = agents.iter().map(|agent| Agent::of(agent, state));
-        List { searched, ..List::of(page, total, agents) }
+        let found = state.agents.search(tenant, &filter.into(), span);
+        List::of(&span, found, |agent| Agent::of(&agent, state))
     };
     caller.list(make).await
 }
@@ -177,7 +174,7 @@ async fn revoke_tokens(
 ///
 /// Permanently revokes the agent and all its active tokens. Once this request has succeeded, every
 /// node rejects these tokens. A revoked agent cannot be updated or reactivated, but remains in the
-/// list of agents. Revoking an agent twice succeeds.
+/// list of agents for 40 days. Revoking an agent twice succeeds.
 #[utoipa::path(
     delete, path = "/agents/{id}", tag = "Agents", operation_id = "revokeAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),

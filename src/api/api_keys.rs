@@ -20,7 +20,9 @@ use super::{
         api_key::{ApiKey, CreateApiKey, PatchApiKey, RotateKey},
     },
 };
-use crate::domain::{self, ApiKeyId, DeleteApiKey, State, UpdateApiKey, Version};
+use crate::domain::{
+    self, ApiKeyId, DeleteApiKey, State, UpdateApiKey, Version, collections::Span,
+};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -63,12 +65,14 @@ async fn create(
     responses((status = 200, description = "A page of API keys.", body = List<ApiKey>)),
     security(("api_key" = ["api_keys:read"])),
 )]
-async fn list(caller: Caller<perm::ApiKeysRead>, Query(page): Query<Page>) -> Answer<Response> {
+async fn list(
+    caller: Caller<perm::ApiKeysRead>,
+    Query(span): Query<Span<ApiKeyId>>,
+) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
-        let (keys, total) = state.api_keys.page_seen_from(tenant, page.skip(), page.take());
-        let shown = keys.iter().map(|key| ApiKey::masked(key, state.api_keys.creator(key.id)));
-        List::of(page, total, shown)
+        let found = state.api_keys.page_seen_from(tenant, span);
+        List::of(&span, found, |key| ApiKey::masked(&key, state.api_keys.creator(key.id)))
     };
     caller.list(make).await
 }

@@ -8,16 +8,16 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::{
     App,
     auth::{Caller, perm},
-    body::Json,
+    body::{Json, OptionalBody},
     pagination::{List, Page},
     query::Query,
     reply::{Answer, Id, PathId, Reply, Written},
     schema,
-    wire::approval::{Approval, ApprovalFilter},
+    wire::approval::{Approval, ApprovalFilter, DenyApproval},
 };
 use crate::{
     clock,
-    domain::{self, Action, ApprovalId, Approve, Decide, DenyApproval, Millis, State},
+    domain::{self, Action, ApprovalId, Approve, Decide, Millis, State, collections::Span},
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -45,18 +45,15 @@ fn now(state: &State) -> Millis {
 )]
 async fn list(
     caller: Caller<perm::ApprovalsRead>,
-    Query((filter, page)): Query<(ApprovalFilter, Page)>,
+    Query((filter, span)): Query<(ApprovalFilter, Span<ApprovalId>)>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
         let at = now(state);
-        let (approvals, total) =
-            state.approvals.page_of(tenant, filter.status, page.skip(), page.take());
+        let mut found = state.approvals.page_of(tenant, filter.status, span);
         // Within a second after an approval has expired, `total` can still count it as open.
-        let shown = approvals
-            .iter()
-            .filter(|approval| filter.status.is_none_or(|status| approval.status_at(at) == status));
-        List::of(page, total, shown.map(|approval| Approval::new(state, approval, at)))
+        found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));
+        List::of(&span, found, |approval| Approval::new(state, &approval, at))
     };
     caller.list(make).await
 }
@@ -106,15 +103,21 @@ async fn approve(
 /// Deny a token request
 ///
 /// Denies a pending token request, or withdraws an approval whose token has not been collected yet.
+/// A repeated denial succeeds, and keeps the first `reason`.
 /// Fails with 409 if the approval has expired or the token has been issued.
 #[utoipa::path(
     post, path = "/approvals/{id}/deny", tag = "Approvals", operation_id = "deny",
+    request_body = Option<DenyApproval>,
     params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
     responses((status = 200, description = "The approval with its new status.", body = Approval)),
     security(("api_key" = ["approvals:write"])),
 )]
-async fn deny(caller: Caller<perm::ApprovalsWrite>, Id(id): Id<ApprovalId>) -> Written<Approval> {
-    decide(&caller, DenyApproval(id)).await
+async fn deny(
+    caller: Caller<perm::ApprovalsWrite>,
+    Id(id): Id<ApprovalId>,
+    OptionalBody(body): OptionalBody<DenyApproval>,
+) -> Written<Approval> {
+    decide(&caller, domain::DenyApproval { id, reason: body.reason }).await
 }
 
 async fn decide<P>(

@@ -29,8 +29,8 @@ use super::{
     query::Query,
     reply::{Answer, PathId},
     wire::audit::{
-        AuditEvent, AuditFilter, AuditMessage, AuditPage, AuditVerified, ChainQuery, ExportFormat,
-        StreamQuery,
+        AuditEvent, AuditFilter, AuditMessage, AuditOrder, AuditPage, AuditQuery, AuditVerified,
+        ChainQuery, ExportFormat, StreamQuery,
     },
 };
 use crate::{
@@ -104,31 +104,31 @@ impl Auditor {
 
 /// Query the audit log
 ///
-/// Returns the events of the environment that match all filters, oldest first. With an operator
-/// key, returns the events of the cluster, or of the organisation in `organization_id`. Each event contains the hash of the previous one, so
+/// Returns the events of the environment that match all filters, oldest first unless `order` is `desc`.
+/// With an operator key, returns the events of the cluster, or of the organisation in `organization_id`. Each event contains the hash of the previous one, so
 /// that any later change is evident.
 ///
-/// To read all matching events, send the `next_after_seq` of each page as `after_seq` of the next
-/// request, until it is null. A page can have fewer events than `limit`, or none, although more
+/// To read all matching events, send the `next_starting_after` of each page as `starting_after` of
+/// the next request, until it is null. A page can have fewer events than `limit`, or none, although more
 /// follow: a page ends at 1 MiB, and the filters `token_id` and `actor` examine a limited number of
 /// events for each page.
 #[utoipa::path(
     get, path = "/audit", tag = "Audit Log", operation_id = "queryAuditLog",
-    params(Page, AuditFilter, ChainQuery),
+    params(Page, AuditOrder, AuditFilter, ChainQuery),
     responses((status = 200, description = "A page of events.", body = AuditPage)),
     security(("api_key" = ["audit:read"]), ("operator_key" = [])),
 )]
 async fn query(
     auditor: Auditor,
-    Query(query): Query<(ChainQuery, (Page, Filter))>,
+    Query((chain, query)): Query<(ChainQuery, AuditQuery)>,
 ) -> Answer<Response> {
-    let (chain, (page, filter)) = query;
+    let AuditQuery { filter, order, span } = query;
     let Auditor { app, tenant, .. } = auditor.of(&chain)?;
     // Reserves memory for the page before anything is read.
     let permit = app.pages.permit(tenant.org).await?;
-    let found = app.audit.page(tenant, filter, page.offset, page.take()).await?;
+    let found = app.audit.page(tenant, filter, order, span).await?;
     let make = move || {
-        AuditPage::new(page, &found).map_err(|error| {
+        AuditPage::new(order, span, &found).map_err(|error| {
             tracing::error!(%error, ?tenant, "the audit log is damaged: an event is not JSON");
             Code::AUDIT_DAMAGED.problem("An event on this page is damaged: it is not JSON.")
         })
@@ -453,7 +453,7 @@ impl From<QueryError> for Problem {
             QueryError::OffsetTooDeep => Self::invalid_field(
                 "offset",
                 "is too large for the filters token_id and actor; leave it out, and send the \
-                 next_after_seq of the previous page as after_seq instead",
+                 next_starting_after of the previous page as starting_after instead",
             ),
         }
     }

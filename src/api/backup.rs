@@ -24,10 +24,10 @@ use super::{
     problem::{Code, ProblemBody},
     query::Query,
     reply::{Answer, Reply, Written},
-    wire::suspension::{LiftSuspension, Suspended, SuspensionsLifted},
+    wire::suspension::{LiftSuspension, Suspended, SuspendedId, SuspensionsLifted},
 };
 use crate::{
-    domain::{self, ClusterOperation, State},
+    domain::{self, ClusterOperation, State, collections::Span},
     limits,
 };
 
@@ -132,11 +132,12 @@ fn pieces(
     ),
     security(("operator_key" = [])),
 )]
-async fn list(operator: Operator, Query(page): Query<Page>) -> Answer<Response> {
+async fn list(operator: Operator, Query(span): Query<Span<SuspendedId>>) -> Answer<Response> {
     let make = move |state: &State| {
         let (api_keys, agents) = state.suspended();
-        let shown = Suspended::all(state).skip(page.skip()).take(page.take());
-        List::of(page, api_keys + agents + state.suspended_anchors.len() as u64, shown)
+        let total = api_keys + agents + state.suspended_anchors.len() as u64;
+        let found = span.cut(Suspended::after(state, span.after), total);
+        List::of(&span, found, |suspended| suspended)
     };
     operator.list(make).await
 }

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     clock,
-    domain::{self, OrgId, Period, State},
+    domain::{self, OrgId, Period, State, collections::Span},
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -50,7 +50,8 @@ async fn get(caller: Caller<perm::BillingRead>) -> Answer<Json<Billing>> {
 
 /// List plans
 ///
-/// Returns the available plans, the lowest first.
+/// Returns the available plans, the lowest first. `starting_after` takes the name of a plan. If that
+/// plan is not offered, the list begins again, so that none is missed.
 #[utoipa::path(
     get, path = "/billing/plans", tag = "Billing", operation_id = "listPlans",
     params(Page),
@@ -59,13 +60,14 @@ async fn get(caller: Caller<perm::BillingRead>) -> Answer<Json<Billing>> {
 )]
 async fn list_plans(
     caller: Caller<perm::BillingRead>,
-    Query(page): Query<Page>,
+    Query(span): Query<Span<String>>,
 ) -> Answer<Response> {
     let make = move |state: &State| {
         let plans = state.plans.all_offered();
-        let shown = plans.iter().skip(page.skip()).take(page.take());
-        let shown = shown.map(|plan| Plan::new(plan, !state.plans.is_operator_only(&plan.name)));
-        List::of(page, plans.len() as u64, shown)
+        let named = plans.iter().position(|plan| span.after.as_ref() == Some(&plan.name));
+        let rest = plans.iter().skip(named.map_or(0, |place| place + 1));
+        let found = span.cut(rest.map(|plan| (plan.name.clone(), plan)), plans.len() as u64);
+        List::of(&span, found, |plan| Plan::new(plan, !state.plans.is_operator_only(&plan.name)))
     };
     caller.list(make).await
 }

@@ -28,7 +28,9 @@ use super::{
 use crate::{
     actors::Completed,
     clock,
-    domain::{ClusterOperation, DeleteOperatorKey, OperatorKeyId, SigningKeyId, State},
+    domain::{
+        ClusterOperation, DeleteOperatorKey, OperatorKeyId, SigningKeyId, State, collections::Span,
+    },
     limits,
 };
 
@@ -258,11 +260,10 @@ fn change_failed(error: &MemberError, refused: impl Fn(MemberRefusal) -> Problem
     responses((status = 200, description = "A page of signing keys.", body = List<SigningKey>)),
     security(("operator_key" = [])),
 )]
-async fn list_keys(operator: Operator, Query(page): Query<Page>) -> Answer<Response> {
+async fn list_keys(operator: Operator, Query(span): Query<Span<SigningKeyId>>) -> Answer<Response> {
     let make = move |state: &State| {
-        let keys = &state.signing_keys;
-        let shown = keys.values().rev().skip(page.skip()).take(page.take());
-        List::of(page, keys.len() as u64, shown.map(|key| SigningKey::from(key.as_ref())))
+        let keys = span.sort(state.signing_keys.values().map(|key| (key.id, key.as_ref())));
+        List::of(&span, keys, SigningKey::from)
     };
     operator.list(make).await
 }
@@ -322,10 +323,12 @@ async fn create_operator_key(
     responses((status = 200, description = "A page of operator keys.", body = List<OperatorKey>)),
     security(("operator_key" = [])),
 )]
-async fn list_operator_keys(operator: Operator, Query(page): Query<Page>) -> Answer<Response> {
+async fn list_operator_keys(
+    operator: Operator,
+    Query(span): Query<Span<OperatorKeyId>>,
+) -> Answer<Response> {
     let make = move |state: &State| {
-        let (keys, total) = state.operator_keys.page([()], page.skip(), page.take());
-        List::of(page, total, keys.iter().map(|key| OperatorKey::masked(key)))
+        List::of(&span, state.operator_keys.page(&[()], span), |key| OperatorKey::masked(&key))
     };
     operator.list(make).await
 }

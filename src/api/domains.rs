@@ -19,7 +19,7 @@ use super::{
         domain::{CreateDomain, Domain},
     },
 };
-use crate::domain::{DeleteDomain, DnsDomain, DomainId, State};
+use crate::domain::{DeleteDomain, DnsDomain, DomainId, State, collections::Span};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -58,11 +58,13 @@ async fn create(
     responses((status = 200, description = "A page of domains.", body = List<Domain>)),
     security(("api_key" = ["domains:read"])),
 )]
-async fn list(caller: Caller<perm::DomainsRead>, Query(page): Query<Page>) -> Answer<Response> {
+async fn list(
+    caller: Caller<perm::DomainsRead>,
+    Query(span): Query<Span<DomainId>>,
+) -> Answer<Response> {
     let org = caller.org();
-    let make = move |state: &State| {
-        List::<Domain>::of_records(page, state.domains.page([org], page.skip(), page.take()))
-    };
+    let make =
+        move |state: &State| List::<Domain>::of_records(&span, state.domains.page(&[org], span));
     caller.list(make).await
 }
 

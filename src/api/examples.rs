@@ -52,6 +52,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "dry_run": true,
         }),
         "updateSettings" => json!({"default_effect": "allow"}),
+        "deny" => json!({"reason": "Payments wait until the audit is over"}),
         "createApiKey" => json!({
             "name": "issues tokens", "environment": "live",
             "permissions": ["agents:read", "tokens:issue"],

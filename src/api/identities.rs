@@ -18,7 +18,10 @@ use super::{
     },
 };
 use crate::{
-    domain::{self, AgentId, IdentityId, IssuerKind, RemoveIdentity, State, TrustedIssuerId},
+    domain::{
+        self, AgentId, IdentityId, IssuerKind, RemoveIdentity, State, TrustedIssuerId,
+        collections::Span,
+    },
     oauth::Customers,
 };
 
@@ -73,15 +76,12 @@ async fn add(
 )]
 async fn list(
     caller: Caller<perm::AgentsRead>,
-    Query(page): Query<Page>,
+    Query(span): Query<Span<IdentityId>>,
     Id(agent): Id<AgentId>,
 ) -> Answer<Response> {
     caller.find_agent(agent).await?;
     let make = move |state: &State| {
-        List::<AgentIdentity>::of_records(
-            page,
-            state.identities.page([agent], page.skip(), page.take()),
-        )
+        List::<AgentIdentity>::of_records(&span, state.identities.page(&[agent], span))
     };
     caller.list(make).await
 }

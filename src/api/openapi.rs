@@ -20,6 +20,7 @@ use super::{
     budget::Shared,
     examples, oauth,
     problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetAnswer},
+    route::{self, Access, Route, access, has_query},
     rule_schema, schema,
 };
 use crate::limits;
@@ -118,76 +119,9 @@ pub fn router(description: &utoipa::openapi::OpenApi, public_url: &str) -> Route
         }))
 }
 
-/// The keys that a route accepts. A route without any is public.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Access {
-    /// The permissions that an API key needs; empty if the route accepts no API key.
-    pub permissions: Vec<String>,
-    /// Whether the route accepts every API key.
-    pub any_api_key: bool,
-    /// Whether the route accepts an operator key.
-    pub operator: bool,
-}
-
-impl Access {
-    /// Whether the route needs no key.
-    pub fn is_public(&self) -> bool {
-        *self == Self::default()
-    }
-}
-
-/// A route and the keys that it accepts.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Route {
-    /// `GET`, `POST`, …
-    pub method: String,
-    /// The pattern, such as `/v1/agents/{id}`.
-    pub path: String,
-    /// The keys that the route accepts.
-    pub access: Access,
-    /// Whether the route has query parameters.
-    pub has_query: bool,
-    /// The statuses of its answers.
-    pub statuses: Vec<u16>,
-}
-
 /// Returns every route in the OpenAPI document.
 pub fn route_table(description: &utoipa::openapi::OpenApi) -> Vec<Route> {
-    let document = complete(description);
-    let mut table = Vec::new();
-    for (path, item) in document["paths"].as_object().into_iter().flatten() {
-        for (method, operation) in item.as_object().into_iter().flatten() {
-            table.push(Route {
-                method: method.to_uppercase(),
-                path: path.clone(),
-                access: access(operation),
-                has_query: has_query(operation),
-                statuses: statuses(operation),
-            });
-        }
-    }
-    table
-}
-
-fn access(operation: &Value) -> Access {
-    let mut access = Access::default();
-    for requirement in operation["security"].as_array().into_iter().flatten() {
-        let named = requirement["api_key"].as_array().into_iter().flatten();
-        access.permissions.extend(named.filter_map(Value::as_str).map(str::to_owned));
-        access.any_api_key |= requirement["api_key"].as_array().is_some_and(Vec::is_empty);
-        access.operator |= !requirement["operator_key"].is_null();
-    }
-    access
-}
-
-fn statuses(operation: &Value) -> Vec<u16> {
-    let responses = operation["responses"].as_object().into_iter().flatten();
-    responses.filter_map(|(status, _)| status.parse().ok()).collect()
-}
-
-fn has_query(operation: &Value) -> bool {
-    let mut parameters = operation["parameters"].as_array().into_iter().flatten();
-    parameters.any(|parameter| parameter["in"] == "query")
+    route::all(&complete(description))
 }
 
 /// Returns the complete document with the OAuth endpoints.

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::domain::{
     ChangePlan, DeleteOrganization, OrgId, Permission, RestrictOrganization, Restrictions, State,
-    UpdateOrganization,
+    UpdateOrganization, collections::Span,
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -55,15 +55,10 @@ async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Wri
     responses((status = 200, description = "A page of organisations.", body = List<Organization>)),
     security(("operator_key" = [])),
 )]
-async fn list(operator: Operator, Query(page): Query<Page>) -> Answer<Response> {
+async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Response> {
     let make = move |state: &State| {
-        let (organizations, total) = state.organizations.page([()], page.skip(), page.take());
-        let organizations = organizations.iter();
-        List::of(
-            page,
-            total,
-            organizations.map(|organization| Organization::of(organization, state)),
-        )
+        let found = state.organizations.page(&[()], span);
+        List::of(&span, found, |organization| Organization::of(&organization, state))
     };
     operator.list(make).await
 }

@@ -30,7 +30,7 @@ use super::{
 use crate::{
     actors::{CheckError, Explained},
     clock,
-    domain::{self, DeletePolicy, PolicyId, State},
+    domain::{self, DeletePolicy, PolicyId, State, collections::Span},
     limits,
     policy::FieldFault,
 };
@@ -89,15 +89,15 @@ async fn create(
 )]
 async fn list(
     caller: Caller<perm::PoliciesRead>,
-    Query((filter, page)): Query<(PolicyFilter, Page)>,
+    Query((filter, span)): Query<(PolicyFilter, Span<PolicyId>)>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
         let is_wanted = |policy: &domain::Policy| {
             filter.is_active.is_none_or(|wanted| policy.is_active == wanted)
         };
-        let (most, place) = (limits::POLICIES_PER_TENANT_MAX, (page.skip(), page.take()));
-        List::<Policy>::of_found(page, state.policies.search([tenant], most, place, is_wanted))
+        let most = limits::POLICIES_PER_TENANT_MAX;
+        List::<Policy>::of_records(&span, state.policies.search(&[tenant], most, span, is_wanted))
     };
     caller.list(make).await
 }

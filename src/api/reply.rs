@@ -12,13 +12,18 @@ use axum::{
 use serde::Serialize;
 
 use super::{
-    body::Json, error::not_found, idempotency::IDEMPOTENT_REPLAYED, problem::Problem, wire::Deleted,
+    body::Json,
+    error::not_found,
+    idempotency::IDEMPOTENT_REPLAYED,
+    problem::{Code, Problem},
+    wire::Deleted,
 };
 use crate::{
     actors::Completed,
     domain::{
-        AgentId, ApiKeyId, ApprovalId, DeliveryId, DomainId, IdentityId, OperatorKeyId, OrgId,
-        PolicyId, ResourceId, ResourceKind, SigningKeyId, TokenId, TrustedIssuerId, WebhookId,
+        AgentId, ApiKeyId, ApprovalId, DeliveryId, DomainId, IdentityId, NotAnId, OperatorKeyId,
+        OrgId, PolicyId, ResourceId, ResourceKind, SigningKeyId, TokenId, TrustedIssuerId,
+        WebhookId,
     },
 };
 
@@ -26,7 +31,7 @@ use crate::{
 pub static LOG_INDEX: HeaderName = HeaderName::from_static("authrai-log-index");
 
 /// An id in a path.
-pub trait PathId: FromStr + Send {
+pub trait PathId: FromStr<Err = NotAnId> + Send {
     /// The kind of resource that the id names.
     const KIND: ResourceKind;
 }
@@ -54,6 +59,15 @@ path_ids! {
     IdentityId => Identity,
 }
 
+/// Returns the 404 for a malformed id. It must not say that the resource does not exist: the text can
+/// be the secret of one that does.
+fn not_an_id(error: NotAnId) -> Problem {
+    Code::NOT_FOUND.problem(format!(
+        "The path has a text that is {error}. A name, a token or a secret key cannot stand for the \
+         id, which the list shows. Nothing was looked up or changed."
+    ))
+}
+
 /// The id in a path. A malformed id is a 404.
 #[derive(Debug)]
 pub struct Id<T>(pub T);
@@ -65,7 +79,7 @@ impl<S: Send + Sync, T: PathId> FromRequestParts<S> for Id<T> {
         let Path(text) = Path::<String>::from_request_parts(parts, state)
             .await
             .map_err(|_| not_found(T::KIND))?;
-        text.parse().map(Self).map_err(|_| not_found(T::KIND))
+        text.parse().map(Self).map_err(not_an_id)
     }
 }
 
@@ -80,8 +94,8 @@ impl<S: Send + Sync, T: PathId, U: PathId> FromRequestParts<S> for Ids<T, U> {
         let Path((outer, inner)) = Path::<(String, String)>::from_request_parts(parts, state)
             .await
             .map_err(|_| not_found(T::KIND))?;
-        let outer = outer.parse().map_err(|_| not_found(T::KIND))?;
-        Ok(Self(outer, inner.parse().map_err(|_| not_found(U::KIND))?))
+        let outer = outer.parse().map_err(not_an_id)?;
+        Ok(Self(outer, inner.parse().map_err(not_an_id)?))
     }
 }
 

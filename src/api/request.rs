@@ -74,6 +74,7 @@ pub async fn layer(
         session?;
         malformed::check(&request)?;
         parameterless.check(&request)?;
+        let request = parameterless.check_body(request).await?;
         within_time(&app, request, next).await
     };
     let span = span(&id);

@@ -28,7 +28,7 @@ use super::{
     },
 };
 use crate::{
-    domain::{self, DeleteResource, ResourceId, State, TokenFormat},
+    domain::{self, DeleteResource, ResourceId, State, TokenFormat, collections::Span},
     oauth::resource_key,
 };
 
@@ -98,10 +98,13 @@ async fn create(
     responses((status = 200, description = "A page of resources.", body = List<Resource>)),
     security(("api_key" = ["resources:read"])),
 )]
-async fn list(caller: Caller<perm::ResourcesRead>, Query(page): Query<Page>) -> Answer<Response> {
+async fn list(
+    caller: Caller<perm::ResourcesRead>,
+    Query(span): Query<Span<ResourceId>>,
+) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
-        List::<Resource>::of_records(page, state.resources.page([tenant], page.skip(), page.take()))
+        List::<Resource>::of_records(&span, state.resources.page(&[tenant], span))
     };
     caller.list(make).await
 }

@@ -16,7 +16,10 @@ use utoipa::{
     },
 };
 
-use crate::{audit::offline::Format, domain, host, limits, verify};
+use crate::{
+    audit::{Order, offline::Format},
+    domain, host, limits, verify,
+};
 
 /// The reason of a node that has not opened its store yet.
 pub const STARTING: &str = "starting";
@@ -358,6 +361,8 @@ schemas! {
         .examples([json!("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")]);
     /// The format of an export.
     ExportFormatName = words(Format::ALL.map(Format::as_str));
+    /// The order of audit events.
+    OrderName = words(Order::ALL.map(Order::as_str));
     /// An organisation's id.
     OrganizationId(String) = id("org");
     /// A webhook endpoint's id.

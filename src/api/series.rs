@@ -9,7 +9,7 @@ use axum::http::{Method, StatusCode};
 
 use super::{
     metrics::{self, Answers},
-    openapi::Route,
+    route::Route,
 };
 /// Registers the series of these routes, and those of the API that do not depend on a route.
 pub(super) fn register(routes: &[Route]) {

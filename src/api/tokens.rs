@@ -10,6 +10,7 @@ use super::{
     error::{policy_denied, policy_throttled},
     oauth::issuer_of,
     pagination::{List, Page},
+    problem::Problem,
     query::Query,
     reply::{Answer, Id, PathId, Reply, Written},
     schema,
@@ -17,13 +18,16 @@ use super::{
     signed::{self, SignedBody},
     wire::{
         approval::PendingApproval,
-        revocation::{RevokeSubject, RevokeToken, RevokedSubject, RevokedToken},
+        revocation::{RevokeSubject, RevokeToken, RevokedSubject, RevokedToken, TokenName},
         token::{IssueToken, IssuedToken, Token, TokenFilter},
     },
 };
 use crate::{
     actors::{CommandError, Completed, TokenAnswer},
-    domain::{self, ApprovalId, ApprovalStatus, PersonId, Refusal, RevokePerson, State, TokenId},
+    domain::{
+        self, ApprovalId, ApprovalStatus, PersonId, Refusal, RevokePerson, State, TokenId,
+        collections::Span,
+    },
     limits,
 };
 
@@ -125,8 +129,8 @@ async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> Answer<
 /// Returns the tokens of the environment that have neither expired nor been revoked, newest first.
 /// The list describes the tokens, but does not contain the tokens themselves.
 ///
-/// A token that has ended with an ancestor is left out, but keeps its place and counts in `total` until
-/// it expires. So a page can be short or empty: continue until the offset reaches `total`.
+/// A token that has ended with an ancestor, or with the person on whose behalf it acts, is neither listed
+/// nor counted.
 #[utoipa::path(
     get, path = "/tokens", tag = "Tokens", operation_id = "listTokens",
     params(Page, TokenFilter),
@@ -135,25 +139,14 @@ async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> Answer<
 )]
 async fn list(
     caller: Caller<perm::TokensRead>,
-    Query((filter, page)): Query<(TokenFilter, Page)>,
+    Query((filter, span)): Query<(TokenFilter, Span<TokenId>)>,
 ) -> Answer<Response> {
     let (app, tenant) = (caller.app.clone(), caller.tenant());
     let issuer = issuer_of(&app, tenant);
     let make = move |state: &State| {
-        let now_s = now_s(&app, state);
-        let (skip, take) = (page.skip(), page.take());
-        let TokenFilter { agent_id, parent_id, root_id, subject } = filter;
-        let (tokens, total, searched) = match (parent_id, root_id, subject) {
-            (None, None, None) => {
-                let (tokens, total) = state.tokens_page(tenant, agent_id, skip, take);
-                (tokens, total, None)
-            }
-            _ => state.search_tokens(tenant, &(&filter).into(), skip, take),
-        };
         // Within a second after a token has expired, `total` can still count it.
-        let live = tokens.iter().filter(|token| token.expires_at > now_s);
-        let tokens = live.map(|token| Token::of(token, state, &issuer));
-        List { searched, ..List::of(page, total, tokens) }
+        let found = state.tokens_page(tenant, &(&filter).into(), now_s(&app, state), span);
+        List::of(&span, found, |token| Token::of(&token, state, &issuer))
     };
     caller.list(make).await
 }
@@ -192,8 +185,9 @@ async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> Answer<Js
 )]
 async fn revoke(
     caller: Caller<perm::TokensRevoke>,
-    Json(revoke): Json<domain::RevokeToken>,
+    Json(name): Json<TokenName>,
 ) -> Written<RevokedToken> {
+    let revoke = domain::RevokeToken(name.meant(caller.tenant().environment));
     let completed = caller.propose(revoke).await?;
     let state = &caller.app.views.without_lease().state;
     let now_s = now_s(&caller.app, state);
@@ -219,8 +213,16 @@ async fn revoke_subject(
     Json(RevokeSubject { issuer, subject }): Json<RevokeSubject>,
 ) -> Written<RevokedSubject> {
     let person = PersonId::of(&issuer, &subject);
+    let is_known = |person| {
+        let view = caller.app.views.without_lease();
+        view.state.persons.known.get(&(caller.tenant(), person)).is_some()
+    };
+    if !is_known(person) && subject.parse().is_ok_and(is_known) {
+        let message = "is the id of a person in AuthRAI, and nothing was revoked; send the sub that the \
+                       identity provider gives this person, which tokens have in sub_id";
+        return Err(Problem::invalid_field("subject", message));
+    }
     let completed = caller.propose(RevokePerson(person)).await?;
-    let known = &caller.app.views.without_lease().state.persons.known;
-    let had_tokens = known.get(&(caller.tenant(), person)).is_some();
+    let had_tokens = is_known(person);
     Ok(Reply::ok(completed.map(|revoked| RevokedSubject::new(&revoked, had_tokens))))
 }

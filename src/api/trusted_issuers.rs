@@ -20,7 +20,7 @@ use super::{
     },
 };
 use crate::{
-    domain::{DeleteTrustedIssuer, IssuerKind, State, TrustedIssuerId},
+    domain::{DeleteTrustedIssuer, IssuerKind, State, TrustedIssuerId, collections::Span},
     oauth::{SharedIssuer, is_trust_domain},
     outbound::check_url,
 };
@@ -117,12 +117,12 @@ fn check_source_of_keys(
 )]
 async fn list(
     caller: Caller<perm::TrustedIssuersRead>,
-    Query(page): Query<Page>,
+    Query(span): Query<Span<TrustedIssuerId>>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
-        let issuers = state.trusted_issuers.page([tenant], page.skip(), page.take());
-        List::<TrustedIssuer>::of_records(page, issuers)
+        let issuers = state.trusted_issuers.page(&[tenant], span);
+        List::<TrustedIssuer>::of_records(&span, issuers)
     };
     caller.list(make).await
 }

@@ -20,7 +20,10 @@ use super::{
     },
 };
 use crate::{
-    domain::{self, DeleteWebhook, DeliveryId, RetryDelivery, State, UpdateWebhook, WebhookId},
+    domain::{
+        self, DeleteWebhook, DeliveryId, RetryDelivery, State, UpdateWebhook, WebhookId,
+        collections::Span,
+    },
     limits,
     outbound::fault,
     requests::NewWebhook,
@@ -73,10 +76,13 @@ async fn create(
     responses((status = 200, description = "A page of webhooks.", body = List<Webhook>)),
     security(("api_key" = ["webhooks:read"])),
 )]
-async fn list(caller: Caller<perm::WebhooksRead>, Query(page): Query<Page>) -> Answer<Response> {
+async fn list(
+    caller: Caller<perm::WebhooksRead>,
+    Query(span): Query<Span<WebhookId>>,
+) -> Answer<Response> {
     let tenant = caller.tenant();
     let make = move |state: &State| {
-        List::<Webhook>::of_records(page, state.webhooks.page([tenant], page.skip(), page.take()))
+        List::<Webhook>::of_records(&span, state.webhooks.page(&[tenant], span))
     };
     caller.list(make).await
 }
@@ -198,8 +204,8 @@ async fn rotate_secret(
 
 /// List deliveries
 ///
-/// Returns the deliveries to a webhook, the latest attempt first. The list contains the last 100
-/// deliveries.
+/// Returns the deliveries to a webhook, that of the newest event first. The list contains the 100
+/// deliveries with the latest attempts.
 #[utoipa::path(
     get, path = "/webhooks/{id}/deliveries", tag = "Webhooks", operation_id = "listDeliveries",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id."), Page),
@@ -208,7 +214,7 @@ async fn rotate_secret(
 )]
 async fn deliveries(
     caller: Caller<perm::WebhooksWrite>,
-    Query(page): Query<Page>,
+    Query(span): Query<Span<DeliveryId>>,
     Id(id): Id<WebhookId>,
 ) -> Answer<Response> {
     let find = |state: &State| {
@@ -216,9 +222,8 @@ async fn deliveries(
     };
     let outbox = caller.find(WebhookId::KIND, find).await?;
     let make = move || {
-        let latest = outbox.log.iter().rev().skip(page.skip()).take(page.take());
-        let shown = latest.map(|delivery| Delivery::from(delivery.as_ref()));
-        List::of(page, outbox.log.len() as u64, shown)
+        let found = span.sort(outbox.log.iter().map(|delivery| (delivery.id, delivery.as_ref())));
+        List::of(&span, found, Delivery::from)
     };
     caller.app.pages.render(caller.org(), make).await
 }

@@ -12,10 +12,11 @@ use super::{
     offline::Format,
     query::{self, Filter, Page, QueryError},
     record::Entry,
+    selection::Order,
     source::{AuditError, Chain, EventReader, Records},
 };
 use crate::{
-    domain::{Hash, Head, OrgId, Tenant},
+    domain::{Hash, Head, OrgId, Tenant, collections::Span},
     fair::{Capacity, FairQueue, Full, Limiter, Permit},
     limits::{
         AUDIT_CHUNK_MAX_RECORDS, AUDIT_EXPORTS_MAX, AUDIT_EXPORTS_PER_ORGANIZATION_MAX,
@@ -64,16 +65,16 @@ impl AuditLog {
         &self,
         tenant: Tenant,
         filter: Filter,
-        offset: u64,
-        limit: usize,
+        order: Order,
+        span: Span<u64>,
     ) -> Result<Page, QueryError> {
         let _permit = self.waiting.enter(tenant.org).map_err(AuditError::Busy)?;
         let chain = self.chain(tenant);
         let records = match filter.needs_scan() {
             true => AUDIT_SCAN_MAX_RECORDS,
-            false => limit as u64,
+            false => span.limit as u64,
         };
-        self.run(tenant, cost(records), move || query::page(chain, &filter, offset, limit)).await?
+        self.run(tenant, cost(records), move || query::page(chain, &filter, order, span)).await?
     }
 
     /// Admits an export or a check of a chain. Hold the result until the work ends.

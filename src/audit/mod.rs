@@ -22,4 +22,5 @@ pub use export::Export;
 pub use log::AuditLog;
 pub use query::{Filter, Page, QueryError};
 pub use record::{Entry, EventFields};
+pub use selection::Order;
 pub use source::{AuditError, Records};

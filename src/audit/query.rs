@@ -1,22 +1,25 @@
-//! Queries: one page of the events that match a filter, in ascending order.
+//! Queries: one page of the events that match a filter, in either order.
 //!
 //! Posting lists find events by `event` and `agent`. `from`, `to` and `token` limit the range,
 //! since `at` never decreases within a chain. `token` and `actor` have no index, so such a query
 //! reads the remaining events one by one, at most [`AUDIT_SCAN_MAX_RECORDS`] for a page. A page
-//! that ends early returns [`Page::next_after_seq`]; a client that continues there sees every match
+//! that ends early returns [`Page::next_seq`]; a client that continues there sees every match
 //! exactly once. An offset beyond the limit is refused. This module does not know HTTP.
 
 use super::{
     chain,
     record::{Entry, EventFields},
-    selection::Selection,
+    selection::{Order, Selection},
     source::{AuditError, Chain, EventReader},
 };
 use crate::{
-    domain::{AgentId, TokenId},
+    domain::{AgentId, TokenId, collections::Span},
     limits::{AUDIT_SCAN_MAX_RECORDS, AUDIT_TOKEN_SLACK_S, PAGE_MAX_BYTES, TTL_MAX_S},
     rfc3339,
 };
+
+/// Events that a descending scan reads at a time, because the journal is only fast to read upwards.
+const READ_TOGETHER_RECORDS: usize = 16;
 
 /// The conditions of a query. An event must match all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -66,13 +69,13 @@ impl Filter {
 /// One page of events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
-    /// In ascending order.
+    /// In the requested order.
     pub events: Vec<Entry>,
     /// Number of all matches; `None` when the index cannot count them.
     pub total: Option<u64>,
-    /// The `after_seq` of the next page; `None` after the last match. The page can be shorter than
+    /// The event after which the next page begins; `None` after the last match. The page can be shorter than
     /// requested when it reaches [`PAGE_MAX_BYTES`], and even empty when the scan limit is reached.
-    pub next_after_seq: Option<u64>,
+    pub next_seq: Option<u64>,
 }
 
 /// Why a query failed.
@@ -86,32 +89,45 @@ pub enum QueryError {
     OffsetTooDeep,
 }
 
-/// Returns up to `limit` matches after the first `offset`.
-pub fn page(chain: Chain, filter: &Filter, offset: u64, limit: usize) -> Result<Page, QueryError> {
+/// Returns the matches in `span`, whose ids are sequence numbers.
+pub fn page(
+    chain: Chain,
+    filter: &Filter,
+    order: Order,
+    span: Span<u64>,
+) -> Result<Page, QueryError> {
     let head = chain.head();
     let mut search = Search::new(chain, filter, head)?;
     let total = match filter.needs_scan() {
         true => None,
         false => search.selection.total(filter.is_countable())?,
     };
+    search.selection.start(order, span.after);
+    if order == Order::Descending && filter.needs_scan() {
+        search.read_together = READ_TOGETHER_RECORDS;
+    }
     let mut budget = AUDIT_SCAN_MAX_RECORDS;
-    if !search.skip(offset, &mut budget)? {
+    if !search.skip(span.offset as u64, &mut budget)? {
         return Err(QueryError::OffsetTooDeep);
     }
-    let (events, stopped) = search.take(limit, PAGE_MAX_BYTES, &mut budget)?;
+    let (events, stopped) = search.take(span.limit, PAGE_MAX_BYTES, &mut budget)?;
     let last = search.last_examined;
     let has_more = match stopped {
         Some(SearchStep::End) => false,
         Some(_) => true,
         None => search.has_more(&mut budget)?,
     };
-    Ok(Page { events, total, next_after_seq: has_more.then_some(last) })
+    Ok(Page { events, total, next_seq: has_more.then_some(last) })
 }
 
 /// Iterates over the events that match a filter, up to a fixed last event.
 pub struct Search {
     reader: EventReader,
     selection: Selection,
+    /// The number of selected events that are read at a time.
+    read_together: usize,
+    /// The events that were read and not examined yet, the next one last.
+    unexamined: Vec<Entry>,
     token: Option<String>,
     actor: Option<String>,
     /// Sequence number of the last examined event.
@@ -143,6 +159,8 @@ impl Search {
         Ok(Self {
             reader: EventReader::new(chain.clone()),
             selection: Selection::new(chain, filter.tags(), after, last)?,
+            read_together: 1,
+            unexamined: Vec::new(),
             token: filter.token.map(|id| id.to_string()),
             actor: filter.actor.clone(),
             last_examined: after,
@@ -155,15 +173,26 @@ impl Search {
             if *budget == 0 {
                 return Ok(SearchStep::BudgetSpent);
             }
-            let Some(seq) = self.selection.next()? else { return Ok(SearchStep::End) };
-            let before = self.reader.records_read();
-            let entry = self.reader.entry(seq)?;
-            *budget = budget.saturating_sub(self.reader.records_read() - before);
+            if self.unexamined.is_empty() {
+                *budget = budget.saturating_sub(self.read()?);
+            }
+            let Some(entry) = self.unexamined.pop() else { return Ok(SearchStep::End) };
+            let seq = entry.seq;
             self.last_examined = seq;
             if self.matches(&entry).map_err(|what| self.damaged(seq, what))? {
                 return Ok(SearchStep::Match(entry));
             }
         }
+    }
+
+    /// Reads the next selected events, and returns the number of records that this has taken.
+    fn read(&mut self) -> Result<u64, AuditError> {
+        let before = self.reader.records_read();
+        let seqs = (0..self.read_together).map_while(|_| self.selection.next().transpose());
+        for seq in seqs.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
+            self.unexamined.push(self.reader.entry(seq)?);
+        }
+        Ok(self.reader.records_read() - before)
     }
 
     /// Returns the next matches: at most `records_max`, and no further one once `bytes_max` is

@@ -4,26 +4,47 @@
 //! the rarer list is read, and the other one is only searched near those positions, so neither is
 //! read in full because of the other. This module does not know the content of events.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use super::source::{AuditError, Chain};
 
 /// Number of positions that are read from a posting list at a time.
 const FETCH: usize = 4_096;
 
-/// An iterator over ascending positions in one chain.
+/// The order of events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    /// The oldest event comes first.
+    Ascending,
+    /// The newest event comes first.
+    Descending,
+}
+
+impl Order {
+    /// Both orders.
+    pub const ALL: [Self; 2] = [Self::Ascending, Self::Descending];
+
+    /// Returns the word for the order in a query.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Ascending => "asc",
+            Self::Descending => "desc",
+        }
+    }
+}
+
+/// An iterator over positions in one chain.
 #[derive(Clone)]
 pub struct Selection {
     chain: Chain,
-    tags: Tags,
-    /// All positions up to here were returned or are in `buffer`.
+    tags: Arc<Tags>,
+    order: Order,
+    /// The positions in `after + 1..=last` were not returned yet, and are not in `buffer`.
     after: u64,
-    /// Upper bound of the positions, inclusive.
     last: u64,
     buffer: VecDeque<u64>,
 }
 
-#[derive(Clone)]
 enum Tags {
     None,
     One(Vec<u8>),
@@ -31,7 +52,7 @@ enum Tags {
 }
 
 impl Selection {
-    /// Selects the positions in `after + 1..=last` whose records carry all `tags`.
+    /// Selects the positions in `after + 1..=last` whose records carry all `tags`, in ascending order.
     pub fn new(
         chain: Chain,
         tags: [Option<Vec<u8>>; 2],
@@ -46,13 +67,25 @@ impl Selection {
             }
             [Some(one), Some(other)] => Tags::Both { rare: other, common: one },
         };
-        Ok(Self { chain, tags, after, last, buffer: VecDeque::new() })
+        let (tags, order) = (Arc::new(tags), Order::Ascending);
+        Ok(Self { chain, tags, order, after, last, buffer: VecDeque::new() })
+    }
+
+    /// Sets the order, and leaves out `after` and the positions that precede it in this order. Call
+    /// it before the first call of `next`.
+    pub fn start(&mut self, order: Order, after: Option<u64>) {
+        self.order = order;
+        match (order, after) {
+            (_, None) => {}
+            (Order::Ascending, Some(seq)) => self.after = self.after.max(seq.min(self.last)),
+            (Order::Descending, Some(seq)) => self.last = self.last.min(seq.saturating_sub(1)),
+        }
     }
 
     /// Number of selected positions, before the first call of `next`. With two tags, it is `None`
     /// unless the selection spans the `whole` chain.
     pub fn total(&self, whole: bool) -> Result<Option<u64>, AuditError> {
-        match &self.tags {
+        match &*self.tags {
             Tags::None => Ok(Some(self.last.saturating_sub(self.after))),
             Tags::One(tag) if whole => self.chain.count(tag).map(Some),
             Tags::One(tag) => {
@@ -88,8 +121,11 @@ impl Selection {
 
     /// Skips `positions` positions, without reading each where the index allows it.
     pub fn skip(&mut self, positions: u64) -> Result<(), AuditError> {
-        match &self.tags {
-            Tags::None => self.after = self.after.saturating_add(positions),
+        match &*self.tags {
+            Tags::None => match self.order {
+                Order::Ascending => self.after = self.after.saturating_add(positions),
+                Order::Descending => self.last = self.last.saturating_sub(positions),
+            },
             Tags::One(_) => {
                 let fetched = self.buffer.len() as u64;
                 self.buffer.drain(..fetched.min(positions) as usize);
@@ -109,9 +145,13 @@ impl Selection {
 
     /// Returns the next position.
     pub fn next(&mut self) -> Result<Option<u64>, AuditError> {
-        if matches!(self.tags, Tags::None) {
-            self.after = self.after.saturating_add(1);
-            return Ok((self.after <= self.last).then_some(self.after));
+        if matches!(*self.tags, Tags::None) {
+            let next = (self.after < self.last).then(|| match self.order {
+                Order::Ascending => self.after + 1,
+                Order::Descending => self.last,
+            });
+            self.skip(1)?;
+            return Ok(next);
         }
         if self.buffer.is_empty() {
             self.fetch(0)?;
@@ -119,24 +159,17 @@ impl Selection {
         Ok(self.buffer.pop_front())
     }
 
-    /// Fills the empty buffer `buffer` after skipping `skip` positions. Returns false at the end.
+    /// Fills the empty buffer after skipping `skip` positions. Returns false at the end.
     fn fetch(&mut self, skip: u64) -> Result<bool, AuditError> {
-        let last = self.last;
-        let within = |seqs: Vec<u64>| seqs.into_iter().take_while(move |seq| *seq <= last);
-        match &self.tags {
+        match &*Arc::clone(&self.tags) {
             Tags::None => {}
-            Tags::One(tag) => {
-                let found = self.chain.seqs(tag, self.after, skip, FETCH)?;
-                self.after = found.last().map_or(last, |seq| (*seq).min(last));
-                self.buffer.extend(within(found));
-            }
+            Tags::One(tag) => self.buffer = self.take_batch(tag, skip)?.into(),
             Tags::Both { rare, common } => {
-                let mut common =
-                    TagCursor { chain: &self.chain, tag: common, buffer: VecDeque::new() };
-                while self.buffer.is_empty() && self.after < last {
-                    let found = self.chain.seqs(rare, self.after, 0, FETCH)?;
-                    self.after = found.last().map_or(last, |seq| (*seq).min(last));
-                    for seq in within(found) {
+                while self.buffer.is_empty() && self.after < self.last {
+                    let batch = self.take_batch(rare, 0)?;
+                    let mut common =
+                        TagCursor { chain: &self.chain, tag: common, buffer: VecDeque::new() };
+                    for seq in batch {
                         if common.contains(seq)? {
                             self.buffer.push_back(seq);
                         }
@@ -144,7 +177,32 @@ impl Selection {
                 }
             }
         }
+        if self.order == Order::Descending {
+            self.buffer.make_contiguous().reverse();
+        }
         Ok(!self.buffer.is_empty())
+    }
+
+    /// Takes the next positions with this tag out of the range, after skipping `skip`. They ascend in
+    /// either order.
+    fn take_batch(&mut self, tag: &[u8], skip: u64) -> Result<Vec<u64>, AuditError> {
+        let (after, last) = (self.after, self.last);
+        let mut found;
+        match self.order {
+            Order::Ascending => {
+                found = self.chain.seqs(tag, after, skip, FETCH)?;
+                self.after = found.last().map_or(last, |seq| (*seq).min(last));
+            }
+            Order::Descending => {
+                let end = self.rank(tag, last)?.saturating_sub(skip);
+                let first = end.saturating_sub(FETCH as u64);
+                found = self.chain.seqs(tag, 0, first, FETCH)?;
+                found.truncate((end - first) as usize);
+                self.last = found.first().map_or(after, |seq| seq.saturating_sub(1));
+            }
+        }
+        found.retain(|seq| after < *seq && *seq <= last);
+        Ok(found)
     }
 }
 

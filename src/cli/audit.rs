@@ -82,6 +82,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
         Ok(intact) => print(&report(&name, &intact)),
         Err(offline::Failure::Unreadable(error)) => Err(unreadable(&name, &error)),
         Err(offline::Failure::Bad(BadRow { defect: Defect::NotAnExport(why), .. })) => {
+            let why = super::untrusted::line(&why.to_string());
             let message = format!(
                 "{name} is not an exported audit log: {why}.\nGET /v1/audit/export returns one"
             );
@@ -90,8 +91,9 @@ pub fn run(command: Command) -> Result<(), Failure> {
         Err(offline::Failure::Bad(bad)) => Err(Failure::new(
             Exit::Negative,
             format!(
-                "{name}: {bad}.\nThe rows before it are intact. Export the log again and check the new \
-                 file. GET /v1/audit/verify checks the log of the node itself."
+                "{name}: {}.\nThe rows before it are intact. Export the log again and check the new \
+                 file. GET /v1/audit/verify checks the log of the node itself.",
+                super::untrusted::line(&bad.to_string())
             ),
         )),
     }

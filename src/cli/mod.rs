@@ -31,6 +31,7 @@ mod stopped;
 mod stopped_export;
 mod suggestions;
 mod traces;
+mod untrusted;
 
 pub use exit::{Exit, Failure};
 
@@ -203,7 +204,7 @@ fn report(result: Result<(), Failure>) -> ExitCode {
         Err(Failure { exit, message }) => {
             output::within_timeout(move || {
                 // Standard error can be closed; the exit code still shows the result.
-                let _ = writeln!(io::stderr(), "authrai: {message}");
+                let _ = writeln!(io::stderr(), "authrai: {}", untrusted::harmless(&message));
             });
             ExitCode::from(exit as u8)
         }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::config::Profile;
 
+pub(super) use super::remote::text;
 use super::remote::{CA_FILE, Client, Contexts, Request};
 use super::{Exit, Failure, Overrides, print};
 
@@ -224,15 +225,6 @@ pub async fn confirm_clock(target: Target) -> Result<(), Failure> {
     // A clock that was ahead has a lasting effect, which the status explains.
     let effect = status["node"]["not_ready_detail"].as_str().map(|text| format!("\n{text}\n"));
     print(&(said + &effect.unwrap_or_default()))
-}
-
-/// Returns the value as text, and a dash for null.
-pub(super) fn text(value: &Value) -> String {
-    match value {
-        Value::Null => "-".into(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
 }
 
 /// Returns the members of an object with these names, each as [`text`].

@@ -12,7 +12,7 @@ use std::{
 
 use indicatif::ProgressBarIter;
 
-use super::{Exit, Failure, progress};
+use super::{Exit, Failure, progress, untrusted};
 use crate::limits::OUTPUT_PATIENCE_MS;
 
 const READ_AHEAD_BYTES: usize = 256 * 1024;
@@ -63,14 +63,14 @@ pub fn print_once(text: &str) -> Result<(), String> {
     })
 }
 
-/// Writes `text` to standard output. A reader that closes early, as in `authrai … | head`, is not
-/// an error.
+/// Writes `text` to standard output, with escapes for the characters that could control a terminal. A
+/// reader that closes early, as in `authrai … | head`, is not an error.
 ///
 /// # Errors
 /// If standard output cannot be written for another reason.
 pub fn print(text: &str) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+    match out.write_all(untrusted::harmless(text).as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Failure::new(Exit::Io, format!("cannot write to standard output: {error}")))
         }

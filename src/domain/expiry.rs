@@ -9,9 +9,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ApiKeyEvent, Approval, ApprovalEvent, ApprovalStatus, Decide, Decided, Decision, Event, Fact,
-    IdempotencyEvent, Millis, PersonEvent, PolicyEvent, SigningKeyEvent, State, Tenant, TokenEvent,
-    Version, WebhookEvent, caller::Caller,
+    AgentEvent, ApiKeyEvent, Approval, ApprovalEvent, ApprovalStatus, Decide, Decided, Decision,
+    Event, Fact, IdempotencyEvent, Millis, PersonEvent, PolicyEvent, SigningKeyEvent, State,
+    Tenant, TokenEvent, Version, WebhookEvent, caller::Caller,
 };
 use crate::limits;
 
@@ -69,6 +69,8 @@ impl State {
         let replies = self.replies.records.expired(at);
         let replies = replies.map(|id| IdempotencyEvent::ReplyForgotten(*id));
         let approvals = self.approvals.due(at).take(most_large).map(expire_approval);
+        // They come last, so never in a tick that leaves one of their tokens.
+        let agents = self.forgettable_agents(at).take(most_large).map(AgentEvent::Forgotten);
         tokens
             .map(system)
             .chain(keys.chain(secrets).map(system))
@@ -78,6 +80,7 @@ impl State {
             .chain(replies.map(system))
             .chain(persons.map(system))
             .chain(approvals)
+            .chain(agents.map(system))
     }
 
     fn forgettable_keys(&self, at: Millis) -> impl Iterator<Item = Event> {

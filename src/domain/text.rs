@@ -69,6 +69,15 @@ pub(super) fn intent(version: Version, text: Option<&str>) -> Result<(), Refusal
     text.map_or(Ok(()), |text| lines(version, "intent", text, limits::INTENT_MAX_CHARS))
 }
 
+/// Checks the reason for a denial: up to [`limits::DESCRIPTION_MAX_CHARS`] characters in any number
+/// of lines.
+pub(super) fn reason(text: Option<&str>) -> Result<(), Refusal> {
+    let is_refused = |c: char| c.is_control() && !matches!(c, '\n' | '\r');
+    text.map_or(Ok(()), |text| {
+        check_with("reason", text, limits::DESCRIPTION_MAX_CHARS, is_refused)
+    })
+}
+
 /// Checks the target of a token: 1 to [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
 pub(super) fn target_service(text: &str) -> Result<(), Refusal> {
     filled("target_service", text, limits::TARGET_SERVICE_MAX_CHARS)

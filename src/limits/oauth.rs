@@ -20,7 +20,8 @@ pub const CHAIN_TOKENS_MAX: usize = 8;
 pub const DELEGATION_DEPTH_MAX: u8 = 8;
 /// The same for an agent that sets no number.
 pub const DELEGATION_DEPTH_DEFAULT: u8 = 3;
-/// Most derived tokens that the answer to a revocation counts.
+/// Most derived tokens that the answer to a revocation counts, and most origins that the revocation of
+/// an agent's tokens examines for its count.
 pub const DERIVED_COUNTED_MAX: usize = 1_000;
 
 /// Most keys of an agent in addition to its Ed25519 key.

@@ -75,6 +75,7 @@ pub(super) fn read(from: &mut dyn Read) -> Result<State, Damaged> {
             }
             tokens.restore(&mut state).map_err(invalid)?;
             check_plans(&state).map_err(invalid)?;
+            state.count_revoked_agents();
             return Ok(state);
         }
         if last.is_none() && !matches!(record, Record::Singles(_)) {

@@ -321,7 +321,7 @@ fn check_limits(document: &Value) {
         ),
         (parameters.pointer("/0/schema/maximum"), limits::PAGE_MAX),
         (parameters.pointer("/0/schema/default"), limits::PAGE_DEFAULT),
-        (parameters.pointer("/1/schema/maximum"), limits::OFFSET_MAX),
+        (parameters.pointer("/2/schema/maximum"), limits::OFFSET_MAX),
     ] {
         assert_eq!(found.and_then(Value::as_f64), Some(limit as f64));
     }

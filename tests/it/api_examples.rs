@@ -12,7 +12,7 @@ use crate::{
 
 /// Every operation with a body, in an order in which all succeed, with the operation that creates
 /// the resource in its path.
-const ORDER: [(&str, &str); 33] = [
+const ORDER: [(&str, &str); 34] = [
     ("createOrganization", ""),
     ("updateOrganization", "createOrganization"),
     ("createOrganizationApiKey", "createOrganization"),
@@ -34,6 +34,7 @@ const ORDER: [(&str, &str); 33] = [
     ("simulatePolicies", ""),
     ("applyPolicies", ""),
     ("updateSettings", ""),
+    ("deny", "requestApproval"),
     ("createApiKey", ""),
     ("updateApiKey", "createApiKey"),
     ("rotateApiKey", "createApiKey"),
@@ -114,7 +115,8 @@ async fn every_example_of_the_openapi_document_succeeds() {
     let folder = tempfile::tempdir().expect("a folder");
     let node = node_with_peers(folder.path()).await;
     let mut examples = examples(&node.api.get("/openapi.json").await.expect(200));
-    let mut answers = BTreeMap::new();
+    let approval = json!({"id": node.api.approval(&json!({})).await});
+    let mut answers = BTreeMap::from([("requestApproval", approval)]);
     for (operation, parent) in ORDER {
         let example = examples.remove(operation).unwrap_or_else(|| panic!("no {operation}"));
         let Example { method, path, by_operator, body } = example;

@@ -163,7 +163,8 @@ async fn filters_and_offsets_select_the_right_events() {
         ("to=1", "to"),
         ("after_seq=-1", "after_seq"),
         ("limit=101", "limit"),
-        ("order=desc", "order"),
+        ("order=newest", "order"),
+        ("starting_after=evt_1", "starting_after"),
     ] {
         let problem = caller.get(&format!("/v1/audit?{query}")).await;
         let problem = problem.expect_problem(422, "validation_failed");

@@ -194,6 +194,19 @@ impl Caller {
         text(&self.post("/v1/agents", &body).await.expect(201), "id")
     }
 
+    /// Requests a token that needs an approval, with these fields, for a new agent. Returns the id of
+    /// the approval.
+    pub async fn approval(&self, fields: &Value) -> String {
+        let agent = self.agent("asks").await;
+        let rules = json!([{"effect": "require_approval", "agents": [agent]}]);
+        self.post("/v1/policies", &json!({"name": "asks", "rules": rules})).await.expect(201);
+        let mut request = json!({"agent_id": agent, "scope": ["a"]});
+        for (name, value) in fields.as_object().expect("an object") {
+            request[name] = value.clone();
+        }
+        text(&self.post("/v1/tokens", &request).await.expect(202), "approval_id")
+    }
+
     /// Issues a token to `agent`. Returns the token and its id.
     pub async fn token(&self, agent: &str, scope: &[&str]) -> (String, String) {
         let body = json!({"agent_id": agent, "scope": scope});

@@ -43,6 +43,7 @@ struct Case {
 enum Kind {
     Agent,
     ApiKey,
+    Approval,
     Organization,
     Policy,
     Resource,
@@ -93,6 +94,7 @@ fn case(route: &str) -> Option<Case> {
         "PATCH /v1/api-keys/{id}" | "POST /v1/api-keys/{id}/rotate" => {
             Case { of: Some(Kind::ApiKey), ..PLAIN }
         }
+        "POST /v1/approvals/{id}/deny" => Case { of: Some(Kind::Approval), ..PLAIN },
         "PATCH /v1/policies/{id}" => Case { of: Some(Kind::Policy), ..PLAIN },
         "PATCH /v1/webhooks/{id}" | "POST /v1/webhooks/{id}/rotate-secret" => {
             Case { of: Some(Kind::Webhook), ..PLAIN }
@@ -132,6 +134,7 @@ impl Callers {
         let url = "https://example.com/";
         let (caller, path, body) = match kind {
             Kind::Agent => return self.api.agent("made for this").await,
+            Kind::Approval => return self.api.approval(&json!({})).await,
             Kind::ApiKey => {
                 (&self.api, "/v1/api-keys", json!({"name": "k", "environment": "live"}))
             }

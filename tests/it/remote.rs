@@ -15,12 +15,12 @@ use crate::{
 };
 
 /// A user with a home directory, who has logged in.
-struct User {
+pub struct User {
     home: tempfile::TempDir,
 }
 
 impl User {
-    async fn log_in(url: &str, key: &str) -> Self {
+    pub async fn log_in(url: &str, key: &str) -> Self {
         let user = Self { home: tempfile::tempdir().expect("a folder") };
         let file = user.path("key.txt");
         std::fs::write(&file, format!("{key}\n")).expect("written");
@@ -34,22 +34,22 @@ impl User {
         user
     }
 
-    fn path(&self, name: &str) -> String {
+    pub fn path(&self, name: &str) -> String {
         self.home.path().join(name).display().to_string()
     }
 
-    fn command(&self, arguments: &[&str]) -> Command {
+    pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = authrai(arguments);
         command.env("HOME", self.home.path()).env_remove("XDG_CONFIG_HOME");
         command
     }
 
-    async fn run(&self, arguments: &[&str]) -> Output {
+    pub async fn run(&self, arguments: &[&str]) -> Output {
         output_of(self.command(arguments)).await
     }
 
     /// Runs a command that succeeds, and returns its output.
-    async fn get(&self, arguments: &[&str]) -> String {
+    pub async fn get(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments).await;
         assert_success(&output);
         String::from_utf8(output.stdout).expect("UTF-8").trim().to_owned()

@@ -30,9 +30,9 @@ use crate::{
         problem::{Code, Problem},
         reply::{Answer, LOG_INDEX},
         verify::verdict_on,
-        wire::verdict::VerifyToken,
+        wire::{revocation::TokenName, verdict::VerifyToken},
     },
-    domain::{self, ANY_TARGET, AgentId, Lineage, Refusal, RevokeToken, TokenRef},
+    domain::{self, ANY_TARGET, AgentId, Lineage, Refusal, RevokeToken},
     oauth::Form,
     token,
     verify::{Reason, Valid, Verdict},
@@ -199,7 +199,8 @@ pub async fn revoke(
     request: Request,
 ) -> Result<Response, Problem> {
     let (form, asker) = read::<perm::TokensRevoke>(&app, &server, request).await?;
-    let command = RevokeToken(TokenRef::Hash(token::hash(token_in(&form)?)));
+    let name = TokenName::Text(token_in(&form)?.to_owned());
+    let command = RevokeToken(name.meant(server.tenant.environment));
     match app.requests.propose(asker.context, command).await {
         Ok(completed) => {
             Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())

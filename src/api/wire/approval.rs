@@ -3,9 +3,12 @@
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{schema, time};
+use super::{description, schema, time};
 use crate::{
-    api::query::{FromQuery, Parameters},
+    api::{
+        fields::{Fields, FromFields},
+        query::{FromQuery, Parameters},
+    },
     domain::{self, Agent, ApprovalStatus, Millis, State},
 };
 
@@ -134,6 +137,9 @@ pub struct Approval {
     /// The time at which the request was approved or denied.
     #[schema(required)]
     pub answered_at: Option<schema::Timestamp>,
+    /// The reason that was given for the denial.
+    #[schema(required)]
+    pub reason: Option<String>,
     /// The id of the issued token.
     #[schema(required)]
     pub token_id: Option<schema::TokenId>,
@@ -159,10 +165,26 @@ impl Approval {
             asked_by: asked_by.collect(),
             answered_by: approval.answered_by.map(|key| schema::ApiKeyId(key.to_string())),
             answered_at: approval.answered_at.map(time),
+            reason: approval.reason.clone(),
             token_id: approval.token.map(|token| schema::TokenId(token.to_string())),
             created_at: time(approval.created_at),
             expires_at: time(approval.expires_at),
         }
+    }
+}
+
+/// The details of a denial.
+#[derive(Debug, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DenyApproval {
+    /// Why the request is denied. The approval and the audit log show it.
+    #[schema(value_type = Option<schema::Description>)]
+    pub reason: Option<String>,
+}
+
+impl FromFields for DenyApproval {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        Some(Self { reason: fields.optional("reason", description) })
     }
 }
 

@@ -9,12 +9,9 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, AN_ORGANIZATION_ID, NOT_A_TIME, schema};
 use crate::{
-    api::{
-        pagination::Page,
-        query::{FromQuery, Parameters},
-    },
-    audit::{self, Filter, Verdict, offline::Format},
-    domain::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, TokenId},
+    api::query::{FromQuery, Parameters},
+    audit::{self, Filter, Order, Verdict, offline::Format},
+    domain::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, TokenId, collections::Span},
     limits, rfc3339,
 };
 
@@ -93,7 +90,7 @@ pub struct AuditMessage {
 /// A page of events.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct AuditPage {
-    /// The events, oldest first.
+    /// The events, in the requested order.
     #[schema(value_type = Vec<AuditEvent>)]
     pub data: Vec<Box<RawValue>>,
     /// The number of matching events in all pages, or null if it is unknown because the filters
@@ -107,25 +104,29 @@ pub struct AuditPage {
     pub offset: u64,
     /// Whether more events can follow this page.
     pub has_more: bool,
-    /// To get the next page, send this value as `after_seq`, with the same filters and without
-    /// `offset`. Null after the last page.
+    /// To get the next page, send this value as `starting_after`, with the same filters and order,
+    /// and without `offset`. Null after the last page.
+    #[schema(required, nullable)]
+    pub next_starting_after: Option<u64>,
+    /// The same value for the filter `after_seq`. Null if the order is `desc`.
     #[schema(required, nullable)]
     pub next_after_seq: Option<u64>,
 }
 
 impl AuditPage {
-    /// Returns the result of a query for `page`.
-    pub fn new(page: Page, found: &audit::Page) -> serde_json::Result<Self> {
+    /// Returns the result of a query for `span`.
+    pub fn new(order: Order, span: Span<u64>, found: &audit::Page) -> serde_json::Result<Self> {
         let bytes: usize = found.events.iter().map(|event| event.text.len()).sum();
         let is_full = bytes >= limits::PAGE_MAX_BYTES;
         let events = found.events.iter().map(|event| RawValue::from_string(event.json()));
         Ok(Self {
             data: events.collect::<Result<_, _>>()?,
             total: found.total,
-            limit: if is_full { found.events.len() as u64 } else { page.limit },
-            offset: page.offset,
-            has_more: found.next_after_seq.is_some(),
-            next_after_seq: found.next_after_seq,
+            limit: if is_full { found.events.len() } else { span.limit } as u64,
+            offset: span.offset as u64,
+            has_more: found.next_seq.is_some(),
+            next_starting_after: found.next_seq,
+            next_after_seq: found.next_seq.filter(|_| order == Order::Ascending),
         })
     }
 }
@@ -202,6 +203,40 @@ impl FromQuery for Filter {
             from_ms: parameters.read_with("from", time),
             to_ms: parameters.read_with("to", time),
             after_seq: parameters.integer("after_seq", 0..=limits::SEQ_MAX).unwrap_or_default(),
+        }
+    }
+}
+
+/// The order of a page of events.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[allow(dead_code, reason = "describes a field of AuditQuery")]
+pub struct AuditOrder {
+    /// `asc` for the oldest event first, or `desc` for the newest first. The API defaults to `asc`, and
+    /// the command line to `desc`.
+    #[param(value_type = Option<schema::OrderName>)]
+    pub order: Option<String>,
+}
+
+/// A request for a page of events.
+#[derive(Debug)]
+pub struct AuditQuery {
+    /// The conditions that the events must meet.
+    pub filter: Filter,
+    /// The end of the log at which the pages begin.
+    pub order: Order,
+    /// The part of the matching events, by their sequence numbers.
+    pub span: Span<u64>,
+}
+
+impl FromQuery for AuditQuery {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self {
+            span: Span::read(parameters),
+            order: parameters
+                .one_of("order", Order::ALL, Order::as_str)
+                .unwrap_or(Order::Ascending),
+            filter: Filter::read(parameters),
         }
     }
 }

@@ -9,14 +9,15 @@ use crate::{
         fields::{Fields, FromFields},
         rules,
     },
-    domain::{self, PersonRevoked, TokenRef, TokenRevoked},
-    limits, token,
+    domain::{Environment, PersonRevoked, TokenId, TokenRef, TokenRevoked},
+    limits,
+    token::{self, Prefix},
 };
 
 /// The token to revoke.
 #[derive(ToSchema)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "describes the body that domain::RevokeToken reads")]
+#[expect(dead_code, reason = "describes the body that TokenName reads")]
 pub enum RevokeToken {
     /// Identified by the token itself.
     Token(ByToken),
@@ -27,28 +28,59 @@ pub enum RevokeToken {
 /// A token, identified by itself.
 #[derive(ToSchema)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "describes the body that domain::RevokeToken reads")]
+#[expect(dead_code, reason = "describes the body that TokenName reads")]
 pub struct ByToken {
-    /// The token to revoke.
+    /// The token to revoke, or its id.
     token: schema::TokenText,
 }
 
 /// A token, identified by its id.
 #[derive(ToSchema)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "describes the body that domain::RevokeToken reads")]
+#[expect(dead_code, reason = "describes the body that TokenName reads")]
 pub struct ById {
     /// The id of the token to revoke.
     token_id: schema::TokenId,
 }
 
-impl FromFields for domain::RevokeToken {
+/// The name of a token in a request for its revocation.
+#[derive(PartialEq, Eq)]
+#[cfg_attr(test, derive(Debug))]
+pub enum TokenName {
+    /// A text that stands for the token.
+    Text(String),
+    /// The id of the token.
+    Id(TokenId),
+}
+
+impl TokenName {
+    /// Returns the token of `environment` that is meant.
+    ///
+    /// A text can be the token, its id, or its JWT without the prefix, also as it was copied from a
+    /// header or a file. To answer that there is no such token would leave a live one valid.
+    pub fn meant(&self, environment: Environment) -> TokenRef {
+        let text = match self {
+            Self::Id(id) => return TokenRef::Id(*id),
+            Self::Text(text) => text.trim().trim_matches(['"', '\'']),
+        };
+        let text = text.strip_prefix("Bearer ").unwrap_or(text);
+        let prefix = match (Prefix::split(text), environment) {
+            (Some(_), _) => "",
+            (None, Environment::Live) => Prefix::Live.as_str(),
+            (None, Environment::Test) => Prefix::Test.as_str(),
+        };
+        let by_hash = |_| TokenRef::Hash(token::hash(&format!("{prefix}{text}")));
+        text.parse().map_or_else(by_hash, TokenRef::Id)
+    }
+}
+
+impl FromFields for TokenName {
     fn read(fields: &mut Fields) -> Option<Self> {
         let token = fields.optional("token", rules::string);
         let token_id = fields.optional("token_id", rules::parsed(A_TOKEN_ID));
         match (token, token_id) {
-            (Some(token), None) => return Some(Self(TokenRef::Hash(token::hash(&token)))),
-            (None, Some(id)) => return Some(Self(TokenRef::Id(id))),
+            (Some(token), None) => return Some(Self::Text(token)),
+            (None, Some(id)) => return Some(Self::Id(id)),
             (Some(_), Some(_)) => {
                 fields.fault("token_id", "cannot be combined with token: send only one of them");
             }
@@ -129,10 +161,10 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::{api::fields, domain::TokenId};
+    use crate::api::fields;
 
     fn faults(body: Value) -> Vec<String> {
-        let errors = fields::read::<domain::RevokeToken>(body).unwrap_err();
+        let errors = fields::read::<TokenName>(body).unwrap_err();
         errors.into_iter().map(|error| format!("{} {}", error.field, error.message)).collect()
     }
 
@@ -140,10 +172,9 @@ mod tests {
     fn the_token_to_revoke_is_identified_in_exactly_one_way() {
         let id = TokenId::from_ulid(1);
         let by_id = fields::read(json!({"token_id": id.to_string()}));
-        assert_eq!(by_id, Ok(domain::RevokeToken(TokenRef::Id(id))));
-        let hash = TokenRef::Hash(token::hash("rai_live_x"));
+        assert_eq!(by_id, Ok(TokenName::Id(id)));
         let by_token = fields::read(json!({"token": "rai_live_x"}));
-        assert_eq!(by_token, Ok(domain::RevokeToken(hash)));
+        assert_eq!(by_token, Ok(TokenName::Text("rai_live_x".into())));
         for (body, expected) in [
             (json!({}), "token is required, unless you send token_id"),
             (

@@ -1,5 +1,7 @@
 //! DTOs of a restore and its suspensions.
 
+use std::ops::Bound;
+
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -9,7 +11,7 @@ use crate::{
         fields::{Fields, FromFields},
         rules,
     },
-    domain::{self, State, Suspension, Tenant, TrustAnchor},
+    domain::{self, AgentId, ApiKeyId, State, Suspension, Tenant, TrustAnchor},
 };
 
 /// The restore from which a cluster originates.
@@ -68,16 +70,62 @@ pub struct Suspended {
     pub environment: schema::Environment,
 }
 
+/// The id of an item in the list of suspensions.
+#[derive(Debug, Clone, Copy)]
+pub enum SuspendedId {
+    /// The id of an API key.
+    ApiKey(ApiKeyId),
+    /// The id of an agent.
+    Agent(AgentId),
+    /// The id of a trust anchor.
+    Anchor(TrustAnchor),
+}
+
+impl std::str::FromStr for SuspendedId {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let caller = text.parse().map(Self::ApiKey).or_else(|_| text.parse().map(Self::Agent));
+        caller.or_else(|_| text.parse().map(Self::Anchor))
+    }
+}
+
+impl std::fmt::Display for SuspendedId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::ApiKey(id) => id.fmt(f),
+            Self::Agent(id) => id.fmt(f),
+            Self::Anchor(id) => id.fmt(f),
+        }
+    }
+}
+
 impl Suspended {
     /// Returns the suspended API keys of `state`, then the agents, each newest first, and then the
-    /// trust anchors.
-    pub fn all(state: &State) -> impl Iterator<Item = Self> {
+    /// trust anchors, as far as they follow `after`.
+    pub fn after(
+        state: &State,
+        after: Option<SuspendedId>,
+    ) -> impl Iterator<Item = (SuspendedId, Self)> {
         let [api_key, agent, issuer, identity, resource, domain, webhook] = schema::SUSPENDED_KINDS;
-        let keys = state.api_keys.suspended.iter().rev().filter_map(|id| state.api_keys.get(id));
-        let agents = state.agents.suspended.iter().rev().filter_map(|id| state.agents.get(id));
-        let keys = keys.map(move |key| Self::new(api_key, &key.id, &key.name, key.tenant));
-        let agents = agents.map(move |one| Self::new(agent, &one.id, &one.name, one.tenant));
-        let anchors = state.suspended_anchors.iter().filter_map(move |anchor| {
+        let (all, none) = ([u8::MAX; 16], [0; 16]);
+        let (below_key, below_agent, from_anchor) = match after {
+            None => (ApiKeyId(all), AgentId(all), Bound::Unbounded),
+            Some(SuspendedId::ApiKey(id)) => (id, AgentId(all), Bound::Unbounded),
+            Some(SuspendedId::Agent(id)) => (ApiKeyId(none), id, Bound::Unbounded),
+            Some(SuspendedId::Anchor(id)) => (ApiKeyId(none), AgentId(none), Bound::Excluded(id)),
+        };
+        let keys = state.api_keys.suspended.range(..below_key).rev().filter_map(move |id| {
+            let key = state.api_keys.get(id)?;
+            Some((SuspendedId::ApiKey(*id), Self::new(api_key, id, &key.name, key.tenant)))
+        });
+        let agents = state.agents.suspended.range(..below_agent).rev().filter_map(move |id| {
+            let one = state.agents.get(id)?;
+            Some((SuspendedId::Agent(*id), Self::new(agent, id, &one.name, one.tenant)))
+        });
+        let anchors =
+            state.suspended_anchors.range::<_, TrustAnchor>((from_anchor, Bound::Unbounded));
+        let anchors = anchors.filter_map(move |anchor| {
             let kind = match anchor {
                 TrustAnchor::Issuer(_) => issuer,
                 TrustAnchor::Identity(_) => identity,
@@ -86,7 +134,7 @@ impl Suspended {
                 TrustAnchor::Webhook(_) => webhook,
             };
             let (tenant, name) = state.find_anchor(*anchor).ok()?;
-            Some(Self::new(kind, anchor, &name, tenant))
+            Some((SuspendedId::Anchor(*anchor), Self::new(kind, anchor, &name, tenant)))
         });
         keys.chain(agents).chain(anchors)
     }

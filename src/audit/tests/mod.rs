@@ -12,11 +12,12 @@ use super::{
     check::ChainCheck,
     export::Export,
     offline::{self, Format},
-    query::{Filter, Page, QueryError, page},
+    query::{self, Filter, Page, QueryError},
+    selection::Order,
     source::{AuditError, Chain, Records},
 };
 use crate::{
-    domain::{Head, Tenant},
+    domain::{Head, Tenant, collections::Span},
     limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS},
 };
 
@@ -26,6 +27,10 @@ fn chain(records: impl Records + 'static) -> Chain {
 
 fn sample(length: u64) -> Chain {
     chain(Memory::sample(length))
+}
+
+fn page(chain: Chain, filter: &Filter, offset: u64, limit: usize) -> Result<Page, QueryError> {
+    query::page(chain, filter, Order::Ascending, Span::new(offset as usize, limit))
 }
 
 fn seqs(page: &Page) -> Vec<u64> {
@@ -100,13 +105,39 @@ proptest! {
         let rest = all.get(offset as usize..).unwrap_or_default();
         prop_assert_eq!(seqs(&page), &rest[..rest.len().min(limit)]);
         let next = (rest.len() > limit).then(|| rest[limit - 1]);
-        prop_assert_eq!(page.next_after_seq, next);
+        prop_assert_eq!(page.next_seq, next);
         if let Some(total) = page.total {
             prop_assert_eq!(total, all.len() as u64);
         }
         let indexed = filter.token.is_none() && filter.actor.is_none();
         let whole = filter.from_ms.is_none() && filter.to_ms.is_none() && filter.after_seq == 0;
         prop_assert!(page.total.is_some() || !(indexed && whole));
+    }
+
+    #[test]
+    fn a_page_begins_after_its_event_in_either_order(
+        filter in some_filter(60),
+        keep: u8,
+        order in prop::sample::select(Order::ALL.to_vec()),
+        after in prop::option::of(prop_oneof![9 => 0..63u64, 1 => Just(u64::MAX)]),
+        offset in 0..4usize,
+        limit in 1..20usize,
+    ) {
+        let filter = simplified(filter, keep);
+        let mut rest: Vec<u64> = (1..=60).filter(|seq| is_match(&filter, *seq)).collect();
+        let total = rest.len() as u64;
+        match order {
+            Order::Ascending => rest.retain(|seq| after.is_none_or(|after| *seq > after)),
+            Order::Descending => {
+                rest.retain(|seq| after.is_none_or(|after| *seq < after));
+                rest.reverse();
+            }
+        }
+        let page = query::page(sample(60), &filter, order, Span { after, offset, limit }).unwrap();
+        let rest = rest.get(offset..).unwrap_or_default();
+        prop_assert_eq!(seqs(&page), &rest[..rest.len().min(limit)]);
+        prop_assert_eq!(page.next_seq, (rest.len() > limit).then(|| rest[limit - 1]));
+        prop_assert!(page.total.is_none_or(|counted| counted == total));
     }
 
     #[test]
@@ -229,11 +260,30 @@ fn a_client_can_continue_a_scan_that_ended_early() {
             assert!(read <= AUDIT_SCAN_MAX_RECORDS + 256, "{read} events were read");
             assert_eq!(page.total, None);
             found.extend(seqs(&page));
-            let Some(next) = page.next_after_seq else { break };
+            let Some(next) = page.next_seq else { break };
             assert!(next > after_seq);
             after_seq = next;
         }
         let all: Vec<u64> = (1..=length).filter(|seq| is_match(&filter, *seq)).collect();
+        assert_eq!(found, all);
+    }
+}
+
+#[test]
+fn a_descending_walk_finds_every_match_of_a_long_chain() {
+    let length = AUDIT_SCAN_MAX_RECORDS + 50;
+    let chain = sample(length);
+    let event = Filter { event: Some(sample::name(1).into()), ..Filter::default() };
+    let both = Filter { agent: Some(sample::agent(1)), ..event.clone() };
+    for filter in [Filter { actor: Some(sample::actor(1)), ..Filter::default() }, event, both] {
+        let (mut span, mut found) = (Span::new(0, 50_000), Vec::new());
+        loop {
+            let page = query::page(chain.clone(), &filter, Order::Descending, span).unwrap();
+            found.extend(seqs(&page));
+            let Some(next) = page.next_seq else { break };
+            span.after = Some(next);
+        }
+        let all: Vec<u64> = (1..=length).rev().filter(|seq| is_match(&filter, *seq)).collect();
         assert_eq!(found, all);
     }
 }

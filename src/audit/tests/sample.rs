@@ -143,7 +143,7 @@ impl Records for Memory {
 
     fn read(&self, _: &[u8], from: u64, max_records: usize, max_bytes: usize) -> RecordsRead {
         let mut bytes = 0;
-        let rest = self.records.iter().cloned().zip(1u64..).skip(from as usize - 1);
+        let rest = self.records.iter().skip(from as usize - 1).cloned().zip(from..);
         let fit = rest.take(max_records).take_while(|(record, seq)| {
             bytes += record.len();
             *seq == from || bytes <= max_bytes

@@ -217,9 +217,12 @@ impl Asker {
             if body["error"] != "authorization_pending" {
                 let exit =
                     if status.is_client_error() { Exit::Negative } else { Exit::Unavailable };
-                return Err(Failure::new(exit, refusal(&body, status.as_u16())));
+                return Err(Failure::new(
+                    exit,
+                    super::untrusted::line(&refusal(&body, status.as_u16())),
+                ));
             }
-            let approval = body["approval_id"].as_str().unwrap_or_default();
+            let approval = super::remote::text(&body["approval_id"]);
             if !self.waits {
                 let message = format!(
                     "a person has to approve the request: authrai approval approve {approval}. Then \

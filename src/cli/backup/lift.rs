@@ -3,13 +3,10 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::operator::{Target, connect, text, texts};
+use crate::cli::operator::{Target, connect, texts};
 use crate::cli::remote::Request;
 use crate::cli::{Failure, print};
 use crate::domain::Credential;
-
-/// The largest page of the API.
-const PAGE: u64 = 100;
 
 /// `authrai backup suspended`
 #[derive(Debug, Args)]
@@ -55,22 +52,14 @@ pub fn effects() -> String {
 /// If the node does not answer, or refuses.
 pub async fn suspended(suspended: Suspended) -> Result<(), Failure> {
     let node = connect(suspended.target)?;
-    let mut offset = 0;
+    let all = node.all(Request::get("/v1/cluster/suspensions")).await?;
     let mut out = format!("After a restore:\n{}\nStill suspended:\n", effects());
-    loop {
-        let path = format!("/v1/cluster/suspensions?limit={PAGE}&offset={offset}");
-        let page = node.send(&Request::get(&path)).await?;
-        for item in page["data"].as_array().into_iter().flatten() {
-            let names = ["kind", "id", "organization_id", "environment", "name"];
-            let [kind, id, organization, environment, name] = texts(item, names);
-            out.push_str(&format!("{kind:<14} {id}  {organization}  {environment:<4}  {name}\n"));
-        }
-        print(&std::mem::take(&mut out))?;
-        if page["has_more"] != true {
-            return print(&format!("{} suspended\n", text(&page["total"])));
-        }
-        offset += PAGE;
+    for item in &all {
+        let names = ["kind", "id", "organization_id", "environment", "name"];
+        let [kind, id, organization, environment, name] = texts(item, names);
+        out.push_str(&format!("{kind:<14} {id}  {organization}  {environment:<4}  {name}\n"));
     }
+    print(&format!("{out}{} suspended\n", all.len()))
 }
 
 /// Lifts suspensions.

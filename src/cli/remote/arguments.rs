@@ -69,6 +69,9 @@ struct Input<'a> {
     is_required: bool,
 }
 
+/// The beginnings of tokens and secret keys.
+const SECRET_PREFIXES: [&str; 3] = ["rai_", "sk_", "whsec_"];
+
 /// Flags that every command has.
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
 
@@ -222,6 +225,9 @@ pub fn command(document: &Value, operation: &Operation) -> Command {
         let arg = if input.is_required { arg.required_unless_present("file") } else { arg };
         command = command.arg(arg);
     }
+    if !operation.columns.is_empty() {
+        command = command.arg(Arg::new("all").long("all").num_args(0).help("Show all pages"));
+    }
     if !described.in_body.is_empty() {
         command = command.arg(file_flag(
             "Read the body from a JSON or YAML file, or from standard input for -; flags replace \
@@ -249,6 +255,15 @@ pub fn read(
     let mut path = described.path.to_owned();
     for input in &described.in_path {
         let text = given(input).map_or("", |texts| texts[0]);
+        // Proxies write paths into their logs.
+        if SECRET_PREFIXES.iter().any(|prefix| text.starts_with(prefix)) {
+            let message = format!(
+                "{} must be an id, and not a token or a secret key. The command that lists them shows the ids, \
+                 and `authrai token verify` that of a token",
+                input.name.to_uppercase()
+            );
+            return Err(Failure::new(Exit::Usage, message));
+        }
         let text = utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
         path = path.replace(&format!("{{{}}}", input.name), &text);
     }

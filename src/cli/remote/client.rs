@@ -8,7 +8,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
 use super::{contexts::Contexts, render, request::Request};
-use crate::cli::{Exit, Failure, http};
+use crate::cli::{Exit, Failure, http, untrusted};
 
 /// Longer than a node takes for any change.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -109,6 +109,34 @@ impl Client {
             Err(Failure::new(Exit::Unavailable, message))
         })
     }
+
+    /// Returns a page of a list, and makes `request` that for the next page, or `None` after the last
+    /// one. A walk misses no item that stays in the list meanwhile.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn next_page(&self, request: &mut Option<Request>) -> Result<Option<Value>, Failure> {
+        let Some(mut this) = request.take() else { return Ok(None) };
+        let page = self.send(&this).await?;
+        if !page["next_starting_after"].is_null() {
+            this.query.retain(|(name, _)| name != "starting_after" && name != "offset");
+            this.query.push(("starting_after".into(), render::text(&page["next_starting_after"])));
+            *request = Some(this);
+        }
+        Ok(Some(page))
+    }
+
+    /// Returns the items on all pages of a list.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn all(&self, request: Request) -> Result<Vec<Value>, Failure> {
+        let (mut request, mut items) = (Some(request.or_query("limit", "100")), Vec::new());
+        while let Some(page) = self.next_page(&mut request).await? {
+            items.extend(page["data"].as_array().into_iter().flatten().cloned());
+        }
+        Ok(items)
+    }
 }
 
 /// Returns the sentence for a refusal, with the fields that cause it.
@@ -116,7 +144,7 @@ fn refusal(problem: &Value, status: u16) -> String {
     let Some(detail) = problem["detail"].as_str() else {
         return format!("the node answered {status}");
     };
-    let mut message = detail.to_owned();
+    let mut message = untrusted::line(detail);
     for error in problem["errors"].as_array().into_iter().flatten() {
         let [field, fault] = ["field", "message"].map(|name| render::text(&error[name]));
         message += &format!("\n  {field}: {fault}");

@@ -35,16 +35,19 @@ struct Check {
     what: String,
     found: String,
     remedy: Option<String>,
+    /// Whether the check could not be made, which is neither a success nor a fault.
+    is_skipped: bool,
 }
 
 impl Check {
     fn new(what: &str, found: impl Into<String>, remedy: Option<String>) -> Self {
-        Self { what: what.into(), found: found.into(), remedy }
+        Self { what: what.into(), found: found.into(), remedy, is_skipped: false }
     }
 
     fn line(&self) -> String {
-        let Self { what, found, remedy } = self;
+        let Self { what, found, remedy, is_skipped } = self;
         match remedy {
+            None if *is_skipped => format!("skip   {what}: {found}\n"),
             None => format!("ok     {what}: {found}\n"),
             Some(remedy) => format!("FAULT  {what}: {found}\n       {remedy}\n"),
         }
@@ -56,7 +59,9 @@ impl Check {
 /// # Errors
 /// If there is a fault.
 pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
-    let client = Client::new(flags, true).or_else(|_| Client::new(flags, false))?;
+    let as_operator = Client::new(flags, true);
+    let has_operator_key = as_operator.is_ok();
+    let client = as_operator.or_else(|_| Client::new(flags, false))?;
     let mut checks = vec![connection(&client), version(&client).await?, clock(&client).await?];
     checks.push(readiness(&client).await);
     match client.send(&Request::get("/v1/cluster")).await {
@@ -64,16 +69,22 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
             checks.extend(members(&cluster));
             checks.extend(machine(&cluster["node"]));
         }
-        Err(_) => {
-            let found = "not checked: this needs an operator key";
-            checks.push(Check::new("members, disk, limits and certificates", found, None));
-        }
+        Err(failure) => checks.push(without_status(has_operator_key, failure)),
     }
     print(&checks.iter().map(Check::line).collect::<String>())?;
     match checks.iter().filter(|check| check.remedy.is_some()).count() {
         0 => Ok(()),
         faults => Err(Failure::new(Exit::Negative, format!("faults: {faults}"))),
     }
+}
+
+/// Returns the result for all checks that need the status of the cluster, which the node has refused.
+fn without_status(has_operator_key: bool, failure: Failure) -> Check {
+    let what = "members, disk, limits and certificates";
+    if has_operator_key {
+        return Check::new(what, "cannot be checked", Some(failure.message));
+    }
+    Check { is_skipped: true, ..Check::new(what, "not checked: this needs an operator key", None) }
 }
 
 fn connection(client: &Client) -> Check {

@@ -1,13 +1,10 @@
-//! Commands that follow a node: `audit tail`, `audit export`, `approval watch` and `webhook listen`.
+//! Commands that follow a node: `audit tail`, `audit export` and `webhook listen`.
 
-use std::{
-    io::{self, BufRead, Write},
-    time::Duration,
-};
+use std::io::{self, Write};
 
 use clap::{Arg, ArgMatches, Command};
 use futures_util::StreamExt;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     client::Client,
@@ -15,13 +12,14 @@ use super::{
     request::Request,
 };
 use crate::{
-    cli::{Exit, Failure, http, output, print, progress, stopped_export},
+    cli::{Exit, Failure, http, print, progress, stopped_export, untrusted::shortened},
     clock,
     domain::{Environment, Tenant},
     webhooks::{Message, SigningSecret, signature},
 };
 
-const POLL_EVERY: Duration = Duration::from_secs(2);
+/// Most characters of a value in an event that `audit tail` shows, unless it prints JSON.
+const VALUE_MAX_CHARS: usize = 200;
 
 /// `authrai audit tail`
 pub fn tail_command() -> Command {
@@ -42,7 +40,11 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
             return print(&format!("{event}\n"));
         }
         let [at, name, actor] = [&event["at"], &event["event"], &event["actor"]["id"]].map(text);
-        print(&format!("{at}  {name:<24} {actor}  {}\n", event["data"]))
+        let data = event["data"].as_object().into_iter().flatten();
+        let member = |(name, value): (_, &Value)| {
+            format!(" {name}={}", shortened(&value.to_string(), VALUE_MAX_CHARS))
+        };
+        print(&format!("{at}  {name:<24} {actor} {}\n", data.map(member).collect::<String>()))
     })
     .await
 }
@@ -112,82 +114,6 @@ pub async fn export(flags: &ArgMatches) -> Result<(), Failure> {
     print(&format!(
         "{number} events in {path}.\n\nCheck them: authrai audit verify {path} --head {hash}\n"
     ))
-}
-
-/// `authrai approval watch`
-pub fn watch_command() -> Command {
-    Command::new("watch").about("Show token requests that need an approval, and answer them here")
-}
-
-/// Runs `authrai approval watch`, until standard input ends.
-///
-/// # Errors
-/// If the node does not answer.
-pub async fn watch(flags: &ArgMatches) -> Result<(), Failure> {
-    let client = Client::new(flags, false)?;
-    let _ = writeln!(io::stderr(), "Waiting for requests. Press Ctrl-C to stop.");
-    let mut skipped = Vec::new();
-    loop {
-        let waiting = client.send(&Request::get("/v1/approvals?status=pending&limit=100")).await?;
-        let mut waiting = waiting["data"].as_array().cloned().unwrap_or_default();
-        waiting.retain(|approval| !skipped.contains(&text(&approval["id"])));
-        for approval in waiting.iter().rev() {
-            let id = text(&approval["id"]);
-            print(&question(approval))?;
-            let verb = match answer_of_user().await?.as_deref() {
-                Some("a") => "approve",
-                Some("d") => "deny",
-                Some(_) => {
-                    skipped.push(id);
-                    continue;
-                }
-                None => return Ok(()),
-            };
-            match client
-                .send(&Request::post(&format!("/v1/approvals/{id}/{verb}"), json!({})))
-                .await
-            {
-                Ok(answered) => print(&format!("{}\n\n", text(&answered["status"])))?,
-                // Someone else was faster, or the key requested the token itself.
-                Err(refused) if refused.exit == Exit::Negative => {
-                    skipped.push(id);
-                    print(&format!("{}\n\n", refused.message))?;
-                }
-                Err(failure) => return Err(failure),
-            }
-        }
-        tokio::time::sleep(POLL_EVERY).await;
-    }
-}
-
-fn question(approval: &Value) -> String {
-    let request = &approval["request"];
-    let [agent, owner] = [&approval["agent"]["name"], &approval["agent"]["owner"]].map(text);
-    let [scope, target, ttl, intent] =
-        ["scope", "target_service", "ttl", "intent"].map(|field| text(&request[field]));
-    let by = text(&approval["asked_by"]);
-    let parties = [
-        ("on behalf of", "subject"),
-        ("derived from", "parent_token_id"),
-        ("can be passed to", "may_act"),
-    ];
-    let line = |(label, field)| Some(format!("{label} {}\n  ", text(request.get(field)?)));
-    let parties: String = parties.into_iter().filter_map(line).collect();
-    format!(
-        "{agent} of {owner} requests {scope} at {target} for {ttl} s\n  intent: {intent}\n  \
-         {parties}requested by {by}\n[a]pprove, [d]eny, [s]kip? "
-    )
-}
-
-/// Reads a line without blocking the runtime. `None` at the end of standard input.
-async fn answer_of_user() -> Result<Option<String>, Failure> {
-    let read = tokio::task::spawn_blocking(|| {
-        let mut line = String::new();
-        io::stdin().lock().read_line(&mut line).map(|read| (read, line))
-    });
-    let read = read.await.map_err(|error| Failure::new(Exit::Internal, error.to_string()))?;
-    let (read, line) = read.map_err(|error| output::unreadable(&"standard input", &error))?;
-    Ok((read > 0).then(|| line.trim().to_lowercase()))
 }
 
 /// `authrai webhook listen`

@@ -9,8 +9,10 @@ use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use serde_json::Value;
 
 use super::{client::Client, flags::with_flags, render::text, request::Request};
+use crate::cli::untrusted::{shortened, word};
 
 const LONGEST_WAIT: Duration = Duration::from_millis(1_500);
+const NAME_MAX_CHARS: usize = 60;
 
 /// The route that lists the resources to which each kind of id belongs.
 const LISTS: [(&str, &str, &str); 9] = [
@@ -46,7 +48,8 @@ fn ids(list: &'static str) -> Vec<CompletionCandidate> {
     let candidate = |item: &Value| {
         let id = text(item["id"].as_str().map_or(&item["token_id"], |_| &item["id"]));
         let name = ["name", "domain", "url", "status"].iter().find_map(|name| item[name].as_str());
-        CompletionCandidate::new(id).help(name.map(|name| name.to_owned().into()))
+        CompletionCandidate::new(id)
+            .help(name.map(|name| shortened(&word(name), NAME_MAX_CHARS).into()))
     };
     items.map(candidate).collect()
 }

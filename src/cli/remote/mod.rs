@@ -17,9 +17,11 @@ mod operations;
 mod policies;
 mod render;
 mod request;
+mod watch;
 
 use clap::{ArgMatches, Command};
 use futures_util::{FutureExt, future::LocalBoxFuture};
+use serde_json::json;
 
 pub use self::{
     client::{CA_FILE, Client},
@@ -32,6 +34,7 @@ use self::{
     render::Format,
 };
 use super::{Exit, Failure};
+use crate::domain::TokenId;
 
 /// A noun, and the function that returns one of its commands.
 type Combined = (&'static str, fn() -> Command);
@@ -40,7 +43,7 @@ type Combined = (&'static str, fn() -> Command);
 const COMBINED: [Combined; 6] = [
     ("policy", policies::plan_command),
     ("policy", policies::apply_command),
-    ("approval", follow::watch_command),
+    ("approval", watch::command),
     ("audit", follow::tail_command),
     ("webhook", follow::listen_command),
     ("audit", follow::export_command),
@@ -90,7 +93,7 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
     Some(match (noun, verb) {
         ("policy", "plan") => policies::plan(flags).boxed_local(),
         ("policy", "apply") => policies::apply(flags).boxed_local(),
-        ("approval", "watch") => follow::watch(flags).boxed_local(),
+        ("approval", "watch") => watch::run(flags).boxed_local(),
         ("audit", "tail") => follow::tail(flags).boxed_local(),
         ("audit", "export") => follow::export(flags).boxed_local(),
         ("webhook", "listen") => follow::listen(flags).boxed_local(),
@@ -98,11 +101,33 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
     })
 }
 
+/// Returns the request as a person at a terminal means it.
+fn adapted(operation: &Operation, request: Request) -> Result<Request, Failure> {
+    let token = request.body.as_ref().and_then(|body| body["token"].as_str());
+    let reads_on = request.query.iter().any(|(name, _)| name == "after_seq");
+    match (operation.id, token.and_then(|token| token.trim().parse::<TokenId>().ok())) {
+        ("queryAuditLog", _) if !reads_on => Ok(request.or_query("order", "desc")),
+        // The verdict would be `malformed`, also for the id of a valid token.
+        ("verifyToken", Some(id)) => {
+            let message = format!(
+                "{id} is the id of a token, and only the token itself can be verified. \
+                 `authrai token get {id}` shows whether it is active"
+            );
+            Err(Failure::new(Exit::Usage, message))
+        }
+        _ => Ok(request),
+    }
+}
+
 async fn call(operation: &Operation, flags: &ArgMatches) -> Result<(), Failure> {
     let document = crate::api::document();
     let request = arguments::read(&document, operation, flags)?;
+    let request = adapted(operation, request)?;
     let client = Client::new(flags, request.by_operator)?;
-    let answer = client.send(&request).await?;
+    let answer = match !operation.columns.is_empty() && flags.get_flag("all") {
+        true => json!({"data": client.all(request).await?}),
+        false => client.send(&request).await?,
+    };
     render::print_answer(&answer, operation.columns, Format::of(flags))?;
     // A script can test the result without reading it.
     if answer["valid"] == false {

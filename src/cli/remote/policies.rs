@@ -130,16 +130,8 @@ async fn changes(client: &Client, flags: &ArgMatches) -> Result<Vec<Change>, Fai
             format!("{path}: {fault}. `authrai policy apply --help` has an example"),
         )
     })?;
-    let mut existing = Vec::new();
-    loop {
-        let offset = existing.len();
-        let page = Request::get(&format!("/v1/policies?limit=100&offset={offset}"));
-        let page = client.send(&page).await?;
-        existing.extend(page["data"].as_array().into_iter().flatten().cloned());
-        if page["has_more"] != true {
-            return Ok(compare(&set, wanted, &existing));
-        }
-    }
+    let existing = client.all(Request::get("/v1/policies")).await?;
+    Ok(compare(&set, wanted, &existing))
 }
 
 fn mark(set: &str) -> String {

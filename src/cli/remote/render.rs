@@ -1,9 +1,13 @@
 //! Answers of the API as tables, JSON or YAML.
 
 use clap::ArgMatches;
+use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::cli::{Exit, Failure, print};
+use crate::cli::{Exit, Failure, print, untrusted};
+
+/// Most characters of a value that a cell of a table shows.
+const CELL_MAX_CHARS: usize = 80;
 
 /// The format of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,12 +43,40 @@ const KEYS: [&str; 8] = ["token", "secret_key", "key", "secret", "id", "token_id
 pub fn print_answer(answer: &Value, columns: &[&str], format: Format) -> Result<(), Failure> {
     print(&match format {
         Format::Json => format!("{answer:#}\n"),
-        Format::Yaml => serde_saphyr::to_string(answer)
-            .map_err(|error| Failure::new(Exit::Internal, error.to_string()))?,
+        Format::Yaml => yaml(answer)?,
         Format::Quiet => quiet(answer, !columns.is_empty()),
         Format::Table if columns.is_empty() => fields(answer),
         Format::Table => table(answer, columns),
     })
+}
+
+/// A value whose texts with hidden characters get double quotes, in which YAML has escapes.
+struct Yaml<'a>(&'a Value);
+
+impl Serialize for Yaml<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            Value::String(text) if text.chars().any(untrusted::is_hidden) => {
+                serde_saphyr::DoubleQuoted(text).serialize(serializer)
+            }
+            Value::Array(items) => serializer.collect_seq(items.iter().map(Yaml)),
+            Value::Object(members) => {
+                serializer.collect_map(members.iter().map(|(name, value)| (name, Yaml(value))))
+            }
+            other => other.serialize(serializer),
+        }
+    }
+}
+
+fn yaml(answer: &Value) -> Result<String, Failure> {
+    let text = serde_saphyr::to_string(&Yaml(answer))
+        .map_err(|error| Failure::new(Exit::Internal, error.to_string()))?;
+    // Unlike JSON, YAML has no surrogate pairs.
+    let escaped = |c: char| match c != '\n' && untrusted::is_hidden(c) {
+        true => format!("\\U{:08x}", u32::from(c)),
+        false => c.into(),
+    };
+    Ok(text.chars().map(escaped).collect())
 }
 
 fn quiet(answer: &Value, is_list: bool) -> String {
@@ -70,7 +102,7 @@ fn fields(answer: &Value) -> String {
 fn table(answer: &Value, columns: &[&str]) -> String {
     let items = answer["data"].as_array().map(Vec::as_slice).unwrap_or_default();
     if items.is_empty() {
-        return "Nothing found.\n".into();
+        return format!("Nothing found.\n{}", more(answer, 0));
     }
     let heading = columns.iter().map(|column| column.replace('_', " ").to_uppercase()).collect();
     let row = |item: &Value| columns.iter().map(|column| cell(&item[column])).collect();
@@ -83,31 +115,34 @@ fn table(answer: &Value, columns: &[&str]) -> String {
         out += cells.collect::<Vec<_>>().join("  ").trim_end();
         out.push('\n');
     }
-    if answer["has_more"] == true {
-        out += &format!(
-            "\n{} of {}; more: --offset or --limit\n",
-            items.len(),
-            text(&answer["total"])
-        );
+    out + &more(answer, items.len())
+}
+
+/// Returns the lines that say how to go on after a page with `shown` items.
+fn more(page: &Value, shown: usize) -> String {
+    if page["has_more"] != true {
+        return String::new();
     }
-    out
+    let of_total = page["total"].as_u64().map(|total| format!(" of {total}")).unwrap_or_default();
+    let next = text(&page["next_starting_after"]);
+    format!("\n{shown}{of_total}; more: --starting-after {next}, or --all\n")
 }
 
 /// Returns a value for a cell: the part of an object by which people recognise it.
 fn cell(value: &Value) -> String {
     let known = ["name", "scope", "id"].into_iter().find(|key| !value[key].is_null());
-    known.map_or_else(|| text(value), |key| text(&value[key]))
+    untrusted::shortened(&text(known.map_or(value, |key| &value[key])), CELL_MAX_CHARS)
 }
 
-/// Returns a value as one line of text. Null is a dash.
+/// Returns a value as one line of text without hidden characters. Null is a dash.
 pub fn text(value: &Value) -> String {
     match value {
         Value::Null => "-".into(),
-        Value::String(text) => text.clone(),
+        Value::String(text) => untrusted::word(text),
         Value::Array(items) if items.iter().all(Value::is_string) => {
             items.iter().map(text).collect::<Vec<_>>().join(",")
         }
-        other => other.to_string(),
+        other => untrusted::line(&other.to_string()),
     }
 }
 
@@ -116,6 +151,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn yaml_has_no_hidden_character_and_keeps_its_meaning() {
+        let answer =
+            json!({"data": [{"a": "x\u{202e}y", "b": "x\n\ny\u{e0041}\u{9b}", "c": "plain"}]});
+        let shown = yaml(&answer).unwrap();
+        assert!(shown.is_ascii() && shown.lines().count() == 4, "{shown}");
+        assert_eq!(serde_saphyr::from_str::<Value>(&shown).unwrap(), answer);
+    }
 
     #[test]
     fn a_list_is_a_table_and_a_script_gets_ids() {

@@ -20,6 +20,14 @@ impl Request {
         Self { path: path.into(), ..Self::default() }
     }
 
+    /// Returns the request with this query parameter, unless it has one of this name.
+    pub fn or_query(mut self, name: &str, value: &str) -> Self {
+        if self.query.iter().all(|(given, _)| given != name) {
+            self.query.push((name.into(), value.into()));
+        }
+        self
+    }
+
     /// Returns a request with a body.
     pub fn post(path: &str, body: Value) -> Self {
         Self { method: Method::POST, path: path.into(), body: Some(body), ..Self::default() }

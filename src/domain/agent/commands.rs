@@ -308,9 +308,9 @@ impl Decide for RevokeAgentTokens {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.0)?;
-        let tokens_invalidated = state.tokens.lists.live_of_agent(self.0);
+        let tokens_invalidated = state.count_revocable(old, at / 1000);
         let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated };
-        if tokens_invalidated == 0 {
+        if state.tokens.lists.live_of_agent(self.0) == 0 {
             return Ok(Decision::unchanged(reply));
         }
         let agent = Arc::new(Agent {
@@ -337,7 +337,7 @@ impl Decide for RevokeAgent {
             let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated: 0 };
             return Ok(Decision::unchanged(reply));
         }
-        let tokens_invalidated = state.tokens.lists.live_of_agent(self.0);
+        let tokens_invalidated = state.count_revocable(old, at / 1000);
         let agent = Arc::new(Agent {
             status: AgentStatus::Revoked,
             // Revoked is final, so an epoch that cannot advance does no harm.

@@ -45,6 +45,8 @@ events! {
     bookkeeping {
         /// The new agent has made its key itself.
         KeySupplied(AgentId);
+        /// The state no longer needs the revoked agent.
+        Forgotten(AgentId);
     }
 }
 
@@ -101,6 +103,7 @@ impl AgentEvent {
             Self::Paused(_)
             | Self::Activated(_)
             | Self::KeySupplied(_)
+            | Self::Forgotten(_)
             | Self::KeyRotated(..)
             | Self::TokensRevoked(..)
             | Self::Revoked(..)
@@ -136,7 +139,9 @@ impl AgentEvent {
                 }
                 state.agents.insert(Arc::clone(agent));
                 state.tokens.lists.remove_agent(agent.tenant, agent.id);
+                state.recount_revoked(agent.id);
             }
+            Self::Forgotten(id) => state.forget_agent(*id),
             Self::SuspensionLifted(agent) => {
                 state.agents.suspended.remove(&agent.id);
             }

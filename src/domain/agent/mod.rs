@@ -9,6 +9,7 @@ mod client;
 mod commands;
 mod events;
 mod records;
+mod revoked;
 #[cfg(test)]
 mod tests;
 

@@ -10,7 +10,7 @@ use crate::{
     codec::{self, stored_tags},
     domain::{
         AgentId, Hash, Millis, NamedKey, OrgId, Tenant,
-        collections::{Found, Record, Table},
+        collections::{Counts, Found, Record, Span, Table},
     },
     limits,
 };
@@ -93,6 +93,10 @@ impl Record for Agent {
         (self.tenant, self.status)
     }
 
+    fn due_at(&self) -> Option<Millis> {
+        Some(self.revoked_at?.saturating_add(limits::REVOKED_AGENT_RETENTION_S * 1000))
+    }
+
     fn quota(&self) -> (OrgId, u64) {
         (self.tenant.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
     }
@@ -172,6 +176,14 @@ impl AgentConditions {
     }
 }
 
+/// The bytes of revoked agents, with their settings and identities.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(in crate::domain) struct RevokedBytes {
+    pub(super) of_agent: OrdMap<AgentId, (OrgId, u64)>,
+    /// The sum for each organisation.
+    pub(in crate::domain) of_org: Counts<OrgId>,
+}
+
 /// All agents.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Agents {
@@ -185,6 +197,8 @@ pub struct Agents {
     pub(crate) with_own_key: OrdSet<AgentId>,
     /// Agents that a restoration suspended, until an operator lifts that.
     pub(crate) suspended: OrdSet<AgentId>,
+    /// The bytes of the revoked agents.
+    pub(in crate::domain) revoked: RevokedBytes,
 }
 
 impl Deref for Agents {
@@ -207,36 +221,21 @@ impl Agents {
         chosen.map_or_else(|| ClientSettings::of(agent), |chosen| ClientSettings::clone(chosen))
     }
 
-    /// Returns a page of a tenant's agents, the newest first, of one status or of all, and their
-    /// number.
-    pub fn page_of(
-        &self,
-        tenant: Tenant,
-        status: Option<AgentStatus>,
-        offset: usize,
-        limit: usize,
-    ) -> (Vec<Arc<Agent>>, u64) {
-        let statuses = status.map_or(AgentStatus::ALL.to_vec(), |status| vec![status]);
-        self.page(statuses.into_iter().map(|status| (tenant, status)), offset, limit)
-    }
-
     /// Returns a page of a tenant's agents that meet the conditions, the newest first.
     pub fn search(
         &self,
         tenant: Tenant,
         conditions: &AgentConditions,
-        offset: usize,
-        limit: usize,
-    ) -> Found<Agent> {
-        if conditions.only_status() {
-            let (page, total) = self.page_of(tenant, conditions.status, offset, limit);
-            return Found { page, total, searched: None };
-        }
+        span: Span<AgentId>,
+    ) -> Found<AgentId, Arc<Agent>> {
         let statuses = AgentStatus::ALL.into_iter();
         let statuses = statuses.filter(|one| conditions.status.is_none_or(|status| status == *one));
-        let lists = statuses.map(|status| (tenant, status));
+        let lists: Vec<_> = statuses.map(|status| (tenant, status)).collect();
+        if conditions.only_status() {
+            return self.page(&lists, span);
+        }
         let most = limits::SEARCHED_MAX_ITEMS;
-        self.table.search(lists, most, (offset, limit), |agent| conditions.are_met_by(agent))
+        self.table.search(&lists, most, span, |agent| conditions.are_met_by(agent))
     }
 
     /// Returns the number of a tenant's agents.
@@ -259,9 +258,12 @@ impl Agents {
         }
     }
 
-    #[cfg(test)]
+    /// Removes an agent with its settings.
     pub(crate) fn remove(&mut self, id: AgentId) {
         self.table.remove(&id);
+        self.digests.remove(&id);
+        self.clients.remove(&id);
+        self.with_own_key.remove(&id);
     }
 
     /// Inserts an agent, or replaces the one with its id.

@@ -94,7 +94,7 @@ fn revoking_all_tokens_of_an_agent_leaves_the_agent_active() {
     assert_eq!(world.run_as(ALICE, revoke), Ok((revoked(0), vec![])));
     let agent = &world.state.agents[&agent(1)];
     assert_eq!((agent.token_epoch, agent.status), (1, AgentStatus::Active));
-    assert_eq!(world.state.tokens_page(ALICE_TENANT, None, 0, 10), (vec![], 0));
+    assert_eq!(world.tokens(None, 0, 10), (vec![], 0));
     assert_eq!(world.events(ALICE, Action::IssueToken(new_token(3, 1, S0, 300))), ["token.issued"]);
 }
 
@@ -176,8 +176,12 @@ fn agents_of_one_status_or_of_all_are_listed_newest_first() {
     world.events(ALICE, Action::UpdateAgent(pause));
     world.events(ALICE, RevokeAgent(agent(14)).into());
     let page = |status, offset, limit| -> (Vec<AgentId>, u64) {
-        let (page, total) = world.state.agents.page_of(ALICE_TENANT, status, offset, limit);
-        (page.iter().map(|agent| agent.id).collect(), total)
+        let conditions = AgentConditions { status, ..AgentConditions::default() };
+        world
+            .state
+            .agents
+            .search(ALICE_TENANT, &conditions, collections::Span::new(offset, limit))
+            .ids()
     };
     let ids = |ids: &[u128]| ids.iter().map(|n| agent(*n)).collect::<Vec<_>>();
     assert_eq!(page(None, 0, 4), (ids(&[15, 14, 13, 12]), 7));
@@ -196,15 +200,16 @@ fn a_search_examines_only_the_newest_records() {
         world.events(ALICE, Action::CreateAgent(CreateAgent { owner, ..new_agent(n) }));
     }
     let agents: &Table<Agent> = &world.state.agents;
-    let lists = || [(ALICE_TENANT, AgentStatus::Active)];
+    let lists = [(ALICE_TENANT, AgentStatus::Active)];
     for (most, place, page, total, searched) in [
         (9, (0, 9), &[14, 12, 10][..], 3, None),
         (7, (1, 1), &[12], 3, None),
         (3, (0, 9), &[14], 1, Some(3)),
         (4, (0, 1), &[14], 2, Some(4)),
     ] {
-        let found = agents.search(lists(), most, place, |agent| agent.owner == "even");
-        let ids: Vec<_> = found.page.iter().map(|agent| agent.id).collect();
+        let span = collections::Span::new(place.0, place.1);
+        let found = agents.search(&lists, most, span, |agent| agent.owner == "even");
+        let (ids, _) = found.ids();
         assert_eq!(ids, page.iter().map(|n| agent(*n)).collect::<Vec<_>>(), "{most}");
         assert_eq!((found.total, found.searched), (total, searched), "{most}");
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     domain::{
         ApiKeyId, Hash, Millis, OrgId, Permissions, Tenant,
-        collections::{Record, Table},
+        collections::{Found, Record, Span, Table},
     },
     limits,
 };
@@ -121,16 +121,15 @@ impl ApiKeys {
         self.by_secret(hash).filter(|key| key.has_secret(hash, at) && self.is_alive(key, at))
     }
 
-    /// Returns a page of the keys that a key of `tenant` sees, the newest first, and their number.
+    /// Returns a page of the keys that a key of `tenant` sees, the newest first.
     pub fn page_seen_from(
         &self,
         tenant: Tenant,
-        offset: usize,
-        limit: usize,
-    ) -> (Vec<Arc<ApiKey>>, u64) {
+        span: Span<ApiKeyId>,
+    ) -> Found<ApiKeyId, Arc<ApiKey>> {
         let tenants = tenant.org.tenants().into_iter();
         let seen = tenants.filter(|of| *of == tenant || tenant == Tenant::live(tenant.org));
-        self.page(seen, offset, limit)
+        self.page(&seen.collect::<Vec<_>>(), span)
     }
 
     /// Returns the key that created this one; `None` if an operator, the setup or an old build did.

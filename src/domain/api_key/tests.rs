@@ -164,7 +164,10 @@ fn the_number_of_api_keys_of_an_organization_is_limited() {
     let one_more = Action::CreateApiKey(new_key(9, 1, Environment::Live));
     let result = world.run_as(OPERATOR, one_more);
     assert!(matches!(result, Err(Refusal::TooMany(_))), "{result:?}");
-    assert_eq!(world.state.api_keys.page_seen_from(ALICE_TENANT, 0, 1).1, 1000);
+    assert_eq!(
+        world.state.api_keys.page_seen_from(ALICE_TENANT, collections::Span::new(0, 1)).ids().1,
+        1000
+    );
 }
 
 #[test]
@@ -183,10 +186,17 @@ fn the_time_of_the_last_use_never_decreases_and_is_not_audited() {
 fn api_keys_of_an_organization_are_listed_newest_first() {
     let world = World::new();
     let ids = |offset, limit| -> Vec<ApiKeyId> {
-        let (page, _) = world.state.api_keys.page_seen_from(ALICE_TENANT, offset, limit);
-        page.iter().map(|key| key.id).collect()
+        world
+            .state
+            .api_keys
+            .page_seen_from(ALICE_TENANT, collections::Span::new(offset, limit))
+            .ids()
+            .0
     };
     assert_eq!(ids(0, 10), [key(4), key(2), key(1)]);
     assert_eq!(ids(1, 1), [key(2)]);
-    assert_eq!(world.state.api_keys.page_seen_from(ALICE_TENANT, 0, 1).1, 3);
+    assert_eq!(
+        world.state.api_keys.page_seen_from(ALICE_TENANT, collections::Span::new(0, 1)).ids().1,
+        3
+    );
 }

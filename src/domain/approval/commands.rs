@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::domain::{
     Approval, ApprovalEvent, ApprovalId, ApprovalStatus, Decide, Decided, Decision, Millis,
-    Refusal, ResourceKind, State, caller::Caller,
+    Refusal, ResourceKind, State, caller::Caller, text,
 };
 
 /// Approves a token request.
@@ -26,20 +26,26 @@ impl Decide for Approve {
         if old.status_at(at) == ApprovalStatus::Pending && !state.is_approval_subject_same(old) {
             return Err(Refusal::ApprovalStale(()));
         }
-        answer(old, at, caller, ApprovalStatus::Approved, ApprovalEvent::Approved)
+        answer(old, at, caller, ApprovalStatus::Approved, None, ApprovalEvent::Approved)
     }
 }
 
 /// Denies a token request, or withdraws an approval whose token was not collected.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DenyApproval(pub ApprovalId);
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DenyApproval {
+    /// The approval.
+    pub id: ApprovalId,
+    /// Up to 1,000 characters. A repeated denial keeps the first reason.
+    pub reason: Option<String>,
+}
 
 impl Decide for DenyApproval {
     type Reply = Arc<Approval>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.0)?;
-        answer(old, at, caller, ApprovalStatus::Denied, ApprovalEvent::Denied)
+        let old = find(state, caller, self.id)?;
+        text::reason(self.reason.as_deref())?;
+        answer(old, at, caller, ApprovalStatus::Denied, self.reason.clone(), ApprovalEvent::Denied)
     }
 }
 
@@ -58,6 +64,7 @@ fn answer(
     at: Millis,
     caller: Caller<'_>,
     status: ApprovalStatus,
+    reason: Option<String>,
     event: fn(Arc<Approval>) -> ApprovalEvent,
 ) -> Decided<Arc<Approval>> {
     match old.status_at(at) {
@@ -70,6 +77,7 @@ fn answer(
         status,
         answered_by: caller.api_key().map(|key| key.id),
         answered_at: Some(at),
+        reason,
         ..Approval::clone(old)
     });
     Ok(Decision::one(approval.tenant, event(Arc::clone(&approval)), approval))

@@ -25,7 +25,7 @@ events! {
             "approval.approved" about resource(approval), data(approval);
         /// The request was denied.
         Denied(approval: Arc<Approval>) =
-            "approval.denied" about resource(approval), data(approval);
+            "approval.denied" about resource(approval), denial(approval);
         /// The token was issued.
         Consumed(approval: Arc<Approval>) =
             "approval.consumed" about resource(approval), data(approval);
@@ -61,6 +61,12 @@ fn data(approval: &Approval) -> Data {
     }))
 }
 
+fn denial(approval: &Approval) -> Data {
+    let mut data = data(approval);
+    data.insert("reason".into(), json!(approval.reason));
+    data
+}
+
 fn data_with(approval: &Approval, source: Option<&ApprovalSource>) -> Data {
     let mut data = data(approval);
     if let Some(source) = source {
@@ -74,11 +80,8 @@ impl ApprovalEvent {
     pub(in crate::domain) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Requested(approval, ..) | Self::Joined(approval) => Size::new("scope", approval),
-            Self::Approved(_)
-            | Self::Denied(_)
-            | Self::Consumed(_)
-            | Self::Expired(_)
-            | Self::Forgotten(_) => None,
+            Self::Denied(approval) => Size::uncounted("reason", approval),
+            Self::Approved(_) | Self::Consumed(_) | Self::Expired(_) | Self::Forgotten(_) => None,
         }
     }
 

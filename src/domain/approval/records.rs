@@ -14,7 +14,7 @@ use crate::{
     codec::{self, stored_tags},
     domain::{
         AgentId, ApiKeyId, ApprovalId, Hash, Millis, OrgId, RuleRef, Seconds, Tenant, TokenId,
-        collections::{Record, Table},
+        collections::{Found, Record, Span, Table},
     },
     limits,
 };
@@ -88,6 +88,8 @@ pub struct Approval {
     pub answered_at: Option<Millis>,
     /// The issued token.
     pub token: Option<TokenId>,
+    /// The reason for the denial.
+    pub reason: Option<String>,
 }
 
 impl Approval {
@@ -177,17 +179,16 @@ impl Approvals {
         self.get(&id).filter(|approval| approval.tenant == tenant)
     }
 
-    /// Returns a page of a tenant's approvals, the newest first, of one status or of all, and their
-    /// number.
+    /// Returns a page of a tenant's approvals, the newest first, of one status or of all.
     pub fn page_of(
         &self,
         tenant: Tenant,
         status: Option<ApprovalStatus>,
-        offset: usize,
-        limit: usize,
-    ) -> (Vec<Arc<Approval>>, u64) {
+        span: Span<ApprovalId>,
+    ) -> Found<ApprovalId, Arc<Approval>> {
         let statuses = status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
-        self.page(statuses.into_iter().map(|status| (tenant, status)), offset, limit)
+        let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
+        self.page(&lists, span)
     }
 
     /// Returns the number of a tenant's approvals.

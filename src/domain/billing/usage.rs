@@ -60,7 +60,8 @@ impl State {
         }
     }
 
-    /// Returns the bytes of all records of `org`, in both environments.
+    /// Returns the bytes of all records of `org`, in both environments. Revoked agents have an allowance
+    /// of their own, as large as the quota, and count only beyond it.
     pub fn state_bytes(&self, org: OrgId) -> u64 {
         let of_tenant = |tenant| {
             [
@@ -84,7 +85,10 @@ impl State {
             (self.replies.bytes_of(org), 1),
         ];
         let all = org.tenants().into_iter().flat_map(of_tenant).chain(of_org);
-        all.fold(0, |sum, (number, each)| sum.saturating_add(number.saturating_mul(each)))
+        let all =
+            all.fold(0, |sum: u64, (number, each)| sum.saturating_add(number.saturating_mul(each)));
+        let allowance = self.plan_of(org).map_or(0, |plan| plan.limits.state_bytes());
+        all.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
     }
 
     /// Counts the bytes of an audit event at `at`. Old builds do not count, so replicas count only

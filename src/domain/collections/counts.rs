@@ -26,6 +26,11 @@ impl<K: Ord + Clone> Counts<K> {
         self.total
     }
 
+    /// Returns every key with its count, in the order of the keys.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, u64)> {
+        self.numbers.iter().map(|(key, number)| (key, *number))
+    }
+
     /// Adds `number` to the count of `key`.
     pub fn add(&mut self, key: K, number: u64) {
         let sum = self.get(&key).saturating_add(number);

@@ -5,6 +5,7 @@ mod counts;
 mod expiring;
 mod merge;
 mod owners;
+mod span;
 mod table;
 mod tree;
 
@@ -12,5 +13,6 @@ pub use counts::Counts;
 pub use expiring::{Expires, Expiring};
 pub(in crate::domain) use merge::merge;
 pub use owners::Owners;
-pub use table::{Found, Record, Table};
+pub use span::{Found, Span};
+pub use table::{Record, Table};
 pub use tree::Tree;

@@ -1,11 +1,11 @@
 //! Records by id, with the indexes that most kinds of records need: lists for pages, the order in
 //! which records are due, secrets, and the bytes that count towards an organisation's quota.
 
-use std::{fmt::Debug, sync::Arc};
+use std::{fmt::Debug, ops::Bound, sync::Arc};
 
 use imbl::{OrdMap, OrdSet};
 
-use super::{Counts, merge};
+use super::{Counts, Found, Span, merge};
 use crate::domain::{Hash, Millis, OrgId, Tenant};
 
 /// A record of a [`Table`].
@@ -36,17 +36,6 @@ pub trait Record {
     fn quota(&self) -> (OrgId, u64) {
         (OrgId::SYSTEM, 0)
     }
-}
-
-/// The records that a search has found.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found<R> {
-    /// One page of them, the newest first.
-    pub page: Vec<Arc<R>>,
-    /// The number of records on all pages.
-    pub total: u64,
-    /// The number of records that the search has examined, if there are older ones.
-    pub searched: Option<u64>,
 }
 
 /// Records by id.
@@ -123,50 +112,33 @@ impl<R: Record> Table<R> {
         ids.filter_map(|id| self.records.get(id))
     }
 
-    /// Returns a page of the union of `lists`, the newest record first, and the number of
-    /// records in the lists.
-    pub fn page(
-        &self,
-        lists: impl IntoIterator<Item = R::List>,
-        offset: usize,
-        limit: usize,
-    ) -> (Vec<Arc<R>>, u64) {
-        let (ids, total) = self.newest(lists);
-        (ids.skip(offset).take(limit).filter_map(|id| self.get(&id).cloned()).collect(), total)
+    /// Returns a page of the union of `lists`, the newest record first.
+    pub fn page(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
+        let total = lists.iter().map(|list| self.count(list) as u64).sum();
+        let ids = self.newest(lists, span.after).skip(span.offset);
+        let records = ids.filter_map(|id| Some((id, Arc::clone(self.get(&id)?))));
+        Span { offset: 0, ..span }.cut(records, total)
     }
 
-    /// Returns a page of the records in the union of `lists` that are wanted. Examines the newest
-    /// `most` records, so that the cost is bounded.
+    /// Returns a page of the records in the union of `lists` that are wanted, the newest first.
+    /// Examines `most` records for the page, and as many for the total.
     pub fn search(
         &self,
-        lists: impl IntoIterator<Item = R::List>,
+        lists: &[R::List],
         most: usize,
-        (offset, limit): (usize, usize),
+        span: Span<R::Id>,
         is_wanted: impl Fn(&R) -> bool,
-    ) -> Found<R> {
-        let (ids, listed) = self.newest(lists);
-        let examined = ids.take(most).filter_map(|id| self.get(&id));
-        let (mut page, mut total) = (Vec::new(), 0);
-        for record in examined.filter(|record| is_wanted(record)) {
-            if total >= offset && page.len() < limit {
-                page.push(Arc::clone(record));
-            }
-            total += 1;
-        }
-        let searched = (listed > most as u64).then_some(most as u64);
-        Found { page, total: total as u64, searched }
+    ) -> Found<R::Id, Arc<R>> {
+        let find = |id: &R::Id| self.get(id).filter(|record| is_wanted(record)).cloned();
+        span.search(|after| self.newest(lists, after), most, find)
     }
 
-    /// Returns the ids in the union of `lists`, the newest first, and their number.
-    fn newest(
-        &self,
-        lists: impl IntoIterator<Item = R::List>,
-    ) -> (impl Iterator<Item = R::Id>, u64) {
-        let lists = lists.into_iter().filter_map(|list| self.lists.get(&list));
-        let lists: Vec<&OrdSet<R::Id>> = lists.collect();
-        let total = lists.iter().map(|ids| ids.len() as u64).sum();
-        let ids = merge(lists.into_iter().map(|ids| ids.iter().rev().map(|id| (*id, ()))));
-        (ids.map(|(id, ())| id), total)
+    /// Returns the ids in the union of `lists` that are older than `after`, the newest first.
+    fn newest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
+        let older = (Bound::Unbounded, after.map_or(Bound::Unbounded, Bound::Excluded));
+        let lists = lists.iter().filter_map(|list| self.lists.get(list));
+        let lists = lists.map(move |ids| ids.range::<_, R::Id>(older).rev().map(|id| (*id, ())));
+        merge(lists).map(|(id, ())| id)
     }
 
     /// Returns the records that are due at `at`, the earliest first.

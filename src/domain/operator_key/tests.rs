@@ -20,10 +20,13 @@ fn an_operator_key_authenticates_until_it_is_deleted() {
     world.events(OPERATOR, Action::CreateOperatorKey(new_operator(2)));
     let found = world.state.operator_keys.by_secret(&hash(102)).map(|key| key.id);
     assert_eq!(found, Some(op(2)));
-    assert_eq!(world.state.operator_keys.page([()], 0, 1).0[0].id, op(2));
     assert_eq!(
-        world.state.operator_keys.page([()], 1, 1),
-        (vec![world.state.operator_keys[&op(1)].clone()], 2)
+        world.state.operator_keys.page(&[()], collections::Span::new(0, 1)).ids().0[0],
+        op(2)
+    );
+    assert_eq!(
+        world.state.operator_keys.page(&[()], collections::Span::new(1, 1)).ids(),
+        (vec![op(1)], 2)
     );
     assert_eq!(
         world.run_as(OPERATOR, DeleteOperatorKey(op(2)).into()),

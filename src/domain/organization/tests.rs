@@ -47,10 +47,15 @@ fn invalid_commands_on_organizations_are_refused() {
 #[test]
 fn organizations_are_listed_newest_first() {
     let world = World::new();
-    let (page, total) = world.state.organizations.page([()], 0, 1);
-    assert_eq!((page[0].id, page.len(), total), (org(2), 1, 2));
-    assert_eq!(world.state.organizations.page([()], 1, 10).0[0].id, org(1));
-    assert!(world.state.organizations.page([()], 2, 10).0.is_empty());
+    let (page, total) = world.state.organizations.page(&[()], collections::Span::new(0, 1)).ids();
+    assert_eq!((page[0], page.len(), total), (org(2), 1, 2));
+    assert_eq!(
+        world.state.organizations.page(&[()], collections::Span::new(1, 10)).ids().0[0],
+        org(1)
+    );
+    assert!(
+        world.state.organizations.page(&[()], collections::Span::new(2, 10)).ids().0.is_empty()
+    );
 }
 
 #[test]

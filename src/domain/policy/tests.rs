@@ -216,7 +216,7 @@ fn an_approval_needs_another_key_and_is_collected_once() {
         (
             "denying a collected approval",
             APPROVER,
-            DenyApproval(id).into(),
+            DenyApproval { id, reason: None }.into(),
             not(ApprovalStatus::Consumed),
         ),
     ]);
@@ -231,7 +231,7 @@ fn an_agent_that_repeats_its_request_learns_of_a_refusal_for_a_while() {
     };
     assert_eq!(answered(&world, T0), None, "pending");
     let mut denied = world.clone();
-    denied.events(APPROVER, DenyApproval(id).into());
+    denied.events(APPROVER, DenyApproval { id, reason: None }.into());
     let mut expired = world.at(T0 + 60_000);
     let ends = T0 + 60_000 + limits::APPROVAL_EXPIRY_STANDS_S * 1000;
     assert_eq!(answered(&expired, ends - 1), Some(id), "before the tick");
@@ -261,7 +261,10 @@ fn an_approval_ends_when_it_expires_is_denied_or_its_rule_changes() {
 
     let mut denied = world.clone();
     denied.events(APPROVER, Approve(id).into());
-    assert_eq!(denied.events(APPROVER, DenyApproval(id).into()), ["approval.denied"]);
+    assert_eq!(
+        denied.events(APPROVER, DenyApproval { id, reason: None }.into()),
+        ["approval.denied"]
+    );
     let collected = Action::IssueToken(collect(&denied, 10, id));
     let not_denied = Refusal::ApprovalNot(ApprovalStatus::Denied);
     denied.refuses("denied", ALICE, collected, not_denied);
@@ -316,7 +319,10 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
         let Outcome::ApprovalPending(new) = outcome else { panic!("{outcome:?}") };
         assert_ne!(new.id, id, "the old approval is for the agent before its change: {change:?}");
         assert_eq!(pending.events(APPROVER, Approve(new.id).into()), ["approval.approved"]);
-        assert_eq!(pending.events(APPROVER, DenyApproval(id).into()), ["approval.denied"]);
+        assert_eq!(
+            pending.events(APPROVER, DenyApproval { id, reason: None }.into()),
+            ["approval.denied"]
+        );
 
         let (mut approved, id) = with_pending_approval();
         approved.events(APPROVER, Approve(id).into());

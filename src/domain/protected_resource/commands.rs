@@ -114,7 +114,9 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
     if let Some(page) = &resource.documentation {
         text::filled("documentation", page, limits::DOCUMENTATION_URL_MAX_CHARS)?;
     }
-    match resource.agent {
+    // The agent that the resource has already can be revoked and forgotten by now.
+    let known = state.resources.get(&resource.id).and_then(|known| known.agent);
+    match resource.agent.filter(|agent| known != Some(*agent)) {
         Some(agent) => agent::find(state, caller, agent).map(drop),
         None => Ok(()),
     }

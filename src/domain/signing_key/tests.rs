@@ -32,7 +32,7 @@ fn the_revocation_of_a_signing_key_unpublishes_it_and_revokes_its_tokens() {
     assert_eq!(world.events(OPERATOR, revoke.clone()), ["signing_key.revoked"]);
     assert!(world.events(OPERATOR, revoke).is_empty());
     assert_eq!(published(&world, T0), []);
-    assert_eq!(world.state.tokens_page(ALICE_TENANT, None, 0, 9), (vec![], 0));
+    assert_eq!(world.tokens(None, 0, 9), (vec![], 0));
     let record = world.state.signing_keys.by_id(sig(1)).expect("revoked keys are kept");
     assert_eq!((record.revoked_at, record.last_expiry), (Some(T0), S0 + 300));
     assert!(world.events(NODE, RetireSigningKey(sig(1)).into()).is_empty());

@@ -77,7 +77,7 @@ fn the_oldest_closed_approval_is_forgotten_at_the_limit_and_an_open_one_never() 
     assert_eq!(request_approval(&mut world, 53), Err(full), "all approvals are open");
     assert_eq!(remaining(&world), [4, 5, 6]);
     // A denied approval is closed.
-    world.events(APPROVER, DenyApproval(apr(50)).into());
+    world.events(APPROVER, DenyApproval { id: apr(50), reason: None }.into());
     assert_eq!(request_approval(&mut world, 53), Ok(vec!["-", "approval.requested"]));
     assert!(!world.state.approvals.contains(&apr(50)));
     let ended = world.state.approvals.ended.iter().filter(|(tenant, ..)| tenant.is_none());

@@ -80,7 +80,7 @@ fn rows() -> Vec<Row> {
         row(DeletePolicy(pol(1)), &[PoliciesWrite], &[]),
         row(apply_policies([]), &[PoliciesWrite], &[]),
         row(Approve(apr(1)), &[ApprovalsWrite], &[]),
-        row(DenyApproval(apr(1)), &[ApprovalsWrite], &[]),
+        row(DenyApproval { id: apr(1), reason: None }, &[ApprovalsWrite], &[]),
         row(new_webhook(1), &[WebhooksWrite, AuditRead], &[]),
         row(update_webhook(1), &[WebhooksWrite, AuditRead], &[]),
         row(DeleteWebhook(wh(1)), &[WebhooksWrite], &[]),

@@ -21,7 +21,7 @@ fn tick(world: &mut World, at: Millis) -> usize {
 fn an_expired_token_is_removed_from_its_list_and_its_record_after_a_margin() {
     let mut world = World::new();
     let end = (S0 + 300) * 1000;
-    let listed = |world: &World| world.state.tokens_page(ALICE_TENANT, None, 0, 9).1;
+    let listed = |world: &World| world.tokens(None, 0, 9).1;
     assert_eq!(tick(&mut world, end - 1), 0);
     assert_eq!((tick(&mut world, end), listed(&world), world.state.tokens.len()), (1, 0, 1));
     // The record keeps a revocation for the whole margin.
@@ -76,7 +76,11 @@ fn a_tick_removes_fewer_large_records() {
         world.state.approvals.insert(Arc::new(due));
     }
     assert_eq!((tick(&mut world, T0), tick(&mut world, T0), tick(&mut world, T0)), (most, 1, 0));
-    let open = world.state.approvals.page_of(ALICE_TENANT, Some(ApprovalStatus::Pending), 0, 1);
+    let open = world
+        .state
+        .approvals
+        .page_of(ALICE_TENANT, Some(ApprovalStatus::Pending), collections::Span::new(0, 1))
+        .ids();
     assert_eq!(open.1, 0);
 }
 

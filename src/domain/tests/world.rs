@@ -227,6 +227,19 @@ pub(crate) struct World {
 pub(crate) type RunResult = Result<(Outcome, Vec<&'static str>), Refusal>;
 
 impl World {
+    /// Returns the ids on a page of Alice's live tokens, and their total.
+    pub(crate) fn tokens(
+        &self,
+        agent: Option<AgentId>,
+        offset: usize,
+        limit: usize,
+    ) -> (Vec<TokenId>, u64) {
+        let search = TokenSearch { agent, ..TokenSearch::default() };
+        self.state
+            .tokens_page(ALICE_TENANT, &search, S0, collections::Span::new(offset, limit))
+            .ids()
+    }
+
     pub(crate) fn new() -> Self {
         let mut world = Self { state: State { clock: T0, ..State::default() } };
         for command in genesis() {

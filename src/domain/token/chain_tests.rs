@@ -1,7 +1,7 @@
 //! Tests of tokens that derive from others.
 
 use crate::{
-    domain::{tests::world::*, *},
+    domain::{collections::Span, tests::world::*, *},
     limits,
 };
 
@@ -247,13 +247,47 @@ fn a_revocation_does_not_count_tokens_that_an_ancestor_has_ended() {
 }
 
 #[test]
+fn a_token_that_has_ended_with_its_origin_is_neither_listed_nor_counted() {
+    let mut with_chain = world_with_chain();
+    issue(&mut with_chain, 20, 11, 4, None);
+    for revoke in [
+        RevokeToken(TokenRef::Id(tok(6))).into(),
+        RevokeAgent(agent(6)).into(),
+        RevokeAgentTokens(agent(6)).into(),
+    ] {
+        let mut world = with_chain.clone();
+        world.events(ALICE, revoke);
+        assert_eq!(world.tokens(None, 0, 2), (vec![tok(20), tok(5)], 4));
+        assert_eq!(world.tokens(None, 2, 2), (vec![tok(4), tok(1)], 4));
+        assert_eq!(world.tokens(Some(agent(11)), 0, 9), (vec![tok(20)], 1));
+        for revoke in [RevokeAgent(agent(11)).into(), RevokeAgentTokens(agent(11)).into()] {
+            let reply = world.state.decide(T0, &command(ALICE, revoke)).expect("accepted").reply;
+            let revoked = AgentTokensRevoked { agent: agent(11), at: T0, tokens_invalidated: 1 };
+            assert_eq!(reply, Ok(Outcome::AgentTokensRevoked(revoked)));
+        }
+    }
+}
+
+#[test]
+fn a_count_examines_each_origin_once_and_a_limited_number_of_them() {
+    let mut world = world();
+    for parent in [20, 30, 40] {
+        issue(&mut world, parent, 4, 5, None);
+        (1..5).for_each(|n| issue(&mut world, parent + n, 5, 6, Some(parent)));
+    }
+    world.events(ALICE, RevokeAgent(agent(4)).into());
+    let ended = |most| world.state.count_ended(ALICE_TENANT, Some(agent(5)), S0, most);
+    assert_eq!([2, 3].map(ended), [(8, false), (12, true)]);
+}
+
+#[test]
 fn tokens_are_found_by_their_relations() {
     let mut world = world_with_chain();
     issue(&mut world, 20, 4, 5, Some(4));
     let find = |search: TokenSearch| {
-        let (tokens, total, searched) = world.state.search_tokens(ALICE_TENANT, &search, 0, 100);
-        assert_eq!((total, searched), (tokens.len() as u64, None));
-        tokens.iter().map(|token| token.id).collect::<Vec<_>>()
+        let found = world.state.tokens_page(ALICE_TENANT, &search, S0, Span::new(0, 100));
+        assert_eq!((found.total, found.searched), (found.page.len() as u64, None));
+        found.ids().0
     };
     let any = TokenSearch::default;
     let by_parent = TokenSearch { parent: Some(tok(4)), ..any() };
@@ -264,9 +298,10 @@ fn tokens_are_found_by_their_relations() {
     assert_eq!(find(TokenSearch { subject, ..any() }).len(), 9);
     let subject = Some(TokenSubject::Agent(agent(5)));
     assert_eq!(find(TokenSearch { subject, ..any() }), []);
-    let of_bob = world.state.search_tokens(Tenant::live(org(2)), &by_parent, 0, 100);
-    assert_eq!(of_bob, (vec![], 0, None));
-    let (page, total, _) = world.state.search_tokens(ALICE_TENANT, &by_parent, 5, 1);
+    let of_bob = world.state.tokens_page(Tenant::live(org(2)), &by_parent, S0, Span::new(0, 100));
+    assert_eq!(of_bob.ids(), (vec![], 0));
+    let (page, total) =
+        world.state.tokens_page(ALICE_TENANT, &by_parent, S0, Span::new(5, 1)).ids();
     assert_eq!((page.len(), total), (0, 2));
     assert_eq!(world.state.count_derived(hash_of(&world, 4), S0, 1_000), 8);
     assert_eq!(world.state.count_derived(hash_of(&world, 4), S0, 3), 3);

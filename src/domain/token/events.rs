@@ -268,26 +268,4 @@ impl State {
         let token = self.tokens.issued(hash);
         token.is_some_and(|token| self.origin_status(token) != OriginStatus::Ended)
     }
-
-    /// Returns a page of a tenant's live tokens, the newest first, of one agent or of all, and
-    /// their number, which includes those that were revoked with a token from which they derive. An
-    /// agent of another tenant has none.
-    pub fn tokens_page(
-        &self,
-        tenant: Tenant,
-        agent: Option<AgentId>,
-        offset: usize,
-        limit: usize,
-    ) -> (Vec<TokenDetails>, u64) {
-        let lists = &self.tokens.lists;
-        let (page, total) = match agent {
-            None => (lists.page_of_tenant(tenant, offset, limit), lists.live_of_tenant(tenant)),
-            Some(agent) if self.agents.tenant_of(agent) == Some(tenant) => {
-                (lists.page_of_agent(agent, offset, limit), lists.live_of_agent(agent))
-            }
-            Some(_) => (Vec::new(), 0),
-        };
-        let details = page.iter().filter_map(|id| self.details(id));
-        (details.filter(|token| self.has_valid_origin(&token.hash)).collect(), total)
-    }
 }

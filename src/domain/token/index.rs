@@ -119,7 +119,7 @@ impl Tokens {
         }
         let origin = self.records.get(&details.hash).and_then(|record| record.origin.as_deref());
         let bytes = bytes_of(details, origin);
-        self.lists.insert(tenant, live, bytes);
+        self.lists.insert(tenant, live, origin, bytes);
     }
 
     /// Sets the origin of a token that is not listed yet.
@@ -191,7 +191,8 @@ impl Tokens {
             // The length of the stored form does not depend on the signing key.
             && let Some(details) = record.details(*hash, SigningKeyId([0; 16]))
         {
-            self.lists.remove(tenant, record.live, bytes_of(&details, record.origin.as_deref()));
+            let origin = record.origin.as_deref();
+            self.lists.remove(tenant, record.live, origin, bytes_of(&details, origin));
         }
     }
 }

@@ -41,10 +41,14 @@ impl KinIndex {
         }
     }
 
-    /// Returns the tokens with this relation, the newest first.
-    pub(super) fn newest(&self, relation: Kin) -> impl Iterator<Item = TokenId> {
+    /// Returns the tokens with this relation that are older than `after`, the newest first.
+    pub(super) fn newest(
+        &self,
+        relation: Kin,
+        after: Option<TokenId>,
+    ) -> impl Iterator<Item = TokenId> {
         let first = self.0.rank(&(relation, TokenId([0; 16])));
-        let after = self.0.rank(&(relation, TokenId([u8::MAX; 16])));
+        let after = self.0.rank(&(relation, after.unwrap_or(TokenId([u8::MAX; 16]))));
         (first..after).rev().filter_map(|place| self.0.nth(place).map(|((_, id), ())| *id))
     }
 }

@@ -5,17 +5,21 @@
 //! which is removed in one step, however many agents have such tokens. Revoked and expired tokens
 //! are in no list. The page of a tenant's list costs the same at every offset, because
 //! [`LiveIds`] finds a token by its position.
+//!
+//! A token that has ended with its origin stays listed until it expires, because a revocation must not
+//! cost more with more descendants. So the lists count their tokens by [`Dependency`], and a reader
+//! subtracts those whose dependency has ended.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use imbl::OrdMap;
 
 use super::{
-    LiveToken,
+    LiveToken, Origin,
     live_ids::{self, LiveIds},
 };
 use crate::domain::{
-    AgentId, Tenant, TokenId,
+    AgentId, Hash, Millis, PersonId, Tenant, TokenId,
     collections::{Counts, merge},
 };
 
@@ -26,11 +30,29 @@ struct List {
     bytes: u64,
 }
 
+/// The part of an [`Origin`] with which a token ends. Tokens with equal dependencies end together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Dependency {
+    /// SHA-256 of the bytes of the token from which they derive.
+    pub(super) parent: Option<Hash>,
+    /// The person on whose behalf they act, and the time of that grant.
+    pub(super) person: Option<(PersonId, Millis)>,
+}
+
+impl Dependency {
+    fn of(origin: Option<&Origin>) -> Option<Self> {
+        let Origin { parent, person, .. } = origin?;
+        let person = person.as_ref().map(|(person, granted_at)| (person.id, *granted_at));
+        (parent.is_some() || person.is_some()).then_some(Self { parent: *parent, person })
+    }
+}
+
 /// The lists of one signing key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct KeyLists {
     agents: OrdMap<AgentId, List>,
     tenants: OrdMap<Tenant, LiveIds>,
+    dependent: OrdMap<(Tenant, AgentId), Counts<Dependency>>,
     tokens: Counts<Tenant>,
     bytes: Counts<Tenant>,
 }
@@ -89,15 +111,33 @@ impl TokenLists {
         merge(lists).flat_map(|(_, list)| list.tokens.iter())
     }
 
-    /// Returns live tokens of `agent`, the newest first: up to `limit` after the first `offset`.
-    pub fn page_of_agent(&self, agent: AgentId, offset: usize, limit: usize) -> Vec<TokenId> {
-        live_ids::page(&self.of_agent(agent).collect::<Vec<_>>(), offset, limit)
+    /// Returns the tokens of `agent`, or else of `tenant`, that are older than `after`, the newest
+    /// first, without the first `offset`.
+    pub(super) fn newest(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+        after: Option<TokenId>,
+        offset: usize,
+    ) -> impl Iterator<Item = TokenId> {
+        let lists = match agent {
+            Some(agent) => self.of_agent(agent).collect(),
+            None => self.keys.values().filter_map(|of_key| of_key.tenants.get(&tenant)).collect(),
+        };
+        live_ids::newest(lists, after, offset)
     }
 
-    /// Returns live tokens of `tenant`, the newest first: up to `limit` after the first `offset`.
-    pub fn page_of_tenant(&self, tenant: Tenant, offset: usize, limit: usize) -> Vec<TokenId> {
-        let lists = self.keys.values().filter_map(|of_key| of_key.tenants.get(&tenant));
-        live_ids::page(&lists.collect::<Vec<_>>(), offset, limit)
+    /// Returns the dependencies of a tenant's tokens, of one agent or of all, each with a number of
+    /// tokens.
+    pub(super) fn dependencies(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+    ) -> impl Iterator<Item = (&Dependency, u64)> {
+        let [first, last] = [0, u8::MAX].map(|byte| (tenant, agent.unwrap_or(AgentId([byte; 16]))));
+        let of_agents =
+            self.keys.values().flat_map(move |of_key| of_key.dependent.range(first..=last));
+        of_agents.flat_map(|(_, counts)| counts.iter())
     }
 
     fn of_agent(&self, agent: AgentId) -> impl Iterator<Item = &LiveIds> {
@@ -125,7 +165,13 @@ impl TokenLists {
     }
 
     /// Adds a token, which counts `bytes` towards the quota.
-    pub(in crate::domain) fn insert(&mut self, tenant: Tenant, token: LiveToken, bytes: u64) {
+    pub(in crate::domain) fn insert(
+        &mut self,
+        tenant: Tenant,
+        token: LiveToken,
+        origin: Option<&Origin>,
+        bytes: u64,
+    ) {
         if self.contains(&token) {
             return;
         }
@@ -136,10 +182,19 @@ impl TokenLists {
         of_key.tenants.entry(tenant).or_default().insert(token.id);
         of_key.tokens.add(tenant, 1);
         of_key.bytes.add(tenant, bytes);
+        if let Some(dependency) = Dependency::of(origin) {
+            of_key.dependent.entry((tenant, token.agent)).or_default().add(dependency, 1);
+        }
     }
 
     /// Removes a token that is in a list.
-    pub(in crate::domain) fn remove(&mut self, tenant: Tenant, token: LiveToken, bytes: u64) {
+    pub(in crate::domain) fn remove(
+        &mut self,
+        tenant: Tenant,
+        token: LiveToken,
+        origin: Option<&Origin>,
+        bytes: u64,
+    ) {
         let Some(of_key) = self.keys.get_mut(&token.signing_key).map(Arc::make_mut) else { return };
         let Some(list) = of_key.agents.get_mut(&token.agent) else { return };
         list.tokens.remove(&token.id);
@@ -149,6 +204,14 @@ impl TokenLists {
         }
         if let Some(ids) = of_key.tenants.get_mut(&tenant) {
             ids.remove(&token.id);
+        }
+        if let Some(dependency) = Dependency::of(origin)
+            && let Some(counts) = of_key.dependent.get_mut(&(tenant, token.agent))
+        {
+            counts.subtract(dependency, 1);
+            if counts.total() == 0 {
+                of_key.dependent.remove(&(tenant, token.agent));
+            }
         }
         self.subtract(tenant, token.signing_key, 1, bytes);
     }
@@ -160,6 +223,7 @@ impl TokenLists {
         for number in numbers {
             let Some(of_key) = self.keys.get_mut(&number).map(Arc::make_mut) else { continue };
             let Some(list) = of_key.agents.remove(&agent) else { continue };
+            of_key.dependent.remove(&(tenant, agent));
             let tokens = list.tokens.len() as u64;
             if let Some(ids) = of_key.tenants.get_mut(&tenant) {
                 ids.remove_all(list.tokens);

@@ -103,30 +103,32 @@ impl PartialEq for LiveIds {
 
 impl Eq for LiveIds {}
 
-/// Returns up to `limit` ids of several sets, the newest first, after the first `offset`. The cost
-/// does not grow with `offset`.
-pub(super) fn page(sets: &[&LiveIds], offset: usize, limit: usize) -> Vec<TokenId> {
-    let total: usize = sets.iter().map(|set| set.len()).sum();
-    let Some(older) = total.checked_sub(offset) else { return Vec::new() };
-    // The number of ids in each set that are not before the page.
-    let mut left: Vec<usize> = match sets {
+/// Returns the ids of several sets that are older than `after`, the newest first, without the first
+/// `offset`. The cost does not grow with `offset`.
+pub(super) fn newest(
+    sets: Vec<&LiveIds>,
+    after: Option<TokenId>,
+    offset: usize,
+) -> impl Iterator<Item = TokenId> {
+    let following = |set: &&LiveIds| after.map_or_else(|| set.len(), |after| set.rank(&after));
+    let older = sets.iter().map(following).sum::<usize>().saturating_sub(offset);
+    // The number of ids in each set that were neither skipped nor returned.
+    let mut left: Vec<usize> = match sets[..] {
         [_] => vec![older],
         _ => {
-            let end = first_with_below(sets, older);
+            let end = first_with_below(&sets, older);
             sets.iter().map(|set| set.rank(&end)).collect()
         }
     };
-    let mut page = Vec::with_capacity(limit.min(older));
     let last = |set: &LiveIds, left: usize| set.nth(left.checked_sub(1)?);
     let mut next: Vec<_> = sets.iter().zip(&left).map(|(set, left)| last(set, *left)).collect();
-    while page.len() < limit {
-        let newest = (0..next.len()).max_by_key(|set| next[*set]);
-        let Some((set, id)) = newest.and_then(|set| Some((set, next[set]?))) else { break };
-        page.push(id);
+    std::iter::from_fn(move || {
+        let set = (0..next.len()).max_by_key(|set| next[*set])?;
+        let id = next[set]?;
         left[set] -= 1;
         next[set] = last(sets[set], left[set]);
-    }
-    page
+        Some(id)
+    })
 }
 
 /// Returns the largest bound with at most `number` ids of all sets below it.
@@ -156,6 +158,7 @@ mod tests {
             ended in 0u8..4,
             changes in 0usize..4,
             offset in 0usize..420,
+            after in prop::option::of(any::<u128>().prop_map(TokenId::from_ulid)),
         ) {
             let mut sets = [LiveIds::default(), LiveIds::default(), LiveIds::default()];
             let mut live = BTreeSet::new();
@@ -172,8 +175,10 @@ mod tests {
                 set.ended.push(part.ids);
                 (0..changes).for_each(|_| set.remove_ended());
             }
-            let expected: Vec<_> = live.iter().rev().skip(offset).take(20).copied().collect();
-            prop_assert_eq!(page(&sets.each_ref(), offset, 20), expected);
+            let older = live.iter().rev().filter(|id| after.is_none_or(|after| **id < after));
+            let expected: Vec<_> = older.skip(offset).take(20).copied().collect();
+            let page: Vec<_> = newest(sets.iter().collect(), after, offset).take(20).collect();
+            prop_assert_eq!(page, expected);
             prop_assert_eq!(sets.iter().map(LiveIds::len).sum::<usize>(), live.len());
         }
     }

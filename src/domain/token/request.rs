@@ -104,6 +104,7 @@ impl Request<'_> {
             expires_at: at.saturating_add(effect.approval_ttl_s.saturating_mul(1000)),
             answered_by: None,
             answered_at: None,
+            reason: None,
             token: None,
         })
     }

@@ -1,10 +1,13 @@
-//! Searches for tokens by their relations, for lists and counts.
+//! Pages and counts of live tokens, also by their relations.
 
 use std::str::FromStr;
 
-use super::{IssuedToken, OriginStatus, TokenDetails, kin::Kin};
+use super::{IssuedToken, OriginStatus, TokenDetails, kin::Kin, lists::Dependency};
 use crate::{
-    domain::{AgentId, Hash, PersonId, Seconds, State, Tenant, TokenId},
+    domain::{
+        Agent, AgentId, Hash, PersonId, Seconds, State, Tenant, TokenId,
+        collections::{Found, Span},
+    },
     limits,
 };
 
@@ -40,47 +43,82 @@ pub struct TokenSearch {
 }
 
 impl State {
-    /// Returns a page of the live tokens of a tenant that meet all conditions, the newest first, their
-    /// number, and the number of examined records if there are older ones.
-    pub fn search_tokens(
+    /// Returns a page of the tokens of a tenant that are live at `now` and meet all conditions, the
+    /// newest first. An agent of another tenant has none.
+    pub fn tokens_page(
         &self,
         tenant: Tenant,
         search: &TokenSearch,
-        offset: usize,
-        limit: usize,
-    ) -> (Vec<TokenDetails>, u64, Option<u64>) {
-        let most = limits::SEARCHED_MAX_ITEMS;
-        let mut ids = self.candidates(tenant, search, most + 1);
-        let searched = (ids.len() > most).then_some(most as u64);
-        ids.truncate(most);
-        let tokens = ids.iter().filter_map(|id| self.token(tenant, *id));
-        let mut found = tokens.filter(|token| self.meets(token, search));
-        let page: Vec<_> = found.by_ref().skip(offset).take(limit).collect();
-        // An empty page does not show how many tokens were skipped.
-        let total = match page.len() {
-            0 => ids
-                .iter()
-                .filter_map(|id| self.token(tenant, *id))
-                .filter(|token| self.meets(token, search))
-                .count(),
-            taken => offset + taken + found.count(),
-        };
-        (page, total as u64, searched)
+        now: Seconds,
+        span: Span<TokenId>,
+    ) -> Found<TokenId, TokenDetails> {
+        let (agent, most) = (search.agent, limits::SEARCHED_MAX_ITEMS);
+        if agent.is_some_and(|agent| self.agents.tenant_of(agent) != Some(tenant)) {
+            return span.cut(std::iter::empty(), 0);
+        }
+        let live = |id: &TokenId| self.token(tenant, *id).filter(|token| token.expires_at > now);
+        if *search != (TokenSearch { agent, ..TokenSearch::default() }) {
+            let find = |id: &TokenId| live(id).filter(|token| self.meets(token, search));
+            return span.search(|after| self.candidates(tenant, search, after), most, find);
+        }
+        let lists = &self.tokens.lists;
+        let listed =
+            agent.map_or_else(|| lists.live_of_tenant(tenant), |it| lists.live_of_agent(it));
+        let (ended, is_exact) = self.count_ended(tenant, agent, now, most);
+        // The lists know positions, but not which tokens have ended with their origin.
+        let skipped = if ended == 0 && is_exact { span.offset } else { 0 };
+        let rest = lists.newest(tenant, agent, span.after, skipped);
+        let span = Span { offset: span.offset - skipped, ..span };
+        let found = span.scan(rest, most, live, listed.saturating_sub(ended));
+        Found { searched: found.searched.or((!is_exact).then_some(most as u64)), ..found }
     }
 
-    /// Returns the newest tokens with the rarest of the properties.
-    fn candidates(&self, tenant: Tenant, search: &TokenSearch, most: usize) -> Vec<TokenId> {
-        let related = |relation| self.tokens.kin.newest(relation).take(most).collect();
-        match (search.parent, search.root, search.subject, search.agent) {
-            (Some(parent), ..) => {
-                let parent = self.tokens.by_id(&parent);
-                parent.map(|(hash, _)| related(Kin::Parent(*hash))).unwrap_or_default()
+    /// Returns the number of an agent's tokens that a revocation at `now` ends. A token that has ended
+    /// with its origin counts only if [`limits::DERIVED_COUNTED_MAX`] other origins come before its own.
+    pub(in crate::domain) fn count_revocable(&self, agent: &Agent, now: Seconds) -> u64 {
+        let most = limits::DERIVED_COUNTED_MAX;
+        let (ended, _) = self.count_ended(agent.tenant, Some(agent.id), now, most);
+        self.tokens.lists.live_of_agent(agent.id).saturating_sub(ended)
+    }
+
+    /// Returns the number of listed tokens that have ended with their origin, and whether that is exact,
+    /// because they have at most `most` dependencies. Reads only data that a snapshot has.
+    pub(super) fn count_ended(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+        now: Seconds,
+        most: usize,
+    ) -> (u64, bool) {
+        let has_ended = |Dependency { parent, person }: &Dependency| {
+            let is_gone = |hash| self.tokens.issued(&hash).is_none_or(|it| self.has_ended(it, now));
+            person.is_some_and(|(id, granted_at)| self.persons.is_revoked(tenant, id, granted_at))
+                || parent.is_some_and(is_gone)
+        };
+        let mut all = self.tokens.lists.dependencies(tenant, agent);
+        let ended = all.by_ref().take(most).filter(|(dependency, _)| has_ended(dependency));
+        (ended.map(|(_, tokens)| tokens).sum(), all.next().is_none())
+    }
+
+    /// Returns the tokens with the rarest of the properties that are older than `after`, the newest first.
+    fn candidates(
+        &self,
+        tenant: Tenant,
+        search: &TokenSearch,
+        after: Option<TokenId>,
+    ) -> Box<dyn Iterator<Item = TokenId> + '_> {
+        let relation = match (search.parent, search.root, search.subject) {
+            (Some(parent), ..) => match self.tokens.by_id(&parent) {
+                Some((hash, _)) => Kin::Parent(*hash),
+                None => return Box::new(std::iter::empty()),
+            },
+            (None, Some(root), _) => Kin::Root(root),
+            (None, None, Some(TokenSubject::Person(id))) => Kin::Person(tenant, id),
+            (None, None, Some(TokenSubject::Agent(_)) | None) => {
+                return Box::new(self.tokens.lists.newest(tenant, search.agent, after, 0));
             }
-            (None, Some(root), ..) => related(Kin::Root(root)),
-            (None, None, Some(TokenSubject::Person(id)), _) => related(Kin::Person(tenant, id)),
-            (None, None, _, Some(agent)) => self.tokens.lists.page_of_agent(agent, 0, most),
-            (None, None, _, None) => self.tokens.lists.page_of_tenant(tenant, 0, most),
-        }
+        };
+        Box::new(self.tokens.kin.newest(relation, after))
     }
 
     fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
@@ -116,7 +154,7 @@ impl State {
         };
         let (mut open, mut found, mut left) = (vec![hash], 0, limits::SEARCHED_MAX_ITEMS);
         while let Some(parent) = open.pop() {
-            for id in self.tokens.kin.newest(Kin::Parent(parent)).take(left) {
+            for id in self.tokens.kin.newest(Kin::Parent(parent), None).take(left) {
                 left -= 1;
                 let Some((hash, _)) = self.tokens.by_id(&id) else { continue };
                 if !self.tokens.issued(hash).is_some_and(is_live) {

@@ -206,18 +206,14 @@ fn live_tokens_are_listed_newest_first_across_agents_and_keys() {
     }
     world.events(BOB, Action::IssueToken(new_token(20, 3, S0, 300)));
     world.events(ALICE, RevokeToken(TokenRef::Id(tok(11))).into());
-    let page = |world: &World, agent, offset, limit| -> (Vec<TokenId>, u64) {
-        let (page, total) = world.state.tokens_page(ALICE_TENANT, agent, offset, limit);
-        (page.iter().map(|token| token.id).collect(), total)
-    };
     let ids = |ids: &[u128]| ids.iter().map(|n| tok(*n)).collect::<Vec<_>>();
-    assert_eq!(page(&world, None, 0, 4), (ids(&[10, 9, 8, 7]), 10));
-    assert_eq!(page(&world, None, 7, 9), (ids(&[3, 2, 1]), 10));
-    assert_eq!(page(&world, Some(agent(4)), 0, 9), (ids(&[9, 6, 3]), 3));
-    assert_eq!(page(&world, Some(agent(3)), 0, 9), (vec![], 0), "an agent of another tenant");
+    assert_eq!(world.tokens(None, 0, 4), (ids(&[10, 9, 8, 7]), 10));
+    assert_eq!(world.tokens(None, 7, 9), (ids(&[3, 2, 1]), 10));
+    assert_eq!(world.tokens(Some(agent(4)), 0, 9), (ids(&[9, 6, 3]), 3));
+    assert_eq!(world.tokens(Some(agent(3)), 0, 9), (vec![], 0), "an agent of another tenant");
     world.events(OPERATOR, RevokeSigningKey(sig(2)).into());
-    assert_eq!(page(&world, None, 0, 9), (ids(&[10, 8, 6, 4, 2, 1]), 6));
-    assert_eq!(page(&world, Some(agent(1)), 1, 2), (ids(&[8, 4]), 5));
+    assert_eq!(world.tokens(None, 0, 9), (ids(&[10, 8, 6, 4, 2, 1]), 6));
+    assert_eq!(world.tokens(Some(agent(1)), 1, 2), (ids(&[8, 4]), 5));
     assert_eq!(world.state.tokens.lists.total(), 7);
 }
 

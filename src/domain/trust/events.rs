@@ -82,9 +82,13 @@ impl TrustEvent {
                 state.trusted_issuers.remove(&issuer.id);
                 state.suspended_anchors.remove(&TrustAnchor::Issuer(issuer.id));
             }
-            Self::IdentityAdded(identity) => state.identities.insert(Arc::clone(identity)),
+            Self::IdentityAdded(identity) => {
+                state.identities.insert(Arc::clone(identity));
+                state.recount_revoked(identity.agent);
+            }
             Self::IdentityRemoved(identity) => {
                 state.identities.remove(identity.id);
+                state.recount_revoked(identity.agent);
                 state.suspended_anchors.remove(&TrustAnchor::Identity(identity.id));
             }
         }

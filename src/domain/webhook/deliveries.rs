@@ -170,7 +170,7 @@ impl DeliveryAttempt {
             }
         };
         Delivery {
-            id: delivery_id(webhook, self.event),
+            id: delivery_id(webhook, self.event, self.seq),
             seq: self.seq,
             event: self.event,
             event_name: self.event_name.clone(),
@@ -186,11 +186,13 @@ impl DeliveryAttempt {
     }
 }
 
-/// Returns the time of the event and a digest, so that all attempts have the same id.
-fn delivery_id(webhook: WebhookId, event: EventId) -> DeliveryId {
+/// Returns the time of the event, the end of its sequence number and a digest. So all attempts have
+/// the same id, and the ids of an endpoint's deliveries have the order of their events.
+fn delivery_id(webhook: WebhookId, event: EventId, seq: u64) -> DeliveryId {
     let digest = Sha256::new().chain_update(webhook.0).chain_update(event.0).finalize();
     let mut id = event.0;
-    id[6..].copy_from_slice(&digest[..10]);
+    id[6..10].copy_from_slice(&seq.to_be_bytes()[4..]);
+    id[10..].copy_from_slice(&digest[..6]);
     DeliveryId(id)
 }
 

@@ -63,7 +63,7 @@ impl Step {
             Action::UseAssertion(UseAssertion(signed)) => {
                 signed.created_s += at.max(state.clock) / 1000 - S0;
             }
-            Action::Approve(Approve(id)) | Action::DenyApproval(DenyApproval(id)) => {
+            Action::Approve(Approve(id)) | Action::DenyApproval(DenyApproval { id, .. }) => {
                 let count = state.approvals.len().max(1);
                 let chosen = state.approvals.values().nth(usize::from(id.0[15]) % count);
                 *id = chosen.map_or(*id, |approval| approval.id);
@@ -395,7 +395,7 @@ fn approvals() -> impl Strategy<Value = Action> {
     prop_oneof![
         4 => deny,
         3 => id().prop_map(|id| Approve(id).into()),
-        1 => id().prop_map(|id| DenyApproval(id).into()),
+        1 => id().prop_map(|id| DenyApproval { id, reason: (id.0[15] % 2 == 0).then(|| "no".into()) }.into()),
     ]
 }
 

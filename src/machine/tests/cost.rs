@@ -266,7 +266,7 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
         (ALICE, DeletePolicy(pol(1)).into()),
         (ALICE, apply_policies([ChangeOfPolicy::Create(new_policy(9, rules()))])),
         (approver, Approve(apr(1)).into()),
-        (approver, DenyApproval(apr(1)).into()),
+        (approver, DenyApproval { id: apr(1), reason: None }.into()),
         (NODE, Tick.into()),
         (ALICE, Action::CreateWebhook(new_webhook(9))),
         (ALICE, Action::UpdateWebhook(UpdateWebhook { enabled: Some(false), ..update_webhook(1) })),

@@ -174,6 +174,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
                 }
             }
         }
+        Action::DenyApproval(denial) => fill.description(&mut denial.reason),
         Action::CreateOperatorKey(new) => fill.name(&mut new.name),
         Action::ReplaceOperatorKey(replace) => fill.name(&mut replace.new.name),
         Action::CreateWebhook(new) => {
@@ -234,7 +235,6 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::DeletePolicy(_)
         | Action::DeleteOrganization(_)
         | Action::Approve(_)
-        | Action::DenyApproval(_)
         | Action::Tick(_)
         | Action::DeleteWebhook(_)
         | Action::RetryDelivery(_)

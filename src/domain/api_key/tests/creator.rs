@@ -111,9 +111,10 @@ fn a_test_key_can_create_see_and_change_only_test_keys() {
     world.events(ALICE_TEST, rename(9));
     world.events(ALICE_TEST, DeleteApiKey(key(9)).into());
     let ids = |tenant| -> Vec<ApiKeyId> {
-        let (page, total) = world.state.api_keys.page_seen_from(tenant, 0, 10);
+        let (page, total) =
+            world.state.api_keys.page_seen_from(tenant, collections::Span::new(0, 10)).ids();
         assert_eq!(page.len() as u64, total);
-        page.iter().map(|key| key.id).collect()
+        page
     };
     assert_eq!(ids(Tenant { environment: Environment::Test, ..ALICE_TENANT }), [key(10), key(2)]);
     assert_eq!(ids(ALICE_TENANT), [key(10), key(4), key(2), key(1)]);

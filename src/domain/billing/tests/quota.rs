@@ -133,6 +133,47 @@ fn deleted_records_do_not_count() {
     assert!(after < before && after > before - 1_024, "{before} {after}");
 }
 
+#[test]
+fn a_revoked_agent_frees_its_bytes_at_once_and_is_forgotten_later() {
+    let mut world = World::new().at(T0 + 400_000);
+    world.events(NODE, Tick.into());
+    world.events(ALICE, new_issuer(1, IssuerKind::Workload).into());
+    let before = world.state.clone();
+    world.events(ALICE, new_client(4).into());
+    world.events(ALICE, new_identity(1, 4, 1).into());
+    world.events(ALICE, RevokeAgent(agent(4)).into());
+    assert_eq!(world.state.state_bytes(org(1)), before.state_bytes(org(1)));
+
+    let due_at = world.state.clock + limits::REVOKED_AGENT_RETENTION_S * 1000;
+    world.state.nonces.insert(ALICE_TENANT, agent(4), hash(1), due_at + 1);
+    for (at, is_kept) in
+        [(due_at - 1, true), (due_at, true), (due_at + 1, true), (due_at + 1, false)]
+    {
+        world = world.at(at);
+        world.events(NODE, Tick.into());
+        assert_eq!(world.state.agents.contains(&agent(4)), is_kept, "{at}");
+    }
+    assert_eq!(
+        (&world.state.agents, &world.state.identities),
+        (&before.agents, &before.identities)
+    );
+}
+
+#[test]
+fn revoked_agents_count_beyond_an_allowance_as_large_as_the_quota() {
+    let mut world = on_tiny();
+    let (before, quota) = (world.state.state_bytes(org(1)), limits_of(&world).state_bytes());
+    let large = Agent {
+        id: agent(9),
+        description: Some("x".repeat(quota as usize + 5_000)),
+        status: AgentStatus::Revoked,
+        ..Agent::clone(&world.state.agents[&agent(1)])
+    };
+    world.state.agents.insert(large.into());
+    world.state.recount_revoked(agent(9));
+    assert!((5_000..6_000).contains(&(world.state.state_bytes(org(1)) - before)));
+}
+
 /// Returns the state in which the events of organisation 1 have this many bytes today.
 fn with_event_bytes(bytes: u64) -> World {
     let mut world = on_tiny();

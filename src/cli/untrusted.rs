@@ -1,0 +1,105 @@
+//! Makes text of tenants and agents safe to show in a terminal.
+//!
+//! Such text must not move the cursor, reverse or hide other text, or pass for a line of the program.
+//! All output passes [`harmless`]. A value in a line also passes [`word`] or [`quoted`], which keep it in
+//! that line and mark where it ends. Escapes are those of JSON, so that JSON keeps its meaning. Must
+//! not know what a text means.
+
+use serde_json::Value;
+
+/// Returns whether a character is a control character, changes the direction of text, is a space other
+/// than U+0020, or has no shape.
+pub fn is_hidden(c: char) -> bool {
+    match c {
+        ' '..='~' => false,
+        // Fillers, variation selectors and the empty Braille cell, which count as letters, marks or symbols.
+        '\u{34f}'
+        | '\u{115f}'..='\u{1160}'
+        | '\u{17b4}'..='\u{17b5}'
+        | '\u{180b}'..='\u{180f}'
+        | '\u{2800}'
+        | '\u{3164}'
+        | '\u{fe00}'..='\u{fe0f}'
+        | '\u{ffa0}'
+        | '\u{e0100}'..='\u{e01ef}' => true,
+        // The standard library knows which characters are printable. It escapes a mark only at the start.
+        _ => String::from_iter(['a', c]).escape_debug().count() > 2,
+    }
+}
+
+/// Returns the text with an escape in place of each character that `is_escaped`.
+pub fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            c if !is_escaped(c) => out.push(c),
+            '\n' => out.push_str("\\n"),
+            c => {
+                out.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")))
+            }
+        }
+    }
+    out
+}
+
+/// Returns output without hidden characters other than line feeds and tabs.
+pub fn harmless(output: &str) -> String {
+    escaped(output, |c| !matches!(c, '\n' | '\t') && is_hidden(c))
+}
+
+/// Returns a sentence that can contain untrusted text as one line.
+pub fn line(sentence: &str) -> String {
+    escaped(sentence, is_hidden)
+}
+
+/// Returns the text as a JSON string without hidden characters.
+pub fn quoted(text: &str) -> String {
+    line(&Value::from(text).to_string())
+}
+
+/// Returns the text as it is, or [`quoted`] if a reader could mistake its content or its ends.
+pub fn word(text: &str) -> String {
+    let is_plain = !text.starts_with([' ', '"'])
+        && !text.ends_with(' ')
+        && !text.contains("  ")
+        && !text.chars().any(is_hidden);
+    if is_plain { text.to_owned() } else { quoted(text) }
+}
+
+/// Returns the first `most` characters of a text, and says how many are left out.
+pub fn shortened(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}… (+{})", &text[..end], text[end..].chars().count()),
+        None => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_hidden_character_is_escaped_and_json_keeps_its_meaning() {
+        let hidden = "\0\r\u{1b}\u{7f}\u{85}\u{9b}\u{a0}\u{ad}\u{61c}\u{200b}\u{200f}\u{2028}\u{202e}\
+                      \u{2066}\u{2800}\u{3164}\u{fe0f}\u{feff}\u{e0041}\u{e0100}";
+        for c in hidden.chars() {
+            let text = format!("a{c}b");
+            for shown in [word(&text), harmless(&Value::from(text.as_str()).to_string())] {
+                assert!(shown.bytes().all(|byte| byte.is_ascii_graphic()), "{shown:?}");
+                assert_eq!(serde_json::from_str::<String>(&shown).unwrap(), text);
+            }
+        }
+    }
+
+    #[test]
+    fn only_text_that_can_mislead_is_quoted() {
+        for plain in ["crawler 1", "Zoë's", "検索", "हिन्दी", "שלום", "a\\nb"] {
+            assert_eq!(word(plain), plain);
+        }
+        assert_eq!(
+            ["a\nb", "a  active", "\"a\""].map(word),
+            [r#""a\nb""#, r#""a  active""#, r#""\"a\"""#]
+        );
+        assert_eq!([2, 4].map(|most| shortened("äöüß", most)), ["äö… (+2)", "äöüß"]);
+    }
+}
