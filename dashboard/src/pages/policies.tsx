@@ -6,6 +6,7 @@ import type { Action, Schema } from "../api";
 import { ActionForm, type Field, type Values, number, words } from "../form";
 import { PagedTable } from "../list";
 import { ActionButton, CurlButton, Notice, Opener, Page, Status, useAction } from "../ui";
+import { Untrusted, visible } from "../untrusted";
 
 type Policy = Schema<"Policy">;
 type Rule = Schema<"Rule">;
@@ -162,7 +163,7 @@ function Simulator({ changes }: { changes?: Change[] }) {
           <ol>
             {result.matched.map((rule) => (
               <li key={`${rule.policy_id} ${rule.rule}`}>
-                {rule.policy_name}, rule {rule.rule + 1}: {rule.effect} {rule.error}
+                <Untrusted text={rule.policy_name} />, rule {rule.rule + 1}: {rule.effect} {visible(rule.error ?? "")}
               </li>
             ))}
           </ol>
