@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::cli::operator::{Target, connect, texts};
 use crate::cli::remote::Request;
 use crate::cli::{Failure, print};
-use crate::domain::Credential;
+use crate::domain::CredentialKind;
 
 /// `authrai backup suspended`
 #[derive(Debug, Args)]
@@ -43,7 +43,10 @@ struct Selection {
 
 /// Returns the table of what a restore does to each kind of credential and trust anchor.
 pub fn effects() -> String {
-    Credential::TABLE.iter().map(|(_, name, effect)| format!("  {name:<31} {effect}\n")).collect()
+    CredentialKind::TABLE
+        .iter()
+        .map(|(_, name, effect)| format!("  {name:<31} {effect}\n"))
+        .collect()
 }
 
 /// Prints everything that is suspended, and what a restore does to each kind.

@@ -3,16 +3,16 @@
 //! The command line prints the table, and tests compare the runbook and the behaviour with it. A new
 //! part of the state does not compile until `restart_from_backup` decides on it.
 
-/// Declares [`Credential`]. A row has the variant, its name for people and the effect of a restore.
+/// Declares [`CredentialKind`]. A row has the variant, its name for people and the effect of a restore.
 macro_rules! credentials {
     ($( $variant:ident = $name:literal: $effect:literal; )+) => {
         /// A kind of thing that gives a right, and that can have ended after a backup was made.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub enum Credential {
+        pub enum CredentialKind {
             $( #[doc = concat!($name, ": ", $effect, ".")] $variant, )+
         }
 
-        impl Credential {
+        impl CredentialKind {
             /// Every kind, with its name for people and the effect of a restore on it.
             pub const TABLE: &[(Self, &str, &str)] = &[$( (Self::$variant, $name, $effect) ),+];
         }

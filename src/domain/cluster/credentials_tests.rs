@@ -46,7 +46,7 @@ fn is_accepted(world: &World, proof: &ForeignProof) -> bool {
 
 /// Returns whether a credential of this kind from before the restore works; `None` for the kinds that
 /// only a node knows, which `tests/py/test_restored_clients.py` and the cluster crate test.
-fn works(world: &World, kind: Credential) -> Option<bool> {
+fn works(world: &World, kind: CredentialKind) -> Option<bool> {
     let state = &world.state;
     let issue = |signed| {
         let signing_key = if state.restored.is_some() { sig(2) } else { sig(1) };
@@ -56,26 +56,26 @@ fn works(world: &World, kind: Credential) -> Option<bool> {
     };
     let new_assertion = ForeignProof { issued_s: Some(S0 + 100), ..proof(2, None, 1) };
     Some(match kind {
-        Credential::SigningKey => state.signing_keys.by_id(sig(1))?.revoked_at.is_none(),
-        Credential::Token => state.tokens.lists.total() > 0,
-        Credential::OperatorKey => state.operator_keys.by_secret(&hash(101)).is_some(),
-        Credential::ApiKey => world.clone().run_as(ALICE, new_agent(9).into()).is_ok(),
-        Credential::Agent => issue(None),
-        Credential::TrustedIssuer => is_accepted(world, &new_assertion),
-        Credential::Identity => is_accepted(world, &proof(1, Some(1), 1)),
-        Credential::Resource => {
+        CredentialKind::SigningKey => state.signing_keys.by_id(sig(1))?.revoked_at.is_none(),
+        CredentialKind::Token => state.tokens.lists.total() > 0,
+        CredentialKind::OperatorKey => state.operator_keys.by_secret(&hash(101)).is_some(),
+        CredentialKind::ApiKey => world.clone().run_as(ALICE, new_agent(9).into()).is_ok(),
+        CredentialKind::Agent => issue(None),
+        CredentialKind::TrustedIssuer => is_accepted(world, &new_assertion),
+        CredentialKind::Identity => is_accepted(world, &proof(1, Some(1), 1)),
+        CredentialKind::Resource => {
             state.is_service_at(ALICE_TENANT, SERVICE, agent(1))
                 || state.is_service(ALICE_TENANT, agent(1))
         }
-        Credential::Domain => state.shown_domains(org(1)).is_some(),
-        Credential::Webhook => state.webhooks[&wh(1)].disabled.is_none(),
-        Credential::Approval => {
+        CredentialKind::Domain => state.shown_domains(org(1)).is_some(),
+        CredentialKind::Webhook => state.webhooks[&wh(1)].disabled.is_none(),
+        CredentialKind::Approval => {
             state.approvals.values().any(|it| it.status == ApprovalStatus::Approved)
         }
-        Credential::Signature => issue(Some(signed(1, S0))),
-        Credential::SingleUseToken => is_accepted(world, &proof(2, None, 1)),
-        Credential::IdempotencyKey => state.replies != IdempotencyRecords::default(),
-        Credential::Session | Credential::NodeCertificate => return None,
+        CredentialKind::Signature => issue(Some(signed(1, S0))),
+        CredentialKind::SingleUseToken => is_accepted(world, &proof(2, None, 1)),
+        CredentialKind::IdempotencyKey => state.replies != IdempotencyRecords::default(),
+        CredentialKind::Session | CredentialKind::NodeCertificate => return None,
     })
 }
 
@@ -83,7 +83,7 @@ fn works(world: &World, kind: Credential) -> Option<bool> {
 fn no_credential_works_after_a_restore_and_only_the_suspended_ones_return() {
     let (before, after, mut lifted) = (complete(), restored(), restored());
     lift(&mut lifted, Suspension::All(()));
-    for (kind, name, effect) in Credential::TABLE {
+    for (kind, name, effect) in CredentialKind::TABLE {
         let Some(worked) = works(&before, *kind) else { continue };
         let found = (worked, works(&after, *kind), works(&lifted, *kind));
         assert_eq!(found, (true, Some(false), Some(effect.starts_with("suspended"))), "{name}");
@@ -93,12 +93,12 @@ fn no_credential_works_after_a_restore_and_only_the_suspended_ones_return() {
 #[test]
 fn each_trust_anchor_returns_only_with_its_own_suspension() {
     for (anchor, kind) in [
-        (TrustAnchor::Issuer(tis(2)), Credential::TrustedIssuer),
-        (TrustAnchor::Issuer(tis(1)), Credential::Identity),
-        (TrustAnchor::Identity(idn(1)), Credential::Identity),
-        (TrustAnchor::Resource(res(1)), Credential::Resource),
-        (TrustAnchor::Domain(dom(1)), Credential::Domain),
-        (TrustAnchor::Webhook(wh(1)), Credential::Webhook),
+        (TrustAnchor::Issuer(tis(2)), CredentialKind::TrustedIssuer),
+        (TrustAnchor::Issuer(tis(1)), CredentialKind::Identity),
+        (TrustAnchor::Identity(idn(1)), CredentialKind::Identity),
+        (TrustAnchor::Resource(res(1)), CredentialKind::Resource),
+        (TrustAnchor::Domain(dom(1)), CredentialKind::Domain),
+        (TrustAnchor::Webhook(wh(1)), CredentialKind::Webhook),
     ] {
         assert_eq!(anchor.to_string().parse(), Ok(anchor));
         let mut world = restored();
@@ -128,5 +128,5 @@ fn what_a_tenant_ends_again_does_not_return_with_the_rest() {
     world.events(ALICE, DeleteDomain(dom(1)).into());
     assert!(world.state.suspended_anchors.iter().eq([&TrustAnchor::Issuer(tis(1))]));
     lift(&mut world, Suspension::All(()));
-    assert_eq!(works(&world, Credential::Webhook), Some(false));
+    assert_eq!(works(&world, CredentialKind::Webhook), Some(false));
 }

@@ -12,7 +12,7 @@ mod restoration;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use credentials::Credential;
+pub use credentials::CredentialKind;
 pub use events::ClusterEvent;
 pub use operations::{ClusterOperation, RecordClusterOperation};
 pub use records::{BackupOrigin, Restoration, RestoreSummary, TrustAnchor};

@@ -1,7 +1,7 @@
 //! Restoration: founding a new cluster from a backup.
 //!
 //! The backup lacks every revocation that happened after it was made. So the first command of the
-//! new cluster takes away every right, as [`super::Credential`] lists them. An operator lifts the
+//! new cluster takes away every right, as [`super::CredentialKind`] lists them. An operator lifts the
 //! suspensions among these. Must not know the format of a backup.
 
 use std::sync::Arc;
