@@ -82,7 +82,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
         Ok(intact) => print(&report(&name, &intact)),
         Err(offline::Failure::Unreadable(error)) => Err(unreadable(&name, &error)),
         Err(offline::Failure::Bad(BadRow { defect: Defect::NotAnExport(why), .. })) => {
-            let why = super::untrusted::line(&why.to_string());
+            let why = super::untrusted::line(&why);
             let message = format!(
                 "{name} is not an exported audit log: {why}.\nGET /v1/audit/export returns one"
             );

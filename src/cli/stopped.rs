@@ -78,13 +78,14 @@ impl Stopped {
 }
 
 fn failure(error: StoppedError) -> Failure {
-    let exit = match &error {
+    let message = error.to_string();
+    let exit = match error {
         StoppedError::Running(_) => Exit::TryAgain,
         StoppedError::NoData(_) | StoppedError::Copy { .. } => Exit::NoInput,
-        StoppedError::Data(fatal) => exit_of(fatal),
-        StoppedError::Start(error) => return StartError::from(error.clone()).into(),
+        StoppedError::Data(fatal) => exit_of(&fatal),
+        StoppedError::Start(error) => return StartError::from(error).into(),
     };
-    Failure::new(exit, error.to_string())
+    Failure::new(exit, message)
 }
 
 /// Returns the folder that contains `file`.

@@ -35,7 +35,7 @@ pub fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
             c if !is_escaped(c) => out.push(c),
             '\n' => out.push_str("\\n"),
             c => {
-                out.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")))
+                out.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
             }
         }
     }

@@ -243,7 +243,8 @@ fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
     let mode = found.mode() & 0o7777;
     let groups = getgroups().unwrap_or_default().into_iter().chain([getegid()]);
     // systemd gives its credentials the group of root, and admits the service with an ACL.
-    let has_own_group = groups.map(|id| id.as_raw()).chain([0]).any(|id| id == found.gid());
+    let has_own_group =
+        groups.map(rustix::process::Gid::as_raw).chain([0]).any(|id| id == found.gid());
     if !is_private(mode, found.uid() == geteuid().as_raw(), has_own_group) {
         return Err(KeyFileError::Open(path.to_owned(), mode));
     }

@@ -32,7 +32,8 @@ impl TrustedProxies {
         if !self.trusts(peer.ip()) {
             return peer;
         }
-        let (values, read): (_, fn(&[u8]) -> Option<IpAddr>) = match self.header {
+        type ReadHop = fn(&[u8]) -> Option<IpAddr>;
+        let (values, read): (_, ReadHop) = match self.header {
             ForwardedHeader::XForwardedFor => (headers.get_all("x-forwarded-for"), address),
             ForwardedHeader::Forwarded => (headers.get_all(header::FORWARDED), node),
         };

@@ -43,7 +43,7 @@ impl World {
                 node.holder.granted(now, grant);
             }
             Body::Answer(Answer::Refused { nonce, reason, .. }) => {
-                node.holder.refused(*nonce, *reason)
+                node.holder.refused(*nonce, *reason);
             }
             Body::Report(report) => node.granter.report(now, from as u64, report),
             _ => {}

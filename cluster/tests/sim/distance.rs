@@ -10,6 +10,7 @@ use super::cluster::Cluster;
 use super::executor::{self, OUTSIDE};
 use super::tasks::spawn_on;
 use crate::base::limits::ROUND_TRIP_MAX;
+use crate::handle::Handle;
 use crate::node::timing::Timing;
 
 const IDLE_FOR: Duration = Duration::from_secs(30);
@@ -22,7 +23,7 @@ const FAILOVER_MAX: Duration = Duration::from_secs(5);
 const STEADY_FOR: Duration = Duration::from_secs(3);
 
 fn serves(cluster: &Cluster, node: u64) -> bool {
-    cluster.places()[&node].handle.as_ref().is_some_and(|handle| handle.may_serve())
+    cluster.places()[&node].handle.as_ref().is_some_and(Handle::may_serve)
 }
 
 /// Records a violation unless `nodes` serve without interruption for `duration`.

@@ -123,6 +123,7 @@ fn double(operand: Value) -> Evaluated {
 }
 
 /// Returns the milliseconds within the second. The crate converts a whole duration.
+#[expect(clippy::needless_pass_by_value, reason = "the table of functions has one signature")]
 fn milliseconds(operand: Value) -> Evaluated {
     match operand {
         Value::Duration(duration) => Ok(Value::Int(duration.num_milliseconds() % 1000)),

@@ -157,7 +157,7 @@ impl Visitor for Translator<'_> {
             ClassSetItem::Unicode(class) => self.unicode_class(class)?,
             ClassSetItem::Literal(literal) => self.literal(literal)?,
             ClassSetItem::Range(range) => {
-                self.literal(&range.start).and(self.literal(&range.end))?
+                self.literal(&range.start).and(self.literal(&range.end))?;
             }
             ClassSetItem::Empty(_) | ClassSetItem::Ascii(_) | ClassSetItem::Union(_) => {}
         }

@@ -38,7 +38,7 @@ fn normalise_urls(call: &mut CallExpr) {
             operands.iter_mut().for_each(normalise_literals);
         }
         ("startsWith", Some(target), [start]) if is_target(target) => {
-            normalise_start(target, start)
+            normalise_start(target, start);
         }
         _ => {}
     }
