@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use authrai::domain::Credential;
+use authrai::domain::CredentialKind;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 
@@ -287,7 +287,7 @@ async fn the_documented_commands_back_up_and_restore_a_cluster() {
     let mut restored = Node::spawn_as_configured(serve, &address.to_string()).ready().await;
     let printed = run(lift, "");
     assert!(printed.contains("3 suspended") && printed.contains(&issuer), "{printed}");
-    for (_, name, effect) in Credential::TABLE {
+    for (_, name, effect) in CredentialKind::TABLE {
         assert!(page.contains(&format!("| {name} | {effect} |")), "the page lacks {name}");
         assert!(printed.contains(name) && printed.contains(effect), "{name}: {printed}");
     }
