@@ -368,6 +368,7 @@ mod tests {
             CONNECTIONS_SHED,
             VERDICTS,
             UNAVAILABLE,
+            SHORT_WAY,
             REVOKE_WAIT_SECONDS_METRIC,
             LEASE_REFUSALS_METRIC,
             SNAPSHOTS_REFUSED_METRIC,
