@@ -187,7 +187,7 @@ async fn revoke(
     caller: Caller<perm::TokensRevoke>,
     Json(name): Json<TokenName>,
 ) -> Written<RevokedToken> {
-    let revoke = domain::RevokeToken(name.meant(caller.tenant().environment));
+    let revoke = domain::RevokeToken(name.meant(&caller.app.views.without_lease().state));
     let completed = caller.propose(revoke).await?;
     let state = &caller.app.views.without_lease().state;
     let now_s = now_s(&caller.app, state);

@@ -35,10 +35,10 @@ async fn a_revocation_ends_the_token_however_it_is_named() {
             let name = &names[form];
             match way {
                 "api" => {
-                    drop(api.post("/v1/tokens/revoke", &json!({"token": name})).await.expect(200))
+                    drop(api.post("/v1/tokens/revoke", &json!({"token": name})).await.expect(200));
                 }
                 "oauth" => {
-                    assert_eq!(oauth(api, api, "revoke", &[("token", name)]).await.status, 200)
+                    assert_eq!(oauth(api, api, "revoke", &[("token", name)]).await.status, 200);
                 }
                 _ => drop(user.get(&["token", "revoke", name]).await),
             }

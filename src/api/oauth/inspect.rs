@@ -200,7 +200,7 @@ pub async fn revoke(
 ) -> Result<Response, Problem> {
     let (form, asker) = read::<perm::TokensRevoke>(&app, &server, request).await?;
     let name = TokenName::Text(token_in(&form)?.to_owned());
-    let command = RevokeToken(name.meant(server.tenant.environment));
+    let command = RevokeToken(name.meant(&app.views.without_lease().state));
     match app.requests.propose(asker.context, command).await {
         Ok(completed) => {
             Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())

@@ -9,7 +9,7 @@ use crate::{
         fields::{Fields, FromFields},
         rules,
     },
-    domain::{Environment, PersonRevoked, TokenId, TokenRef, TokenRevoked},
+    domain::{PersonRevoked, State, TokenId, TokenRef, TokenRevoked},
     limits,
     token::{self, Prefix},
 };
@@ -54,23 +54,24 @@ pub enum TokenName {
 }
 
 impl TokenName {
-    /// Returns the token of `environment` that is meant.
+    /// Returns the token that is meant.
     ///
     /// A text can be the token, its id, or its JWT without the prefix, also as it was copied from a
-    /// header or a file. To answer that there is no such token would leave a live one valid.
-    pub fn meant(&self, environment: Environment) -> TokenRef {
+    /// header or a file. To answer that there is no such token would leave a live one valid. A JWT
+    /// stands for itself unless `state` has it with a prefix, because OAuth issues tokens without one.
+    pub fn meant(&self, state: &State) -> TokenRef {
         let text = match self {
             Self::Id(id) => return TokenRef::Id(*id),
             Self::Text(text) => text.trim().trim_matches(['"', '\'']),
         };
         let text = text.strip_prefix("Bearer ").unwrap_or(text);
-        let prefix = match (Prefix::split(text), environment) {
-            (Some(_), _) => "",
-            (None, Environment::Live) => Prefix::Live.as_str(),
-            (None, Environment::Test) => Prefix::Test.as_str(),
-        };
-        let by_hash = |_| TokenRef::Hash(token::hash(&format!("{prefix}{text}")));
-        text.parse().map_or_else(by_hash, TokenRef::Id)
+        if let Ok(id) = text.parse() {
+            return TokenRef::Id(id);
+        }
+        let with = |prefix: Prefix| token::hash(&format!("{}{text}", prefix.as_str()));
+        let mut prefixed = [Prefix::Live, Prefix::Test].into_iter().map(with);
+        let issued = prefixed.find(|hash| state.tokens.issued(hash).is_some());
+        TokenRef::Hash(issued.unwrap_or_else(|| token::hash(text)))
     }
 }
 
