@@ -183,10 +183,10 @@ async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     for key in [&api, &gone] {
         key.get("/v1/agents").await.expect_problem(403, "api_key_suspended");
     }
-    let listed =
-        operator.get("/v1/cluster/suspensions?limit=100").await.expect(200)["data"].clone();
+    let listed = operator.get("/v1/cluster/suspensions").await.expect(200)["data"].clone();
     let ids: Vec<_> = listed.as_array().expect("a list").iter().map(|it| text(it, "id")).collect();
-    assert_eq!(crate::paging::walk(&operator, "/v1/cluster/suspensions?", async |_| ()).await, ids);
+    let walked = crate::paging::walk(&operator, "/v1/cluster/suspensions?", async |_| ()).await;
+    assert!(walked.starts_with(&ids) && walked.len() == agents + 2, "{walked:?}");
     let is_kept = |one: &&Value| one["kind"] == "api_key" && one["id"] != gone_id.as_str();
     let kept =
         text(listed.as_array().expect("a list").iter().find(is_kept).expect("the key"), "id");

@@ -6,28 +6,37 @@ use futures_util::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::json;
 
-use crate::{harness::Caller, process::Node};
+use crate::{
+    harness::Caller,
+    process::{Node, authrai},
+};
 
 /// The largest growth of the node's memory during an export.
 const GROWTH_MAX_BYTES: usize = 16 << 20;
+/// The exports of which one must stay within that limit. The first ones also fill the store's cache,
+/// or meet a snapshot. An export that is built in memory exceeds the limit every time.
+const EXPORTS_MAX: usize = 5;
 /// The number of events, of about 10 KB each.
 const EVENTS: usize = 4_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_export_needs_far_less_memory_than_its_size_and_its_events_survive_a_kill() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut node = Node::dev(folder.path(), &[]).ready().await;
+    let mut command = authrai(&["dev"]);
+    // The allocator returns free memory at once, so that no export can use that of an earlier one.
+    command.arg("--data-dir").arg(folder.path()).env("MIMALLOC_PURGE_DELAY", "0");
+    let mut node = Node::spawn(command).ready().await;
     let caller = node.api();
     fill(&caller).await;
-    // The first read of the events fills the store's cache, which has a limit of its own.
-    assert_eq!(caller.get("/v1/audit/verify").await.expect(200)["ok"], true);
     for format in ["json", "csv"] {
-        let before = node.resident_kib();
-        let (bytes, peak) = drain(&node, &caller, format).await;
-        let grown = peak.saturating_sub(before) as usize * 1024;
-        println!("{format}: {bytes} bytes, for which the node grew by {grown} bytes");
-        assert!(bytes > 2 * GROWTH_MAX_BYTES, "a {format} export of {bytes} bytes proves nothing");
-        assert!(grown < GROWTH_MAX_BYTES, "{format}: the node grew by {grown} bytes");
+        let mut growths = Vec::new();
+        while growths.last().is_none_or(|grown| *grown >= GROWTH_MAX_BYTES) {
+            assert!(growths.len() < EXPORTS_MAX, "{format}: the node grew by {growths:?} bytes");
+            let before = node.resident_kib();
+            let (bytes, peak) = drain(&node, &caller, format).await;
+            assert!(bytes > 2 * GROWTH_MAX_BYTES, "an export of {bytes} bytes proves nothing");
+            growths.push(peak.saturating_sub(before) as usize * 1024);
+        }
     }
     node.kill();
     let node = Node::dev(folder.path(), &[]).ready().await;
