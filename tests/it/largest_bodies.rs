@@ -258,6 +258,12 @@ async fn send_all(callers: &Callers) {
             let largest = Largest { document: &document, fill, effect, named: &named };
             let body = largest.of("", schema);
             let accepted_now = callers.send(&case, method, path, body).await;
+            if path == "/v1/settings" {
+                // The other routes need tokens, which the strictest settings deny.
+                let lenient = json!({"default_effect": "allow", "verify_requires_target": false,
+                    "registered_resources_only": false});
+                callers.api.patch(path, &lenient).await.expect(200);
+            }
             *accepted.entry(route).or_default() |= accepted_now;
         }
     }
