@@ -17,6 +17,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{
+    body_timeout::in_time,
     budget::BodyCharge,
     client::Client,
     fields::{self, FromFields},
@@ -173,17 +174,6 @@ pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
         return Err(too_large());
     }
     in_time(collect(body, declared, &parts.extensions)).await?
-}
-
-/// Returns the result of `receiving`, if it takes no longer than a body can.
-pub async fn in_time<T>(receiving: impl Future<Output = T>) -> Result<T, Problem> {
-    let limit = Duration::from_secs(limits::BODY_TIMEOUT_S);
-    tokio::time::timeout(limit, receiving).await.map_err(|_| {
-        Code::REQUEST_TOO_SLOW.problem(format!(
-            "The body did not arrive within {} seconds. Nothing was done; send it again.",
-            limits::BODY_TIMEOUT_S
-        ))
-    })
 }
 
 /// Reads some bytes beyond the limit, because a client can miss the answer if the connection closes

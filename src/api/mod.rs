@@ -18,6 +18,7 @@ mod before_routing;
 mod billing;
 mod body;
 mod body_limits;
+mod body_timeout;
 mod budget;
 mod caller_rate;
 mod catch_up;

@@ -12,7 +12,7 @@ use axum::{
 use futures_util::{StreamExt, stream};
 use serde_json::Value;
 
-use super::{body, problem::Problem};
+use super::{body_timeout::in_time, problem::Problem};
 use crate::{json, limits};
 
 /// The purpose of a request.
@@ -81,7 +81,7 @@ pub async fn mark(request: Request) -> Result<Request, Problem> {
     let (mut parts, body) = request.into_parts();
     let (purpose, body) = match of_route {
         Some(purpose) => (purpose, body),
-        None => Box::pin(body::in_time(read_patch(body))).await?,
+        None => Box::pin(in_time(read_patch(body))).await?,
     };
     if purpose != Purpose::Ordinary {
         parts.extensions.insert(purpose);
