@@ -16,12 +16,14 @@ const RUNS: usize = 6;
 const STEPS: usize = 150;
 /// The commands of a run that its seed contains, after those that set the state up.
 const SEQUENCE_STEPS: usize = 20;
+/// A fuzzer makes little progress with long seeds.
+const COMMAND_MAX_BYTES: u16 = 1_024;
 
-/// Returns a command as the fuzz target reads it: after its length.
-fn framed(command: &Command) -> Vec<u8> {
+/// Returns a command as the fuzz target reads it, after its length; `None` if it is too long.
+fn framed(command: &Command) -> Option<Vec<u8>> {
     let bytes = AuthMachine::encode_command(command);
-    let length = u16::try_from(bytes.len()).expect("a short command");
-    [length.to_le_bytes().as_slice(), &bytes].concat()
+    let length = u16::try_from(bytes.len()).ok().filter(|length| *length <= COMMAND_MAX_BYTES)?;
+    Some([length.to_le_bytes().as_slice(), &bytes].concat())
 }
 
 /// Returns the seeds by their paths: one for each kind of command, and the first commands and the
@@ -30,19 +32,20 @@ fn seeds() -> BTreeMap<String, Vec<u8>> {
     let (mut runner, mut seeds) = (TestRunner::deterministic(), BTreeMap::new());
     for run in 1..=RUNS {
         let mut replicas = Replicas::new();
-        let mut sequence: Vec<_> = genesis().iter().flat_map(framed).collect();
+        let mut sequence: Vec<_> = genesis().iter().filter_map(framed).flatten().collect();
         for command in policy_setup() {
             replicas.apply(&command).expect("a valid command");
-            sequence.extend(framed(&command));
+            sequence.extend(framed(&command).unwrap_or_default());
         }
         let steps = vec(step(), STEPS).new_tree(&mut runner).expect("steps").current();
         for (number, step) in steps.iter().enumerate() {
             let command = step.command_in(replicas.first.state(), replicas.stamp);
+            let Some(bytes) = framed(&command) else { continue };
             if number < SEQUENCE_STEPS {
-                sequence.extend(framed(&command));
+                sequence.extend(&bytes);
             }
             let path = format!("commands/{}", command.action.variant());
-            seeds.entry(path).or_insert_with(|| framed(&command));
+            seeds.entry(path).or_insert(bytes);
             // A refused command is a seed too.
             let _ = replicas.apply(&command);
         }
