@@ -38,7 +38,8 @@ def run(node, key, folder, *options):
 @pytest.mark.parametrize("routes", ["^/v1/[a-c]", "^(?!/v1/[a-c])"])
 def test_every_answer_to_an_api_key_is_described(node, tmp_path, routes):
     paths = ("--include-path-regex", routes, "--exclude-path-regex", f"{STREAM}|{TEST}")
-    run(node, node.api_key, tmp_path, "--max-examples", "40", *paths)
+    # A debug build on a busy machine takes many seconds to apply a thousand policies.
+    run(node, node.api_key, tmp_path, "--max-examples", "40", "--request-timeout", "60", *paths)
 
 
 def test_every_message_of_the_event_stream_is_described(node, tmp_path):
