@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{
     cluster::{Script, caller, leader, signal},
-    harness::{Answer, Caller, text, until},
+    harness::{Answer, Caller, text, until, until_true},
 };
 
 /// The number of tokens above a leaf.
@@ -133,6 +133,14 @@ fn log_index(answer: &Answer) -> u64 {
     answer.header("authrai-log-index").and_then(|index| index.parse().ok()).expect("an index")
 }
 
+/// Makes `node` the leader, and waits until revocations no longer wait for the leases of the last one.
+async fn change_leader(operator: &Caller, holder: &Holder, node: usize) {
+    let (token, to) = (holder.root(node).await, json!({"node_id": node + 1}));
+    let has_changed = async || operator.post("/v1/cluster/leader", &to).await.status == 200;
+    until_true("a new leader", has_changed).await;
+    until_true("a revocation", async || holder.revoke(node, &token).await.status == 200).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn revoking_any_ancestor_ends_a_thousand_leaves_at_every_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -153,8 +161,15 @@ async fn revoking_any_ancestor_ends_a_thousand_leaves_at_every_node() {
     // From the last ancestor to the first: each revocation is at another node, while a follower is paused.
     for (place, token) in chain.iter().enumerate().rev() {
         holder.assert_verdicts(0, &leaves[place], "valid").await;
-        let leads = until("a leader", || leader(&operator)).await;
-        let (paused, at) = ((leads + 1) % 3, if place % 2 == 0 { leads } else { leads + 2 });
+        let mut leads = until("a leader", || leader(&operator)).await;
+        // A voter that delays two revocations of one leader gets no lease for a while.
+        let (paused, at) = if place % 2 == 0 {
+            ((leads + 1) % 3, leads)
+        } else {
+            leads = (leads + 1) % 3;
+            change_leader(&operator, &holder, leads).await;
+            ((leads + 2) % 3, leads + 1)
+        };
         signal(&info, paused, "-STOP");
         let answer = holder.revoke(at, token).await;
         signal(&info, paused, "-CONT");
