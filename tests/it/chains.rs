@@ -133,14 +133,6 @@ fn log_index(answer: &Answer) -> u64 {
     answer.header("authrai-log-index").and_then(|index| index.parse().ok()).expect("an index")
 }
 
-/// Makes `node` the leader, and waits until revocations no longer wait for the leases of the last one.
-async fn change_leader(operator: &Caller, holder: &Holder, node: usize) {
-    let (token, to) = (holder.root(node).await, json!({"node_id": node + 1}));
-    let has_changed = async || operator.post("/v1/cluster/leader", &to).await.status == 200;
-    until_true("a new leader", has_changed).await;
-    until_true("a revocation", async || holder.revoke(node, &token).await.status == 200).await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn revoking_any_ancestor_ends_a_thousand_leaves_at_every_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -160,16 +152,16 @@ async fn revoking_any_ancestor_ends_a_thousand_leaves_at_every_node() {
 
     // From the last ancestor to the first: each revocation is at another node, while a follower is paused.
     for (place, token) in chain.iter().enumerate().rev() {
-        holder.assert_verdicts(0, &leaves[place], "valid").await;
-        let mut leads = until("a leader", || leader(&operator)).await;
-        // A voter that delays two revocations of one leader gets no lease for a while.
-        let (paused, at) = if place % 2 == 0 {
-            ((leads + 1) % 3, leads)
-        } else {
-            leads = (leads + 1) % 3;
-            change_leader(&operator, &holder, leads).await;
-            ((leads + 2) % 3, leads + 1)
-        };
+        // Under one leader, a follower that delays revokes again and again would get no lease.
+        let leads = (until("a leader", || leader(&operator)).await + 1) % 3;
+        until_true("a new leader", async || {
+            operator.post("/v1/cluster/leader", &json!({"node_id": leads + 1})).await.status == 200
+        })
+        .await;
+        // The first revoke of a leader waits for all earlier leases, whether a node is paused or not.
+        holder.revoke(leads, &holder.root(leads).await).await.expect(200);
+        holder.assert_verdicts(leads + 1, &leaves[place], "valid").await;
+        let (paused, at) = ((leads + 1) % 3, if place % 2 == 0 { leads } else { leads + 2 });
         signal(&info, paused, "-STOP");
         let answer = holder.revoke(at, token).await;
         signal(&info, paused, "-CONT");
