@@ -34,6 +34,6 @@ ENV AUTHRAI__LISTEN=0.0.0.0:8080 \
     AUTHRAI_LOG__FORMAT=json
 EXPOSE 8080
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["authrai", "health"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["authrai", "health", "--verify"]
 ENTRYPOINT ["authrai"]
 CMD ["serve"]

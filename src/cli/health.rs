@@ -18,6 +18,9 @@ pub struct Health {
     /// Seconds to wait until the node is ready
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     wait: u64,
+    /// Only ask whether the node can verify, as a load balancer should
+    #[arg(long)]
+    verify: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -29,7 +32,8 @@ pub struct Health {
 pub async fn run(health: Health) -> Result<(), Failure> {
     // The certificate of the own node is for its public name, and the request contains no secret.
     let is_own_node = !health.target.has_url();
-    let mut url = format!("{}/readyz", health.target.url()?);
+    let path = if health.verify { "/readyz/verify" } else { "/readyz" };
+    let mut url = format!("{}{path}", health.target.url()?);
     if !url.contains("://") {
         url.insert_str(0, "http://");
     }

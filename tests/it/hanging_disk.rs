@@ -90,6 +90,10 @@ async fn a_leader_whose_vote_is_needed_keeps_granting_leases_while_its_disk_hang
         write.is_finished() && reason(&follower).await == "leader_refuses_writes"
     })
     .await;
+    for (flags, succeeds) in [(&["--verify"][..], true), (&[], false)] {
+        let health = operate(&follower, &[&["health"], flags].concat()).await;
+        assert_eq!(health.status.success(), succeeds, "{flags:?}");
+    }
     assert_eq!(leader(&caller(&info, 1, "operator_key")).await, Some(0));
     fs::remove_file(dir.path().join("hang")).expect("removed");
 }
