@@ -289,7 +289,13 @@ impl<M: Machine> Node<M> {
         let core = self.core;
         // Without a quorum, no other node can take over, and no further entry can be committed.
         if !core.lacks_quorum() {
+            let led = core.is_leader();
             let _ = timeout(HANDOVER_MAX, core.hand_over()).await;
+            if led && core.leader_elsewhere().is_some() {
+                // A follower forwards writes to this node until it hears from the successor. Such a
+                // write needs the answer that it was not appended.
+                tokio::time::sleep(core.timing.heartbeat_timeout()).await;
+            }
             // Other nodes still wait for the outcome of writes that this node has appended.
             let (last, mut applied) = (core.log.last_index(), core.progress.subscribe());
             let _ = timeout(HANDOVER_MAX, applied.wait_for(|applied| *applied >= last)).await;
