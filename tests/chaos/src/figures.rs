@@ -182,7 +182,7 @@ impl Bench {
 
     /// Measures verifications at the other nodes while a leader dies and a new one is elected.
     async fn leader_killed(&mut self) -> io::Result<()> {
-        let (mut elected, mut wrote) = (Times::default(), Times::default());
+        let mut elected = Times::default();
         let (mut first, mut next) = (Times::default(), Times::default());
         let (answered, refused) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
         for _ in 0..ROUNDS {
@@ -217,9 +217,6 @@ impl Bench {
             let (led, revoked) = tokio::join!(led, self.revoke_at_last(survivors[0], &tokens[1].1));
             elected.0.push(led?);
             first.0.push(revoked?);
-            let start_of_write = Instant::now();
-            self.create_agent(survivors[0]).await?;
-            wrote.0.push(start_of_write.elapsed());
             stop.store(true, Ordering::Relaxed);
             while clients.join_next().await.is_some() {}
             for (_, id) in &tokens[2..] {
