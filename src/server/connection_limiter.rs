@@ -3,8 +3,9 @@
 //! At the limit, a new connection replaces the one that has waited longest for its client. So
 //! clients that only hold connections open, or send a request body slowly, block nobody. The
 //! replaced connection belongs to the new connection's address if that address is at its limit,
-//! otherwise to the address with the most connections among those that can spare one. A connection
-//! whose client waits for a response, or reads one, is never replaced. Must not know the content of
+//! otherwise to the address with the most connections among those that can spare one. If all
+//! connections are busy, the address with the most gives one up to an address with less than half as
+//! many. So a flood from other addresses cannot keep out a revocation. Must not know the content of
 //! connections.
 
 use std::{
@@ -70,8 +71,7 @@ impl ConnectionLimiter {
     ///
     /// # Errors
     ///
-    /// If the limit is reached and no connection can be evicted, because their clients wait for
-    /// responses.
+    /// If a limit is reached, all connections are busy, and `address` has its share.
     pub fn enter(
         self: &Arc<Self>,
         address: IpAddr,
@@ -86,6 +86,7 @@ impl ConnectionLimiter {
         };
         if let Some(limit) = reached
             && !open.evict(from)
+            && !(limit == ShedReason::Total && open.evict_busy(2 * (of_address + 1)))
         {
             return Err(limit);
         }
@@ -122,11 +123,21 @@ impl Connections {
         };
         let states = self.by_address.get(&address);
         let longest = states.and_then(|states| states.iter().filter_map(waiting).min());
-        let Some((_, number)) = longest else { return false };
-        if let Some(state) = self.remove(address, number) {
-            state.evicted.cancel();
-        }
-        true
+        longest.is_some_and(|(_, number)| self.close(address, number))
+    }
+
+    /// Evicts the newest connection of the address with the most, if that has more than `allowed`.
+    fn evict_busy(&mut self, allowed: usize) -> bool {
+        let largest = self.by_address.iter().max_by_key(|(_, states)| states.len());
+        let newest = largest
+            .filter(|(_, states)| states.len() > allowed)
+            .and_then(|(address, states)| Some((*address, *states.keys().next_back()?)));
+        newest.is_some_and(|(address, number)| self.close(address, number))
+    }
+
+    /// Tells a connection to end after its requests. Returns whether it exists.
+    fn close(&mut self, address: IpAddr, number: u64) -> bool {
+        self.remove(address, number).inspect(|state| state.evicted.cancel()).is_some()
     }
 
     fn remove(&mut self, address: IpAddr, number: u64) -> Option<Arc<ConnectionState>> {
@@ -206,6 +217,18 @@ mod tests {
         let _newcomers = [enter(4), enter(5)];
         assert!(idle.iter().all(|permit| permit.state.evicted.is_cancelled()));
         assert!(busy.iter().all(|permit| !permit.state.evicted.is_cancelled()));
+    }
+
+    #[tokio::test]
+    async fn busy_connections_of_other_addresses_keep_out_no_newcomer() {
+        let limiter = ConnectionLimiter::new(8, 4);
+        let busy = |last| limiter.enter(address(last)).inspect(|(it, _)| _ = it.state.begin(false));
+        let flood = [1, 1, 1, 1, 2, 2, 2, 2].map(|last| busy(last).expect("a permit").0);
+        let _newcomer = busy(3).expect("a permit");
+        assert_eq!(flood.iter().filter(|permit| permit.state.evicted.is_cancelled()).count(), 1);
+        for last in [1, 2, 3] {
+            assert!(busy(last).is_err(), "address {last} has its share");
+        }
     }
 
     #[test]
