@@ -14,8 +14,6 @@ pub const WEBHOOK_GRACE_DEFAULT_S: u64 = 86_400;
 pub const WEBHOOK_TIMEOUT_S: u64 = 15;
 /// Longest wait for the body of a response, which does not change the result of the attempt.
 pub const WEBHOOK_BODY_WAIT_MS: u64 = 1_000;
-/// Most addresses of one host for which a node asks its proxy.
-pub const PROXY_ADDRESSES_TRIED_MAX: usize = 3;
 /// How much of a response body is read, and stored for a failed delivery.
 pub const WEBHOOK_BODY_KEPT_BYTES: usize = 1_024;
 /// Number of deliveries that are kept for each endpoint: the latest ones.

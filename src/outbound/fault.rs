@@ -10,16 +10,13 @@ use super::guard::Forbidden;
 use crate::dns::NoAddress;
 pub use crate::domain::DeliveryFault as Fault;
 
-/// An error whose cause is known where it happens.
-#[derive(Debug, thiserror::Error)]
-#[error("{}", cause(*.0))]
-pub(super) struct Failed(pub Fault);
-
 /// Returns the cause of an error of an HTTP client.
 pub fn of(error: &(dyn Error + 'static)) -> Fault {
-    // The outer errors of hyper only say in which phase the request was.
-    let specific = chain(error).find_map(specific);
-    specific.or_else(|| chain(error).find_map(of_http)).unwrap_or(Fault::Unreachable)
+    let find =
+        |cause_of: fn(&(dyn Error + 'static)) -> Option<Fault>| chain(error).find_map(cause_of);
+    // The outer errors, of reqwest and hyper, say little more than the phase of the request.
+    let found = find(specific).or_else(|| find(of_reqwest)).or_else(|| find(of_http));
+    found.unwrap_or(Fault::Unreachable)
 }
 
 /// Returns `error` and its causes, the outermost first.
@@ -34,9 +31,6 @@ pub fn chain<'a>(
 }
 
 fn specific(error: &(dyn Error + 'static)) -> Option<Fault> {
-    if let Some(Failed(fault)) = error.downcast_ref() {
-        return Some(*fault);
-    }
     if error.is::<Forbidden>() {
         return Some(Fault::Forbidden);
     }
@@ -49,11 +43,8 @@ fn specific(error: &(dyn Error + 'static)) -> Option<Fault> {
     if let Some(error) = error.downcast_ref() {
         return Some(of_tls(error));
     }
-    if let Some(error) = error.downcast_ref() {
-        return of_io(error);
-    }
     match error.downcast_ref() {
-        Some(error) => of_reqwest(error),
+        Some(error) => of_io(error),
         None => of_tunnel(&error.to_string()),
     }
 }
@@ -84,7 +75,6 @@ fn of_io(error: &io::Error) -> Option<Fault> {
     use io::ErrorKind as Kind;
     match error.kind() {
         Kind::ConnectionRefused => Some(Fault::Refused),
-        Kind::TimedOut => Some(Fault::Timeout),
         Kind::ConnectionReset
         | Kind::ConnectionAborted
         | Kind::BrokenPipe
@@ -93,7 +83,8 @@ fn of_io(error: &io::Error) -> Option<Fault> {
     }
 }
 
-fn of_reqwest(error: &reqwest::Error) -> Option<Fault> {
+fn of_reqwest(error: &(dyn Error + 'static)) -> Option<Fault> {
+    let error = error.downcast_ref::<reqwest::Error>()?;
     match error {
         _ if error.is_builder() => Some(Fault::InvalidUrl),
         _ if error.is_dns() => Some(Fault::Unresolved),

@@ -2,8 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use http_body_util::BodyExt;
-use hyper::{HeaderMap, Request, StatusCode, body::Incoming, header};
+use reqwest::{
+    Method, RequestBuilder, Response, StatusCode,
+    header::{self, HeaderMap},
+};
 use serde_json::Value;
 
 use super::{
@@ -112,27 +114,27 @@ impl Fetcher {
         // An IP address in the URL is never resolved, so the guard does not see it.
         let url = check_url(url, self.allow_private).map_err(FetchError::Url)?;
         let deadline = tokio::time::Instant::now() + TIMEOUT;
-        let request = Request::builder().header(header::ACCEPT, "application/json");
-        let response = self.client.send(&url, request, Vec::new()).await;
-        let (head, body) = response.map_err(FetchError::Request)?.into_parts();
-        if head.status != StatusCode::OK {
-            return Err(FetchError::of_status(head.status, &head.headers));
+        let fill = |request: RequestBuilder| request.header(header::ACCEPT, "application/json");
+        let response = self.client.send(Method::GET, &url, fill).await;
+        let mut response = response.map_err(FetchError::Request)?;
+        if response.status() != StatusCode::OK {
+            return Err(FetchError::of_status(response.status(), response.headers()));
         }
-        let cache_control = head.headers.get(header::CACHE_CONTROL);
+        let cache_control = response.headers().get(header::CACHE_CONTROL);
         let max_age_s = cache_control.and_then(|value| max_age_s(value.to_str().ok()?));
-        let body = tokio::time::timeout_at(deadline, read(body)).await;
+        let body = tokio::time::timeout_at(deadline, read(&mut response)).await;
         let body = body.map_err(|_| FetchError::Request(Fault::Timeout))??;
         let document = json::parse(&body, limits::FETCHED_JSON)
-            .map_err(|error| FetchError::of_body(&head.headers, error.to_string()))?;
+            .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))?;
         Ok(Fetched { document, max_age_s })
     }
 }
 
-async fn read(mut body: Incoming) -> Result<Vec<u8>, FetchError> {
+async fn read(response: &mut Response) -> Result<Vec<u8>, FetchError> {
+    let failed = |error: reqwest::Error| FetchError::Request(fault::of(&error));
     let mut whole = Vec::new();
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| FetchError::Request(fault::of(&error)))?;
-        whole.extend_from_slice(&frame.into_data().unwrap_or_default());
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        whole.extend_from_slice(&chunk);
         if whole.len() > limits::FETCHED_MAX_BYTES {
             return Err(FetchError::TooLarge);
         }

@@ -4,7 +4,6 @@
 //! size. The command line shares the diagnosis of a failure. Must not know the purpose of a request.
 
 mod client;
-mod connector;
 pub mod fault;
 mod fetch;
 pub mod guard;

@@ -5,8 +5,8 @@ use std::{
     sync::Arc,
 };
 
-use hyper::Uri;
-use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use hyper_util::client::proxy::matcher::Matcher;
+use reqwest::Proxy;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::ring,
@@ -15,6 +15,7 @@ use rustls::{
 use rustls_platform_verifier::Verifier;
 use secrecy::ExposeSecret;
 use tracing::warn;
+use url::Url;
 
 use crate::config::Outbound;
 
@@ -33,7 +34,9 @@ pub struct BadCaFile {
 #[derive(Clone)]
 pub struct Network {
     pub(super) tls: Arc<ClientConfig>,
-    proxies: Arc<Matcher>,
+    pub(super) proxy: Option<Proxy>,
+    /// Selects the URLs for which the proxy is used.
+    matcher: Arc<Matcher>,
 }
 
 impl Network {
@@ -54,19 +57,21 @@ impl Network {
             );
         });
         let proxy = config.proxy.as_ref().map_or("", |proxy| proxy.0.expose_secret());
-        let proxies = Matcher::builder().all(proxy.to_owned()).no(config.no_proxy.0.join(","));
-        Ok(Self { tls: tls(verifier.ok()), proxies: Arc::new(proxies.build()) })
+        let matcher = Matcher::builder().all(proxy.to_owned()).no(config.no_proxy.0.join(","));
+        // The configuration has checked the URL.
+        let proxy = config.proxy.as_ref().and_then(|_| Proxy::all(proxy).ok());
+        Ok(Self { tls: tls(verifier.ok()), proxy, matcher: Arc::new(matcher.build()) })
     }
 
-    /// Returns the proxy for `target`, or `None` for a direct connection.
-    pub(super) fn proxy_for(&self, target: &Uri) -> Option<Intercept> {
-        self.proxies.intercept(target)
+    /// Returns whether requests to `url` go through the proxy.
+    pub(super) fn is_behind_proxy(&self, url: &Url) -> bool {
+        url.as_str().parse().is_ok_and(|uri| self.matcher.intercept(&uri).is_some())
     }
 }
 
 impl Default for Network {
     fn default() -> Self {
-        Self { tls: tls(None), proxies: Arc::new(Matcher::builder().build()) }
+        Self { tls: tls(None), proxy: None, matcher: Arc::new(Matcher::builder().build()) }
     }
 }
 

@@ -10,8 +10,7 @@ use std::{
     time::Duration,
 };
 
-use http_body_util::BodyExt;
-use hyper::{Method, Request, body::Incoming, header};
+use reqwest::{Method, RequestBuilder, Response, header};
 use tokio::time::Instant;
 
 use super::{SigningSecret, sign::signature};
@@ -168,31 +167,30 @@ impl Deliverer {
         let keep = self.kept.keep(url.origin().ascii_serialization());
         let client = if keep.is_some() { &self.pooled } else { &self.unpooled };
         let deadline = Instant::now() + self.timeout;
-        let head = Request::builder()
-            .method(Method::POST)
-            .header(header::ACCEPT, "*/*")
-            .header(header::CONTENT_TYPE, "application/json")
-            .header("webhook-id", parcel.id)
-            .header("webhook-timestamp", parcel.timestamp_s)
-            .header(
-                "webhook-signature",
-                signature(parcel.secrets, parcel.id, parcel.timestamp_s, &parcel.body),
-            );
-        let response = client.send(&url, head, parcel.body).await?;
+        let signature = signature(parcel.secrets, parcel.id, parcel.timestamp_s, &parcel.body);
+        let fill = |request: RequestBuilder| {
+            request
+                .header(header::CONTENT_TYPE, "application/json")
+                .header("webhook-id", parcel.id)
+                .header("webhook-timestamp", parcel.timestamp_s)
+                .header("webhook-signature", signature)
+                .body(parcel.body)
+        };
+        let response = client.send(Method::POST, &url, fill).await?;
         let status = response.status().as_u16();
         let soon = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
-        Ok((status, excerpt(&beginning(response.into_body(), deadline.min(soon)).await)))
+        Ok((status, excerpt(&beginning(response, deadline.min(soon)).await)))
     }
 }
 
 /// Reads a body until it ends, breaks or is long enough, or until `deadline`.
-async fn beginning(mut body: Incoming, deadline: Instant) -> Vec<u8> {
+async fn beginning(mut response: Response, deadline: Instant) -> Vec<u8> {
     let mut read = Vec::new();
     let reading = async {
         while read.len() < limits::WEBHOOK_BODY_KEPT_BYTES
-            && let Some(Ok(frame)) = body.frame().await
+            && let Ok(Some(chunk)) = response.chunk().await
         {
-            read.extend_from_slice(&frame.into_data().unwrap_or_default());
+            read.extend_from_slice(&chunk);
         }
     };
     // What has arrived by then is enough.

@@ -203,7 +203,10 @@ def test_requests_pass_the_proxy_behind_the_address_guard(ca, tmp_path):
         (tmp_path / "guarded").mkdir()
         with running_node(tmp_path / "guarded", **settings, AUTHRAI_WEBHOOKS__ALLOW_PRIVATE="false") as node:
             assert deliver(node, "https://nowhere.invalid")["target"]["error"] == "name_not_resolved"
-            assert "nowhere.invalid" not in log.read_text(), "the proxy must never resolve a name that is guarded"
+            assert "nowhere.invalid" not in log.read_text(), "the proxy must never get a name that the guard refuses"
+    (tmp_path / "alone").mkdir()
+    with running_node(tmp_path / "alone", **settings) as node:
+        assert deliver(node, url)["target"]["error"] == "proxy_unreachable"
 
 
 def test_commands_reach_this_machine_without_a_proxy(node, tmp_path):

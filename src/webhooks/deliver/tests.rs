@@ -12,7 +12,10 @@ use tokio::{
 };
 
 use super::*;
-use crate::outbound::guard::tests::ScriptedResolver;
+use crate::{
+    config::{Hosts, Outbound, ProxyUrl, Setting},
+    outbound::guard::tests::ScriptedResolver,
+};
 
 /// Starts a server that sends `answer` on every connection. Also returns the number of connections.
 async fn target(answer: String) -> (SocketAddr, Arc<AtomicUsize>) {
@@ -114,6 +117,19 @@ async fn a_name_that_changes_to_a_private_address_after_the_check_is_refused() {
     let result = post(&deliverer(Guard::new(resolver, false)), &url).await;
     assert_eq!(result.fault, Some(DeliveryFault::Forbidden));
     assert_eq!(reached.load(Ordering::SeqCst), 0, "a connection was made");
+}
+
+#[tokio::test]
+async fn a_proxy_gets_no_name_with_a_private_address() {
+    let (proxy, reached) = target(answer("403 Forbidden", "")).await;
+    let proxy = ProxyUrl::parse(&format!("http://{proxy}"));
+    let network = Network::new(&Outbound { proxy, no_proxy: Hosts(Vec::new()), ca_file: None });
+    let resolver = ScriptedResolver::new(&[&["10.0.0.1"], &["8.8.8.8"]]);
+    let deliverer = Deliverer::new(Guard::new(resolver, false), &network.expect("no CA file"));
+    for (fault, connections) in [(DeliveryFault::Forbidden, 0), (DeliveryFault::ProxyRefused, 1)] {
+        assert_eq!(post(&deliverer, "https://hooks.example/").await.fault, Some(fault));
+        assert_eq!(reached.load(Ordering::SeqCst), connections);
+    }
 }
 
 #[tokio::test]
