@@ -14,7 +14,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::discovery;
+use super::discovery::{self, FetchFailure};
 use crate::{
     domain::{OrgId, TrustedIssuer},
     fair::{Capacity, Full, Limiter},
@@ -31,7 +31,7 @@ pub enum KeysError {
     Full(Full),
     /// The last fetch failed, for this reason.
     #[error("{0}")]
-    Fetch(String),
+    Fetch(FetchFailure),
 }
 
 /// The keys that this node has fetched. Clones share them.
@@ -74,7 +74,7 @@ struct Kept {
     keys: Option<Arc<KeySet>>,
     fresh_until: Option<Instant>,
     tried_at: Option<Instant>,
-    error: String,
+    failure: Option<FetchFailure>,
 }
 
 impl TrustedKeys {
@@ -119,21 +119,23 @@ impl TrustedKeys {
             let fetch = tokio::spawn(async move {
                 let fetched = store.fetch(&issuer).await;
                 if let Err(why) = &fetched {
-                    tracing::info!(issuer = %issuer.id, why, "cannot fetch the keys of a trusted issuer");
+                    tracing::info!(issuer = %issuer.id, %why, "cannot fetch the keys of a trusted issuer");
                 }
                 keys.kept().update(fetched);
                 drop((turn, permit));
             });
-            fetch.await.map_err(|error| KeysError::Fetch(error.to_string()))?;
+            fetch.await.map_err(|error| {
+                let (cause, detail) = ("the fetch was interrupted", error.to_string());
+                KeysError::Fetch(FetchFailure { cause, detail, is_permanent: false })
+            })?;
         }
         keys.kept().result()
     }
 
     /// Returns why the last fetch of an issuer's keys has failed, even if older keys are still in use.
-    pub fn last_failure(&self, issuer: &TrustedIssuer) -> Option<String> {
+    pub fn last_failure(&self, issuer: &TrustedIssuer) -> Option<FetchFailure> {
         let keys = Arc::clone(&self.cache().0.get(&Source::of(issuer))?.keys);
-        let error = keys.kept().error.clone();
-        (issuer.keys.is_empty() && !error.is_empty()).then_some(error)
+        keys.kept().failure.clone().filter(|_| issuer.keys.is_empty())
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
@@ -142,13 +144,13 @@ impl TrustedKeys {
 
     /// Fetches the keys of an issuer, and the seconds for which they can be kept. Without a `jwks_uri`,
     /// the metadata of the issuer names it (OpenID Connect Discovery 1.0, section 4).
-    async fn fetch(&self, issuer: &TrustedIssuer) -> Result<(Arc<KeySet>, u64), String> {
+    async fn fetch(&self, issuer: &TrustedIssuer) -> Result<(Arc<KeySet>, u64), FetchFailure> {
         let url = match &issuer.jwks_uri {
             Some(url) => url.clone(),
             None => discovery::jwks_uri(&self.fetcher, &issuer.issuer).await?,
         };
         let fetched = self.fetcher.get(&url).await;
-        let fetched = fetched.map_err(|error| format!("the key set cannot be read: {error}"))?;
+        let fetched = fetched.map_err(|error| FetchFailure::of("the key set", &error))?;
         let keys = discovery::keys_of(&fetched.document)?;
         let kept_s = fetched.max_age_s.unwrap_or(limits::FETCHED_KEPT_MIN_S);
         let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
@@ -201,7 +203,7 @@ impl Keys {
 impl Kept {
     fn result(&self) -> Result<Arc<KeySet>, KeysError> {
         match &self.keys {
-            None => Err(KeysError::Fetch(self.error.clone())),
+            None => Err(KeysError::Fetch(self.failure.clone().unwrap_or_default())),
             Some(keys) => Ok(Arc::clone(keys)),
         }
     }
@@ -217,17 +219,17 @@ impl Kept {
         is_due && !(is_fresh && is_known)
     }
 
-    fn update(&mut self, fetched: Result<(Arc<KeySet>, u64), String>) {
+    fn update(&mut self, fetched: Result<(Arc<KeySet>, u64), FetchFailure>) {
         let now = Instant::now();
         self.tried_at = Some(now);
         match fetched {
             Ok((keys, kept_s)) => {
                 self.keys = Some(keys);
-                self.error.clear();
+                self.failure = None;
                 self.fresh_until = Some(now + Duration::from_secs(kept_s));
             }
-            Err(error) => {
-                self.error = error;
+            Err(failure) => {
+                self.failure = Some(failure);
                 let grace = Duration::from_secs(limits::FETCHED_STALE_MAX_S);
                 if self.fresh_until.is_none_or(|until| now >= until + grace) {
                     self.keys = None;
@@ -292,7 +294,7 @@ mod tests {
                 [(fresh_s, true), (limits::FETCHED_STALE_MAX_S - 1, true), (1, false)]
             {
                 advance(Duration::from_secs(later_s)).await;
-                kept.update(Err("no answer".into()));
+                kept.update(Err(FetchFailure::default()));
                 assert_eq!(kept.result().is_ok(), has_keys, "fresh for {fresh_s} s");
             }
         }

@@ -144,6 +144,26 @@ def test_an_unusable_document_is_named_with_its_defect(node):
     assert "trailing slash" in fetch(node, slash, discover=True)
 
 
+def test_a_fetch_that_only_a_person_can_repair_is_never_a_503(node, tmp_path):
+    slash = serve(lambda url: response(json.dumps({"issuer": url + "/", "jwks_uri": url}).encode()))
+    foreign = certificate(tmp_path, "foreign", certificate(tmp_path, "stranger"))
+    for url, status, words in (
+        (slash, 400, "names another issuer"),
+        (serve(response(), foreign), 400, "unknown CA"),
+        (serve(response(b"", "404 Not Found")), 400, "no such document"),
+        (serve(response(b"<html>")), 400, "not JSON"),
+        (serve(response(b"{}")), 400, "incomplete"),
+        (serve(response(b"", "429 Too Many Requests")), 503, "overloaded"),
+        (serve(response(b"", "502 Bad Gateway")), 503, "has failed"),
+        (serve(b""), 503, "closed the connection"),
+    ):
+        node.post("/v1/trusted-issuers", {"name": "platform", "kind": "workload", "issuer": url}, 201)
+        token = jwt.encode({"iss": url, "sub": "job", "aud": node.url, "exp": int(time.time()) + 60}, KEY, algorithm="ES256")
+        form = {"grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer", "assertion": token}
+        answer = requests.post(f"{node.url}/oauth/token", form, timeout=TIMEOUT_S)
+        assert answer.status_code == status and words in answer.text and url not in answer.text, answer.text
+
+
 def test_an_unreadable_request_body_is_named_with_its_defect(node):
     for path, body, words in (
         ("/v1/tokens/verify", b"\xef\xbb\xbf{}", "byte order mark"),

@@ -14,7 +14,7 @@ from fake_platform import Platform
 
 GRANT = {"grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer", "scope": "a"}
 ASSERTION = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
-UNAVAILABLE = (503, "temporarily_unavailable")
+UNAVAILABLE, REFUSED = (503, "temporarily_unavailable"), (400, "invalid_grant")
 
 
 class SlowPlatform(Platform):
@@ -103,10 +103,10 @@ def test_a_single_use_token_that_matches_two_agents_works_once(node):
     "new_platform, path, expected",
     [
         pytest.param(lambda: PaddedPlatform(others=99, padding=200 * 1024), "/keys", (200, None), id="within the limits"),
-        pytest.param(lambda: PaddedPlatform(others=100), "/keys", (400, "invalid_grant"), id="too many keys"),
-        pytest.param(lambda: PaddedPlatform(padding=256 * 1024), "/keys", UNAVAILABLE, id="too large"),
+        pytest.param(lambda: PaddedPlatform(others=100), "/keys", REFUSED, id="too many keys"),
+        pytest.param(lambda: PaddedPlatform(padding=256 * 1024), "/keys", REFUSED, id="too large"),
         pytest.param(SlowPlatform, "/keys", UNAVAILABLE, id="too slow"),
-        pytest.param(Platform, "/moved", UNAVAILABLE, id="redirected"),
+        pytest.param(Platform, "/moved", REFUSED, id="redirected"),
     ],
 )
 def test_a_fetch_of_keys_has_limits_and_does_not_affect_the_metadata(node, new_platform, path, expected):

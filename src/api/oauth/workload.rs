@@ -152,11 +152,17 @@ pub fn no_keys(error: &KeysError) -> Problem {
             "Your organisation has too many requests on this node that wait for the keys of trusted \
              issuers. Wait until some are answered.",
         ),
-        // A stranger does not learn the URL of the keys.
-        KeysError::Fetch(_) => Code::ISSUER_UNREACHABLE.problem(
-            "This node cannot get the keys of the trusted issuer. Try again shortly. If this continues, \
-             `authrai issuer check` says why.",
-        ),
+        // A stranger learns the cause, but not the URL of the keys.
+        KeysError::Fetch(failure) if failure.is_permanent => refused(format!(
+            "The keys of the trusted issuer cannot be fetched: {}. `authrai issuer check` says what to \
+             correct.",
+            failure.cause
+        )),
+        KeysError::Fetch(failure) => Code::ISSUER_UNREACHABLE.problem(format!(
+            "The keys of the trusted issuer cannot be fetched now: {}. Try again shortly. If this \
+             continues, `authrai issuer check` says more.",
+            failure.cause
+        )),
     }
 }
 
