@@ -67,8 +67,14 @@ const SHARED: &[SharedIssuer] = &[
     SharedIssuer {
         name: "Namespace",
         urls: &["federation.namespaceapis.com/*"],
-        exact: &["sub", "tenant_id"],
-        owned: &[],
+        exact: &["tenant_id"],
+        owned: &[("sub", "", '/')],
+    },
+    SharedIssuer {
+        name: "RWX",
+        urls: &["cloud.rwx.com/*"],
+        exact: &[],
+        owned: &[("sub", "mint:", ':')],
     },
     SharedIssuer {
         name: "HCP Terraform",
@@ -90,7 +96,12 @@ const SHARED: &[SharedIssuer] = &[
     SharedIssuer {
         name: "Scalr",
         urls: &["scalr.io/*"],
-        exact: &["scalr_account_id", "scalr_account_name"],
+        exact: &[
+            "scalr_account_id",
+            "scalr_account_name",
+            "scalr_environment_id",
+            "scalr_workspace_id",
+        ],
         owned: &[("sub", "account:", ':')],
     },
     SharedIssuer {
@@ -132,7 +143,7 @@ const SHARED: &[SharedIssuer] = &[
     SharedIssuer {
         name: "Azure DevOps",
         urls: &["vstoken.dev.azure.com", "app.vstoken.visualstudio.com"],
-        exact: &[],
+        exact: &["org_id", "prj_id"],
         owned: &[("sub", "sc://", '/'), ("sub", "p://", '/')],
     },
     // The long id is the tenant of all personal accounts.

@@ -14,7 +14,7 @@ use crate::domain::ClaimValue;
 /// The start of the `sub` of a Kubernetes service account.
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
 
-/// Those who get tokens of an issuer.
+/// The parties that can get tokens of an issuer.
 #[derive(Debug, Clone, Copy)]
 pub enum Customers {
     /// All customers of this platform.
@@ -184,6 +184,10 @@ mod tests {
             ("oidc.circleci.com", json!({"oidc.circleci.com/org-id": "1"}), true),
             ("api.pulumi.com/oidc", json!({"sub": "pulumi:deploy:*"}), false),
             ("oidc.modal.com", json!({"sub": "modal:workspace_id:ac-1:*"}), true),
+            ("cloud.rwx.com/mint", json!({"sub": "mint:*"}), false),
+            ("cloud.rwx.com/mint", json!({"sub": "mint:7f3a:*"}), true),
+            ("federation.namespaceapis.com", json!({"sub": "tenant_1/*"}), true),
+            ("federation.namespaceapis.com", json!({"sub": "tenant_*", "x": "y"}), false),
             ("scalr.io", json!({"sub": "account:acme"}), true),
             ("cognito-identity.amazonaws.com", json!({"sub": "us-east-1:*"}), false),
         ] {
