@@ -28,6 +28,27 @@ pub fn matches(required: &BTreeMap<String, ClaimValue>, claims: &Map<String, Val
     })
 }
 
+/// Returns the first of the `required` claims that the token has with the same value in another type, as a
+/// clause. Many platforms write numbers and booleans as text.
+pub fn type_mismatch(
+    required: &BTreeMap<String, ClaimValue>,
+    claims: &Map<String, Value>,
+) -> Option<String> {
+    required.iter().find_map(|(name, wanted)| {
+        let wanted = match wanted {
+            ClaimValue::Text(text) => Value::from(text.as_str()),
+            ClaimValue::Number(number) => Value::from(*number),
+            ClaimValue::Boolean(value) => Value::from(*value),
+        };
+        let found = claim(claims, name).filter(|it| !it.is_array() && !it.is_object())?;
+        let spells = |text: &Value, other: &Value| {
+            !other.is_string() && text.as_str() == Some(&other.to_string())
+        };
+        (spells(found, &wanted) || spells(&wanted, found))
+            .then(|| format!("{name} is {found} in the token, but {wanted} in an identity"))
+    })
+}
+
 /// Returns the claim with this name, or at this JSON pointer (RFC 6901).
 fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     let (first, rest) = split(name);

@@ -17,7 +17,7 @@ mod width;
 pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, PersonAssertion, is_trust_domain, is_workload_grant, problems};
 pub use form::Form;
-pub use identity::matches;
+pub use identity::{matches, type_mismatch};
 pub use jwk::{KeySet, check_public, thumbprint, to_jwk};
 pub use jws::Jws;
 pub use resource_uri::resource_key;

@@ -140,6 +140,8 @@ def test_an_identity_without_a_subject_works_only_while_its_issuer_is_dedicated(
     claims = {"sub": "job", "roles": ["Reader", "Deployer"], "managed": True, "run": {"try": 1}}
     for changes, status in (({}, 200), ({"roles": ["Reader"]}, 400), ({"managed": False}, 400)):
         assert ask(node, assertion=platform.sign(node.url, **{**claims, **changes})).status_code == status, changes
+    as_text = platform.sign(node.url, **{**claims, "managed": "true"})
+    assert 'managed is "true" in the token, but true in an identity' in problems(node, issuer, as_text)
     assert node.call("PATCH", path, json={"dedicated": False}).ok
     token = platform.sign(node.url, **claims)
     assert ask(node, assertion=token).status_code == 400

@@ -19,7 +19,7 @@ use crate::{
     },
     domain::{Agent, AgentStatus, IdentityId, IssuerKind, TrustedIssuer},
     limits,
-    oauth::{Bounds, Jws, PersonAssertion, problems},
+    oauth::{Bounds, Jws, PersonAssertion, problems, type_mismatch},
 };
 
 /// Returns everything that is wrong with a token of `issuer`, and the agent that could use it.
@@ -102,10 +102,15 @@ async fn of_workload(
 ) -> Result<Option<(Arc<Agent>, IdentityId)>, Problem> {
     problems.extend(Bounds::of_workload(jws).err());
     let mut found = identified(app, client.into(), issuer, jws, None).await?;
-    let too_wide = remove_wide(&app.views.without_lease().state, issuer, &mut found);
+    let state = &app.views.without_lease().state;
+    let too_wide = remove_wide(state, issuer, &mut found);
     match found.first() {
-        None => problems
-            .push(too_wide.unwrap_or_else(|| "no identity of an agent matches its claims".into())),
+        None => {
+            let none = || "no identity of an agent matches its claims".into();
+            problems.push(too_wide.unwrap_or_else(none));
+            let mut identities = state.identities.at(issuer.id).take(limits::PAGE_MAX as usize);
+            problems.extend(identities.find_map(|it| type_mismatch(&it.claims, &jws.claims)));
+        }
         Some((first, _)) if found.iter().any(|(other, _)| other.id != first.id) => {
             problems.push("several agents match it: send client_id with it".into());
         }
