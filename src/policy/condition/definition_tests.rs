@@ -18,6 +18,8 @@ fn functions_have_the_values_of_the_language_definition() {
         "timestamp('2026-01-01T00:30:00' + '+02:00').getFullYear() == 2025",
         "(timestamp('2026-01-01T00:30:00+02:00') + duration('1h')).getDate() == 31",
         "timestamp(0).getHours('02:00') == 2 && timestamp(0).getMinutes('-00:15') == 45",
+        "has(request.intent) && has(agent.model_name) && has(agent.metadata)",
+        "!has(agent.framework) && !has(request.trusted_issuer) && !has(request.delegation.subject)",
         "double('1e3') == double(1000) && double('Infinity') > 1e308",
         r"'7'.matches(r'^\d$') && !'\u0667'.matches(r'\d') && '\u0667'.matches(r'^\D$')",
         r"!'é'.matches(r'\w') && !'é'.matches(r'[\w-]') && 'é'.matches(r'^[^\w]$')",

@@ -2,9 +2,10 @@
 //!
 //! Calls get the functions that follow the language definition. A URL that is compared with
 //! `request.target_service` gets the normal form, which that field has: otherwise, a rule with another
-//! spelling would silently match nothing.
+//! spelling would silently match nothing. `has` tests whether an optional field is not empty, as it does for the
+//! strings of a message in CEL: the variables are maps with every key, so `!has(…)` would never match.
 
-use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
+use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators};
 
 use super::functions;
 use crate::token::target::{normalised, normalised_pattern};
@@ -25,6 +26,10 @@ pub fn rewrite(part: &mut IdedExpr) {
             rewrite(&mut of.loop_step);
         }
         Expr::List(list) => list.elements.iter_mut().for_each(rewrite),
+        Expr::Select(select) if select.test && is_optional(select) => {
+            let field = Expr::Select(SelectExpr { test: false, ..select.clone() });
+            part.expr = with_text(IdedExpr { id: part.id, expr: field }, operators::NOT_EQUALS, "");
+        }
         Expr::Select(select) => rewrite(&mut select.operand),
         Expr::Literal(_) | Expr::Ident(_) | Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => {}
     }
@@ -64,11 +69,31 @@ fn normalise_start(target: &mut IdedExpr, start: &mut IdedExpr) {
     let path = normal.split_once("://").and_then(|(_, rest)| rest.split_once('/'));
     if matches!(path, Some((_, ""))) {
         // `https://host` is the normal form of `https://host/`, which has this start.
-        let slash = IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::String("/".into())) };
-        let (func_name, args) = (operators::ADD.to_owned(), vec![target.clone(), slash]);
-        target.expr = Expr::Call(CallExpr { func_name, target: None, args });
+        target.expr = with_text(target.clone(), operators::ADD, "/");
     }
     *text = normal.to_owned().into();
+}
+
+/// Returns the expression `left operator "text"`.
+fn with_text(left: IdedExpr, operator: &str, text: &str) -> Expr {
+    let right =
+        IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::String(text.to_owned().into())) };
+    Expr::Call(CallExpr { func_name: operator.to_owned(), target: None, args: vec![left, right] })
+}
+
+/// Returns whether the field is `""` if it is absent. The checker has admitted only known fields.
+fn is_optional(select: &SelectExpr) -> bool {
+    let field = select.field.as_str();
+    match &select.operand.expr {
+        Expr::Ident(name) if name == "agent" => {
+            matches!(field, "description" | "model_provider" | "model_name" | "framework")
+        }
+        Expr::Ident(name) if name == "request" => {
+            matches!(field, "intent" | "grant_type" | "trusted_issuer")
+        }
+        Expr::Select(outer) if outer.field == "delegation" => field != "depth",
+        _ => false,
+    }
 }
 
 fn is_target(part: &IdedExpr) -> bool {
