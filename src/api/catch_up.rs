@@ -14,7 +14,7 @@ use super::{
     client::Client,
     error::shutting_down,
     problem::{Code, Problem},
-    serving::unavailable,
+    serving::{serve, unavailable},
 };
 use crate::{fair::Full, limits};
 
@@ -31,7 +31,8 @@ pub async fn catch_up(app: &App, client: Client) -> Result<(), Problem> {
 }
 
 /// Returns the result of `search`. Without a result, the node catches up and searches again, because a
-/// client of another node can have created the record a moment ago.
+/// client of another node can have created the record a moment ago. A node without a lease fails at once
+/// instead, because it would wait for a leader in vain.
 pub async fn find<T>(
     app: &App,
     client: Client,
@@ -40,6 +41,7 @@ pub async fn find<T>(
     if let Some(found) = search()? {
         return Ok(Some(found));
     }
+    serve(app)?;
     catch_up(app, client).await?;
     search()
 }

@@ -1,5 +1,8 @@
 //! What a node without a quorum still answers, before and after a crash of its own.
 
+use std::time::{Duration, Instant};
+
+use authrai::limits::MIN_INDEX_WAIT_MS;
 use serde_json::json;
 
 use crate::{
@@ -53,6 +56,11 @@ async fn without_a_quorum_only_keys_metadata_and_the_status_are_answered() {
                 (known, Some("true"))
             );
         }
+        let unknown =
+            format!("/.well-known/oauth-authorization-server/o/org_{}/live", "0".repeat(26));
+        let (asked, wait) = (Instant::now(), Duration::from_millis(MIN_INDEX_WAIT_MS));
+        nobody.get(&unknown).await.expect(404);
+        assert!(asked.elapsed() < wait / 2, "the node has waited for a leader");
         assert_eq!(operator.get("/v1/cluster").await.expect(200)["node"]["may_serve"], false);
         nobody.get("/v1/cluster").await.expect(401);
         for (caller, path) in
@@ -64,6 +72,11 @@ async fn without_a_quorum_only_keys_metadata_and_the_status_are_answered() {
     signal(&info, 1, "-9");
     signal(&info, 2, "-9");
     check().await;
+    let file = dir.path().join("backup").display().to_string();
+    let mut backup = authrai(&["backup", "create", &file, "--url", &api.url]);
+    let refused = backup.env("AUTHRAI_OPERATOR_KEY", text(&info, "operator_key")).output();
+    let said = String::from_utf8(refused.expect("a process").stderr).expect("text");
+    assert!(said.contains("--data-dir"), "{said}");
 
     signal(&info, 0, "-9");
     until_true("the end of the node", async || has_ended(&info, 0)).await;

@@ -101,7 +101,14 @@ fn write_stopped(
 
 /// Receives the backup, and shows on a terminal how much has arrived.
 async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failure> {
-    let mut answer = node.open(&Request::get("/v1/cluster/backup")).await?;
+    let answer = node.open(&Request::get("/v1/cluster/backup")).await;
+    let mut answer = answer.map_err(|mut failure| {
+        if failure.exit == Exit::Unavailable {
+            failure.message += "\nIf the cluster has lost its quorum for good, stop a node and back up \
+                                its directory with --data-dir: see docs/runbooks/lost-majority.md";
+        }
+        failure
+    })?;
     let bar = progress::of_bytes(answer.content_length());
     loop {
         let piece = answer.chunk().await.map_err(|error| {
