@@ -123,8 +123,7 @@ pub async fn status(status: Status) -> Result<(), Failure> {
     let mut out = format!("cluster {cluster}, term {term}, leader {leader}, level {level}\n\n");
     if answer["node"]["may_serve"] == false {
         out.push_str(
-            "This node has no lease, so no quorum confirms this status: it is what the node knows, \
-             and can be out of date.\n\n",
+            "This node has no lease, so no quorum confirms this status. It can be out of date.\n\n",
         );
     }
     let row = |[id, role, vote, applied, lag, lease, address]: [&str; 7]| {
@@ -171,15 +170,20 @@ pub async fn status(status: Status) -> Result<(), Failure> {
     }
     let restored = &answer["restored"];
     if !restored.is_null() {
-        let names = ["restored_at", "backup_made_at", "suspended_api_keys", "suspended_agents"];
-        let [at, backup, keys, agents] = texts(restored, names);
-        let anchors = text(&restored["suspended_trust_anchors"]);
+        let [at, backup] = texts(restored, ["restored_at", "backup_made_at"]);
+        let suspended = suspensions(restored, "suspended_");
         out.push_str(&format!(
-            "\nrestored {at} from a backup of {backup}; suspended: {keys} API keys, {agents} \
-             agents, {anchors} trust anchors\n"
+            "\nrestored {at} from a backup of {backup}; suspended: {suspended}\n"
         ));
     }
     print(&out)
+}
+
+/// Lists the numbers of API keys, agents and trust anchors in the fields whose names begin with `prefix`.
+pub(super) fn suspensions(answer: &Value, prefix: &str) -> String {
+    [("api_keys", "API key"), ("agents", "agent"), ("trust_anchors", "trust anchor")]
+        .map(|(field, noun)| super::output::counted(&answer[format!("{prefix}{field}")], noun))
+        .join(", ")
 }
 
 /// Removes a node from the cluster.

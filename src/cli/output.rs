@@ -37,6 +37,14 @@ pub fn unreadable(name: &dyn Display, error: &io::Error) -> Failure {
     Failure::new(Exit::NoInput, format!("cannot read {name}: {error}"))
 }
 
+/// Returns a number with a noun whose plural ends in `s`: `1 agent`, `2 agents`.
+pub fn counted(number: impl Display, noun: &str) -> String {
+    match number.to_string().as_str() {
+        "1" => format!("1 {noun}"),
+        number => format!("{number} {noun}s"),
+    }
+}
+
 /// Calls `write` on a thread of its own and returns its result, or `None` after a timeout: a full
 /// pipe that nobody reads would block the process for ever.
 pub fn within_timeout<T: Send + 'static>(write: impl FnOnce() -> T + Send + 'static) -> Option<T> {

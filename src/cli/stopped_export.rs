@@ -88,10 +88,9 @@ fn export(stopped: &Stopped, tenant: Tenant, format: Format, file: &Path) -> Res
     }
     let written: File = draft.persist(file).map_err(|error| cannot(error.error))?;
     written.sync_all().map_err(cannot)?;
-    let (events, hash, file) = (head.seq, hex::encode(head.hash), file.display());
-    print(&format!(
-        "{events} events in {file}. Check them: authrai audit verify {file} --head {hash}\n"
-    ))
+    let (events, hash, file) =
+        (super::output::counted(head.seq, "event"), hex::encode(head.hash), file.display());
+    print(&format!("{events} in {file}. Check them: authrai audit verify {file} --head {hash}\n"))
 }
 
 fn cannot_write(file: &Path, error: &io::Error) -> Failure {

@@ -190,7 +190,7 @@ async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     let is_kept = |one: &&Value| one["kind"] == "api_key" && one["id"] != gone_id.as_str();
     let kept =
         text(listed.as_array().expect("a list").iter().find(is_kept).expect("the key"), "id");
-    assert!(ask(&["backup", "lift", "--api-key", &kept]).contains("Still suspended: 1 API keys"));
+    assert!(ask(&["backup", "lift", "--api-key", &kept]).contains("Still suspended: 1 API key,"));
     gone.get("/v1/agents").await.expect_problem(403, "api_key_suspended");
     let request = json!({"agent_id": agent, "scope": ["a"]});
     api.post("/v1/tokens", &request).await.expect_problem(409, "agent_suspended");
@@ -292,7 +292,7 @@ async fn the_documented_commands_back_up_and_restore_a_cluster() {
         assert!(page.contains(&format!("| {name} | {effect} |")), "the page lacks {name}");
         assert!(printed.contains(name) && printed.contains(effect), "{name}: {printed}");
     }
-    assert!(printed.contains("Lifted: 1 API keys, 1 agents, 1 trust anchors."), "{printed}");
+    assert!(printed.contains("Lifted: 1 API key, 1 agent, 1 trust anchor."), "{printed}");
     restored.stop();
 }
 

@@ -236,6 +236,11 @@ def test_commands_reach_this_machine_without_a_proxy(node, tmp_path):
     assert done.returncode == 0, done.stderr
 
 
+def test_a_key_from_a_mounted_secret_can_end_with_a_line_break(node, tmp_path):
+    done = run_shell(node, 'AUTHRAI_KEY="$AUTHRAI_KEY\n" authrai agent list', tmp_path)
+    assert done.returncode == 0, done.stderr
+
+
 def test_a_setting_that_would_half_work_is_refused_or_gets_its_normal_form(node, tmp_path):
     for setting in (
         "public_url=https://example.com/auth",

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::operator::{Target, connect, texts};
+use crate::cli::operator::{Target, connect, suspensions, texts};
 use crate::cli::remote::Request;
 use crate::cli::{Failure, print};
 use crate::domain::CredentialKind;
@@ -77,12 +77,7 @@ pub async fn run(lift: Lift) -> Result<(), Failure> {
         Selection { .. } => json!({"all": true}),
     };
     let node = connect(lift.target)?;
-    let lifted = node.send(&Request::post("/v1/cluster/suspensions/lift", body)).await?;
-    let [keys, agents, anchors] = texts(&lifted, ["api_keys", "agents", "trust_anchors"]);
-    let names = ["suspended_api_keys", "suspended_agents", "suspended_trust_anchors"];
-    let [keys_left, agents_left, anchors_left] = texts(&lifted, names);
-    print(&format!(
-        "Lifted: {keys} API keys, {agents} agents, {anchors} trust anchors. Still suspended: \
-         {keys_left} API keys, {agents_left} agents, {anchors_left} trust anchors.\n"
-    ))
+    let answer = node.send(&Request::post("/v1/cluster/suspensions/lift", body)).await?;
+    let [lifted, remaining] = ["", "suspended_"].map(|prefix| suspensions(&answer, prefix));
+    print(&format!("Lifted: {lifted}. Still suspended: {remaining}.\n"))
 }

@@ -81,7 +81,8 @@ impl Client {
     pub async fn open(&self, request: &Request) -> Result<Response, Failure> {
         let url = format!("{}{}", self.url, request.path);
         let mut sent = self.http.request(request.method.clone(), &url).query(&request.query);
-        sent = sent.bearer_auth(self.key.expose_secret());
+        // A key from a file or a mounted secret often ends with a line break.
+        sent = sent.bearer_auth(self.key.expose_secret().trim());
         if let Some(body) = &request.body {
             sent = sent.json(body);
         }

@@ -88,8 +88,8 @@ fn without_status(has_operator_key: bool, failure: Failure) -> Check {
 }
 
 fn connection(client: &Client) -> Check {
-    let host = client.url.split("://").nth(1).unwrap_or_default();
-    let is_local = ["127.0.0.1", "localhost", "[::1]"].iter().any(|local| host.starts_with(local));
+    let is_local = url::Url::parse(&client.url)
+        .is_ok_and(|url| matches!(url.host_str(), Some("127.0.0.1" | "localhost" | "[::1]")));
     let is_safe = client.url.starts_with("https://") || is_local;
     let remedy = "Keys travel in plain text. Set tls.certificate_file, or use a proxy with https.";
     Check::new("connection", client.url.clone(), (!is_safe).then(|| remedy.into()))

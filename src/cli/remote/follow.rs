@@ -111,8 +111,9 @@ pub async fn export(flags: &ArgMatches) -> Result<(), Failure> {
     bar.finish_and_clear();
     file.sync_all().map_err(failed)?;
     let (number, hash) = head.split_once(':').unwrap_or(("", ""));
+    let events = crate::cli::output::counted(number, "event");
     print(&format!(
-        "{number} events in {path}.\n\nCheck them: authrai audit verify {path} --head {hash}\n"
+        "{events} in {path}.\n\nCheck them: authrai audit verify {path} --head {hash}\n"
     ))
 }
 
