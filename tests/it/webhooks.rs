@@ -261,13 +261,14 @@ async fn slow_and_unreachable_endpoints_do_not_delay_others() {
         register(&node.api, &format!("http://{}/", free_address()), &["*"]).await;
     }
     register(&node.api, &quick.url(), &["agent.created"]).await;
-    let began = Instant::now();
     agents(&node.api, 200).await;
-    let all_made = began.elapsed();
     quick.until_arrived(200).await;
-    println!("created in {all_made:?}, delivered {:?} later", began.elapsed() - all_made);
-    assert!(began.elapsed() - all_made < Duration::from_secs(3), "{:?}", began.elapsed());
-    assert!(!slow.arrived().is_empty(), "the slow endpoints must be contacted, too");
+    slow.until_arrived(1).await;
+    // The slow endpoints have a backlog now. The time for 200 events would measure the processor.
+    node.api.agent("last").await;
+    let created = Instant::now();
+    quick.until_arrived(201).await;
+    assert!(created.elapsed() < Duration::from_secs(3), "{:?}", created.elapsed());
     node.stop().await;
 }
 
