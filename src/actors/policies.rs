@@ -199,7 +199,7 @@ impl Policies {
         let agent = agent.ok_or(not_found(ResourceKind::Agent(())))?;
         let client = state.agents.clients.get(&agent.id);
         let has_allowed_scope = client.is_some_and(|client| client.allowed_scope.is_some());
-        // Otherwise, whoever has the key of any agent could choose its rights.
+        // Otherwise, anyone with the key of an agent could choose any scope.
         let default = match request.is_for_itself && !has_allowed_scope {
             true => DefaultEffect::Deny,
             false => state.organizations.settings(request.tenant).default_effect,

@@ -54,7 +54,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 /// Returns the status of the node that answers, and of every member: roles, logs, replication lag
 /// and leases. Also lists the nodes that wait for an operator to admit them.
 ///
-/// A node without a quorum answers too, with what it knows, to the operator keys that it knows. Then
+/// A node without a quorum answers too, from its last state, if that state has the operator key. Then
 /// `node.may_serve` is false, and the response has the header `AuthRAI-Stale: true`.
 #[utoipa::path(
     get, path = "/cluster", tag = "Cluster", operation_id = "getCluster",

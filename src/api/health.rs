@@ -139,7 +139,7 @@ const NO_SIGNING_KEY_WHY: &str = "This node has no active signing key yet, so it
 /// the set until its last token has expired, or until the key is revoked. An offline check of a
 /// token does not detect a revocation.
 ///
-/// A node without a quorum returns the keys that it knows, with the header `AuthRAI-Stale: true`.
+/// A node without a quorum returns the keys of its last state, with the header `AuthRAI-Stale: true`.
 #[utoipa::path(
     get, path = "/.well-known/jwks.json", tag = "Tokens", operation_id = "getJwks",
     responses((status = 200, description = "The keys.", body = JwksBody)),

@@ -1,4 +1,4 @@
-//! The answers that a node gives without a lease, from what it last knew: the public keys, the metadata
+//! The answers that a node gives without a lease, from its last state: the public keys, the metadata
 //! of OAuth, and the status of the cluster.
 //!
 //! None of them grants or changes anything, and each says that it can be out of date. Every other route
@@ -49,8 +49,7 @@ fn is_removed(reason: &NotReady) -> bool {
     matches!(reason, NotReady::Removed | NotReady::ReportedRemoved { .. })
 }
 
-/// Returns whether the state of this node is an earlier state of the cluster, which it can still catch up
-/// with.
+/// Returns whether this node only lags behind the cluster, and can still catch up.
 pub fn is_only_behind(app: &App) -> bool {
     let is_lost = |reason: &NotReady| {
         is_removed(reason) || matches!(reason, NotReady::Diverged | NotReady::Rebuilding)
@@ -58,8 +57,8 @@ pub fn is_only_behind(app: &App) -> bool {
     !app.handle.reasons_not_ready().iter().any(is_lost)
 }
 
-/// An operator who only reads the status. Without a lease, the key must be valid as far as this node
-/// knows. Any other key then gets a 503, because it can be newer than this node's state.
+/// An operator who only reads the status. Without a lease, the key must be valid in the node's last
+/// state. Any other key then gets a 503, because it can be newer than this node's state.
 pub struct Observer {
     /// The node that serves the request.
     pub app: App,

@@ -130,7 +130,8 @@ async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> Answer<
 /// The list describes the tokens, but does not contain the tokens themselves.
 ///
 /// A token that has ended with an ancestor, or with the person on whose behalf it acts, is neither listed
-/// nor counted.
+/// nor counted. If the tokens derive from more than 100,000 parent tokens and grants, `total` can include
+/// such tokens, and the answer has `searched`.
 #[utoipa::path(
     get, path = "/tokens", tag = "Tokens", operation_id = "listTokens",
     params(Page, TokenFilter),

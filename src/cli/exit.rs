@@ -108,8 +108,8 @@ impl From<Fatal> for Failure {
             ),
             Fatal::Damaged { .. } => {
                 format!(
-                    "{fatal}. Check the disk. Then replace this node with a new one, or, if no other \
-                     node is left, restore a backup: `authrai backup restore`"
+                    "{fatal}. Check the disk. Then replace this node with a new one, or, if it is the \
+                     only node, restore a backup: `authrai backup restore`"
                 )
             }
             _ => format!("the node had to stop: {fatal}"),

@@ -181,7 +181,7 @@ fn requested_scopes(
 ///
 /// # Errors
 ///
-/// `invalid_scope` if none is left.
+/// `invalid_scope` if no scope remains.
 fn granted_scopes(
     mut scope: Vec<String>,
     settings: &ClientSettings,

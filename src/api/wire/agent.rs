@@ -357,7 +357,8 @@ pub struct AgentRevoked {
     pub status: schema::AgentStatus,
     /// The time at which the agent was first revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of active tokens that were revoked with the agent.
+    /// The number of active tokens that were revoked with the agent. If its tokens derive from more than
+    /// 1,000 parent tokens and grants, the number can include some that had already ended with these.
     pub tokens_invalidated: u64,
 }
 
@@ -379,7 +380,8 @@ pub struct TokensRevoked {
     pub id: schema::AgentId,
     /// The time at which the tokens were revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of active tokens that were revoked.
+    /// The number of active tokens that were revoked. If they derive from more than 1,000 parent tokens
+    /// and grants, the number can include some that had already ended with these.
     pub tokens_invalidated: u64,
 }
 

@@ -40,8 +40,8 @@ pub struct VerifyToken {
     /// The organisation whose tokens are valid. By default, those of every organisation are.
     #[schema(value_type = Option<schema::OrganizationId>)]
     pub organization_id: Option<OrgId>,
-    /// The seconds for which a node that has lost its lease can still answer from the state that it
-    /// knows. Such a result has `stale_seconds`, and can miss a revocation. By default, the node
+    /// The seconds for which a node that has lost its lease can still answer from its last
+    /// state. Such a result has `stale_seconds`, and can miss a revocation. By default, the node
     /// answers 503 instead.
     #[schema(value_type = Option<schema::StalenessSeconds>)]
     pub max_staleness: Option<u64>,

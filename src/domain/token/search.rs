@@ -73,8 +73,8 @@ impl State {
         Found { searched: found.searched.or((!is_exact).then_some(most as u64)), ..found }
     }
 
-    /// Returns the number of an agent's tokens that a revocation at `now` ends. A token that has ended
-    /// with its origin counts only if [`limits::DERIVED_COUNTED_MAX`] other origins come before its own.
+    /// Returns the number of an agent's tokens that a revocation at `now` ends. Beyond
+    /// [`limits::DERIVED_COUNTED_MAX`] origins, it can include tokens that have ended with their origin.
     pub(in crate::domain) fn count_revocable(&self, agent: &Agent, now: Seconds) -> u64 {
         let most = limits::DERIVED_COUNTED_MAX;
         let (ended, _) = self.count_ended(agent.tenant, Some(agent.id), now, most);
