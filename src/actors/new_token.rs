@@ -50,6 +50,8 @@ pub struct NewSource {
     pub trusted_issuer: String,
     /// The agent whose token this one exchanges.
     pub parent_agent: Option<AgentId>,
+    /// Whether the exchanged token, or the assertion about a person, limits the scopes.
+    pub limits_scope: bool,
 }
 
 impl NewToken {
@@ -105,11 +107,9 @@ impl NewToken {
         }
     }
 
-    /// Returns whether the token would get its authority from another token, or from a person.
-    pub fn is_derived(&self) -> bool {
-        self.source
-            .as_ref()
-            .is_some_and(|it| it.source.parent.is_some() || it.source.person.is_some())
+    /// Returns whether the source of the token limits its scopes.
+    pub fn has_limited_scope(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.limits_scope)
     }
 
     /// Returns the part of the request of `requester` that policies can see.
@@ -122,7 +122,7 @@ impl NewToken {
             target_service: self.target_service.clone(),
             intent: self.intent.clone(),
             signed: self.signed.is_some(),
-            is_for_itself: matches!(requester, Actor::Agent(_)) && !self.is_derived(),
+            agent_chooses_scope: matches!(requester, Actor::Agent(_)) && !self.has_limited_scope(),
             origin: match &self.source {
                 Some(source) => source.to_policy(),
                 None => RequestOrigin {
@@ -143,6 +143,7 @@ impl NewSource {
             expires_by: None,
             trusted_issuer: String::new(),
             parent_agent: None,
+            limits_scope: false,
             source: TokenSource {
                 grant: GrantType::None,
                 client_auth: ClientAuth::ApiKey,

@@ -108,10 +108,15 @@ def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
         claims = {"sub": "alice", "client_id": agent["id"], "scope": "mail.read", **claims}
         return platform.sign(node.url, typ="oauth-id-jag+jwt", **claims)
 
-    def grant(text):
+    def grant(text, **more):
         kind = "urn:ietf:params:oauth:grant-type:jwt-bearer"
         client = {"client_id": agent["id"], "client_secret": agent["secret_key"]}
-        return ask(node, grant_type=kind, assertion=text, **client)
+        return ask(node, grant_type=kind, assertion=text, **client, **more)
+
+    # If the provider names no scope, the agent gets no more than it would get for itself.
+    unlimited = platform.sign(node.url, typ="oauth-id-jag+jwt", sub="alice", client_id=agent["id"])
+    refused = grant(unlimited, scope="admin.*").json()
+    assert refused.get("error") == "access_denied" and "--allowed-scope" in refused["error_description"], refused
 
     once = assertion()
     token = grant(once).json()["access_token"]

@@ -91,7 +91,7 @@ pub async fn issue(
             return Err(problem);
         }
     };
-    let (asked, is_derived) = (new.approval, new.is_derived());
+    let (asked, has_limited_scope) = (new.approval, new.has_limited_scope());
     let context = request.context(agent, credential);
     let completed = match app.requests.request_token(context, new).await {
         Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
@@ -111,13 +111,13 @@ pub async fn issue(
     match completed.value {
         TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
-        TokenAnswer::Denied(None) if !is_derived => Err(not_granted(agent)),
+        TokenAnswer::Denied(None) if !has_limited_scope => Err(not_granted(agent)),
         TokenAnswer::Denied(rule) => Err(policy_denied(rule)),
         TokenAnswer::Throttled(by) => Err(policy_throttled(&by)),
     }
 }
 
-/// Returns the refusal of an agent that asks for itself, and that no rule matches.
+/// Returns the refusal of an agent that chooses its own scopes, and that no rule matches.
 fn not_granted(agent: AgentId) -> Problem {
     Code::POLICY_DENIED.problem(format!(
         "Nothing grants these scopes to this agent, which gets none by default. Add a policy with an \
@@ -233,6 +233,7 @@ impl Grant {
         let agent = &client.agent;
         let exchange = exchanged.map(|token| state.exchange(now_s, agent, &token)).transpose()?;
         let of_person = person.as_ref().map(|person| &person.assertion.bounds);
+        let limits_scope = exchange.is_some() || of_person.is_some_and(|it| it.scope.is_some());
         let of_workload = client.workload.as_ref().map(|workload| &workload.bounds);
         let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
         let Access { target, scope } =
@@ -258,6 +259,7 @@ impl Grant {
             expires_by: exchange.as_ref().map(|exchange| exchange.token.live.expires_at.into()),
             trusted_issuer: issuer.map(|issuer| issuer.issuer.clone()).unwrap_or_default(),
             parent_agent: exchange.as_ref().map(|exchange| exchange.token.live.agent),
+            limits_scope,
             source: TokenSource {
                 grant: kind,
                 client_auth: client.auth,

@@ -87,7 +87,7 @@ impl SimulatedRequest {
             target_service,
             intent,
             signed,
-            is_for_itself: false,
+            agent_chooses_scope: false,
             origin,
         };
         Ok((request, changes))
