@@ -2,7 +2,7 @@
 //! group. The plan sets both.
 //!
 //! The keys of a tenant are one group, and its agents are another. Each purpose has rates of its own, so
-//! that nobody can prevent a revocation with other requests. Must not know how the caller has proved its
+//! that other requests cannot prevent a revocation. Must not know how the caller has proved its
 //! identity.
 
 use axum::http::Extensions;
@@ -48,7 +48,7 @@ pub fn count(
         Rated::Operator(key) => (key.id.0, None, false),
         Rated::Agent(agent) => (agent.id.0, Some(agent.tenant), true),
     };
-    let (mut whose, of_group) = match are_agents {
+    let (mut callers, of_group) = match are_agents {
         true => ("This agent", "All agents of this organisation together, in this environment,"),
         false => ("This key", "All keys of this organisation together, in this environment,"),
     };
@@ -60,7 +60,7 @@ pub fn count(
     let mut taken = app.key_rates.take(&own, per_second);
     // A caller over its limit takes nothing from the others in its group.
     if let (Ok(status), Some(tenant)) = (taken, tenant) {
-        whose = of_group;
+        callers = of_group;
         let group = RateKey::Group { purpose, tenant, are_agents, are_permitted: is_permitted };
         taken = match app.key_rates.take(&group, per_second) {
             Err(_) if is_urgent && app.key_rates.take_reserve(&own) => Ok(status),
@@ -69,7 +69,7 @@ pub fn count(
     }
     let (Ok(status) | Err(status)) = taken;
     let _ = Notes::of(extensions).rate.set(status);
-    taken.map(drop).map_err(|status| too_many_of(whose, purpose, status))
+    taken.map(drop).map_err(|status| too_many_of(callers, purpose, status))
 }
 
 /// Returns the requests a second that the plan of `org` allows.

@@ -2,7 +2,7 @@
 //!
 //! The table of commands says which commands are urgent. But a request is counted before its command
 //! exists, and a learner forwards it without building one. So this module recognises urgent requests by
-//! their route, and a test compares it with the table. Must not know the caller.
+//! their route and body, and a test compares it with the table. Must not know the caller.
 
 use axum::{
     body::{Body, HttpBody},
@@ -31,43 +31,65 @@ pub enum Purpose {
 const URGENT_POSTS: [&str; 6] =
     ["/revoke", "/revoke-tokens", "/deny", "/rotate", "/rotate-key", "/rotate-secret"];
 
+/// The fields of agents, resources and trusted issuers that limit who gets which token.
+const LIMITS_ON_RIGHTS: [&str; 12] = [
+    "allowed_scope",
+    "default_scope",
+    "max_delegation_depth",
+    "scopes",
+    "agent_id",
+    "jwks",
+    "jwks_uri",
+    "audiences",
+    "algorithms",
+    "max_age_seconds",
+    "single_use",
+    "dedicated",
+];
+
 impl Purpose {
     /// Returns the purpose that [`mark`] has found for the request with these extensions.
     pub fn of(extensions: &Extensions) -> Self {
         extensions.get().copied().unwrap_or_default()
     }
 
-    /// Returns the purpose of every request to the route with this pattern; `None` if the body decides.
-    fn of_route(method: &Method, route: &str) -> Option<Self> {
-        let is_urgent = match *method {
-            Method::PATCH if route.ends_with("{id}") || route == "/v1/settings" => return None,
-            Method::POST if route.ends_with("/oauth/introspect") => {
-                return Some(Self::Introspection);
-            }
-            Method::POST => URGENT_POSTS.iter().any(|end| route.ends_with(end)),
-            Method::PUT => route == "/v1/billing/plan",
-            Method::DELETE => route.ends_with("id}"),
-            _ => false,
-        };
-        Some(if is_urgent { Self::Urgent } else { Self::Ordinary })
+    /// Returns the purpose of every request to the route with this pattern, if the body does not decide.
+    fn of_route(method: &Method, route: &str) -> Self {
+        match *method {
+            Method::POST if route.ends_with("/oauth/introspect") => Self::Introspection,
+            Method::POST => Self::urgent_if(URGENT_POSTS.iter().any(|end| route.ends_with(end))),
+            Method::PUT => Self::urgent_if(route == "/v1/billing/plan"),
+            Method::DELETE => Self::urgent_if(route.ends_with("id}")),
+            _ => Self::Ordinary,
+        }
     }
 
-    /// Returns the purpose of a PATCH. It is urgent if it does nothing but pause, suspend or disable
-    /// something, switch a policy, or tighten the settings.
-    fn of_patch(body: &[u8]) -> Self {
-        let Ok(Value::Object(patch)) = json::parse(body, limits::SHORT_BODY_JSON) else {
-            return Self::Ordinary;
-        };
-        let is_urgent = |(name, value): (&String, &Value)| match name.as_str() {
-            "status" => value == "paused" || value == "suspended",
-            "enabled" => value == false,
-            "is_active" => value.is_boolean(),
-            "default_effect" => value == "deny",
-            "verify_requires_target" | "registered_resources_only" => value == true,
-            _ => false,
-        };
-        if !patch.is_empty() && patch.iter().all(is_urgent) { Self::Urgent } else { Self::Ordinary }
+    const fn urgent_if(is_urgent: bool) -> Self {
+        if is_urgent { Self::Urgent } else { Self::Ordinary }
     }
+}
+
+/// Returns whether a PATCH does nothing but restrict something, switch a policy, or set limits on rights.
+/// Only the state shows whether a new limit is narrower, so every change of a limit counts.
+fn is_urgent_patch(patch: &Value) -> bool {
+    let is_urgent = |(name, value): (&String, &Value)| match name.as_str() {
+        "status" => value == "paused" || value == "suspended",
+        "enabled" => value == false,
+        "is_active" => value.is_boolean(),
+        "rules" => is_denial(patch),
+        "default_effect" => value == "deny",
+        "require_signature" | "verify_requires_target" | "registered_resources_only" => {
+            value == true
+        }
+        name => LIMITS_ON_RIGHTS.contains(&name),
+    };
+    patch.as_object().is_some_and(|patch| !patch.is_empty() && patch.iter().all(is_urgent))
+}
+
+/// Returns whether all rules of a policy deny.
+fn is_denial(policy: &Value) -> bool {
+    let rules = policy["rules"].as_array();
+    rules.is_some_and(|rules| rules.iter().all(|rule| rule["effect"] == "deny"))
 }
 
 /// Returns the request with its purpose in the extensions.
@@ -77,34 +99,43 @@ impl Purpose {
 /// If the body decides, and does not arrive in time.
 pub async fn mark(request: Request) -> Result<Request, Problem> {
     let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    let of_route = Purpose::of_route(request.method(), route);
-    let (mut parts, body) = request.into_parts();
-    let (purpose, body) = match of_route {
-        Some(purpose) => (purpose, body),
-        None => Box::pin(in_time(read_patch(body))).await?,
+    let (purpose, mut request) = match *request.method() {
+        Method::PATCH if route.ends_with("{id}") || route == "/v1/settings" => {
+            Box::pin(in_time(read_body(request, is_urgent_patch))).await?
+        }
+        Method::POST if route == "/v1/policies" => {
+            Box::pin(in_time(read_body(request, is_denial))).await?
+        }
+        _ => (Purpose::of_route(request.method(), route), request),
     };
     if purpose != Purpose::Ordinary {
-        parts.extensions.insert(purpose);
+        request.extensions_mut().insert(purpose);
     }
-    Ok(Request::from_parts(parts, body))
+    Ok(request)
 }
 
-/// Reads a body while it is short enough to be urgent. Returns its purpose, and the whole body.
-async fn read_patch(body: Body) -> (Purpose, Body) {
-    if body.size_hint().lower() > limits::URGENT_PATCH_MAX_BYTES as u64 {
-        return (Purpose::Ordinary, body);
+/// Reads the body while it is short enough to be urgent. Returns the purpose, and the request with its
+/// whole body.
+async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (Purpose, Request) {
+    if request.body().size_hint().lower() > limits::URGENT_BODY_MAX_BYTES as u64 {
+        return (Purpose::Ordinary, request);
     }
+    let (parts, body) = request.into_parts();
     let (mut start, mut rest) = (Vec::new(), body.into_data_stream());
-    loop {
+    let (is_urgent, body) = loop {
         match rest.next().await {
-            None => return (Purpose::of_patch(&start), Body::from(start)),
-            Some(Ok(part)) if start.len() + part.len() <= limits::URGENT_PATCH_MAX_BYTES => {
+            None => {
+                let value = json::parse(&start, limits::SHORT_BODY_JSON);
+                break (value.is_ok_and(|value| is_urgent(&value)), Body::from(start));
+            }
+            Some(Ok(part)) if start.len() + part.len() <= limits::URGENT_BODY_MAX_BYTES => {
                 start.extend_from_slice(&part);
             }
             Some(other) => {
                 let read = stream::iter([Ok(start.into()), other]);
-                return (Purpose::Ordinary, Body::from_stream(read.chain(rest)));
+                break (false, Body::from_stream(read.chain(rest)));
             }
         }
-    }
+    };
+    (Purpose::urgent_if(is_urgent), Request::from_parts(parts, body))
 }

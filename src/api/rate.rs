@@ -188,7 +188,7 @@ pub fn too_many_of(callers: &str, purpose: Purpose, status: RateStatus) -> Probl
     let RateStatus { per_second, reset_s, .. } = status;
     let requests = match purpose {
         Purpose::Ordinary => "requests",
-        Purpose::Urgent => "requests that revoke, delete, disable or rotate",
+        Purpose::Urgent => "requests that revoke, restrict, delete or rotate",
         Purpose::Introspection => "introspections with an assertion",
     };
     let detail = format!(

@@ -235,12 +235,13 @@ commands! { command;
     20  CreateAgent: api_key(AgentsWrite), Committed, Harmless, AtQuota, 1;
     21  UpdateAgent: api_key(AgentsWrite), Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless },
-            if command.only_pauses() { Never } else { AtQuota }, 1;
+            if command.only_restricts() { Never } else { AtQuota }, 1;
     22  RotateAgentKey: api_key(AgentsWrite), Everywhere, RestoresRight, AtDouble, 1;
     23  RevokeAgentTokens: api_key(AgentsWrite), Everywhere, Harmless, Never, 1;
     24  RevokeAgent: api_key(AgentsWrite), Everywhere, Harmless, Never, 1;
     25  CreateClient: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;
-    26  UpdateClient: api_key(AgentsWrite), Everywhere, RestoresRight, AtQuota, 5;
+    26  UpdateClient: api_key(AgentsWrite), Everywhere, RestoresRight,
+            if command.only_sets_limits() { AtDouble } else { AtQuota }, 5;
     27  CreateClientWithOwnKey: api_key(AgentsWrite), Committed, Harmless, AtQuota, 6;
     30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;
     31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never, 1;
@@ -257,14 +258,11 @@ commands! { command;
             Deletes(Resource::OperatorKey(command.0)), Never, 1;
     52  ReplaceOperatorKey: setup(), Everywhere, Harmless, Never, 3;
     60  Tick: node(), Committed, Harmless, Never, 1;
-    70  CreatePolicy: api_key(PoliciesWrite), Committed, Harmless, AtQuota, 1;
+    70  CreatePolicy: api_key(PoliciesWrite), Committed, Harmless,
+            if command.rules.is_short_denial() { AtDouble } else { AtQuota }, 1;
     71  UpdatePolicy: api_key(PoliciesWrite), Committed, Harmless,
-            match command.is_active.filter(|_| command.only_switches()) {
-                Some(false) => Never,
-                // The policy can deny tokens.
-                Some(true) => AtDouble,
-                None => AtQuota,
-            }, 1;
+            if command.only_deactivates() { Never }
+            else if command.only_switches_or_denies() { AtDouble } else { AtQuota }, 1;
     72  DeletePolicy: api_key(PoliciesWrite), Committed,
             Deletes(Resource::Policy(command.0)), Never, 1;
     73  ApplyPolicies: api_key(PoliciesWrite), Committed, Harmless, AtQuota, 5;
@@ -290,7 +288,8 @@ commands! { command;
     151 LiftSuspension: operator(), Everywhere, Harmless, Never, 1;
     // A resource limits the scopes of its tokens, and only the node applies that limit.
     160 CreateResource: api_key(ResourcesWrite), Everywhere, Harmless, AtQuota, 5;
-    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight, AtQuota, 5;
+    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight,
+            if command.only_sets_limits() { AtDouble } else { AtQuota }, 5;
     162 DeleteResource: api_key(ResourcesWrite), Everywhere,
             Deletes(Resource::ProtectedResource(command.0)), Never, 5;
     // The keys of an issuer are a credential of every agent behind it.
@@ -298,7 +297,8 @@ commands! { command;
             Committed, Harmless, AtQuota, 5;
     // For introspection, only the node checks the token of a workload.
     171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight,
-            if command.only_disables() { Never } else { AtQuota }, 5;
+            if command.only_disables() { Never }
+            else if command.only_sets_limits() { AtDouble } else { AtQuota }, 5;
     172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
             Deletes(Resource::TrustedIssuer(command.0)), Never, 5;
     175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;

@@ -20,7 +20,7 @@ pub const SHORT_BODY_MAX_BYTES: usize = 128 * 1024;
 pub const SHORT_BODY_JSON: Limits = Limits { values: 2_048, depth: 8 };
 /// Most keys that are tried on one signature as short work.
 pub const SHORT_KEYS_MAX: usize = 2;
-/// Most bytes that are compared as short work: the length of a token, for each identity.
+/// Most bytes that are compared as short work: the length of a token, for each claim of each identity.
 pub const SHORT_MATCH_MAX_BYTES: usize = 32 * 1024;
 
 /// Most threads of a node for long work. They use at most half of the processors, but at least one.
@@ -44,8 +44,8 @@ pub const URGENT_PER_SECOND_MIN: u32 = 100;
 /// Urgent requests that a caller can send to a node in a minute while other callers of its tenant use
 /// up the common rate.
 pub const URGENT_RESERVED_PER_MINUTE: u32 = 100;
-/// Largest body of a PATCH that can be urgent.
-pub const URGENT_PATCH_MAX_BYTES: usize = 256;
+/// Largest body that can make a request urgent. It holds the longest `allowed_scope`.
+pub const URGENT_BODY_MAX_BYTES: usize = 16 * 1024;
 /// Urgent requests that a node without a vote has forwarded and that are not answered yet. Further
 /// ones wait for their turn.
 pub const URGENT_FORWARDED_MAX: usize = 256;

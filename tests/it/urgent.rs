@@ -237,6 +237,8 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
     let delete = |command, path| (command, Method::DELETE, path, Value::Null);
     let disabled = || json!({"enabled": false});
     let person = json!({"issuer": url, "subject": "alice"});
+    let denial = json!([{"effect": "deny", "agents": [id]}]);
+    let longest: Vec<_> = (0..limits::SCOPES_MAX).map(|n| format!("{n:a>128}")).collect();
     vec![
         ("RevokeToken", Method::POST, "/v1/tokens/revoke".into(), json!({"token_id": token})),
         ("RevokePerson", Method::POST, "/v1/subjects/revoke".into(), person),
@@ -247,6 +249,18 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
         act("RotateWebhookSecret", &hook, "rotate-secret"),
         patch("UpdateApiKey", &key, disabled()),
         patch("UpdateAgent", &agent, json!({"status": "paused"})),
+        patch("UpdateAgent", &agent, json!({"require_signature": true})),
+        patch("UpdateClient", &agent, json!({"allowed_scope": longest, "max_delegation_depth": 0})),
+        patch("UpdateClient", &agent, json!({"allowed_scope": null, "jwks": null})),
+        patch("UpdateResource", &resource, json!({"scopes": [{"name": "b"}], "agent_id": null})),
+        patch("UpdateTrustedIssuer", &issuer, json!({"audiences": ["a"], "single_use": true})),
+        (
+            "CreatePolicy",
+            Method::POST,
+            "/v1/policies".into(),
+            json!({"name": "d", "rules": denial}),
+        ),
+        patch("UpdatePolicy", &policy, json!({"rules": denial})),
         patch("UpdatePolicy", &policy, json!({"is_active": false})),
         patch("UpdatePolicy", &policy, json!({"is_active": true})),
         patch("UpdateWebhook", &hook, disabled()),
@@ -287,9 +301,11 @@ async fn exactly_the_urgent_commands_of_the_table_use_the_rate_for_urgent_reques
             assert_eq!(rate_of(&node.api.patch(path, &body).await), 2, "{command} {body}");
         }
     }
+    let allows = json!({"name": "p", "rules": [{"effect": "deny"}, {"effect": "allow"}]});
+    assert_eq!(rate_of(&node.api.post("/v1/policies", &allows).await), 2);
     for (command, method, path, body) in requests {
         let answer = node.api.send(method, &path, Some(&body).filter(|it| !it.is_null())).await;
-        assert_eq!(answer.status, 200, "{command}: {}", answer.text);
+        assert!(answer.status.is_success(), "{command}: {}", answer.text);
         assert_eq!(rate_of(&answer), limits::URGENT_PER_SECOND_MIN, "{command}");
     }
     node.stop().await;

@@ -122,6 +122,13 @@ pub struct UpdateClient {
     pub client: ClientChanges,
 }
 
+impl UpdateClient {
+    /// Returns whether the command changes only the keys and the limits of the agent, or restricts it.
+    pub(in crate::domain) fn only_sets_limits(&self) -> bool {
+        self.agent.only_restricts()
+    }
+}
+
 impl Decide for UpdateClient {
     type Reply = Arc<Agent>;
 

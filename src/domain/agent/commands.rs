@@ -171,9 +171,10 @@ impl UpdateAgent {
         self.paused == Some(false) || self.require_signature == Some(false)
     }
 
-    /// Returns whether the command does nothing but pause the agent.
-    pub(in crate::domain) fn only_pauses(&self) -> bool {
-        *self == Self { paused: Some(true), ..Self::nothing(self.id) }
+    /// Returns whether the command does nothing but pause the agent or require its signature.
+    pub(in crate::domain) fn only_restricts(&self) -> bool {
+        let Self { id, paused, require_signature, .. } = *self;
+        !self.gives_right() && *self == Self { paused, require_signature, ..Self::nothing(id) }
     }
 }
 

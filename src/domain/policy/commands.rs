@@ -194,14 +194,18 @@ pub struct UpdatePolicy {
 }
 
 impl UpdatePolicy {
-    /// Returns whether the command does nothing but activate or deactivate the policy.
-    pub(in crate::domain) fn only_switches(&self) -> bool {
-        let Self { id: _, name, description, priority, rules, is_active } = self;
-        is_active.is_some()
-            && name.is_none()
+    /// Returns whether the command does nothing but switch the policy on or off, or make it a short denial.
+    pub(in crate::domain) fn only_switches_or_denies(&self) -> bool {
+        let Self { id: _, is_active: _, name, description, priority, rules } = self;
+        name.is_none()
             && description.is_none()
             && priority.is_none()
-            && rules.is_none()
+            && rules.as_ref().is_none_or(CheckedRules::is_short_denial)
+    }
+
+    /// Returns whether the command does nothing but deactivate the policy.
+    pub(in crate::domain) fn only_deactivates(&self) -> bool {
+        self.is_active == Some(false) && self.rules.is_none() && self.only_switches_or_denies()
     }
 
     /// Changes the fields, and returns the names of those that are different now.

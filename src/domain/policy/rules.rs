@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     codec::{self, stored_enum, stored_tags},
     domain::{Hash, PolicyId, Seconds},
+    limits,
 };
 
 stored_tags! {
@@ -182,6 +183,12 @@ impl CheckedRules {
     /// Returns the length of the stored form.
     pub fn stored_bytes(&self) -> usize {
         codec::encoded_len(self)
+    }
+
+    /// Returns whether all rules deny, and are short enough for an urgent request.
+    pub(in crate::domain) fn is_short_denial(&self) -> bool {
+        self.rules.0.bytes <= limits::URGENT_BODY_MAX_BYTES
+            && self.rules.iter().all(|rule| rule.effect == Effect::Deny(()))
     }
 }
 

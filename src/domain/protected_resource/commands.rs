@@ -149,6 +149,22 @@ pub struct UpdateResource {
     pub documentation: Option<Option<String>>,
 }
 
+impl UpdateResource {
+    /// Returns whether the command changes only the scopes or the agent of the resource.
+    pub(in crate::domain) fn only_sets_limits(&self) -> bool {
+        let Self {
+            id: _,
+            scopes: _,
+            default_scope: _,
+            agent: _,
+            name,
+            token_format,
+            documentation,
+        } = self;
+        name.is_none() && token_format.is_none() && documentation.is_none()
+    }
+}
+
 impl Decide for UpdateResource {
     type Reply = Arc<ProtectedResource>;
 

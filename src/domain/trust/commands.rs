@@ -160,6 +160,11 @@ pub struct UpdateTrustedIssuer {
 }
 
 impl UpdateTrustedIssuer {
+    /// Returns whether the command changes only the keys of the issuer and the conditions on its tokens.
+    pub(in crate::domain) fn only_sets_limits(&self) -> bool {
+        self.name.is_none() && self.enabled != Some(true)
+    }
+
     /// Returns whether the command does nothing but disable the issuer.
     pub(in crate::domain) fn only_disables(&self) -> bool {
         *self
