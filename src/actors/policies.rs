@@ -30,14 +30,13 @@ use super::{
 use crate::{
     clock,
     domain::{
-        Agent, AgentId, ApplyPolicies, CheckedRules, DefaultEffect, Evaluation, Millis, OrgId,
-        Policy, PolicyId, PolicyResult, Refusal, ResourceKind, Tenant,
+        Agent, AgentId, ApplyPolicies, DefaultEffect, Evaluation, Millis, OrgId, Policy, PolicyId,
+        PolicyResult, Refusal, ResourceKind, Tenant,
     },
     fair::{Capacity, Limiter, Permit},
     limits,
     policy::{
         self, CompiledPolicy, Explanation, FieldFault, PolicyInput, PolicySet, RequestOrigin,
-        RuleDraft,
     },
     token::target,
     verify::{View, Views},
@@ -60,8 +59,8 @@ pub struct TokenRequest {
     pub intent: Option<String>,
     /// Whether the agent signed the request.
     pub signed: bool,
-    /// Whether the agent itself asks, and neither exchanges a token nor acts for a person.
-    pub is_for_itself: bool,
+    /// Whether the agent itself asks, and no exchanged token or identity provider limits the scopes.
+    pub agent_chooses_scope: bool,
     /// How the request arrived, and on whose behalf.
     pub origin: RequestOrigin,
 }
@@ -172,24 +171,6 @@ impl Policies {
         self.resources.threads.run(org, cost, move || show(&explained)).await
     }
 
-    /// Checks new rules, and returns them in the form that the state stores.
-    ///
-    /// # Errors
-    ///
-    /// [`CheckError::Faults`] with every fault in the rules; [`CheckError::Command`] if too many
-    /// requests wait.
-    pub async fn check(
-        &self,
-        org: OrgId,
-        drafts: Vec<RuleDraft>,
-    ) -> Result<CheckedRules, CheckError> {
-        let _permit = self.resources.limiter.enter(org).map_err(CommandError::from)?;
-        let conditions = drafts.iter().filter(|draft| draft.condition.is_some()).count();
-        let cost = 1 + conditions as u64 * cost_of(limits::CONDITION_STEPS_MAX);
-        let checked = self.resources.threads.run(org, cost, move || policy::check(&drafts));
-        checked.await?.map_err(CheckError::Faults)
-    }
-
     fn resolve(&self, mut request: TokenRequest) -> Result<ResolvedRequest, CommandError> {
         let view = self.resources.views.load_full();
         let state = &view.state;
@@ -200,7 +181,7 @@ impl Policies {
         let client = state.agents.clients.get(&agent.id);
         let has_allowed_scope = client.is_some_and(|client| client.allowed_scope.is_some());
         // Otherwise, anyone with the key of an agent could choose any scope.
-        let default = match request.is_for_itself && !has_allowed_scope {
+        let default = match request.agent_chooses_scope && !has_allowed_scope {
             true => DefaultEffect::Deny,
             false => state.organizations.settings(request.tenant).default_effect,
         };
@@ -436,10 +417,9 @@ impl CompiledPolicies {
                 None => CompiledPolicy::new(policy),
             }
         };
-        let by_id: BTreeMap<_, _> = policies
-            .filter(|policy| policy.is_active)
-            .map(|policy| (policy.id, compile(policy)))
-            .collect();
+        let active: Vec<_> = policies.filter(|policy| policy.is_active).collect();
+        let all = || active.iter().map(|policy| (policy.id, compile(policy))).collect();
+        let by_id: BTreeMap<_, _> = policy::on_parser_stack(all).unwrap_or_else(all);
         Self { epoch, set: PolicySet::new(by_id.values()), by_id }
     }
 }

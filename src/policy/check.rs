@@ -54,6 +54,32 @@ pub struct FieldFault {
     pub message: String,
 }
 
+/// The parts of rules that take time to check.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Effort {
+    /// The number of conditions.
+    pub conditions: usize,
+    patterns: usize,
+}
+
+impl Effort {
+    /// Counts the parts of these rules.
+    pub fn of<'a>(drafts: impl IntoIterator<Item = &'a RuleDraft>) -> Self {
+        let mut effort = Self::default();
+        for draft in drafts {
+            effort.conditions += usize::from(draft.condition.is_some());
+            effort.patterns +=
+                lists(draft).iter().filter_map(|(_, list)| list.map(Vec::len)).sum::<usize>();
+        }
+        effort
+    }
+
+    /// Returns whether [`check`] takes only microseconds.
+    pub fn is_small(self) -> bool {
+        self.conditions == 0 && self.patterns <= limits::PATTERNS_MAX
+    }
+}
+
 /// Validates the rules of a policy.
 pub fn check(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<FieldFault>> {
     let fault = |message| Err(vec![FieldFault { field: "rules".to_owned(), message }]);
@@ -117,6 +143,9 @@ impl FieldErrors {
 
 /// Returns the highest cost of each condition, or its error.
 fn compile_all(drafts: &[RuleDraft]) -> Vec<Option<Result<u64, String>>> {
+    if Effort::of(drafts).conditions == 0 {
+        return vec![None; drafts.len()];
+    }
     let cost = |text: &String| {
         Condition::compile(text).map(|known| known.steps()).map_err(|error| error.to_string())
     };

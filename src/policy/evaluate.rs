@@ -12,14 +12,15 @@
 
 use std::sync::Arc;
 
-use super::{Condition, Glob, Patterns, PolicyInput, Variables, condition};
+use super::{
+    Condition, Glob, Patterns, PolicyInput, Variables, condition, target_pattern::TargetPattern,
+};
 use crate::{
     domain::{
-        ANY_TARGET, Agent, AgentId, DefaultEffect, Effect, Policy, PolicyDecision, PolicyId,
-        PolicyResult, Rule, RuleRef,
+        Agent, AgentId, DefaultEffect, Effect, Policy, PolicyDecision, PolicyId, PolicyResult,
+        Rule, RuleRef,
     },
     limits,
-    token::target::normalised_pattern,
 };
 
 /// A matching rule.
@@ -61,7 +62,7 @@ struct CompiledRule {
     effect: Effect,
     scopes: Option<Vec<Glob>>,
     agents: Option<Vec<AgentPattern>>,
-    target_services: Option<Vec<Glob>>,
+    target_services: Option<Vec<TargetPattern>>,
     owners: Option<Vec<Glob>>,
     model_providers: Option<Vec<Glob>>,
     model_names: Option<Vec<Glob>>,
@@ -216,14 +217,8 @@ fn globs(list: Option<&Vec<String>>) -> Option<Vec<Glob>> {
     list.map(|list| list.iter().map(|pattern| Glob::new(pattern)).collect())
 }
 
-/// Returns the patterns of targets as they are written, and in their normal form. A star can stand for
-/// several parts of a URL, so neither replaces the other.
-fn target_globs(patterns: &[String]) -> Vec<Glob> {
-    let forms = |pattern: &String| {
-        let normal = normalised_pattern(pattern);
-        [Some(Glob::new(pattern)), (normal != pattern.as_str()).then(|| Glob::new(&normal))]
-    };
-    patterns.iter().flat_map(forms).flatten().collect()
+fn target_patterns(patterns: &[String]) -> Vec<TargetPattern> {
+    patterns.iter().flat_map(|pattern| TargetPattern::forms(pattern)).collect()
 }
 
 /// Returns whether one of the patterns matches. A missing list matches everything.
@@ -252,7 +247,7 @@ impl CompiledRule {
             scopes: globs(rule.scopes.as_ref()),
             agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
             owners: globs(rule.owners.as_ref()),
-            target_services: rule.target_services.as_deref().map(target_globs),
+            target_services: rule.target_services.as_deref().map(target_patterns),
             model_providers: globs(rule.model_providers.as_ref()),
             model_names: globs(rule.model_names.as_ref()),
             frameworks: globs(rule.frameworks.as_ref()),
@@ -283,27 +278,14 @@ impl CompiledRule {
 
     fn covers(&self, input: &PolicyInput<'_>) -> bool {
         input.scope.iter().all(|scope| any(self.scopes.as_ref(), |glob| glob.covers_scope(scope)))
-            && any(self.target_services.as_ref(), |glob| match input.target_service {
-                ANY_TARGET => glob.matches_all() || glob.is_exactly(ANY_TARGET),
-                target => matches_target(glob, target),
-            })
+            && any(self.target_services.as_ref(), |it| it.covers(input.target_service))
     }
 
-    /// A token for any service can be used at every listed service.
     fn overlaps(&self, input: &PolicyInput<'_>) -> bool {
         let scopes = self.scopes.as_ref();
         any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
-            && any(self.target_services.as_ref(), |glob| {
-                input.target_service == ANY_TARGET || matches_target(glob, input.target_service)
-            })
+            && any(self.target_services.as_ref(), |it| it.overlaps(input.target_service))
     }
-}
-
-/// Returns whether the pattern matches a normalised target. `https://host/*` includes `https://host`,
-/// whose normal form lacks the `/`.
-fn matches_target(glob: &Glob, target: &str) -> bool {
-    let is_origin = || target.split_once("://").is_some_and(|(_, rest)| !rest.contains('/'));
-    glob.matches(target) || is_origin() && glob.matches(&format!("{target}/"))
 }
 
 impl AgentPattern {

@@ -90,7 +90,9 @@ impl Rest {
     /// Returns the rest of `text` after the first occurrence of all middle pieces in order.
     fn after_middle<'a>(&self, text: &'a str) -> Option<&'a str> {
         self.middle.iter().try_fold(text, |rest, piece| {
-            rest.find(piece.as_str()).map(|at| &rest[at + piece.len()..])
+            // A search first analyses the piece, however short the text is.
+            let at = (piece.len() <= rest.len()).then(|| rest.find(piece.as_str()))??;
+            Some(&rest[at + piece.len()..])
         })
     }
 }

@@ -11,9 +11,10 @@ mod evaluate;
 mod fixtures;
 mod glob;
 mod input;
+mod target_pattern;
 
-pub use check::{FieldFault, RuleDraft, check};
-pub use condition::{Condition, ConditionError, Patterns, Variables};
+pub use check::{Effort, FieldFault, RuleDraft, check};
+pub use condition::{Condition, ConditionError, Patterns, Variables, on_parser_stack};
 pub use evaluate::{CompiledPolicy, Explanation, Matched, PolicySet, default_decision};
 pub use glob::Glob;
 pub use input::{PolicyInput, RequestOrigin};

@@ -9,8 +9,8 @@ use crate::{
         ApplyPolicies, ChangeOfPolicy, CreatePolicy, DeletePolicy, OrgId, Policy, PolicyChange,
         PolicyId, UpdatePolicy,
     },
-    mint,
-    policy::{FieldFault, RuleDraft},
+    limits, mint,
+    policy::{self, Effort, FieldFault, RuleDraft},
 };
 
 /// A new policy whose rules are not checked yet.
@@ -67,7 +67,8 @@ impl Requests {
         context: RequestContext,
         draft: PolicyDraft,
     ) -> Result<Completed<Arc<Policy>>, CheckError> {
-        let create = self.check_draft(context.org, draft).await?;
+        let effort = Effort::of(&draft.rules);
+        let create = self.actors.policies.check(context.org, effort, move || draft.check()).await?;
         Ok(self.propose(context, create).await?)
     }
 
@@ -82,7 +83,9 @@ impl Requests {
         id: PolicyId,
         patch: PolicyPatch,
     ) -> Result<Completed<Arc<Policy>>, CheckError> {
-        let update = self.check_patch(context.org, id, patch).await?;
+        let effort = Effort::of(patch.rules.iter().flatten());
+        let update =
+            self.actors.policies.check(context.org, effort, move || patch.check(id)).await?;
         Ok(self.propose(context, update).await?)
     }
 
@@ -98,59 +101,78 @@ impl Requests {
         drafts: Vec<ChangeDraft>,
     ) -> Result<ApplyPolicies, CheckError> {
         let mut changes = Vec::with_capacity(drafts.len());
-        for (place, draft) in drafts.into_iter().enumerate() {
-            let mut checked = self.check_change(org, draft).await;
-            if let Err(CheckError::Faults(faults)) = &mut checked {
-                for FieldFault { field, .. } in faults {
-                    *field = format!("changes[{place}].policy.{field}");
-                }
-            }
-            changes.push(checked?);
+        for batch in batches(drafts) {
+            let (effort, first) =
+                (Effort::of(batch.iter().flat_map(ChangeDraft::rules)), changes.len());
+            let check = move || -> Checked<Vec<_>> {
+                batch.into_iter().zip(first..).map(|(draft, place)| draft.check(place)).collect()
+            };
+            changes.extend(self.actors.policies.check(org, effort, check).await?);
         }
         Ok(ApplyPolicies(changes))
     }
+}
 
-    async fn check_change(
-        &self,
-        org: OrgId,
-        draft: ChangeDraft,
-    ) -> Result<PolicyChange, CheckError> {
-        let (command, revision) = match draft {
-            ChangeDraft::Create(draft) => {
-                (ChangeOfPolicy::Create(self.check_draft(org, draft).await?), None)
+/// Divides changes into batches with no more rules than one policy can have, so that a batch occupies a
+/// thread no longer than that policy.
+fn batches(drafts: Vec<ChangeDraft>) -> Vec<Vec<ChangeDraft>> {
+    let (mut batches, mut rules) = (Vec::<Vec<_>>::new(), 0);
+    for draft in drafts {
+        rules += draft.rules().len();
+        match batches.last_mut() {
+            Some(batch) if rules <= limits::RULES_MAX => batch.push(draft),
+            _ => {
+                rules = draft.rules().len();
+                batches.push(vec![draft]);
             }
-            ChangeDraft::Update(id, revision, patch) => {
-                (ChangeOfPolicy::Update(self.check_patch(org, id, patch).await?), revision)
-            }
-            ChangeDraft::Delete(id, revision) => {
-                (ChangeOfPolicy::Delete(DeletePolicy(id)), revision)
-            }
-        };
-        Ok(PolicyChange { command, revision })
+        }
     }
+    batches
+}
 
-    async fn check_draft(
-        &self,
-        org: OrgId,
-        draft: PolicyDraft,
-    ) -> Result<CreatePolicy, CheckError> {
-        let PolicyDraft { name, description, priority, rules, is_active } = draft;
-        let rules = self.actors.policies.check(org, rules).await?;
-        let id = PolicyId::from_ulid(mint::ulid());
+/// A command with checked rules, or every fault in them.
+type Checked<T> = Result<T, Vec<FieldFault>>;
+
+impl PolicyDraft {
+    fn check(self) -> Checked<CreatePolicy> {
+        let Self { name, description, priority, rules, is_active } = self;
+        let (id, rules) = (PolicyId::from_ulid(mint::ulid()), policy::check(&rules)?);
         Ok(CreatePolicy { id, name, description, priority, rules, is_active })
     }
+}
 
-    async fn check_patch(
-        &self,
-        org: OrgId,
-        id: PolicyId,
-        patch: PolicyPatch,
-    ) -> Result<UpdatePolicy, CheckError> {
-        let PolicyPatch { name, description, priority, rules, is_active } = patch;
-        let rules = match rules {
-            Some(rules) => Some(self.actors.policies.check(org, rules).await?),
-            None => None,
-        };
+impl PolicyPatch {
+    fn check(self, id: PolicyId) -> Checked<UpdatePolicy> {
+        let Self { name, description, priority, rules, is_active } = self;
+        let rules = rules.as_deref().map(policy::check).transpose()?;
         Ok(UpdatePolicy { id, name, description, priority, rules, is_active })
+    }
+}
+
+impl ChangeDraft {
+    fn rules(&self) -> &[RuleDraft] {
+        match self {
+            Self::Create(draft) => &draft.rules,
+            Self::Update(.., patch) => patch.rules.as_deref().unwrap_or_default(),
+            Self::Delete(..) => &[],
+        }
+    }
+
+    /// Checks the change at this place of its request.
+    fn check(self, place: usize) -> Checked<PolicyChange> {
+        let (command, revision) = match self {
+            Self::Create(draft) => (draft.check().map(ChangeOfPolicy::Create), None),
+            Self::Update(id, revision, patch) => {
+                (patch.check(id).map(ChangeOfPolicy::Update), revision)
+            }
+            Self::Delete(id, revision) => (Ok(ChangeOfPolicy::Delete(DeletePolicy(id))), revision),
+        };
+        let with_place = |FieldFault { field, message }| FieldFault {
+            field: format!("changes[{place}].policy.{field}"),
+            message,
+        };
+        let command =
+            command.map_err(|faults| faults.into_iter().map(with_place).collect::<Vec<_>>())?;
+        Ok(PolicyChange { command, revision })
     }
 }

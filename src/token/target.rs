@@ -7,7 +7,7 @@
 
 use std::{borrow::Cow, fmt::Write};
 
-use url::Url;
+use url::{Host, Url};
 
 /// Returns the normal form of a target.
 ///
@@ -29,14 +29,39 @@ pub fn is_same(one: &str, other: &str) -> bool {
 
 /// Returns a pattern of targets, in which `*` is any text, as it matches their normal forms.
 pub fn normalised_pattern(pattern: &str) -> Cow<'_, str> {
-    match pattern.split_once("://") {
+    match Parts::of(pattern) {
         // A star in the scheme or the port makes the pattern no URL.
-        Some((scheme, rest)) if Url::parse(pattern).is_err() => {
-            let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-            let origin = format!("{scheme}://{authority}").to_ascii_lowercase();
-            (origin + &with_normal_escapes(path)).into()
+        Some(Parts { scheme, host, port, path }) if Url::parse(pattern).is_err() => {
+            let host =
+                Host::parse(host).map_or_else(|_| host.to_ascii_lowercase(), |it| it.to_string());
+            let (scheme, host) = (scheme.to_ascii_lowercase(), host.trim_end_matches('.'));
+            format!("{scheme}://{host}{port}{}", with_normal_escapes(path)).into()
         }
         Some(_) | None => normalised(pattern),
+    }
+}
+
+/// The parts of a URL, or of a pattern of URLs, as they are written.
+#[derive(Debug, Clone, Copy)]
+pub struct Parts<'a> {
+    /// The text before `://`.
+    pub scheme: &'a str,
+    /// The host, with the user if there is one.
+    pub host: &'a str,
+    /// The port with its colon, or nothing.
+    pub port: &'a str,
+    /// The path, with the query and the fragment.
+    pub path: &'a str,
+}
+
+impl<'a> Parts<'a> {
+    /// Splits a text. Returns `None` if it has no `://`.
+    pub fn of(text: &'a str) -> Option<Self> {
+        let (scheme, rest) = text.split_once("://")?;
+        let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+        let colon = authority.rfind(':').filter(|at| !authority[*at..].contains([']', '@']));
+        let (host, port) = authority.split_at(colon.unwrap_or(authority.len()));
+        Some(Self { scheme, host, port, path })
     }
 }
 
@@ -136,6 +161,7 @@ mod tests {
             ("https://Bank.example*", "https://bank.example*"),
             ("*://Bank.example/A*", "*://bank.example/A*"),
             ("https://Bank.example:*/%41", "https://bank.example:*/A"),
+            ("*://B\u{e4}nk.example.:*/*", "*://xn--bnk-qla.example:*/*"),
             ("Pay*", "Pay*"),
         ] {
             assert_eq!(normalised_pattern(pattern), form, "{pattern}");

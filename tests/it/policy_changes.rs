@@ -76,6 +76,23 @@ async fn all_changes_take_effect_or_none_and_a_dry_run_refuses_the_same() {
 }
 
 #[tokio::test]
+async fn a_fault_has_its_place_among_changes_that_are_checked_in_batches() {
+    let node = TestNode::start().await;
+    let with = |condition: &str| {
+        let rule = json!({"effect": "deny", "condition": condition});
+        create(&json!({"name": "c", "rules": [rule]}))
+    };
+    let mut changes = vec![create(&denying("a")); 250];
+    (changes[120], changes[230]) = (with("request.ttl > 5"), with("request.ttl >"));
+    let refused = apply(&node.api, &json!(changes), false).await.expect(422);
+    assert_eq!(refused["errors"][0]["field"], "changes[230].policy.rules[0].condition");
+    changes.remove(230);
+    apply(&node.api, &json!(changes), false).await.expect(200);
+    assert_eq!(node.api.get("/v1/policies").await.expect(200)["total"], 249);
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_simulation_decides_with_changes_that_no_other_request_sees() {
     let node = TestNode::start().await;
     let agent = node.api.agent("a").await;

@@ -165,6 +165,34 @@ async fn no_spelling_of_a_url_avoids_a_rule_on_any_path() {
 }
 
 #[tokio::test]
+async fn a_star_includes_the_default_port_and_allows_no_other_host() {
+    let node = TestNode::start().await;
+    let agent = node.api.agent("a").await;
+    node.api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
+    let rows = [
+        ("deny", "*://B\u{e4}nk.example./*", "https://b\u{e4}nk.example/x", true),
+        ("deny", "*://bank.example:443/*", "https://bank.example:443/x", true),
+        ("deny", "https://bank.example:*", "https://bank.example/x", true),
+        ("deny", "https://bank.example:*", "https://bank.example.net/x", false),
+        ("deny", "https://*bank*", "https://a.example/bank", true),
+        ("allow", "https://*.a.example/*", "https://x.a.example", true),
+        ("allow", "https://*", "https://b.example/x", true),
+        ("allow", "https://*.a.example/*", "https://b.example/.a.example/", false),
+        ("allow", "https://*.a.example", "https://b.example?.a.example", false),
+        ("allow", "*://a.example/*", "https://b.example/?https://a.example/", false),
+    ];
+    for (place, (effect, pattern, url, matches)) in rows.into_iter().enumerate() {
+        let scope = [place.to_string()];
+        let rules = json!([{"effect": effect, "scopes": scope, "target_services": [pattern]}]);
+        let id = policy(&node.api, rules).await;
+        let body = json!({"agent_id": agent, "scope": scope, "target_service": url});
+        let simulated = node.api.post("/v1/policies/simulate", &body).await.expect(200);
+        assert_eq!(simulated.to_string().contains(&id), matches, "{effect} {pattern} on {url}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_verification_compares_the_same_form_of_a_url_as_policies() {
     let node = TestNode::start().await;
     let agent = node.api.agent("a").await;

@@ -1,14 +1,17 @@
-//! Tries changes of policies on a copy of this node's state. Nothing is proposed, and no other request
-//! sees the copy.
+//! Checks new rules, and tries changes of policies on a copy of this node's state. Nothing is proposed, and
+//! no other request sees the copy.
 
 use std::sync::{Arc, PoisonError};
 
-use super::{CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, evaluate};
+use super::{
+    CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, evaluate,
+};
 use crate::{
     actors::{CommandError, Completed, ProposalResult, RequestContext},
     clock, codec,
-    domain::{ApplyPolicies, Command, PoliciesApplied, Reply},
+    domain::{ApplyPolicies, Command, OrgId, PoliciesApplied, Reply},
     limits,
+    policy::{Effort, FieldFault, on_parser_stack},
     verify::View,
 };
 
@@ -20,6 +23,31 @@ fn cost_of_deciding(changes: &ApplyPolicies) -> u64 {
 }
 
 impl Policies {
+    /// Runs `work`, which checks new rules with this effort. A small effort needs no policy thread, so
+    /// the evaluations of an agent cannot delay a simple rule that denies it.
+    ///
+    /// # Errors
+    ///
+    /// [`CheckError::Faults`] with the faults that `work` finds; [`CheckError::Command`] if too many
+    /// requests wait.
+    pub async fn check<T: Send + 'static>(
+        &self,
+        org: OrgId,
+        effort: Effort,
+        work: impl FnOnce() -> Result<T, Vec<FieldFault>> + Send + 'static,
+    ) -> Result<T, CheckError> {
+        if effort.is_small() {
+            // One request can have hundreds of such checks.
+            tokio::task::yield_now().await;
+            return work().map_err(CheckError::Faults);
+        }
+        let _permit = self.resources.limiter.enter(org).map_err(CommandError::from)?;
+        let cost = 1 + effort.conditions as u64 * cost_of(limits::CONDITION_STEPS_MAX);
+        let checked = self.resources.threads.run(org, cost, move || on_parser_stack(work)).await?;
+        let failed = || CommandError::Failed("the thread that checks rules failed".into());
+        checked.ok_or_else(failed)?.map_err(CheckError::Faults)
+    }
+
     /// Returns the reply that `changes` would get if they were proposed now.
     ///
     /// # Errors

@@ -140,8 +140,15 @@ fn mark(set: &str) -> String {
 
 /// Reads the set and its policies, complete with their defaults.
 fn read(document: &Value) -> Result<(String, Vec<Value>), String> {
-    let set = document["set"].as_str().filter(|set| !set.trim().is_empty());
-    let set = set.ok_or("`set` must name the set of policies")?.to_owned();
+    // Policies under a misspelt field would be deleted.
+    let mut fields = document.as_object().into_iter().flat_map(Map::keys);
+    if let Some(unknown) = fields.find(|field| !["set", "policies"].contains(&field.as_str())) {
+        return Err(format!(
+            "{unknown:?} is no field of this file, which has `set` and `policies`"
+        ));
+    }
+    let set = document["set"].as_str().filter(|set| !set.trim().is_empty() && !set.contains('\n'));
+    let set = set.ok_or("`set` must name the set of policies, in one line")?.to_owned();
     let policies = document["policies"].as_array().ok_or("`policies` must be a list")?;
     let mut wanted: Vec<Value> = Vec::new();
     for policy in policies {
@@ -229,6 +236,13 @@ fn describe(change: &Change) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_that_would_lose_its_policies_is_refused() {
+        assert!(read(&json!({"set": "a", "policies": []})).is_ok());
+        assert!(read(&json!({"set": "a", "policies": [], "polices": [{"name": "p"}]})).is_err());
+        assert!(read(&json!({"set": "a\nb", "policies": []})).is_err());
+    }
 
     #[test]
     fn a_file_changes_only_its_own_policies_and_nothing_twice() {

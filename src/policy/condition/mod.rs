@@ -24,7 +24,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cel::{IdedExpr, Value};
 
-pub(super) use self::parse::on_parser_stack;
+pub use self::parse::on_parser_stack;
 pub use self::{call::Patterns, error::ConditionError, variables::Variables};
 use self::{check::Checker, parse::Source};
 use crate::limits;

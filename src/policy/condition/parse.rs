@@ -1,10 +1,13 @@
 //! Parses the text of a condition to the `cel` crate's syntax tree, with positions.
 //!
 //! The crate's parser uses some 150 KiB of stack for each nesting level, more than a default stack
-//! has. So it runs on its own thread with a limit on nesting, and a panic ends only that thread.
+//! has. So it runs on its own thread with a limit on nesting, and a panic ends only that work.
 //! This module does not know types.
 
-use std::thread;
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    thread,
+};
 
 use cel::{IdedExpr, common::ast::SourceInfo, parser::Parser};
 
@@ -17,10 +20,16 @@ const PARSER_DEPTH_MAX: u16 = limits::CONDITION_DEPTH_MAX as u16 + 4;
 
 /// Runs `work` on a thread with enough stack for the parser. Returns `None` if it panicked or if no
 /// thread could be started.
+///
+/// A new stack costs more than a short condition, so calls inside `work` use the same thread.
 pub fn on_parser_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    const NAME: &str = "policy-parser";
+    if thread::current().name() == Some(NAME) {
+        return catch_unwind(AssertUnwindSafe(work)).ok();
+    }
     thread::scope(|scope| {
         thread::Builder::new()
-            .name("policy-parser".to_owned())
+            .name(NAME.to_owned())
             .stack_size(limits::CONDITION_PARSER_STACK_BYTES)
             .spawn_scoped(scope, work)
             .ok()?
