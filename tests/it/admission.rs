@@ -80,8 +80,8 @@ async fn trust(api: &Caller, keys: u8) -> String {
     text(&api.post("/v1/trusted-issuers", &new).await.expect(201), "id")
 }
 
-async fn add_identity(api: &Caller, agent: &Agent, issuer: &str, subject: &str) {
-    let identity = json!({"trusted_issuer_id": issuer, "claims": {"sub": subject}});
+async fn add_identity(api: &Caller, agent: &Agent, issuer: &str, claims: Value) {
+    let identity = json!({"trusted_issuer_id": issuer, "claims": claims});
     api.post(&format!("/v1/agents/{}/identities", agent.id), &identity).await.expect(201);
 }
 
@@ -106,21 +106,27 @@ fn has_worked_long(node: &Node) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_keys_many_identities_and_large_bodies_leave_the_threads_that_serve_requests() {
-    for (keys, identities, values, is_long) in
-        [(1, 1, 1, false), (20, 1, 1, true), (1, 10, 1, true), (1, 1, 5_000, true)]
-    {
+    for (keys, identities, items, values, is_long) in [
+        (1, 1, 0, 1, false),
+        (20, 1, 0, 1, true),
+        (1, 10, 0, 1, true),
+        (1, 1, 9, 1, true),
+        (1, 1, 0, 5_000, true),
+    ] {
         let folder = tempfile::tempdir().expect("a folder");
         let mut node = Node::dev(folder.path(), &[]).ready().await;
         let api = node.api();
         let (agent, issuer) = (Agent::register(&api).await, trust(&api, keys).await);
         for subject in 0..identities {
-            add_identity(&api, &agent, &issuer, &subject.to_string()).await;
+            let mut claims = json!({"sub": subject.to_string()});
+            (0..items).for_each(|item| claims[format!("/more/{item}")] = "x*".into());
+            add_identity(&api, &agent, &issuer, claims).await;
         }
-        exchange(&api, &agent, &"x".repeat(4_000).into()).await.expect(200);
+        exchange(&api, &agent, &json!(vec!["x".repeat(400); 10])).await.expect(200);
         let batch = json!({"tokens": vec!["token"; values]});
         let verified = api.with_key(None).post("/v1/tokens/verify/batch", &batch).await;
         verified.expect(if values > limits::VERIFY_BATCH_MAX { 422 } else { 200 });
-        assert_eq!(has_worked_long(&node), is_long, "{keys} {identities} {values}");
+        assert_eq!(has_worked_long(&node), is_long, "{keys} {identities} {items} {values}");
         node.stop();
     }
 }
@@ -129,7 +135,7 @@ async fn many_keys_many_identities_and_large_bodies_leave_the_threads_that_serve
 async fn an_assertion_cannot_expand() {
     let node = TestNode::start().await;
     let (agent, issuer) = (Agent::register(&node.api).await, trust(&node.api, 1).await);
-    add_identity(&node.api, &agent, &issuer, "0").await;
+    add_identity(&node.api, &agent, &issuer, json!({"sub": "0"})).await;
     let nested = |levels| (0..levels).fold(json!(0), |inner, _| json!({"": inner}));
     for (claim, status) in [
         (json!(vec!["group"; 500]), 200),

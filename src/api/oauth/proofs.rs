@@ -55,9 +55,10 @@ pub async fn identified(
     let Ok(agent) = client_id.map(str::parse::<AgentId>).transpose() else { return Ok(Vec::new()) };
     serve(app)?;
     let (view, issuer) = (app.views.without_lease(), issuer.id);
+    // Each claim of an identity can be compared with an array that fills the token.
     let few = limits::SHORT_MATCH_MAX_BYTES / jws.compact.len();
     let first = candidates(&view.state, issuer, agent, few + 1);
-    if first.len() <= few {
+    if first.iter().map(|identity| identity.claims.len()).sum::<usize>() <= few {
         return app
             .signature_checks
             .run(payer, || matching(&view.state, &first, &jws.claims))
