@@ -49,7 +49,7 @@ impl Client {
     /// Returns whether this is a node that forwards the requests of others.
     pub fn is_node(self) -> bool {
         let Self::Anonymous(IpAddr::V6(address)) = self else { return false };
-        (1..1 << 56).contains(&(address.to_bits() >> 64))
+        (1..1 << 32).contains(&(address.to_bits() >> 64))
     }
 
     /// Returns the value for clients of this kind.
@@ -62,16 +62,23 @@ impl Client {
 }
 
 /// Returns the client address of the requests that a node forwards without a key: a /64 network for each
-/// node, in the reserved range 0000::/8.
+/// node, in the reserved range 0000::/32.
 pub fn address_of_node(node: u64) -> SocketAddr {
     SocketAddr::new(Ipv6Addr::from_bits(u128::from(node) << 64).into(), 0)
 }
+
+/// The prefix with which a translator writes an IPv4 client as IPv6 (RFC 6052, section 2.1).
+const NAT64: [u16; 6] = [0x64, 0xff9b, 0, 0, 0, 0];
 
 /// Returns the network whose clients share one limit: the address itself for IPv4, also when it is
 /// written as IPv6, and the /64 prefix for IPv6, because one host can use a whole /64.
 pub fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),
+        IpAddr::V6(address) if address.segments().starts_with(&NAT64) => {
+            let [.., a, b, c, d] = address.octets();
+            [a, b, c, d].into()
+        }
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
     }
 }
@@ -84,7 +91,9 @@ mod tests {
     fn only_the_address_of_a_node_is_one() {
         let client = |address: IpAddr| Client::Anonymous(network(address));
         assert!(client(address_of_node(1).ip()).is_node());
-        for other in ["::1", "192.0.2.7", "::ffff:192.0.2.7", "2001:db8::1", "fe80::1"] {
+        for other in
+            ["::1", "192.0.2.7", "::ffff:192.0.2.7", "64:ff9b:1::7", "2001:db8::1", "fe80::1"]
+        {
             assert!(!client(other.parse().unwrap()).is_node(), "{other}");
         }
     }
@@ -94,6 +103,7 @@ mod tests {
         for (address, expected) in [
             ("192.0.2.7", "192.0.2.7"),
             ("::ffff:192.0.2.7", "192.0.2.7"),
+            ("64:ff9b::192.0.2.7", "192.0.2.7"),
             ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2::"),
             ("::1", "::"),
         ] {

@@ -113,8 +113,8 @@ def test_no_spelling_of_a_header_lets_a_client_speak_for_authrai(proxy, node, re
     token = node.token(node.agent()["id"], scope=["db.read"], target_service=SERVICE)["token"]
     with proxy(tmp_path, node.url.removeprefix("http://"), wsgi_service, resource) as url:
 
-        def get(name):
-            return requests.get(url, headers={"Authorization": f"Bearer {token}", name: "admin"}, timeout=TIMEOUT_S)
+        def get(name, value="admin"):
+            return requests.get(url, headers={"Authorization": f"Bearer {token}", name: value}, timeout=TIMEOUT_S)
 
         honest = get("X_Other_Header").json()
         assert honest["HTTP_X_AUTHRAI_SCOPE"] == "db.read"
@@ -124,6 +124,9 @@ def test_no_spelling_of_a_header_lets_a_client_speak_for_authrai(proxy, node, re
             answer = get(name)
             # Some proxies drop such a header themselves.
             assert answer.status_code == 403 or answer.json() == honest, name
+        # A proxy removes the headers that `Connection` names (RFC 9110, section 7.6.1).
+        answer = get("Connection", "keep-alive, X-AuthRAI-Scope")
+        assert answer.status_code == 403 or answer.json() == honest
 
 
 def test_requests_of_envoy_are_answered(node, resource):
