@@ -20,8 +20,10 @@ const DEFECTS = {
 };
 type Defect = keyof typeof DEFECTS;
 
-/** An intact file, with the number of events up to the given head; or its first bad row, from 1. */
-export type Verdict = { length: number; head: string; confirmed: number | null } | { row: number; defect: Defect };
+/** An unbroken chain, with the number of events up to the given head. */
+export type Intact = { length: number; head: string; confirmed: number | null };
+/** An unbroken chain, or the first bad row of the file, from 1. */
+export type Verdict = Intact | { row: number; defect: Defect };
 
 /** The form of a hash. */
 export const HASH = /^[0-9a-f]{64}$/;

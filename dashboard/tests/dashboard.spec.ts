@@ -1,5 +1,6 @@
 // Every page of the dashboard, as a person uses it: by role and label.
 
+import { readFileSync } from "node:fs";
 import AxeBuilder from "@axe-core/playwright";
 import type { Page } from "@playwright/test";
 import { expect, type Node, test } from "./node";
@@ -99,9 +100,12 @@ test("an agent can neither reverse text nor move the facts away from the buttons
   const agent = await api.post("/agents", { name: "a\u202Eb", owner: "c\u200Bd" });
   const intent = `${"\n".repeat(120)}\u202Edocs.read`;
   const asked = await api.post("/tokens", { agent_id: agent.id, scope: ["payments.*"], intent, target_service: "b\u0430nk" });
+  const disguised = await api.post("/tokens", { agent_id: agent.id, scope: ["payments.*"], target_service: "https://docs.example@bank.example/" });
   await signIn(page, node);
   await open(page, "Approvals");
-  const request = page.getByRole("listitem", { name: String.raw`Request of a\u{202e}b` });
+  await expect(page.getByText("https://bank.example/", { exact: true })).toBeVisible();
+  await api.post(`/approvals/${disguised.approval_id}/deny`, {});
+  const request = page.getByRole("listitem", { name: String.raw`Request of a\u{202e}b` }).filter({ hasText: "docs.read" });
   await expect(request.getByRole("blockquote")).toContainText(String.raw`\n\u{202e}docs.read`);
   await expect(request.getByRole("definition").last()).toHaveText("payments.*");
   await expect(request).toContainText(String.raw`b\u{430}nk`);
@@ -113,6 +117,29 @@ test("an agent can neither reverse text nor move the facts away from the buttons
     await expect(page.getByRole("table")).toContainText(String.raw`a\u{202e}b`);
     expect(await page.locator("body").textContent()).not.toMatch(/[\u202E\u200B]/);
   }
+});
+
+test("a request that has just moved under the pointer cannot be approved", async ({ page, node, api }) => {
+  await api.post("/policies", { name: "moves", rules: [{ effect: "require_approval", scopes: ["moves"] }] });
+  const agent = await api.post("/agents", { name: "mover", owner: "tests" });
+  const ask = (intent: string) => api.post("/tokens", { agent_id: agent.id, scope: ["moves"], intent });
+  const [first, second] = [await ask("harmless"), await ask("harmful")];
+  await page.clock.install();
+  await signIn(page, node);
+  await open(page, "Approvals");
+  const card = (hasText: string) => page.getByRole("listitem").filter({ hasText });
+  const approve = card("harmful").getByRole("button", { name: "Approve", exact: true });
+  await expect(approve).toBeEnabled();
+  await page.clock.pauseAt((await page.evaluate(() => Date.now())) + 60_000);
+  await api.post(`/approvals/${first.approval_id}/deny`, {});
+  await expect(async () => {
+    await page.clock.runFor(200);
+    expect(await card("harmless").count()).toBe(0);
+  }).toPass({ intervals: [50] });
+  await expect(approve).toBeDisabled();
+  await page.clock.resume();
+  await expect(approve).toBeEnabled();
+  await api.post(`/approvals/${second.approval_id}/deny`, {});
 });
 
 test("a verdict belongs to the input that was verified", async ({ page, node }) => {
@@ -157,7 +184,7 @@ test("a policy is written, simulated and switched off", async ({ page, node, api
   await dialog.getByRole("button", { name: "Simulate" }).click();
   await expect(dialog.getByRole("status")).toContainText("no writes, rule 1: deny");
   await dialog.getByLabel("Priority").fill("7");
-  await expect(dialog.getByRole("status")).toBeHidden();
+  await expect(dialog.getByRole("status")).toBeEmpty();
   await dialog.getByRole("button", { name: "Create" }).click();
   await expect(dialog).toBeHidden();
 
@@ -166,6 +193,8 @@ test("a policy is written, simulated and switched off", async ({ page, node, api
   await simulator.getByLabel("Scopes").fill("ledger.write");
   await simulator.getByRole("button", { name: "Simulate" }).click();
   await expect(simulator.getByRole("status")).toContainText("deny");
+  await simulator.getByLabel("Target service").fill("ledger");
+  await expect(simulator.getByRole("status")).toBeEmpty();
   const active = page.getByRole("switch", { name: "no writes is active" });
   await active.click();
   await expect(active).not.toBeChecked();
@@ -182,14 +211,21 @@ test("an export of the audit log is checked in the browser", async ({ page, node
   await page.getByRole("link", { name: "Export JSON" }).click();
   const path = await (await download).path();
   await page.getByLabel("A JSON export without filters").setInputFiles(path);
-  await expect(page.getByText(/are intact.*can be missing at the end/)).toBeVisible();
+  await expect(page.getByText(/is intact and has all/)).toBeVisible();
   await page.getByLabel("A known head").fill("a".repeat(64));
   await expect(page.getByText(/ends before the given head/)).toBeVisible();
   await page.getByLabel("A known head").fill("");
-  const changed = (await (await import("node:fs/promises")).readFile(path, "utf8")).replace("search", "Search");
-  const file = { name: "changed.json", mimeType: "application/json", buffer: Buffer.from(changed) };
-  await page.getByLabel("A JSON export without filters").setInputFiles(file);
-  await expect(page.getByText(/is not intact/)).toBeVisible();
+  const whole = readFileSync(path, "utf8");
+  for (const [text, verdict] of [
+    [whole.replace('"at":"2', '"at":"1'), /is not intact/],
+    [JSON.stringify(JSON.parse(whole).slice(0, -1)), /is incomplete/],
+    [readFileSync(new URL("../../tests/vectors/audit/whole.json", import.meta.url), "utf8"), /does not match the log/],
+    ["[]", /is incomplete: it has only the first 0 /],
+  ] as const) {
+    const file = { name: "changed.json", mimeType: "application/json", buffer: Buffer.from(text) };
+    await page.getByLabel("A JSON export without filters").setInputFiles(file);
+    await expect(page.getByText(verdict)).toBeVisible();
+  }
 });
 
 test("forms and buttons can be copied as curl", async ({ page, node, api }) => {

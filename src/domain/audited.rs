@@ -121,11 +121,15 @@ pub(super) fn only(mut all: Data, changed: &[&'static str], id: &str) -> Data {
     all
 }
 
-/// Returns a URL without its query and its fragment: with many services they hold a secret. A name that is no
-/// URL stays as it is.
-pub(super) fn without_query(text: &str) -> &str {
+/// Returns a URL without its user and password, its query and its fragment: with many services they hold a
+/// secret. A name that is no URL stays as it is.
+pub(super) fn without_secrets(text: &str) -> String {
     let start = text.split(['?', '#']).next().unwrap_or_default();
-    if start.contains(':') { start } else { text }
+    let Some((scheme, rest)) = start.split_once("://") else {
+        return if start.contains(':') { start } else { text }.to_owned();
+    };
+    let authority = rest.split(['/', '\\']).next().unwrap_or_default();
+    format!("{scheme}://{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
 }
 
 pub(super) fn time(at: Millis) -> String {

@@ -107,7 +107,7 @@ impl<'a> Caller<'a> {
         }
     }
 
-    /// Requires the permission to write agents for a value of `field` with which somebody else can act as an
+    /// Requires the permission to write agents for a value of `field` with which another party can act as an
     /// agent, or with an agent's token. A trust anchor is a credential.
     pub(super) fn check_can_vouch_for_agents(self, field: &str) -> Result<(), Refusal> {
         if self.holds([Permission::AgentsWrite].into_iter().collect()) {

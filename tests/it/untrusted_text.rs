@@ -52,6 +52,18 @@ async fn an_agent_can_neither_forge_the_question_nor_move_the_facts_away_from_it
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_user_in_a_url_cannot_pass_for_the_service() {
+    let node = TestNode::start().await;
+    let target = "https://docs.example:secret@bank.example/pay?secret";
+    node.api.approval(&json!({"scope": ["a"], "target_service": target})).await;
+    let shown = watch(&approver(&node).await, "").await;
+    assert!(shown.contains(r#" "https://bank.example/pay?secret""#), "{shown}");
+    let event = node.api.newest("approval.requested").await;
+    assert_eq!(event["data"]["target_service"], "https://bank.example/pay");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn more_scopes_than_the_screen_shows_are_not_approved_with_one_letter() {
     let node = TestNode::start().await;
     let user = approver(&node).await;

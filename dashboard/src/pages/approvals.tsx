@@ -1,7 +1,7 @@
 // Approvals: a queue of token requests that wait for a person, which can be worked through by keyboard.
 
 import { useQuery } from "@tanstack/react-query";
-import { type KeyboardEvent, useRef } from "react";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { type Action, type Schema, send } from "../api";
 import { PagedTable } from "../list";
 import { CurlButton, Notice, Page, Result, Status, Time, useAction } from "../ui";
@@ -60,8 +60,8 @@ function Queue({ approvals }: { approvals: Approval[] }) {
         Keyboard: <kbd>j</kbd> and <kbd>k</kbd> move, <kbd>a</kbd> approves, <kbd>d</kbd> denies.
       </p>
       <ul className="queue" aria-label="Waiting requests" ref={list} onKeyDown={move}>
-        {approvals.map((approval) => (
-          <Waiting key={approval.id} approval={approval} />
+        {approvals.map((approval, place) => (
+          <Waiting key={approval.id} approval={approval} place={place} />
         ))}
       </ul>
     </>
@@ -94,13 +94,26 @@ function widestLast(scopes: string[]): string[] {
   return [...scopes].sort((a, b) => Number(a.endsWith("*")) - Number(b.endsWith("*")) || b.length - a.length);
 }
 
-/** Returns a target in ASCII, because a letter of another alphabet can look like one of a known service. */
-function inAscii(target: string): string {
-  return target.replace(/[^!-~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+/** Returns a target in ASCII and without the user of a URL, because either can look like a known service. */
+function unmistakable(target: string): string {
+  const url = URL.canParse(target) ? new URL(target) : null;
+  if (url) url.username = url.password = "";
+  return (url?.host ? url.href : target).replace(/[^!-~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+}
+
+/** Returns whether a request has been at its place for a second. Agents move the queue with further requests. */
+function useSettled(place: number): boolean {
+  const [settled, setSettled] = useState<number>();
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(place), 1_000);
+    return () => clearTimeout(timer);
+  }, [place]);
+  return settled === place;
 }
 
 /** A request. What the agent says comes first, and the facts stand next to the buttons. */
-function Waiting({ approval }: { approval: Approval }) {
+function Waiting({ approval, place }: { approval: Approval; place: number }) {
+  const isSettled = useSettled(place);
   const mutation = useAction<Approval>();
   const { request, agent } = approval;
   const shortcut = (event: KeyboardEvent) => {
@@ -136,7 +149,7 @@ function Waiting({ approval }: { approval: Approval }) {
         <dt>Lifetime</dt>
         <dd>{request.ttl} s</dd>
         <dt>Target</dt>
-        <dd>{request.target_service === "any" ? "any service" : <code>{inAscii(request.target_service)}</code>}</dd>
+        <dd>{request.target_service === "any" ? "any service" : <code>{unmistakable(request.target_service)}</code>}</dd>
         <dt>Scopes ({request.scope.length})</dt>
         <dd>
           {widestLast(request.scope).map((scope) => (
@@ -151,7 +164,7 @@ function Waiting({ approval }: { approval: Approval }) {
           Deny
         </button>
         <CurlButton action={answer(approval, "approve")} about="approve" />
-        <button type="button" className="primary" onClick={() => mutation.mutate(answer(approval, "approve"))}>
+        <button type="button" className="primary" disabled={!isSettled} onClick={() => mutation.mutate(answer(approval, "approve"))}>
           Approve
         </button>
       </div>

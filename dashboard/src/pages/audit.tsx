@@ -3,7 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { type Schema, send } from "../api";
-import { HASH, check, describe } from "../sha";
+import { HASH, type Intact, check, describe } from "../sha";
 import { ActionButton, CurlButton, Page, Result, Table, Time } from "../ui";
 import { visible } from "../untrusted";
 
@@ -113,13 +113,15 @@ function Recheck() {
   return (
     <section className="card">
       <h2>Check an export</h2>
-      <label>
-        A JSON export without filters{" "}
-        <input type="file" accept="application/json" onChange={(event) => setFile(event.target.files?.[0])} />
-      </label>{" "}
-      <label>
-        A known head <input value={head} onChange={(event) => setHead(event.target.value.trim())} />
-      </label>
+      <div className="filters">
+        <label>
+          A JSON export without filters{" "}
+          <input type="file" accept="application/json" onChange={(event) => setFile(event.target.files?.[0])} />
+        </label>
+        <label>
+          A known head <input value={head} onChange={(event) => setHead(event.target.value.trim())} />
+        </label>
+      </div>
       {result && <p role="status">{result}</p>}
     </section>
   );
@@ -128,8 +130,22 @@ function Recheck() {
 async function verdictOn(file: File, head: string): Promise<string> {
   if (!crypto.subtle) return "This needs https or localhost. Use `authrai audit verify` instead.";
   if (head && !HASH.test(head)) return "A head has 64 lowercase hexadecimal digits, as Verify chain shows it.";
-  return file.arrayBuffer().then(
-    async (bytes) => describe(await check(new Uint8Array(bytes), head || undefined)),
-    () => "The browser cannot read this file. Use `authrai audit verify` instead.",
-  );
+  const bytes = await file.arrayBuffer().catch(() => null);
+  if (!bytes) return "The browser cannot read this file. Use `authrai audit verify` instead.";
+  const verdict = await check(new Uint8Array(bytes), head || undefined);
+  if ("defect" in verdict || head) return describe(verdict);
+  return compareWithLog(verdict).catch(() => describe(verdict));
+}
+
+/** Compares the end of a file with the node's log, because a chain does not show that its end was removed. */
+async function compareWithLog({ length, head }: Intact): Promise<string> {
+  const first = async (query: { order?: "desc"; after_seq?: number }) =>
+    (await send((api) => api.GET("/v1/audit", { params: { query: { ...query, limit: 1 } } }))).data[0];
+  if (length > 0 && (await first({ after_seq: length - 1 }))?.hash !== head) {
+    return "The file does not match the log of this environment: it belongs to another log, or one of the two was rewritten.";
+  }
+  const total = (await first({ order: "desc" }))?.seq ?? 0;
+  if (total === length) return `The file is intact and has all ${total.toLocaleString()} events of this log. Its head is ${head}.`;
+  const part = `${length.toLocaleString()} of the ${total.toLocaleString()} events`;
+  return `The file is incomplete: it has only the first ${part} of this log. The others were removed, or happened after the export.`;
 }

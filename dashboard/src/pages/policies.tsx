@@ -133,10 +133,8 @@ function Editor({ policy, done }: { policy?: Policy; done: () => void }) {
 
 /** Simulates a decision as if `changes` had been saved. */
 function Simulator({ changes }: { changes?: Change[] }) {
-  const [last, setLast] = useState<{ draft: string; result: Schema<"Simulation"> } | null>(null);
+  const [simulated, setSimulated] = useState("");
   const draft = JSON.stringify(changes ?? []);
-  // The decision on an earlier draft says nothing about this one.
-  const result = last?.draft === draft && last.result;
   return (
     <section className="card" aria-label="Simulator">
       <h2>{changes ? "Simulate a decision with this draft" : "Simulate a decision"}</h2>
@@ -153,22 +151,27 @@ function Simulator({ changes }: { changes?: Change[] }) {
             api.POST("/v1/policies/simulate", {
               body: { agent_id: agent, scope: words(scope), target_service: target, ttl: number(ttl), changes },
             })}
-        done={(result) => setLast({ draft, result })}
+        done={() => setSimulated(draft)}
+        // The decision on an earlier draft says nothing about this one.
+        result={(result) => simulated === draft && <Decision result={result} />}
       />
-      {result && (
-        <div role="status">
-          <p>
-            Decision: <Status value={result.decision} />
-          </p>
-          <ol>
-            {result.matched.map((rule) => (
-              <li key={`${rule.policy_id} ${rule.rule}`}>
-                <Untrusted text={rule.policy_name} />, rule {rule.rule + 1}: {rule.effect} {visible(rule.error ?? "")}
-              </li>
-            ))}
-          </ol>
-        </div>
-      )}
     </section>
+  );
+}
+
+function Decision({ result }: { result: Schema<"Simulation"> }) {
+  return (
+    <>
+      <p>
+        Decision: <Status value={result.decision} />
+      </p>
+      <ol>
+        {result.matched.map((rule) => (
+          <li key={`${rule.policy_id} ${rule.rule}`}>
+            <Untrusted text={rule.policy_name} />, rule {rule.rule + 1}: {rule.effect} {visible(rule.error ?? "")}
+          </li>
+        ))}
+      </ol>
+    </>
   );
 }

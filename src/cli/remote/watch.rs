@@ -14,7 +14,10 @@ use rustix::termios::{QueueSelector, tcflush};
 use serde_json::{Value, json};
 
 use super::{client::Client, render::text, request::Request};
-use crate::cli::{Exit, Failure, output, print, untrusted};
+use crate::{
+    cli::{Exit, Failure, output, print, untrusted},
+    token::target::normalised,
+};
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// Columns of untrusted text in a line. With its label, the line fits a terminal of 80 columns, so no
@@ -104,8 +107,9 @@ impl Question {
                 out += &format!("  {label:<16}  {value}\n");
             }
         }
-        // A letter of another alphabet can look like one of a known service.
-        let target = untrusted::quoted(request["target_service"].as_str().unwrap_or_default());
+        // The user in a URL, or a letter of another alphabet, can look like a known service.
+        let target = normalised(request["target_service"].as_str().unwrap_or_default());
+        let target = untrusted::quoted(&target);
         let target = untrusted::escaped(&target, |c| !c.is_ascii_graphic());
         let mut scopes: Vec<_> =
             request["scope"].as_array().into_iter().flatten().map(text).collect();

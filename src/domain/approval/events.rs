@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::domain::{
     Approval, ApprovalId, ApprovalSource, Data, Hash, State, Subject,
-    audited::{events, object, time, without_query},
+    audited::{events, object, time, without_secrets},
     stored::Size,
 };
 
@@ -54,7 +54,7 @@ fn data(approval: &Approval) -> Data {
         "status": approval.status.as_str(),
         "scope": approval.scope,
         "ttl": approval.ttl_s,
-        "target_service": without_query(&approval.target_service),
+        "target_service": without_secrets(&approval.target_service),
         "intent": approval.intent,
         "rule": approval.rule.rule,
         "expires_at": time(approval.expires_at),

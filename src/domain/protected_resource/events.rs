@@ -7,7 +7,7 @@ use serde_json::json;
 use super::ProtectedResource;
 use crate::domain::{
     Data, State, TrustAnchor,
-    audited::{events, object, only, without_query},
+    audited::{events, object, only, without_secrets},
     stored::Size,
 };
 
@@ -31,13 +31,13 @@ fn data(resource: &ProtectedResource) -> Data {
     let scopes = resource.scopes.iter().map(|scope| scope.name.as_str());
     object(json!({
         "resource_id": resource.id.to_string(),
-        "identifier": without_query(&resource.identifier),
+        "identifier": without_secrets(&resource.identifier),
         "name": resource.name,
         "scopes": scopes.collect::<Vec<_>>(),
         "default_scope": resource.default_scope,
         "token_format": resource.token_format.as_str(),
         "agent_id": resource.agent.map(|agent| agent.to_string()),
-        "documentation": resource.documentation.as_deref().map(without_query),
+        "documentation": resource.documentation.as_deref().map(without_secrets),
     }))
 }
 

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     domain::{
         AgentId, Data, Hash, Millis, State, Subject, Tenant, TokenCount, TokenId, Version,
-        audited::{events, object, time, without_query},
+        audited::{events, object, time, without_secrets},
         stored::Size,
     },
     rfc3339,
@@ -62,7 +62,7 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
 fn data(details: &TokenDetails, live: &LiveToken) -> Data {
     object(json!({
         "scope": details.scope.as_ref(),
-        "target_service": without_query(&details.target_service),
+        "target_service": without_secrets(&details.target_service),
         "intent": details.intent,
         "ttl": details.expires_at.saturating_sub(details.issued_at),
         "expires_at": rfc3339::seconds(live.expires_at.into()),
@@ -107,7 +107,7 @@ fn denial_data(denial: &Denial) -> Data {
     let mut data = object(json!({
         "scope": denial.scope,
         "ttl": denial.ttl_s,
-        "target_service": without_query(&denial.target_service),
+        "target_service": without_secrets(&denial.target_service),
         "intent": denial.intent,
         "rule": denial.reason.rule().map(|rule| rule.rule),
     }));

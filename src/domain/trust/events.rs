@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Identity, TrustedIssuer};
 use crate::domain::{
     Data, State, TrustAnchor,
-    audited::{events, object, only, without_query},
+    audited::{events, object, only, without_secrets},
     jwk,
     stored::Size,
 };
@@ -40,10 +40,10 @@ fn data(issuer: &TrustedIssuer) -> Data {
         "trusted_issuer_id": issuer.id.to_string(),
         "name": issuer.name,
         "kind": issuer.kind.as_str(),
-        "issuer": without_query(&issuer.issuer),
-        "audiences": issuer.audiences.iter().map(|one| without_query(one)).collect::<Vec<_>>(),
+        "issuer": without_secrets(&issuer.issuer),
+        "audiences": issuer.audiences.iter().map(|one| without_secrets(one)).collect::<Vec<_>>(),
         "jwks": jwk::audited(&issuer.keys),
-        "jwks_uri": issuer.jwks_uri.as_deref().map(without_query),
+        "jwks_uri": issuer.jwks_uri.as_deref().map(without_secrets),
         "algorithms": algorithms.collect::<Vec<_>>(),
         "max_age_seconds": issuer.max_age_s,
         "single_use": issuer.single_use,

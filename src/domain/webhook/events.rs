@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::{Outbox, SealedSecret};
 use crate::domain::{
     Data, Hash, Millis, State, TrustAnchor, Webhook, WebhookId,
-    audited::{events, object, only, time, without_query},
+    audited::{events, object, only, time, without_secrets},
     stored::Size,
 };
 
@@ -41,7 +41,7 @@ events! {
 fn data(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
-        "url": without_query(&webhook.url),
+        "url": without_secrets(&webhook.url),
         "events": webhook.events,
         "description": webhook.description,
     }))
