@@ -69,7 +69,7 @@ export function ActionForm<T>(props: {
       {mutation.error && <Notice error={mutation.error} />}
       <div className="actions">
         <CurlButton action={props.action(values)} />
-        <button className="primary" disabled={mutation.isPending}>
+        <button type="submit" className="primary" disabled={mutation.isPending}>
           {props.submit}
         </button>
       </div>

@@ -127,7 +127,7 @@ export async function check(file: Uint8Array, known?: string): Promise<Verdict> 
 }
 
 /** Returns a verdict as sentences. */
-export function describe(verdict: Verdict): string {
+export function explain(verdict: Verdict): string {
   if ("defect" in verdict) return `Row ${verdict.row} is not intact: ${DEFECTS[verdict.defect]}.`;
   const { length, head, confirmed } = verdict;
   const intact = `The ${length.toLocaleString()} events in the file are intact. Their head is ${head}.`;

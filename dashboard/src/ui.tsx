@@ -67,7 +67,8 @@ export function Table<Row>(props: {
 }) {
   if (props.rows.length === 0) return <p className="empty">{props.empty}</p>;
   return (
-    <div className="table" tabIndex={0} role="region" aria-label={props.caption}>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll a wide table.
+    <section className="table" tabIndex={0} aria-label={props.caption}>
       <table>
         <caption className="hidden">{props.caption}</caption>
         <thead>
@@ -89,7 +90,7 @@ export function Table<Row>(props: {
           ))}
         </tbody>
       </table>
-    </div>
+    </section>
   );
 }
 

@@ -27,6 +27,7 @@ function start(directory: string): Promise<[ChildProcess, Node]> {
 
 export const test = base.extend<{ api: Api }, { node: Node }>({
   node: [
+    // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern.
     async ({}, use) => {
       const directory = mkdtempSync(join(tmpdir(), "authrai-"));
       const [process, node] = await start(directory);

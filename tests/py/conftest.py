@@ -107,7 +107,7 @@ def dns():
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
         server.bind(("127.0.0.1", 0))
         threading.Thread(target=serve_nxdomain, args=(server,), daemon=True).start()
-        yield "127.0.0.1:%d" % server.getsockname()[1]
+        yield f"127.0.0.1:{server.getsockname()[1]}"
 
 
 @contextlib.contextmanager

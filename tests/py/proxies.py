@@ -73,7 +73,7 @@ def traefik(folder, authrai, service, resource):
     """Runs Traefik with the middleware of the page."""
     program = SERVERS / "traefik/bin/traefik"
     if not program.exists():
-        pytest.skip(f"{program} is missing: scripts/test installs it from conda-forge if micromamba is in the path")
+        pytest.skip(f"{program} is missing: scripts/test extended installs it if micromamba is in the path")
     address = f"127.0.0.1:{free_port()}"
     config = yaml.safe_load(configuration("yaml", authrai, service, resource))["http"]
     config["routers"] = {"all": {"rule": "PathPrefix(`/`)", "middlewares": ["authrai"], "service": "reports"}}

@@ -105,7 +105,7 @@ class Containers:
             for name in NODES:
                 processes.append(self.start(name))
             first = operator_key is None
-            for name, (process, log) in zip(NODES, processes):
+            for name, (process, log) in zip(NODES, processes, strict=True):
                 if first and name != NODES[0]:
                     self.admit(process, log, re.search(r"rai_op_[\w-]+", init_output)[0])
                 wait_until_ready(f"http://127.0.0.1:{self.apis[name]}", process, log)

@@ -1,5 +1,6 @@
 """Checks the manifests against the schemas of Kubernetes, and runs their pods as processes."""
 
+import functools
 import re
 import subprocess
 import time
@@ -72,7 +73,7 @@ class Pods:
             field = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath", "")
             text = str(node) if "pod-index" in field else variable["value"]
             variables[variable["name"]] = re.sub(r"\$\((\w+)\)", lambda name: variables[name[1]], text)
-        here = lambda text: self.here(text, node)
+        here = functools.partial(self.here, node=node)
         log = self.folder / f"{node}.log"
         with log.open("a") as output:
             process = subprocess.Popen(
@@ -110,7 +111,7 @@ def test_the_pods_form_a_cluster_of_three(tmp_path):
                 time.sleep(0.05)
             admitted = subprocess.run(logged[0].split(), env=environment, capture_output=True, text=True)
             assert admitted.returncode == 0, admitted.stderr
-        for node, (process, log) in zip((1, 2, 3), started):
+        for node, (process, log) in zip((1, 2, 3), started, strict=True):
             wait_until_ready(f"http://127.0.0.1:{pods.apis[node]}", process, log)
         headers = {"Authorization": f"Bearer {operator_key}"}
         members = requests.get(url + "/v1/cluster", headers=headers, timeout=TIMEOUT_S).json()["members"]

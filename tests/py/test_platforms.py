@@ -135,7 +135,8 @@ def test_an_identity_without_a_subject_works_only_while_its_issuer_is_dedicated(
     path = f"/v1/trusted-issuers/{issuer['id']}"
     add_identity(node, issuer, {"roles": "Deployer"}, 422)
     assert node.call("PATCH", path, json={"dedicated": True}).json()["dedicated"]
-    command = f"authrai agent add-identity {agent} --trusted-issuer-id {issuer['id']} --claims roles=Deployer,managed:=true,/run/try:=1"
+    command = f"authrai agent add-identity {agent} --trusted-issuer-id {issuer['id']}"
+    command += " --claims roles=Deployer,managed:=true,/run/try:=1"
     assert run_shell(node, command, tmp_path).returncode == 0
     claims = {"sub": "job", "roles": ["Reader", "Deployer"], "managed": True, "run": {"try": 1}}
     for changes, status in (({}, 200), ({"roles": ["Reader"]}, 400), ({"managed": False}, 400)):

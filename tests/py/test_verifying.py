@@ -1,4 +1,4 @@
-"""Runs the examples of docs/verifying.md and docs/proxies.md: offline checks, and real proxies in front of a real service."""
+"""Runs the examples of docs/verifying.md and docs/proxies.md: offline checks, and real proxies before a service."""
 
 import http.server
 import json

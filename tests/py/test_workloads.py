@@ -1,6 +1,5 @@
 """Runs docs/workloads.md with a platform on loopback: trust, identities, and tokens for jobs and pods."""
 
-import json
 import re
 from pathlib import Path
 

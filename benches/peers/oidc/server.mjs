@@ -4,7 +4,6 @@ import * as crypto from 'node:crypto';
 import Provider from 'oidc-provider';
 
 const port = Number(process.argv[2]);
-const resource = 'urn:billing';
 const { privateKey } = crypto.generateKeyPairSync('ed25519');
 
 const provider = new Provider(`http://127.0.0.1:${port}`, {

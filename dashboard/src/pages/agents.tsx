@@ -1,7 +1,7 @@
 // Agents: register, find, pause and revoke them.
 
 import { useState } from "react";
-import { type Action, type Schema } from "../api";
+import type { Action, Schema } from "../api";
 import { ActionForm } from "../form";
 import { PagedTable } from "../list";
 import { ActionButton, Opener, Page, Secret, Status, Time } from "../ui";
@@ -24,7 +24,7 @@ export function Agents() {
           {revoked}
         </p>
       )}
-      <form className="filters" role="search" onSubmit={(event) => event.preventDefault()}>
+      <search className="filters">
         <label>
           Name begins with <input type="search" value={name} onChange={(event) => setName(event.target.value)} />
         </label>
@@ -37,7 +37,7 @@ export function Agents() {
             <option>revoked</option>
           </select>
         </label>
-      </form>
+      </search>
       <PagedTable<Agent>
         caption="Agents"
         queryKey={["agents", filters]}

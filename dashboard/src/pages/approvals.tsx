@@ -121,6 +121,7 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
     if (verb && !event.ctrlKey && !event.metaKey && !mutation.isPending) mutation.mutate(answer(approval, verb));
   };
   return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the focused request receives the keyboard shortcuts.
     <li className="card" tabIndex={0} onKeyDown={shortcut} aria-label={`Request of ${visible(agent?.name ?? request.agent_id)}`}>
       <h2>
         Request of <code>{request.agent_id}</code>

@@ -3,7 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { type Schema, send } from "../api";
-import { HASH, type Intact, check, describe } from "../sha";
+import { HASH, type Intact, check, explain } from "../sha";
 import { ActionButton, CurlButton, Page, Result, Table, Time } from "../ui";
 import { visible } from "../untrusted";
 
@@ -133,8 +133,8 @@ async function verdictOn(file: File, head: string): Promise<string> {
   const bytes = await file.arrayBuffer().catch(() => null);
   if (!bytes) return "The browser cannot read this file. Use `authrai audit verify` instead.";
   const verdict = await check(new Uint8Array(bytes), head || undefined);
-  if ("defect" in verdict || head) return describe(verdict);
-  return compareWithLog(verdict).catch(() => describe(verdict));
+  if ("defect" in verdict || head) return explain(verdict);
+  return compareWithLog(verdict).catch(() => explain(verdict));
 }
 
 /** Compares the end of a file with the node's log, because a chain does not show that its end was removed. */

@@ -35,6 +35,7 @@ export function Policies() {
           ["Active", (policy) => <Active policy={policy} />],
           ["Name", (policy) => policy.name],
           ["Priority", (policy) => policy.priority],
+          // biome-ignore lint/suspicious/noArrayIndexKey: only its position identifies a rule.
           ["Rules", (policy) => policy.rules.map((rule, at) => <Status key={at} value={rule.effect} />)],
           [
             "Actions",

@@ -50,11 +50,11 @@ export function Tokens() {
           A policy requires an approval. The request waits on the page Approvals.
         </p>
       )}
-      <form className="filters" role="search" onSubmit={(event) => event.preventDefault()}>
+      <search className="filters">
         <label>
           Agent id <input type="search" value={agent} onChange={(event) => setAgent(event.target.value.trim())} />
         </label>
-      </form>
+      </search>
       <PagedTable<Token>
         caption="Tokens"
         queryKey={["tokens", filters]}
