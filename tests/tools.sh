@@ -1,0 +1,144 @@
+# shellcheck shell=bash
+# Installs what `scripts/test extended` needs. Debian packages are installed for the whole system, the rest only below
+# target/. Every function does nothing if its tools are there. scripts/test reads this file.
+
+: "${target:?the target directory of Cargo}"
+venv="$target/python"
+servers="$target/servers"
+linters="$target/linters"
+# Debian compiles its Python with profile-guided optimisation, and pyenv does not. Schemathesis spends minutes in it.
+python=/usr/bin/python3
+
+# Installs the Debian packages of those programs that are missing. `venv` stands for that module of Python.
+need() {
+  local program missing=()
+  for program in "$@"; do
+    case "$program" in
+      venv) "$python" -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv) ;;
+      npm) command -v npm >/dev/null || missing+=(nodejs npm) ;;
+      *) command -v "$program" >/dev/null || missing+=("$program") ;;
+    esac
+  done
+  ((${#missing[@]})) || return 0
+  if [[ "$(id -u)" -ne 0 ]] || ! command -v apt-get >/dev/null; then
+    fail "install these first: ${missing[*]}" 69
+  fi
+  echo "Installing Debian packages: ${missing[*]}"
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
+}
+
+# Installs packages of conda-forge into the new directory $1.
+from_conda_forge() {
+  local prefix="$1"
+  shift
+  echo "Installing $* into $prefix"
+  rm -rf "$prefix"
+  micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$@"
+}
+
+# Recreated when the requirements change.
+install_python_packages() {
+  local stamp
+  stamp="$(sha256sum tests/py/requirements.txt | cut -d' ' -f1)"
+  if [[ -x "$venv/bin/pytest" && "$(cat "$venv/stamp" 2>/dev/null)" == "$stamp" ]]; then
+    return
+  fi
+  echo "Installing Python packages into $venv"
+  rm -rf "$venv"
+  "$python" -m venv "$venv"
+  "$venv/bin/pip" install --quiet --disable-pip-version-check -r tests/py/requirements.txt
+  echo "$stamp" >"$venv/stamp"
+}
+
+# Unpacks servers that the tests run, without installing them: their Debian packages would start services.
+unpack_servers() {
+  if [[ -x "$servers/usr/bin/promtool" && -x "$servers/usr/sbin/nginx" && -x "$servers/usr/bin/caddy" && -x "$servers/usr/bin/tinyproxy" ]]; then
+    return
+  fi
+  echo "Unpacking Prometheus, nginx, Caddy and Tinyproxy into $servers"
+  mkdir -p "$servers"
+  apt-cache show caddy >/dev/null 2>&1 || apt-get update -qq
+  (cd "$servers" && apt-get download -qq prometheus nginx caddy tinyproxy-bin && for package in *.deb; do dpkg -x "$package" .; done && rm ./*.deb)
+}
+
+# Debian has no Traefik, but conda-forge does.
+install_traefik() {
+  if [[ -x "$servers/traefik/bin/traefik" ]]; then
+    return
+  elif command -v micromamba >/dev/null; then
+    from_conda_forge "$servers/traefik" traefik=3.7.1
+  else
+    skip "the tests with Traefik: install micromamba, or put the program at $servers/traefik/bin/traefik"
+  fi
+}
+
+# Installs the packages of the examples in TypeScript.
+install_node_packages() {
+  local stamp
+  stamp="$(cat tests/js/package*.json | sha256sum | cut -d' ' -f1)"
+  if [[ "$(cat "$target/js/stamp" 2>/dev/null)" == "$stamp" ]]; then
+    return
+  fi
+  echo "Installing Node.js packages into $target/js"
+  mkdir -p "$target/js"
+  cp tests/js/package*.json "$target/js"
+  npm --prefix "$target/js" ci --no-audit --no-fund --loglevel=error
+  echo "$stamp" >"$target/js/stamp"
+}
+
+# Installs and builds what the Python tests need besides AuthRAI. The Rust SDK of MCP has dependencies of its own.
+prepare_python_tests() {
+  install_python_packages
+  unpack_servers
+  install_traefik
+  install_node_packages
+  cargo build --quiet --locked --manifest-path tests/rmcp/Cargo.toml --target-dir "$target/rmcp"
+}
+
+# Puts cargo-deny on the path. Without micromamba, it is compiled, which takes minutes.
+install_cargo_deny() {
+  local version=0.19.0 tools="$target/cargo-deny"
+  PATH="$tools/bin:$PATH"
+  if [[ "$(cargo-deny --version 2>/dev/null)" == "cargo-deny $version" ]]; then
+    return
+  fi
+  if ! { command -v micromamba >/dev/null && from_conda_forge "$tools" "cargo-deny=$version"; }; then
+    rm -rf "$tools"
+    cargo install --quiet --locked --debug --root "$tools" --target-dir "$tools/build" "cargo-deny@$version"
+    rm -rf "$tools/build"
+  fi
+}
+
+# Copies the committed advisories to where cargo-deny keeps a database that it has fetched.
+lay_out_advisories() {
+  local laid_out="target/advisories/advisory-db-3157b0e258782691"
+  rm -rf target/advisories
+  git init --quiet "$laid_out"
+  cp -R tests/advisories/crates "$laid_out/crates"
+  touch "$laid_out/.git/FETCH_HEAD"
+  local unknown
+  unknown="$(sed -n 's/^name = "\(.*\)"/\1/p' Cargo.lock | LC_ALL=C sort -u |
+    LC_ALL=C comm -23 - tests/advisories/crates.txt | tr '\n' ' ')"
+  if [[ -n "$unknown" ]]; then
+    fail "add the advisories for these crates, as described in tests/advisories/README.md: $unknown" 1
+  fi
+}
+
+# Installs Ruff, Biome, and with micromamba also ShellCheck and actionlint, as $linters/bin/NAME.
+install_linters() {
+  local ruff=0.16.9 biome=2.6.11 shellcheck=0.11.0 actionlint=1.7.12
+  local stamp="$ruff $biome $shellcheck $actionlint"
+  if [[ "$(cat "$linters/stamp" 2>/dev/null)" != "$stamp" ]]; then
+    echo "Installing Ruff and Biome into $linters"
+    rm -rf "$linters"
+    "$python" -m venv "$linters"
+    "$linters/bin/pip" install --quiet --disable-pip-version-check "ruff==$ruff"
+    npm install --global --prefix "$linters" --no-audit --no-fund --loglevel=error "@biomejs/biome@$biome"
+    echo "$stamp" >"$linters/stamp"
+  fi
+  if [[ ! -x "$linters/bin/actionlint" ]] && command -v micromamba >/dev/null; then
+    from_conda_forge "$linters/conda" "shellcheck=$shellcheck" "actionlint=$actionlint"
+    ln -sf "$linters"/conda/bin/{shellcheck,actionlint} "$linters/bin"
+  fi
+}
