@@ -114,7 +114,8 @@ async fn the_commands_for_beginners_and_auditors_print_the_documented_output() {
 /// Returns every page below docs/, by its path there.
 fn all_pages() -> BTreeMap<String, String> {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    let files = ["", "runbooks"].map(|folder| std::fs::read_dir(docs.join(folder)).expect("docs"));
+    let files = ["", "decisions", "runbooks"]
+        .map(|folder| std::fs::read_dir(docs.join(folder)).expect("docs"));
     let files = files.into_iter().flatten().map(|file| file.expect("a file").path());
     let pages = files.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
     pages
@@ -130,7 +131,11 @@ fn the_start_page_links_every_page_and_lists_every_command_that_no_test_runs() {
     let mut pages = all_pages();
     let start = pages.remove("README.md").expect("the start page");
     for name in pages.keys() {
-        assert!(start.contains(&format!("({name})")), "docs/README.md has no link to {name}");
+        let (index, link) = match name.strip_prefix("decisions/") {
+            Some(decision) if decision != "README.md" => (&pages["decisions/README.md"], decision),
+            _ => (&start, name.as_str()),
+        };
+        assert!(index.contains(&format!("({link})")), "no start page links to {name}");
     }
     let (_, listed) = start.split_once("Commands that start with `$`").expect("the list");
     for (name, page) in &pages {
