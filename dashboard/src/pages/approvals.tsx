@@ -121,8 +121,13 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
     if (verb && !event.ctrlKey && !event.metaKey && !mutation.isPending) mutation.mutate(answer(approval, verb));
   };
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: the focused request receives the keyboard shortcuts.
-    <li className="card" tabIndex={0} onKeyDown={shortcut} aria-label={`Request of ${visible(agent?.name ?? request.agent_id)}`}>
+    <li
+      className="card"
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: the focused request receives the keyboard shortcuts.
+      tabIndex={0}
+      onKeyDown={shortcut}
+      aria-label={`Request of ${visible(agent?.name ?? request.agent_id)}`}
+    >
       <h2>
         Request of <code>{request.agent_id}</code>
       </h2>
