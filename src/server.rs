@@ -185,8 +185,6 @@ impl Server {
             views: views.clone(),
             proposals: Proposals::new(node.handle(), views.clone()),
             key_store,
-            issuer: Arc::clone(&issuer),
-            root,
             rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
             audit: audit.clone(),
             key_file,

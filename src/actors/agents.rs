@@ -23,9 +23,8 @@ use super::{
 };
 use crate::{
     domain::{
-        Approval, ApprovalId, DenyToken, DenyTokenFrom, Evaluation, GrantType, IssueToken,
-        IssueTokenFrom, OrgId, PolicyDecision, Refusal, RuleRef, Throttled, TokenDetails, TokenId,
-        TokenReply, TokenSource, Version,
+        Approval, ApprovalId, DenyToken, Evaluation, GrantType, IssueToken, OrgId, PolicyDecision,
+        Refusal, RuleRef, Throttled, TokenDetails, TokenId, TokenReply,
     },
     fair::Permit,
     limits, mint, token,
@@ -161,51 +160,28 @@ impl AgentsState {
             PolicyDecision::RequireApproval(_) => request.approval.is_some(),
         };
         let context = context.clone();
-        let source = request.source.as_ref().map(|source| source.source.clone());
-        let answered = match &source {
-            // An API key names its approval. Only OAuth clients repeat their requests instead.
-            Some(source) if !is_granted && source.grant != GrantType::None => {
-                self.answered(request, source, &evaluation)
-            }
-            _ => None,
+        // An API key names its approval. Only OAuth clients repeat their requests instead.
+        let answered = match !is_granted && request.source.source.grant != GrantType::None {
+            true => self.answered(request, &evaluation),
+            false => None,
         };
         if is_granted || answered.is_some() {
-            let approval = answered.or(request.approval);
-            let (token, secret) = self.sign(request, evaluation, approval)?;
-            let secret = Some(secret);
-            match source {
-                None => proposals.propose_admitted(permit, context, token, secret).await,
-                Some(source) => {
-                    let issue = IssueTokenFrom { token, source };
-                    proposals.propose_admitted(permit, context, issue, secret).await
-                }
-            }
+            let (token, secret) = self.sign(request, evaluation, answered.or(request.approval))?;
+            proposals.propose_admitted(permit, context, token, Some(secret)).await
         } else {
-            let request = deny(request, evaluation);
-            match source {
-                None => proposals.propose_admitted(permit, context, request, None).await,
-                Some(source) => {
-                    let deny = DenyTokenFrom { request, source };
-                    proposals.propose_admitted(permit, context, deny, None).await
-                }
-            }
+            proposals.propose_admitted(permit, context, deny(request, evaluation), None).await
         }
     }
 
     /// Returns the approval that answers this request, because an earlier one was equal.
-    fn answered(
-        &self,
-        request: &NewToken,
-        source: &TokenSource,
-        evaluation: &Evaluation,
-    ) -> Option<ApprovalId> {
+    fn answered(&self, request: &NewToken, evaluation: &Evaluation) -> Option<ApprovalId> {
         if !matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_)) {
             return None;
         }
         let request = deny(request, evaluation.clone());
         let view = self.node.views.load();
         let at = self.node.proposals.now_ms().max(view.state.clock);
-        DenyTokenFrom { request, source: source.clone() }.answered(&view.state, at)
+        request.answered(&view.state, at)
     }
 
     /// Signs the token. Returns it with the command that issues it.
@@ -219,15 +195,7 @@ impl AgentsState {
         let signer = signer.as_ref().ok_or(CommandError::NotReady("it has no signing key yet"))?;
         let id = TokenId::from_ulid(mint::ulid());
         let issued_at = self.node.proposals.now_ms() / 1000;
-        // Nodes of the release before V4 know only the issuer of the cluster.
-        let view = self.node.views.load();
-        let issuer = if view.state.version >= Version::V4 {
-            self.node.root.issuer(&view.state, request.tenant, &self.node.issuer)
-        } else {
-            self.node.issuer.to_string()
-        };
-        drop(view);
-        let claims = request.claims(&issuer, id, issued_at);
+        let claims = request.claims(id, issued_at);
         let expires_at = claims.exp;
         let prefix = prefix_of(request.tenant.environment);
         let mut token = signer.signer.sign(prefix, &claims);
@@ -247,6 +215,8 @@ impl AgentsState {
             signed: request.signed,
             evaluation,
             approval,
+            ttl_s: request.ttl_s,
+            source: request.source.source.clone(),
         };
         Ok((issue, token.into()))
     }
@@ -263,5 +233,6 @@ fn deny(request: &NewToken, evaluation: Evaluation) -> DenyToken {
         intent: request.intent.clone(),
         signed: request.signed,
         evaluation,
+        source: request.source.source.clone(),
     }
 }

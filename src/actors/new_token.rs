@@ -33,8 +33,8 @@ pub struct NewToken {
     pub approval: Option<ApprovalId>,
     /// Whether the token has the prefix `rai_live_` or `rai_test_`. OAuth clients expect none.
     pub has_prefix: bool,
-    /// The source of the token, if it matters.
-    pub source: Option<Box<NewSource>>,
+    /// The source of the token.
+    pub source: Box<NewSource>,
 }
 
 /// The source of a new token, and the facts about it that a node has looked up.
@@ -53,15 +53,14 @@ pub struct NewSource {
 }
 
 impl NewToken {
-    /// Checks that the signed token is short enough for a verification. `issuer` is that of the tenant, and
-    /// `now_s` the time.
+    /// Checks that the signed token is short enough for a verification.
     ///
     /// # Errors
     ///
     /// [`Refusal::Invalid`] names the scopes: a token with one scope always fits.
-    pub fn check_size(&self, issuer: &str, now_s: Seconds) -> Result<(), Refusal> {
+    pub fn check_size(&self, now_s: Seconds) -> Result<(), Refusal> {
         // All ids of a kind have the same length.
-        let claims = self.claims(issuer, TokenId::from_ulid(0), now_s);
+        let claims = self.claims(TokenId::from_ulid(0), now_s);
         let kid = SigningKeyId::from_ulid(0).to_string();
         let (bytes, most) = (
             token::signed_len(prefix_of(self.tenant.environment), &kid, &claims),
@@ -78,38 +77,29 @@ impl NewToken {
     }
 
     /// Returns the claims of the token that is issued as `id` at `issued_at`.
-    pub(super) fn claims<'a>(
-        &'a self,
-        issuer: &'a str,
-        id: TokenId,
-        issued_at: Seconds,
-    ) -> token::Claims<'a> {
+    pub(super) fn claims(&self, id: TokenId, issued_at: Seconds) -> token::Claims<'_> {
         let agent = self.agent.to_string();
         let expires_at = issued_at.saturating_add(self.ttl_s);
-        let source = self.source.as_ref();
-        let latest = source.and_then(|source| source.expires_by).unwrap_or(Seconds::MAX);
-        let subject = source.map_or_else(|| agent.clone(), |source| source.lineage.subject());
+        let NewSource { source, lineage, expires_by, .. } = self.source.as_ref();
         token::Claims {
-            iss: issuer.into(),
-            sub: subject.into(),
+            iss: source.issuer.as_str().into(),
+            sub: lineage.subject().into(),
             client_id: agent.into(),
             aud: self.target_service.as_str().into(),
             scope: self.scope.join(" ").into(),
             iat: issued_at,
-            exp: expires_at.min(latest),
+            exp: expires_at.min(expires_by.unwrap_or(Seconds::MAX)),
             jti: id.to_string().into(),
             org: self.tenant.org.to_string().into(),
             env: Some(self.tenant.environment.as_str().into()),
             intent: self.intent.as_deref().map(Into::into),
-            origin: source.map(|it| Box::new(it.lineage.claims(it.source.may_act))),
+            origin: Some(Box::new(lineage.claims(source.may_act))),
         }
     }
 
     /// Returns whether the token would get its authority from another token, or from a person.
     pub fn is_derived(&self) -> bool {
-        self.source
-            .as_ref()
-            .is_some_and(|it| it.source.parent.is_some() || it.source.person.is_some())
+        self.source.source.parent.is_some() || self.source.source.person.is_some()
     }
 
     /// Returns the part of the request of `requester` that policies can see.
@@ -123,13 +113,7 @@ impl NewToken {
             intent: self.intent.clone(),
             signed: self.signed.is_some(),
             is_for_itself: matches!(requester, Actor::Agent(_)) && !self.is_derived(),
-            origin: match &self.source {
-                Some(source) => source.to_policy(),
-                None => RequestOrigin {
-                    client_auth: ClientAuth::ApiKey.as_str(),
-                    ..RequestOrigin::default()
-                },
-            },
+            origin: self.source.to_policy(),
         }
     }
 }
@@ -137,7 +121,7 @@ impl NewToken {
 impl NewSource {
     /// Returns the source of a token that an API key requests for `agent`, and that `may_act` can
     /// exchange.
-    pub fn of_api_key(agent: AgentId, issuer: String, ttl_s: Seconds, may_act: AgentId) -> Self {
+    pub fn of_api_key(agent: AgentId, issuer: String, may_act: Option<AgentId>) -> Self {
         Self {
             lineage: Lineage::of_agent(agent),
             expires_by: None,
@@ -147,9 +131,8 @@ impl NewSource {
                 grant: GrantType::None,
                 client_auth: ClientAuth::ApiKey,
                 issuer,
-                ttl_s,
                 parent: None,
-                may_act: Some(may_act),
+                may_act,
                 workload: None,
                 person: None,
             },
@@ -181,9 +164,12 @@ mod tests {
     #[test]
     fn a_token_with_one_scope_always_fits() {
         let longest = |chars| "\u{10348}".repeat(chars);
+        let (tenant, agent) = (Tenant::live(OrgId::from_ulid(1)), AgentId::from_ulid(1));
+        // The configuration accepts an issuer of this length.
+        let issuer = tenant.issuer(&longest(200));
         let mut request = NewToken {
-            tenant: Tenant::live(OrgId::from_ulid(1)),
-            agent: AgentId::from_ulid(1),
+            tenant,
+            agent,
             scope: vec!["x".repeat(limits::SCOPE_MAX_BYTES)],
             ttl_s: limits::TTL_MAX_S,
             target_service: longest(limits::TARGET_SERVICE_MAX_CHARS),
@@ -191,13 +177,11 @@ mod tests {
             signed: None,
             approval: None,
             has_prefix: true,
-            source: None,
+            source: Box::new(NewSource::of_api_key(agent, issuer, None)),
         };
-        // The configuration accepts an issuer of this length.
-        let issuer = request.tenant.issuer(&longest(200));
-        assert_eq!(request.check_size(&issuer, 1_782_914_400), Ok(()));
+        assert_eq!(request.check_size(1_782_914_400), Ok(()));
         request.scope = vec![request.scope[0].clone(); limits::SCOPES_MAX];
-        let refused = request.check_size(&issuer, 1_782_914_400);
+        let refused = request.check_size(1_782_914_400);
         assert!(matches!(refused, Err(Refusal::Invalid((field, _))) if field == "scope"));
     }
 }

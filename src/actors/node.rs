@@ -8,7 +8,7 @@ use super::{KeyStore, ProposalResult, Proposals, RequestContext};
 use crate::{
     audit::AuditLog,
     dns::Resolver,
-    domain::{Action, Decide, Plan, RootOrganization},
+    domain::{Action, Decide, Plan},
     machine::AuthMachine,
     secrets::KeyFile,
     verify::Views,
@@ -29,10 +29,6 @@ pub struct NodeContext {
     pub proposals: Proposals,
     /// The private signing keys on disk.
     pub key_store: KeyStore,
-    /// The `iss` claim of tokens.
-    pub issuer: Arc<str>,
-    /// The organisation with that issuer itself.
-    pub root: RootOrganization,
     /// The age at which a signing key is replaced.
     pub rotate_keys_every: Duration,
     /// The audit log, which contains the events for webhooks.

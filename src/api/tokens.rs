@@ -90,8 +90,8 @@ async fn issue(
         signature.map(|signature| signed::verify(&signature, &agent, now_s)).transpose()?;
     let approval = body.approval_id;
     let issuer = issuer_of(app, caller.tenant());
-    let new_token = body.into_new_token(caller.tenant(), issuer.clone(), signed);
-    new_token.check_size(&issuer, now_s)?;
+    let new_token = body.into_new_token(caller.tenant(), issuer, signed);
+    new_token.check_size(now_s)?;
     let completed = match app.requests.request_token(caller.idempotent_context(), new_token).await {
         // The approval is still pending.
         Err(CommandError::Refused(Refusal::ApprovalNot(ApprovalStatus::Pending))) => {

@@ -12,10 +12,10 @@ use super::{
     CreateClient, CreateClientWithOwnKey, CreateDomain, CreateOperatorKey, CreateOrganization,
     CreatePolicy, CreateResource, CreateTrustedIssuer, CreateWebhook, Decide, Decided,
     DeleteApiKey, DeleteDomain, DeleteOperatorKey, DeleteOrganization, DeletePolicy,
-    DeleteResource, DeleteTrustedIssuer, DeleteWebhook, DenyApproval, DenyToken, DenyTokenFrom,
-    DomainId, IdempotencyClaim, IdentityId, IssueToken, IssueTokenFrom, LiftSuspension, Millis,
-    OperatorKeyId, Outcome, Permission, PolicyId, RecordClusterOperation, RecordDeliveries,
-    RecordDomainCheck, RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey, ResourceId, Restore,
+    DeleteResource, DeleteTrustedIssuer, DeleteWebhook, DenyApproval, DenyToken, DomainId,
+    IdempotencyClaim, IdentityId, IssueToken, LiftSuspension, Millis, OperatorKeyId, Outcome,
+    Permission, PolicyId, RecordClusterOperation, RecordDeliveries, RecordDomainCheck,
+    RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey, ResourceId, Restore,
     RestrictOrganization, RetireSigningKey, RetryDelivery, RevokeAgent, RevokeAgentTokens,
     RevokePerson, RevokeSigningKey, RevokeToken, RotateAgentKey, RotateApiKey, RotateWebhookSecret,
     SetOperatorPlans, SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId, UpdateAgent,
@@ -245,8 +245,6 @@ commands! { command;
     30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;
     31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never, 1;
     32  DenyToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;
-    33  IssueTokenFrom: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 5;
-    34  DenyTokenFrom: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 5;
     35  RevokePerson: api_key(TokensRevoke), Everywhere, Harmless, Never, 5;
     36  UseAssertion: agent(), Committed, Harmless, AtQuota, 5;
     40  RegisterSigningKey: node(), Everywhere, Harmless, Never, 1;

@@ -37,8 +37,8 @@ use crate::{
         serving::{now_s, serve},
     },
     domain::{
-        self, AgentId, Approval, ApprovalId, ApprovalStatus, ClientAuth, Credential, ForeignProof,
-        GrantType, Hash, Lineage, Person, Refusal, TokenSource, TrustedIssuer, Version,
+        self, AgentId, Approval, ApprovalId, ApprovalStatus, Credential, ForeignProof, GrantType,
+        Hash, Lineage, Person, Refusal, TokenSource, TrustedIssuer,
     },
     limits,
     oauth::{Bounds, Form, ID_JAG, Jws, PersonAssertion, resource_key},
@@ -81,7 +81,7 @@ pub async fn issue(
         let (_, assertion) = grant?;
         let grant = Grant::read(&request, kind, client, assertion.as_ref()).await?;
         let new = grant.into_token(&request)?;
-        new.check_size(&server.issuer, now_s(app, &app.views.without_lease().state))?;
+        new.check_size(now_s(app, &app.views.without_lease().state))?;
         Ok(new)
     };
     let new = match new.await {
@@ -262,18 +262,12 @@ impl Grant {
                 grant: kind,
                 client_auth: client.auth,
                 issuer: server.issuer.clone(),
-                ttl_s,
                 parent: exchanged,
                 may_act,
                 workload: client.workload.map(|workload| workload.proof),
                 person: person.map(|person| person.proof),
             },
         };
-        // The nodes of an older cluster know only the tokens that agents get for themselves.
-        let is_plain = matches!(client.auth, ClientAuth::Key | ClientAuth::Secret)
-            && kind == GrantType::ClientCredentials
-            && may_act.is_none();
-        let needs_source = !is_plain || state.version >= Version::V5;
         let format = target.resource.as_ref().map(|resource| resource.token_format);
         Ok(NewToken {
             tenant: server.tenant,
@@ -285,7 +279,7 @@ impl Grant {
             signed: client.signed,
             approval: parsed::<ApprovalId>(form, "approval_id", "an approval")?,
             has_prefix: format == Some(domain::TokenFormat::Prefixed),
-            source: needs_source.then(|| Box::new(source)),
+            source: Box::new(source),
         })
     }
 }

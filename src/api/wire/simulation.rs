@@ -75,8 +75,8 @@ impl SimulatedRequest {
         now_s: Seconds,
     ) -> Result<(TokenRequest, Vec<ChangeDraft>), Refusal> {
         let Self(request, signed, changes) = self;
-        let new_token = request.into_new_token(tenant, String::new(), None);
-        new_token.check_size(issuer, now_s)?;
+        let new_token = request.into_new_token(tenant, issuer.to_owned(), None);
+        new_token.check_size(now_s)?;
         let NewToken { agent, scope, ttl_s, target_service, intent, .. } = new_token;
         let origin = RequestOrigin { client_auth: "api_key", ..RequestOrigin::default() };
         let request = TokenRequest {

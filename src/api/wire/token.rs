@@ -85,7 +85,6 @@ impl IssueToken {
         signed: Option<SignedRequest>,
     ) -> actors::NewToken {
         let ttl_s = self.ttl.unwrap_or(limits::TTL_DEFAULT_S);
-        let source = |agent| Box::new(NewSource::of_api_key(self.agent_id, issuer, ttl_s, agent));
         actors::NewToken {
             tenant,
             agent: self.agent_id,
@@ -96,7 +95,7 @@ impl IssueToken {
             signed,
             approval: self.approval_id,
             has_prefix: true,
-            source: self.may_act.map(source),
+            source: Box::new(NewSource::of_api_key(self.agent_id, issuer, self.may_act)),
         }
     }
 }

@@ -10,10 +10,10 @@ fn world_with_person() -> (World, PersonId) {
     (world, PersonId::of("https://i1.example", "job"))
 }
 
-fn for_person(n: u8, ttl: Seconds) -> IssueTokenFrom {
+fn for_person(n: u8, ttl: Seconds) -> IssueToken {
     let person = Some(proof(1, None, n));
     let token = new_token(n.into(), 1, S0, ttl);
-    IssueTokenFrom { token, source: TokenSource { person, ..source() } }
+    IssueToken { source: TokenSource { person, ..source() }, ..token }
 }
 
 fn standing(world: &World, n: u128) -> OriginStatus {

@@ -227,7 +227,7 @@ fn an_agent_that_repeats_its_request_learns_of_a_refusal_for_a_while() {
     let (world, id) = with_pending_approval();
     let answered = |world: &World, at| {
         let request = deny(world, 9, PolicyDecision::RequireApproval(rule_ref(1, 0)));
-        DenyTokenFrom { request, source: source() }.answered(&world.state, at)
+        DenyToken { source: source(), ..request }.answered(&world.state, at)
     };
     assert_eq!(answered(&world, T0), None, "pending");
     let mut denied = world.clone();

@@ -55,8 +55,6 @@ fn rows() -> Vec<Row> {
         row(CreateClientWithOwnKey(new_client(9)), &[AgentsWrite], &[]),
         row(new_client(9), &[AgentsWrite], &[]),
         row(update_client(1, ClientChanges::default()), &[AgentsWrite], &[]),
-        row(exchanged(new_token(9, 1, S0, 300), hash(1)), &[TokensIssue], &[AGENT]),
-        row(deny_token_from(), &[TokensIssue], &[AGENT]),
         row(RevokePerson(PersonId::of("i", "s")), &[TokensRevoke], &[]),
         row(UseAssertion(signed(1, S0)), &[], &[AGENT]),
         row(new_resource(1), &[ResourcesWrite], &[]),
@@ -102,11 +100,6 @@ fn rows() -> Vec<Row> {
         row(an_operation(ClusterOperation::BackupOrdered(2)), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::KeyFileGiven(2)), &[], &[NODE]),
     ]
-}
-
-fn deny_token_from() -> DenyTokenFrom {
-    let denied = evaluation(1, S0, PolicyDecision::Deny(None));
-    DenyTokenFrom { request: deny_token(1, 1, denied), source: source() }
 }
 
 fn rotate_webhook_secret() -> RotateWebhookSecret {

@@ -125,7 +125,6 @@ pub(crate) fn source() -> TokenSource {
         grant: GrantType::ClientCredentials,
         client_auth: ClientAuth::Key,
         issuer: "https://auth.example".into(),
-        ttl_s: 300,
         parent: None,
         may_act: None,
         workload: None,
@@ -134,12 +133,12 @@ pub(crate) fn source() -> TokenSource {
 }
 
 /// Returns the command that issues `token` in exchange for the one with the hash `parent`.
-pub(crate) fn exchanged(token: IssueToken, parent: Hash) -> IssueTokenFrom {
+pub(crate) fn exchanged(token: IssueToken, parent: Hash) -> IssueToken {
     let grant = GrantType::TokenExchange;
-    IssueTokenFrom { token, source: TokenSource { grant, parent: Some(parent), ..source() } }
+    IssueToken { source: TokenSource { grant, parent: Some(parent), ..source() }, ..token }
 }
 
 /// Returns the command that issues a token that agent `may_act` can exchange.
-pub(crate) fn delegable(token: IssueToken, may_act: u128) -> IssueTokenFrom {
-    IssueTokenFrom { token, source: TokenSource { may_act: Some(agent(may_act)), ..source() } }
+pub(crate) fn delegable(token: IssueToken, may_act: u128) -> IssueToken {
+    IssueToken { source: TokenSource { may_act: Some(agent(may_act)), ..source() }, ..token }
 }

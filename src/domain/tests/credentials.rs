@@ -39,13 +39,8 @@ fn of_agent(credential: &Credential) -> Vec<Command> {
     let token = IssueToken { signed, ..new_token(2, 1, S0, 300) };
     let denied = evaluation(1, S0, PolicyDecision::Deny(None));
     let request = DenyToken { signed, ..deny_token(1, 1, denied) };
-    let actions: [Action; 5] = [
-        token.clone().into(),
-        IssueTokenFrom { token, source: source() }.into(),
-        request.clone().into(),
-        DenyTokenFrom { request, source: source() }.into(),
-        RevokeToken(TokenRef::Id(tok(1))).into(),
-    ];
+    let actions: [Action; 3] =
+        [token.into(), request.into(), RevokeToken(TokenRef::Id(tok(1))).into()];
     actions.into_iter().map(|action| with(credential.clone(), AGENT, action)).collect()
 }
 

@@ -34,6 +34,16 @@ fn the_event_of_an_issued_token_shows_its_claims() {
         "ttl": 300,
         "expires_at": "2026-07-01T14:05:00Z",
         "kid": sig(1).to_string(),
+        "grant_type": "client_credentials",
+        "client_auth": "key",
+        "issuer": "https://auth.example",
+        "trusted_issuer_id": null,
+        "external_subject": null,
+        "root_token_id": null,
+        "parent_token_id": null,
+        "subject": agent(1).to_string(),
+        "act": null,
+        "may_act": null,
     });
     assert_eq!(events, [("token.issued", data)]);
 }

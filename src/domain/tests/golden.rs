@@ -44,6 +44,8 @@ fn token_request() -> IssueToken {
             ..evaluation(12, 13, PolicyDecision::Deny(None))
         },
         approval: Some(ApprovalId::from_ulid(14)),
+        ttl_s: 15,
+        source: source(),
     }
 }
 

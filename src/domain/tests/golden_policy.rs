@@ -99,6 +99,7 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
         intent: None,
         signed: None,
         evaluation: evaluation(1, 2, PolicyDecision::RequireApproval(a_rule_ref())),
+        source: source(),
     };
     check(&[
         (

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::world::{T0, agent, hash, new_operator, org};
+use super::world::{T0, agent, hash, new_operator, org, source};
 use crate::domain::*;
 
 pub(crate) fn pol(n: u128) -> PolicyId {
@@ -77,6 +77,7 @@ pub(crate) fn deny_token(n: u128, of: u128, evaluation: Evaluation) -> DenyToken
         intent: None,
         signed: None,
         evaluation,
+        source: source(),
     }
 }
 

@@ -158,6 +158,8 @@ pub(crate) fn new_token(n: u128, of: u128, iat: Seconds, ttl: Seconds) -> IssueT
         signed: None,
         evaluation: evaluation(of, iat, PolicyDecision::Allow(None)),
         approval: None,
+        ttl_s: ttl,
+        source: source(),
     })
 }
 

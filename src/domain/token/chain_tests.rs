@@ -26,7 +26,7 @@ fn standing(world: &World, n: u128) -> OriginStatus {
 fn issue(world: &mut World, n: u128, of: u128, next: u128, parent: Option<u128>) {
     let parent = parent.map(|parent| hash_of(world, parent));
     let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
-    world.events(ALICE, IssueTokenFrom { token: new_token(n, of, S0, 300), source }.into());
+    world.events(ALICE, IssueToken { source, ..new_token(n, of, S0, 300) }.into());
 }
 
 /// Returns a world in which agents 4 to 11 hold the tokens 4 to 11, each derived from the one before.

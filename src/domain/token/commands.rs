@@ -15,7 +15,7 @@ use crate::{
     domain::{
         Agent, AgentId, ApprovalId, Decide, Decided, Decision, Evaluation, Event, Hash, Millis,
         PolicyDecision, Quota, Refusal, ResourceKind, Seconds, SigningKeyId, State, Tenant,
-        TokenId, TokenReply, TokenRevoked, Version, agent, approval, billing,
+        TokenId, TokenReply, TokenRevoked, agent, approval, billing,
         caller::Caller,
         shares::{self, Bound},
         text::invalid,
@@ -52,26 +52,16 @@ pub struct IssueToken {
     pub evaluation: Evaluation,
     /// The approval whose token is collected.
     pub approval: Option<ApprovalId>,
+    /// The requested lifetime. That of the token can be shorter.
+    pub ttl_s: Seconds,
+    /// How the token was requested, and from what it derives.
+    pub source: TokenSource,
 }
 
 impl Decide for IssueToken {
     type Reply = TokenReply;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        self.decide_with(None, state, at, caller)
-    }
-}
-
-impl IssueToken {
-    /// Decides the command for a token from `source`; without one, for a token that is simply its
-    /// agent's.
-    pub(super) fn decide_with(
-        &self,
-        source: Option<&TokenSource>,
-        state: &State,
-        at: Millis,
-        caller: Caller<'_>,
-    ) -> Decided<TokenReply> {
         let agent = agent::find(state, caller, self.agent)?;
         caller.check_acts_for(self.agent)?;
         let signing_key = state.signing_keys.by_id(self.signing_key);
@@ -98,23 +88,23 @@ impl IssueToken {
             revoked: false,
         };
         let granted = approval::check_collector(state, caller, self.approval).and_then(|()| {
-            let Some(source) = source else { return self.grant(state, at, &request, live, None) };
-            let checked = source.check(state, at, agent)?;
-            self.check_source(source, &checked)?;
+            let checked = self.source.check(state, at, agent)?;
+            self.check_source(&checked)?;
             if !checked.nonces.is_empty() {
                 signatures::check_room(state, agent)?;
             }
-            request.ttl_s = source.ttl_s;
             request.source = checked.approval_source();
-            self.grant(state, at, &request, live, Some(checked))
+            self.grant(state, at, &request, live, checked)
         });
         Decision::with_nonce(nonce, granted)
     }
+}
 
+impl IssueToken {
     /// Checks that the token does not exceed the requested lifetime, or the token from which it
     /// derives.
-    fn check_source(&self, source: &TokenSource, checked: &Checked<'_>) -> Result<(), Refusal> {
-        let most = self.issued_at.saturating_add(source.ttl_s);
+    fn check_source(&self, checked: &Checked<'_>) -> Result<(), Refusal> {
+        let most = self.issued_at.saturating_add(self.ttl_s);
         let parent = checked.exchange.as_ref();
         let most = parent.map_or(most, |parent| most.min(parent.token.live.expires_at.into()));
         if self.expires_at > most {
@@ -127,7 +117,7 @@ impl IssueToken {
         Request {
             agent,
             scope: &self.scope,
-            ttl_s: self.expires_at.saturating_sub(self.issued_at),
+            ttl_s: self.ttl_s,
             target_service: &self.target_service,
             intent: self.intent.as_deref(),
             evaluation: &self.evaluation,
@@ -193,28 +183,18 @@ impl IssueToken {
         at: Millis,
         request: &Request<'_>,
         live: LiveToken,
-        checked: Option<Checked<'_>>,
+        checked: Checked<'_>,
     ) -> Decided<TokenReply> {
         request.check(state)?;
         let tenant = request.agent.tenant;
         check_room(state, tenant)?;
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
-        let (origin, nonces) = match checked {
-            None => (None, Vec::new()),
-            Some(Checked { origin, provenance, nonces, .. }) => {
-                (Some((origin, Arc::new(provenance))), nonces)
-            }
-        };
+        let Checked { origin, provenance, nonces, .. } = checked;
         let decided = request.grant(state, at, self.approval, self.id, || {
             let details = Arc::new(self.details());
             let count = state.usage.with_one_more_token(tenant.org, at);
             let known = Arc::clone(&details);
-            let event = match origin {
-                None => TokenEvent::Issued(known, live, count),
-                Some((origin, provenance)) => {
-                    TokenEvent::IssuedFrom(known, live, count, origin, provenance)
-                }
-            };
+            let event = TokenEvent::Issued(known, live, count, origin, Arc::new(provenance));
             (event, TokenReply::Issued(details))
         });
         let mut decision = decided?;
@@ -274,6 +254,8 @@ pub struct DenyToken {
     pub signed: Option<SignedRequest>,
     /// An evaluation of the policies that denies the token or requires an approval.
     pub evaluation: Evaluation,
+    /// How the token was requested, and from what it would derive.
+    pub source: TokenSource,
 }
 
 impl DenyToken {
@@ -290,14 +272,24 @@ impl DenyToken {
         }
     }
 
-    /// Decides the command for a token from `source`.
-    pub(super) fn decide_with(
-        &self,
-        source: Option<&TokenSource>,
-        state: &State,
-        at: Millis,
-        caller: Caller<'_>,
-    ) -> Decided<TokenReply> {
+    /// Returns the approval that answers this request, because an earlier one was equal, if the policies
+    /// require an approval. So a client can repeat its request until a person has answered.
+    pub fn answered(&self, state: &State, at: Millis) -> Option<ApprovalId> {
+        let PolicyDecision::RequireApproval(rule) = self.evaluation.result.decision else {
+            return None;
+        };
+        let agent = state.agents.get(&self.agent)?;
+        let request = self.request(agent);
+        let new = request.approval(state, at, self.id, rule).ok()?;
+        let source = self.source.check(state, at, agent).ok()?.approval_source();
+        approval::answered(state, at, &new, source.as_ref())
+    }
+}
+
+impl Decide for DenyToken {
+    type Reply = TokenReply;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
         let agent = agent::find(state, caller, self.agent)?;
         caller.check_acts_for(self.agent)?;
         let requester = caller.api_key().map(|key| key.id);
@@ -310,72 +302,14 @@ impl DenyToken {
         let mut request = self.request(agent);
         let nonce = request.admit(state, at, self.signed.as_ref())?;
         request.check_evaluation(state, at)?;
-        let checked = source.map(|source| source.check(state, at, agent)).transpose();
-        let declined = checked.and_then(|checked| {
-            if let Some(exchange) = checked.as_ref().and_then(|checked| checked.exchange.as_ref()) {
+        let declined = self.source.check(state, at, agent).and_then(|checked| {
+            if let Some(exchange) = &checked.exchange {
                 exchange.check(&self.scope, &self.target_service)?;
             }
-            request.source = checked.and_then(|checked| checked.approval_source());
+            request.source = checked.approval_source();
             request.decline(state, at, requester)
         });
         Decision::with_nonce(nonce, declined)
-    }
-}
-
-impl Decide for DenyToken {
-    type Reply = TokenReply;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        self.decide_with(None, state, at, caller)
-    }
-}
-
-/// Issues a token whose source matters, such as one of an OAuth grant.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct IssueTokenFrom {
-    /// The token.
-    pub token: IssueToken,
-    /// Its source.
-    pub source: TokenSource,
-}
-
-impl Decide for IssueTokenFrom {
-    type Reply = TokenReply;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        self.token.decide_with(Some(&self.source), state, at, caller)
-    }
-}
-
-/// Denies such a token, or requests the approval that it needs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DenyTokenFrom {
-    /// The request.
-    pub request: DenyToken,
-    /// Its source.
-    pub source: TokenSource,
-}
-
-impl DenyTokenFrom {
-    /// Returns the approval that answers this request, because an earlier one was equal, if the policies
-    /// require an approval. So a client can repeat its request until a person has answered.
-    pub fn answered(&self, state: &State, at: Millis) -> Option<ApprovalId> {
-        let PolicyDecision::RequireApproval(rule) = self.request.evaluation.result.decision else {
-            return None;
-        };
-        let agent = state.agents.get(&self.request.agent)?;
-        let request = self.request.request(agent);
-        let new = request.approval(state, at, self.request.id, rule).ok()?;
-        let source = self.source.check(state, at, agent).ok()?.approval_source();
-        approval::answered(state, at, &new, source.as_ref())
-    }
-}
-
-impl Decide for DenyTokenFrom {
-    type Reply = TokenReply;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        self.request.decide_with(Some(&self.source), state, at, caller)
     }
 }
 
@@ -434,7 +368,7 @@ impl Decide for RevokeToken {
         };
         // An agent can revoke its own tokens and all that derive from them, but never their ancestors.
         if let Some(agent) = caller.agent().filter(|agent| *agent != record.agent) {
-            if state.version >= Version::V7 && state.has_ended(token, at / 1000) {
+            if state.has_ended(token, at / 1000) {
                 return unchanged();
             }
             if !state.tokens.ancestors(token).flatten().any(|it| it.live.agent == agent) {

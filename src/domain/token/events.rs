@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     Denial, DenialReason, GrantType, LiveToken, Origin, OriginStatus, Provenance, RequestId,
@@ -22,18 +22,14 @@ events! {
     /// An event of a token or of a token request.
     pub enum TokenEvent {
         /// The token was issued. The event holds the organisation's count of tokens in the month,
-        /// this one included.
-        Issued(details: Arc<TokenDetails>, live: LiveToken, count: TokenCount) =
-            "token.issued" about token(details.id, details.agent), data(details, live);
-        /// The same for a token whose source matters, with its origin if it has one.
-        IssuedFrom(
+        /// this one included, and the origin of the token if it has one.
+        Issued(
             details: Arc<TokenDetails>,
             live: LiveToken,
             count: TokenCount,
             origin: Option<Arc<Origin>>,
             provenance: Arc<Provenance>
-        ) = "token.issued" about token(details.id, details.agent),
-            data_from(details, live, provenance);
+        ) = "token.issued" about token(details.id, details.agent), data(details, live, provenance);
         /// The token of this agent, whose bytes have this hash, was revoked at this time.
         Revoked(id: TokenId, agent: AgentId, hash: Hash, at: Millis) =
             "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
@@ -59,7 +55,11 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
     Subject { agent: Some(agent), token: Some(id), policy: None }
 }
 
-fn data(details: &TokenDetails, live: &LiveToken) -> Data {
+/// Returns the same fields for every token. Those that do not apply are null.
+fn data(details: &TokenDetails, live: &LiveToken, from: &Provenance) -> Data {
+    let Provenance { grant, client_auth, issuer, foreign, lineage, may_act } = from;
+    // The token of a person comes last, and says more than that of a platform.
+    let foreign = foreign.last();
     object(json!({
         "scope": details.scope.as_ref(),
         "target_service": without_query(&details.target_service),
@@ -67,35 +67,17 @@ fn data(details: &TokenDetails, live: &LiveToken) -> Data {
         "ttl": details.expires_at.saturating_sub(details.issued_at),
         "expires_at": rfc3339::seconds(live.expires_at.into()),
         "kid": details.signing_key.to_string(),
+        "grant_type": (*grant != GrantType::None).then(|| grant.as_str()),
+        "client_auth": client_auth.as_str(),
+        "issuer": issuer,
+        "trusted_issuer_id": foreign.map(|(issuer, _)| issuer.to_string()),
+        "external_subject": foreign.map(|(_, subject)| subject),
+        "root_token_id": lineage.ancestors.first().map(ToString::to_string),
+        "parent_token_id": lineage.ancestors.last().map(ToString::to_string),
+        "subject": lineage.subject(),
+        "act": Actor::chain(lineage.actors()),
+        "may_act": may_act.map(|agent| agent.to_string()),
     }))
-}
-
-fn data_from(details: &TokenDetails, live: &LiveToken, from: &Provenance) -> Data {
-    let Provenance { grant, client_auth, issuer, foreign, lineage, may_act } = from;
-    let mut data = data(details, live);
-    let mut add = |name: &str, value: Value| data.insert(name.to_owned(), value);
-    if *grant != GrantType::None {
-        add("grant_type", grant.as_str().into());
-    }
-    add("client_auth", client_auth.as_str().into());
-    add("issuer", issuer.as_str().into());
-    // The token of a person comes last, and says more than that of a platform.
-    if let Some((issuer, subject)) = foreign.last() {
-        add("trusted_issuer_id", issuer.to_string().into());
-        add("external_subject", subject.as_str().into());
-    }
-    if let (Some(root), Some(parent)) = (lineage.ancestors.first(), lineage.ancestors.last()) {
-        add("root_token_id", root.to_string().into());
-        add("parent_token_id", parent.to_string().into());
-    }
-    if !lineage.actors().is_empty() {
-        add("subject", lineage.subject().into());
-        add("act", json!(Actor::chain(lineage.actors())));
-    }
-    if let Some(agent) = may_act {
-        add("may_act", agent.to_string().into());
-    }
-    data
 }
 
 fn denied(denial: &Denial) -> Subject {
@@ -123,8 +105,7 @@ fn denial_data(denial: &Denial) -> Data {
 impl TokenEvent {
     pub(in crate::domain) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
-            Self::Issued(details, ..) => Size::new("scope", details),
-            Self::IssuedFrom(details, _, _, origin, _) => Size::new("scope", &(details, origin)),
+            Self::Issued(details, _, _, origin, _) => Size::new("scope", &(details, origin)),
             Self::Denied(denial) => {
                 let kept = (&denial.scope, &denial.target_service, &denial.intent);
                 Size::uncounted("scope", &kept)
@@ -140,8 +121,7 @@ impl TokenEvent {
 
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         match self {
-            Self::Issued(details, live, count) => state.issue_token(details, *live, *count, None),
-            Self::IssuedFrom(details, live, count, origin, _) => {
+            Self::Issued(details, live, count, origin, _) => {
                 state.issue_token(details, *live, *count, origin.as_ref());
             }
             Self::Revoked(_, agent, hash, at) => {

@@ -12,7 +12,7 @@ use crate::{
     codec::stored_tags,
     domain::{
         Agent, AgentId, AgentStatus, ApprovalSource, ForeignProof, Hash, Millis, Person, Refusal,
-        Seconds, State, TrustedIssuerId,
+        State, TrustedIssuerId,
         text::{self, invalid},
     },
     limits,
@@ -55,8 +55,6 @@ pub struct TokenSource {
     pub client_auth: ClientAuth,
     /// The `iss` of the token.
     pub issuer: String,
-    /// The requested lifetime. That of the token can be shorter.
-    pub ttl_s: Seconds,
     /// SHA-256 of the bytes of the token to exchange.
     pub parent: Option<Hash>,
     /// An agent that can exchange the new token.

@@ -18,10 +18,7 @@ fn step() -> impl Strategy<Value = Step> {
         (1u128..1_000, any_agent(), any_agent(), 1u64..20, option::weighted(0.8, any_token()))
             .prop_map(|(id, of, next, ttl_s, parent)| {
                 let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
-                command(
-                    ALICE,
-                    IssueTokenFrom { token: new_token(id, of, S0, ttl_s), source }.into(),
-                )
+                command(ALICE, IssueToken { source, ..new_token(id, of, S0, ttl_s) }.into())
             });
     let revoke = (any_agent(), any_token()).prop_map(|(by, token)| {
         command(Actor::Agent(agent(by)), RevokeToken(TokenRef::Hash(token)).into())

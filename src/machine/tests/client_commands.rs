@@ -10,8 +10,8 @@ use crate::domain::{tests::world::*, *};
 
 /// Makes the source of a token fit the state: an exchange of an existing token by its holder or by the
 /// agent that it names, and proofs at the present epochs. Random epochs leave some of them outdated.
-pub(super) fn fit_issue(state: &State, at: Millis, command: &mut IssueTokenFrom) {
-    let IssueTokenFrom { token: new, source } = command;
+pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
+    let source = &mut new.source;
     new.approval = None;
     let signing_key = state.signing_keys.values().find(|key| key.can_sign());
     new.signing_key = signing_key.map_or(new.signing_key, |key| key.id);

@@ -43,19 +43,14 @@ impl Step {
         match &mut command.action {
             Action::IssueToken(new) => {
                 move_to_present(state, at, new);
-                collect_existing_approval(state, new);
+                match new.source == source() {
+                    true => collect_existing_approval(state, new),
+                    false => client_commands::fit_issue(state, at, new),
+                }
                 make_issue_current(state, at, new);
             }
-            Action::IssueTokenFrom(command) => {
-                move_to_present(state, at, &mut command.token);
-                client_commands::fit_issue(state, at, command);
-                make_issue_current(state, at, &mut command.token);
-            }
             Action::DenyToken(new) => {
-                make_current(state, new.agent, at, &mut new.evaluation, new.signed.as_mut());
-            }
-            Action::DenyTokenFrom(DenyTokenFrom { request: new, source }) => {
-                client_commands::fit_source(state, at, new.agent, source);
+                client_commands::fit_source(state, at, new.agent, &mut new.source);
                 make_current(state, new.agent, at, &mut new.evaluation, new.signed.as_mut());
             }
             Action::RemoveIdentity(remove) => client_commands::fit_identity(state, remove),
@@ -103,6 +98,7 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     new.target_service.clone_from(&chosen.target_service);
     let is_other_request = new.id.0[15].is_multiple_of(8);
     new.intent = if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
+    new.ttl_s = chosen.ttl_s;
     new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
     new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
 }
@@ -399,12 +395,12 @@ fn approvals() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// Returns requests of tokens and of approvals with a source.
+/// Returns requests of tokens and of approvals with any source.
 fn issue_from() -> impl Strategy<Value = Action> {
     let request = prop_oneof![4 => issue().boxed(), 1 => approvals().boxed()];
     (request, client_commands::sources()).prop_map(|(action, source)| match action {
-        Action::IssueToken(token) => IssueTokenFrom { token, source }.into(),
-        Action::DenyToken(request) => DenyTokenFrom { request, source }.into(),
+        Action::IssueToken(token) => IssueToken { source, ..token }.into(),
+        Action::DenyToken(request) => DenyToken { source, ..request }.into(),
         other => other,
     })
 }
@@ -446,11 +442,7 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
         | Action::SetOperatorPlans(_)
         | Action::Tick(_) => vec![NODE],
         Action::RecordDomainCheck(_) => vec![ALICE, BOB, NODE],
-        Action::IssueToken(_)
-        | Action::IssueTokenFrom(_)
-        | Action::DenyToken(_)
-        | Action::DenyTokenFrom(_)
-        | Action::RevokeToken(_) => {
+        Action::IssueToken(_) | Action::DenyToken(_) | Action::RevokeToken(_) => {
             vec![ALICE, ALICE, ALICE_TEST, BOB, Actor::Agent(agent(1))]
         }
         _ => vec![ALICE, ALICE, ALICE_TEST, BOB],

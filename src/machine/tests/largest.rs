@@ -146,17 +146,11 @@ fn enlarge(action: &mut Action, fill: Fill) {
         }
         Action::IssueToken(new) => {
             fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
+            client_fill::source(fill, &mut new.source);
         }
         Action::DenyToken(new) => {
             fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
-        }
-        Action::IssueTokenFrom(IssueTokenFrom { token: new, source }) => {
-            fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
-            client_fill::source(fill, source);
-        }
-        Action::DenyTokenFrom(DenyTokenFrom { request: new, source }) => {
-            fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
-            client_fill::source(fill, source);
+            client_fill::source(fill, &mut new.source);
         }
         Action::CreateResource(new) => client_fill::resource(fill, new),
         Action::UpdateResource(change) => client_fill::resource_changes(fill, change),

@@ -21,7 +21,7 @@ fn issue(world: &mut World, n: u128, source: TokenSource) -> Hash {
     let evaluation = world.evaluate(4, Vec::new(), PolicyDecision::Allow(None));
     let token = hashed(IssueToken { evaluation, ..new_token(n, 4, S0, 300) });
     let hash = token.hash;
-    world.run_as(ALICE, IssueTokenFrom { token, source }.into()).expect("accepted");
+    world.run_as(ALICE, IssueToken { source, ..token }.into()).expect("accepted");
     hash
 }
 
@@ -83,8 +83,8 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
         (ALICE, new_client(9).into()),
         (ALICE, CreateClientWithOwnKey(new_client(9)).into()),
         (ALICE, update_client(4, keys).into()),
-        (ALICE, IssueTokenFrom { token, source: source.clone() }.into()),
-        (ALICE, DenyTokenFrom { request, source }.into()),
+        (ALICE, IssueToken { source: source.clone(), ..token }.into()),
+        (ALICE, DenyToken { source, ..request }.into()),
         (ALICE, RevokePerson(person).into()),
         (Actor::Agent(agent(1)), UseAssertion(signed(9, S0)).into()),
         (ALICE, new_resource(9).into()),
