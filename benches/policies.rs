@@ -36,6 +36,8 @@ fn agent() -> Agent {
         status: AgentStatus::Active,
         token_epoch: 0,
         key_epoch: 0,
+        has_own_key: false,
+        client: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
@@ -112,7 +114,7 @@ fn evaluate(criterion: &mut Criterion) {
         exp: 1_780_000_900,
         jti: "tok_01j1qz4zk8e6m2v7x9c3b5n0ah".into(),
         org: "org_01j1qz4zk8e6m2v7x9c3b5n0ah".into(),
-        env: Some("live".into()),
+        env: "live".into(),
         intent: Some("nightly report".into()),
         origin: None,
     };

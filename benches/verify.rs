@@ -187,6 +187,8 @@ fn agent(number: usize) -> Agent {
         status: AgentStatus::Active,
         token_epoch: 0,
         key_epoch: 0,
+        has_own_key: false,
+        client: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
@@ -205,7 +207,7 @@ fn claims(number: usize, agent: usize, now_s: u64) -> Claims<'static> {
         exp: now_s + TTL_S,
         jti: token_id(number).to_string().into(),
         org: ORG.to_string().into(),
-        env: Some("live".into()),
+        env: "live".into(),
         intent: Some("reconcile the invoices of last month".into()),
         origin: None,
     }

@@ -139,9 +139,7 @@ pub const TOKEN_RECORDS_MAX: u64 = 2 * LIVE_TOKENS_MAX;
 /// another thread.
 pub const FREED_HERE_MAX_TOKENS: u64 = 20_000;
 /// Most expired records that one tick removes.
-pub const PRUNE_BATCH_MAX: usize = 10_000;
-/// The same from [`crate::domain::Version::V2`] on.
-pub const PRUNE_BATCH_BOUNDED_MAX: usize = 1_000;
+pub const PRUNE_BATCH_MAX: usize = 1_000;
 /// Most approvals, and most webhook endpoints, among them: each takes longer than other records.
 pub const PRUNE_BATCH_LARGE_MAX: usize = 100;
 

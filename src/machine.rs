@@ -9,6 +9,8 @@ mod contents;
 mod log_events;
 mod relations;
 mod snapshot;
+#[cfg(feature = "skewed-clock")]
+mod test_version;
 
 use std::io;
 
@@ -34,7 +36,7 @@ pub struct AuthMachine {
 impl AuthMachine {
     /// Creates an empty machine that publishes to `views`.
     pub fn new(views: Views) -> Self {
-        Self { state: State { version: Version::V1, ..State::default() }, views }
+        Self { state: State::default(), views }
     }
 
     /// Sets the state's clock to the time of a log entry, and returns it. The clock never goes
@@ -67,6 +69,10 @@ impl AuthMachine {
         request_id: &str,
         event: &Event,
     ) -> Option<Record> {
+        #[cfg(feature = "skewed-clock")]
+        let marked = test_version::marked(&self.state, request_id);
+        #[cfg(feature = "skewed-clock")]
+        let request_id = marked.as_deref().unwrap_or(request_id);
         let head = self.state.chains.get(&event.chain).copied().unwrap_or(Head::START);
         let (head, linked) = chain::link(head, at, actor, request_id, event)?;
         self.state.chains.insert(event.chain, head);
@@ -159,24 +165,18 @@ impl Machine for AuthMachine {
     }
 
     fn record_event(&mut self, position: LogPosition, event: &LogEvent) -> Vec<Record> {
-        // Nodes with an older build record no such events, and every node must record the same.
-        if self.state.version < Version::V2 {
-            return Vec::new();
-        }
         let (actor, event) = log_events::to_cluster_event(event);
         self.apply_cluster_event(position, &actor, event)
     }
 
+    #[cfg(not(feature = "skewed-clock"))]
     fn newest_version(&self) -> u32 {
         Version::NEWEST.0
     }
 
-    fn admitting_version() -> u32 {
-        Version::V2.0
-    }
-
-    fn version_of(command: &Command) -> u32 {
-        command.since().0
+    #[cfg(feature = "skewed-clock")]
+    fn newest_version(&self) -> u32 {
+        test_version::newest().0
     }
 
     fn activate_version(&mut self, version: u32) {

@@ -36,10 +36,7 @@ use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-pub use self::{
-    configured_plans::{operator_plans, plans},
-    start_error::StartError,
-};
+pub use self::{configured_plans::plans, start_error::StartError};
 use self::{
     connection_limiter::ConnectionLimiter, forwarded::TrustedProxies, listener::Listener, tls::Tls,
     transport::Transport,
@@ -193,7 +190,6 @@ impl Server {
             resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
             recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
             plans: plans(&config.plans.offered),
-            operator_plans: operator_plans(&config.plans.offered),
         })
         .await
         .map_err(|error| StartError::Actors(error.to_string()))?;

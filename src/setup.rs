@@ -11,7 +11,7 @@ use crate::{
     actors::{CommandError, ProposalResult, RequestContext},
     domain::{
         Actor, ChangePlan, Environment, OperatorKeyId, OrgId, Permissions, Plan,
-        ReplaceOperatorKey, SetOperatorPlans, SetPlans,
+        ReplaceOperatorKey, SetPlans,
     },
     mint,
     requests::{NewApiKey, Requests, new_operator_key},
@@ -64,17 +64,9 @@ pub async fn replace_operator_key(
 }
 
 /// Applies the configured plans, unless they apply already.
-pub async fn plans(
-    requests: &Requests,
-    plans: &[Plan],
-    operator_plans: &[String],
-) -> Result<(), CommandError> {
+pub async fn plans(requests: &Requests, plans: &[Plan]) -> Result<(), CommandError> {
     if !requests.views().load().state.plans.are_offered(plans) {
         when_ready(requests.propose(context(), SetPlans(plans.to_vec()))).await?;
-    }
-    let operator_plans = SetOperatorPlans(operator_plans.to_vec());
-    if operator_plans.is_due(&requests.views().load().state) {
-        when_ready(requests.propose(context(), operator_plans)).await?;
     }
     Ok(())
 }
@@ -86,8 +78,6 @@ pub struct DevSetup<'a> {
     pub api_key: Option<Secret>,
     /// The configured plans.
     pub plans: &'a [Plan],
-    /// The names of the plans that only an operator can assign.
-    pub operator_plans: &'a [String],
     /// The plan of the organisation. `None` keeps the plan of an existing one.
     pub plan: Option<&'a str>,
     /// The plan of a new organisation if `plan` is `None`.
@@ -100,8 +90,8 @@ pub async fn development(
     requests: &Requests,
     setup: DevSetup<'_>,
 ) -> Result<DevKeys, CommandError> {
-    let DevSetup { api_key: fixed, plans: configured, operator_plans, plan, default_plan } = setup;
-    plans(requests, configured, operator_plans).await?;
+    let DevSetup { api_key: fixed, plans: configured, plan, default_plan } = setup;
+    plans(requests, configured).await?;
     let operator_key = first_operator_key(requests, |_| Ok(())).await?;
     let existing = requests.views().load().state.organizations.values().next().cloned();
     let is_new = existing.is_none();

@@ -124,7 +124,7 @@ impl<M: Machine> Handle<M> {
             snapshot_bytes: core.snapshots.newest().map_or(0, |(_, bytes)| bytes),
             store_bytes: core.store.size_bytes(),
             lease_left_ms: own.lease_left_ms,
-            lease_refused: own.reasons.lease_refused,
+            lease_refused: own.lease_refused,
             version: cluster.version,
             newest_version: own.newest_version,
             scrub: core.scrub.report(),
@@ -164,10 +164,10 @@ impl<M: Machine> Handle<M> {
                 last_log_index: status.map(|status| status.last_log_index),
                 applied_index: status.map(|status| status.applied_index),
                 lease_left_ms: status.map(|status| status.lease_left_ms),
-                lease_refused: status.and_then(|status| status.reasons.lease_refused),
+                lease_refused: status.and_then(|status| status.lease_refused),
                 newest_version: status.map(|status| status.newest_version),
                 not_ready: status.map_or(Some(NotReady::UNREACHABLE), |status| {
-                    NotReady::name_of(status.reasons.not_ready)
+                    NotReady::name_of(status.not_ready)
                 }),
                 round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
                 round_trips_us: status

@@ -168,7 +168,7 @@ impl From<ProposeError> for CommandError {
             ),
             ProposeError::VersionNotActive { .. } => Self::NotReady(
                 "the cluster has not activated the version that this request needs. Once every \
-                 node is upgraded, an operator activates it with `authrai cluster raise-level`",
+                 node is upgraded, an operator activates it with `authrai cluster raise-version`",
             ),
             ProposeError::OutcomeUnknown => Self::OutcomeUnknown,
             ProposeError::ShuttingDown => Self::ShuttingDown,

@@ -99,11 +99,6 @@ impl KeyStore {
         sum.is_ok_and(|sum| sum != checksum(sealed))
     }
 
-    fn save_checksum(&self, id: SigningKeyId, sealed: &[u8]) -> Result<(), KeyStoreError> {
-        let path = self.path(id).with_extension(SUM);
-        write_synced(&path, &checksum(sealed)).map_err(|source| failed("write", &path, source))
-    }
-
     /// Decrypts every key, so that a wrong `secrets.key_file` is found when the node starts and not
     /// when it signs.
     pub fn check(&self) -> Result<(), KeyStoreError> {
@@ -112,12 +107,8 @@ impl KeyStore {
             let is_key = path.extension().is_some_and(|end| end == "key");
             // Other files are checksums, or temporary ones from a crash, which the next rotation
             // deletes.
-            let Some(id) = id.filter(|_| is_key) else { continue };
-            let is_intact = self.load(id)?.is_some();
-            // Earlier versions of AuthRAI stored no checksums.
-            if is_intact && !path.with_extension(SUM).exists() {
-                let sealed = fs::read(&path).map_err(|source| failed("read", &path, source))?;
-                self.save_checksum(id, &sealed)?;
+            if let Some(id) = id.filter(|_| is_key) {
+                self.load(id)?;
             }
         }
         Ok(())
@@ -128,7 +119,8 @@ impl KeyStore {
         let path = self.path(id);
         let temporary = path.with_extension("new");
         let sealed = self.key_file.seal(&self.binding(id), seed);
-        self.save_checksum(id, &sealed)?;
+        let sum = path.with_extension(SUM);
+        write_synced(&sum, &checksum(&sealed)).map_err(|source| failed("write", &sum, source))?;
         write_synced(&temporary, &sealed).map_err(|source| failed("write", &temporary, source))?;
         fs::rename(&temporary, &path)
             .and_then(|()| sync_folder(&self.folder))
@@ -230,9 +222,6 @@ mod tests {
         let ours = store(folder.path(), 1);
         ours.save(key(1), &[7; 32]).expect("saved");
         let sum = ours.path(key(1)).with_extension(SUM);
-        // Earlier versions stored no checksums.
-        fs::remove_file(&sum).expect("removed");
-        ours.check().expect("opens");
         let good = fs::read(ours.path(key(1))).expect("reads");
         for bit in 0..good.len() * 8 {
             let mut bad = good.clone();

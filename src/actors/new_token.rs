@@ -91,7 +91,7 @@ impl NewToken {
             exp: expires_at.min(expires_by.unwrap_or(Seconds::MAX)),
             jti: id.to_string().into(),
             org: self.tenant.org.to_string().into(),
-            env: Some(self.tenant.environment.as_str().into()),
+            env: self.tenant.environment.as_str().into(),
             intent: self.intent.as_deref().map(Into::into),
             origin: Some(Box::new(lineage.claims(source.may_act))),
         }

@@ -45,8 +45,6 @@ pub struct NodeContext {
     pub recheck_domains_every: Duration,
     /// The configured plans.
     pub plans: Vec<Plan>,
-    /// The names of the plans that only an operator can assign.
-    pub operator_plans: Vec<String>,
 }
 
 impl NodeContext {

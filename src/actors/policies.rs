@@ -197,10 +197,8 @@ impl Policies {
         let agent = state.agents.get(&request.agent);
         let agent = agent.filter(|agent| agent.tenant == request.tenant).cloned();
         let agent = agent.ok_or(not_found(ResourceKind::Agent(())))?;
-        let client = state.agents.clients.get(&agent.id);
-        let has_allowed_scope = client.is_some_and(|client| client.allowed_scope.is_some());
         // Otherwise, whoever has the key of any agent could choose its rights.
-        let default = match request.is_for_itself && !has_allowed_scope {
+        let default = match request.is_for_itself && agent.client.allowed_scope.is_none() {
             true => DefaultEffect::Deny,
             false => state.organizations.settings(request.tenant).default_effect,
         };

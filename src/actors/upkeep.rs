@@ -17,7 +17,7 @@ use tracing::warn;
 use super::{CommandError, NodeContext};
 use crate::{
     clock,
-    domain::{ApiKeyId, Millis, SetOperatorPlans, SetPlans, Tick, TouchApiKeys, Version},
+    domain::{ApiKeyId, Millis, SetPlans, Tick, TouchApiKeys},
     limits,
 };
 
@@ -53,7 +53,6 @@ pub(super) struct UpkeepState {
     key_use: KeyUse,
     rounds: u32,
     plans_are_due: bool,
-    operator_plans_are_due: bool,
 }
 
 pub(super) struct UpkeepActor;
@@ -69,8 +68,7 @@ impl Actor for UpkeepActor {
         (node, key_use): (Arc<NodeContext>, KeyUse),
     ) -> Result<UpkeepState, ActorProcessingErr> {
         myself.send_interval(ROUND_EVERY, || RunRound);
-        let (plans_are_due, operator_plans_are_due) = (true, true);
-        Ok(UpkeepState { node, key_use, rounds: 0, plans_are_due, operator_plans_are_due })
+        Ok(UpkeepState { node, key_use, rounds: 0, plans_are_due: true })
     }
 
     async fn handle(
@@ -85,17 +83,6 @@ impl Actor for UpkeepActor {
         }
         if !state.node.can_serve() {
             return Ok(());
-        }
-        // The command exists only from this version on.
-        if state.operator_plans_are_due && state.node.views.load().state.version >= Version::V2 {
-            match state.set_operator_plans().await {
-                Ok(()) => state.operator_plans_are_due = false,
-                Err(error) => {
-                    // The plans wait: otherwise, tenants could choose a new one that is for operators.
-                    warn!(%error, "the configured plans and their self_service do not apply yet");
-                    return Ok(());
-                }
-            }
         }
         // Only once after a start. Otherwise nodes with different plans would overwrite each other.
         if state.plans_are_due {
@@ -119,14 +106,6 @@ impl UpkeepState {
             return Ok(());
         }
         self.node.propose(SetPlans(self.node.plans.clone())).await.map(drop)
-    }
-
-    async fn set_operator_plans(&self) -> Result<(), CommandError> {
-        let set = SetOperatorPlans(self.node.operator_plans.clone());
-        if !set.is_due(&self.node.views.load().state) {
-            return Ok(());
-        }
-        self.node.propose(set).await.map(drop)
     }
 
     async fn report_key_use(&self) -> Result<(), CommandError> {

@@ -16,9 +16,7 @@ use super::{
         agent_filter::AgentFilter,
     },
 };
-use crate::domain::{
-    AgentId, ClientSettings, RevokeAgent, RevokeAgentTokens, State, UpdateClient, collections::Span,
-};
+use crate::domain::{AgentId, RevokeAgent, RevokeAgentTokens, State, collections::Span};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -48,13 +46,10 @@ async fn create(
 ) -> Written<AgentWithSecret> {
     caller.check_unread_answers()?;
     let new = body.into_new(caller.tenant());
-    let client = new.client.clone();
     let completed = caller.app.requests.create_agent(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(completed.map(|(agent, secret)| {
-        let mut settings = ClientSettings::of(&agent);
-        client.apply(&mut settings);
-        AgentWithSecret::new(Agent::new(&agent, settings), secret.as_ref())
-    })))
+    Ok(Reply::created(
+        completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
+    ))
 }
 
 /// List agents
@@ -75,7 +70,7 @@ async fn list(
     let tenant = caller.tenant();
     let make = move |state: &State| {
         let found = state.agents.search(tenant, &filter.into(), span);
-        List::of(&span, found, |agent| Agent::of(&agent, state))
+        List::of(&span, found, |agent| Agent::new(&agent))
     };
     caller.list(make).await
 }
@@ -92,7 +87,7 @@ async fn list(
 )]
 async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Json<Agent>> {
     let agent = caller.find_agent(id).await?;
-    Ok(Json(Agent::of(&agent, &caller.app.views.without_lease().state)))
+    Ok(Json(Agent::new(&agent)))
 }
 
 /// Update an agent
@@ -116,14 +111,8 @@ async fn update(
     Json(body): Json<PatchAgent>,
 ) -> Written<Agent> {
     caller.check_unread_answers()?;
-    let (agent, client) = body.into_update(id);
-    let completed = match client.is_empty() {
-        // A cluster at an older level accepts only this command.
-        true => caller.propose(agent).await,
-        false => caller.propose(UpdateClient { agent, client }).await,
-    }?;
-    let view = caller.app.views.without_lease();
-    Ok(Reply::ok(completed.map(|agent| Agent::of(&agent, &view.state))))
+    let completed = caller.propose(body.into_update(id)).await?;
+    Ok(Reply::ok(completed.map(|agent| Agent::new(&agent))))
 }
 
 /// Rotate an agent's secret key
@@ -147,10 +136,9 @@ async fn rotate_key(
 ) -> Written<AgentWithSecret> {
     let (context, environment) = (caller.idempotent_context(), caller.tenant().environment);
     let completed = caller.app.requests.rotate_agent_key(context, id, environment).await?;
-    let view = caller.app.views.without_lease();
-    Ok(Reply::ok(completed.map(|(agent, secret)| {
-        AgentWithSecret::new(Agent::of(&agent, &view.state), secret.as_ref())
-    })))
+    Ok(Reply::ok(
+        completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
+    ))
 }
 
 /// Revoke an agent's tokens

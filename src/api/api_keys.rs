@@ -11,7 +11,6 @@ use super::{
     auth::{Caller, perm},
     body::{Json, OptionalBody},
     pagination::{List, Page},
-    problem::{Code, Problem},
     query::Query,
     reply::{Answer, Id, PathId, Reply, Written},
     schema,
@@ -20,9 +19,7 @@ use super::{
         api_key::{ApiKey, CreateApiKey, PatchApiKey, RotateKey},
     },
 };
-use crate::domain::{
-    self, ApiKeyId, DeleteApiKey, State, UpdateApiKey, Version, collections::Span,
-};
+use crate::domain::{self, ApiKeyId, DeleteApiKey, State, UpdateApiKey, collections::Span};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -49,10 +46,8 @@ async fn create(
     Json(body): Json<CreateApiKey>,
 ) -> Written<ApiKey> {
     let new = body.into_new(caller.org(), caller.key.permissions);
-    let keeps_creators = caller.app.views.without_lease().state.version >= Version::V2;
-    let created_by = keeps_creators.then_some(caller.key.id);
     let completed = caller.app.requests.create_api_key(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key, created_by))))
+    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key))))
 }
 
 /// List API keys
@@ -72,7 +67,7 @@ async fn list(
     let tenant = caller.tenant();
     let make = move |state: &State| {
         let found = state.api_keys.page_seen_from(tenant, span);
-        List::of(&span, found, |key| ApiKey::masked(&key, state.api_keys.creator(key.id)))
+        List::of(&span, found, |key| ApiKey::masked(&key))
     };
     caller.list(make).await
 }
@@ -88,18 +83,15 @@ async fn list(
     security(("api_key" = ["api_keys:read"])),
 )]
 async fn get(caller: Caller<perm::ApiKeysRead>, Id(id): Id<ApiKeyId>) -> Answer<Json<ApiKey>> {
-    let (key, created_by) = find_key(&caller, id).await?;
-    Ok(Json(ApiKey::masked(&key, created_by)))
+    let key = find_key(&caller, id).await?;
+    Ok(Json(ApiKey::masked(&key)))
 }
 
-/// Returns the key with this id, if the caller can see it, and the key that created it.
-async fn find_key<P>(
-    caller: &Caller<P>,
-    id: ApiKeyId,
-) -> Answer<(Arc<domain::ApiKey>, Option<ApiKeyId>)> {
+/// Returns the key with this id, if the caller can see it.
+async fn find_key<P>(caller: &Caller<P>, id: ApiKeyId) -> Answer<Arc<domain::ApiKey>> {
     let find = |state: &State| {
         let key = state.api_keys.get(&id).filter(|key| key.is_seen_from(caller.tenant()))?;
-        Some((Arc::clone(key), state.api_keys.creator(id)))
+        Some(Arc::clone(key))
     };
     caller.find(ApiKeyId::KIND, find).await
 }
@@ -123,8 +115,7 @@ async fn update(
     Json(PatchApiKey { name, enabled }): Json<PatchApiKey>,
 ) -> Written<ApiKey> {
     let completed = caller.propose(UpdateApiKey { id, name, enabled }).await?;
-    let created_by = caller.app.views.without_lease().state.api_keys.creator(id);
-    Ok(Reply::ok(completed.map(|key| ApiKey::masked(&key, created_by))))
+    Ok(Reply::ok(completed.map(|key| ApiKey::masked(&key))))
 }
 
 /// Delete an API key
@@ -141,21 +132,6 @@ async fn update(
 )]
 async fn delete(caller: Caller<perm::ApiKeysWrite>, Id(id): Id<ApiKeyId>) -> Written<Deleted> {
     Ok(Reply::deleted(caller.propose(DeleteApiKey(id)).await?, id))
-}
-
-/// Refuses to rotate a key that is neither the caller's own key nor a descendant of it. A rotation
-/// returns the new secret, with which the caller could continue after its own key has ended. The
-/// state machine has a weaker rule, and a stricter one would need a new version. Checking here is
-/// safe, because the creator of a key never changes.
-fn check_can_rotate(app: &App, own: ApiKeyId, id: ApiKeyId) -> Result<(), Problem> {
-    if id == own || app.views.without_lease().state.api_keys.descends_from(id, own) {
-        return Ok(());
-    }
-    Err(Code::FORBIDDEN.problem(
-        "An API key can rotate only itself and its descendants: the keys that it created, and the \
-         keys that those created. Nothing was done. Rotate the key with the key itself, or delete \
-         it and create a new one.",
-    ))
 }
 
 /// Rotate an API key
@@ -181,9 +157,8 @@ async fn rotate(
     Id(id): Id<ApiKeyId>,
     OptionalBody(body): OptionalBody<RotateKey>,
 ) -> Written<ApiKey> {
-    let (key, created_by) = find_key(&caller, id).await?;
-    check_can_rotate(&caller.app, caller.key.id, id)?;
+    let key = find_key(&caller, id).await?;
     let (context, grace_s) = (caller.idempotent_context(), body.grace_seconds.unwrap_or(0));
     let completed = caller.app.requests.rotate_api_key(context, &key, grace_s).await?;
-    Ok(Reply::ok(completed.map(|key| ApiKey::with_secret(&key, created_by))))
+    Ok(Reply::ok(completed.map(|key| ApiKey::with_secret(&key))))
 }

@@ -417,7 +417,7 @@ fn look_up(view: &View, now_ms: u64, credential: &Credential<'_>) -> Result<Vali
         let at = now_ms.max(state.clock);
         state.api_keys.authenticate(&credential.hash, at).cloned().map(ValidKey::ApiKey)
     };
-    let status = |key: &ApiKey| state.organizations.restrictions(key.tenant.org).status;
+    let status = |key: &ApiKey| state.organizations.status(key.tenant.org);
     match key {
         Some(ValidKey::ApiKey(key)) if status(&key) == OrganizationStatus::Suspended => {
             Err(organization_suspended())

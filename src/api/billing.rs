@@ -67,7 +67,7 @@ async fn list_plans(
         let named = plans.iter().position(|plan| span.after.as_ref() == Some(&plan.name));
         let rest = plans.iter().skip(named.map_or(0, |place| place + 1));
         let found = span.cut(rest.map(|plan| (plan.name.clone(), plan)), plans.len() as u64);
-        List::of(&span, found, |plan| Plan::new(plan, !state.plans.is_operator_only(&plan.name)))
+        List::of(&span, found, |plan| Plan::new(plan))
     };
     caller.list(make).await
 }

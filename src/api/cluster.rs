@@ -20,7 +20,7 @@ use super::{
     wire::{
         Deleted,
         cluster::{
-            AdmitNode, ChangedMember, Cluster, ClusterLevel, ConfirmedClock, CreateOperatorKey,
+            AdmitNode, ChangedMember, Cluster, ClusterVersion, ConfirmedClock, CreateOperatorKey,
             OperatorKey, SigningKey, TransferLeader,
         },
     },
@@ -156,29 +156,29 @@ async fn transfer_leader(
 
 /// Activate a new version
 ///
-/// Activates the rules and limits of a new version of AuthRAI, once every node has been upgraded.
-/// The `level` of the cluster becomes the newest version of the state machine that all members
+/// Activates the rules and limits of a new release of AuthRAI, once every node has been upgraded.
+/// The `version` of the cluster becomes the newest one that all members
 /// support. Repeating the request does no harm.
 ///
-/// Before this request, you can still return to the previous version of AuthRAI. Afterwards, nodes
-/// with the previous version do not start.
+/// Before this request, you can still return to the previous release of AuthRAI. Afterwards, nodes
+/// with the previous release do not start.
 ///
 /// Fails with 409 `conflict` if a member does not respond.
 #[utoipa::path(
-    post, path = "/cluster/level", tag = "Cluster", operation_id = "raiseLevel",
-    responses((status = 200, description = "The active version.", body = ClusterLevel)),
+    post, path = "/cluster/version", tag = "Cluster", operation_id = "raiseVersion",
+    responses((status = 200, description = "The active version.", body = ClusterVersion)),
     security(("operator_key" = [])),
 )]
-async fn activate_newest_version(operator: Operator) -> Written<ClusterLevel> {
+async fn activate_newest_version(operator: Operator) -> Written<ClusterVersion> {
     tracing::warn!(operator = %operator.key.id, "an operator activates a new version");
     operator.record(ClusterOperation::VersionActivationOrdered(())).await?;
     let activated = operator.app.handle.activate_newest_version(change_within()).await;
     let refused = |refusal: MemberRefusal| {
         Code::CONFLICT.problem(format!("The new version was not activated: {refusal}."))
     };
-    let level = activated.map_err(|error| change_failed(&error, refused))?;
+    let version = activated.map_err(|error| change_failed(&error, refused))?;
     let index = operator.app.handle.applied_index();
-    Ok(Reply::ok(Completed { index, value: ClusterLevel { level }, replayed: false }))
+    Ok(Reply::ok(Completed { index, value: ClusterVersion { version }, replayed: false }))
 }
 
 /// Confirm a node's clock

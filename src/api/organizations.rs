@@ -19,8 +19,7 @@ use super::{
     },
 };
 use crate::domain::{
-    ChangePlan, DeleteOrganization, OrgId, Permission, RestrictOrganization, Restrictions, State,
-    UpdateOrganization, collections::Span,
+    DeleteOrganization, OrgId, Permission, State, UpdateOrganization, collections::Span,
 };
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -43,7 +42,7 @@ async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Wri
     let (context, app) = (operator.idempotent_context(), &operator.app);
     let plan = plan.unwrap_or_else(|| app.default_plan.to_string());
     let completed = app.requests.create_organization(context, name, plan).await?;
-    Ok(Reply::created(completed.map(|new| Organization::new(&new, Restrictions::default()))))
+    Ok(Reply::created(completed.map(|new| Organization::new(&new))))
 }
 
 /// List organisations
@@ -58,7 +57,7 @@ async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Wri
 async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Response> {
     let make = move |state: &State| {
         let found = state.organizations.page(&[()], span);
-        List::of(&span, found, |organization| Organization::of(&organization, state))
+        List::of(&span, found, |organization| Organization::new(&organization))
     };
     operator.list(make).await
 }
@@ -73,14 +72,14 @@ async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Res
     security(("operator_key" = [])),
 )]
 async fn get(operator: Operator, Id(id): Id<OrgId>) -> Answer<Json<Organization>> {
-    let find = |state: &State| Some(Organization::of(state.organizations.get(&id)?, state));
+    let find = |state: &State| Some(Organization::new(state.organizations.get(&id)?));
     operator.find(OrgId::KIND, find).await.map(Json)
 }
 
 /// Update an organisation
 ///
-/// Changes the fields that the request contains, and returns the updated organisation. Change the
-/// plan in a separate request; the new plan applies at once.
+/// Changes the fields that the request contains, and returns the updated organisation. A new
+/// plan applies at once.
 ///
 /// The answer to a suspension arrives once it applies on every node. All data of the organisation
 /// remains, and the status `active` restores its access.
@@ -98,15 +97,8 @@ async fn update(
     Json(body): Json<PatchOrganization>,
 ) -> Written<Organization> {
     let PatchOrganization { name, suspended, plan } = body;
-    let update = UpdateOrganization { id, name };
-    let completed = match plan {
-        Some(plan) => operator.propose(ChangePlan { org: id, plan }).await,
-        // A cluster at an older level accepts only this command.
-        None if suspended.is_none() => operator.propose(update).await,
-        None => operator.propose(RestrictOrganization { update, suspended }).await,
-    }?;
-    let view = operator.app.views.without_lease();
-    Ok(Reply::ok(completed.map(|organization| Organization::of(&organization, &view.state))))
+    let completed = operator.propose(UpdateOrganization { id, name, suspended, plan }).await?;
+    Ok(Reply::ok(completed.map(|organization| Organization::new(&organization))))
 }
 
 /// Delete an organisation
@@ -151,5 +143,5 @@ async fn create_api_key(
     let new = body.into_new(id, all_but_plans.collect());
     let context = operator.idempotent_context();
     let completed = operator.app.requests.create_api_key(context, new).await?;
-    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key, None))))
+    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key))))
 }

@@ -300,6 +300,7 @@ mod tests {
             id: OrgId::from_ulid(1),
             name: "A".into(),
             plan: "free".into(),
+            status: Default::default(),
             created_at: 0,
             updated_at: 0,
         };

@@ -9,7 +9,7 @@ use tracing::info;
 
 use crate::config::{Config, Profile};
 use crate::secrets::Secret;
-use crate::server::{Founding, Server, operator_plans, plans};
+use crate::server::{Founding, Server, plans};
 use crate::setup;
 
 use super::certs::{self, Certs};
@@ -49,7 +49,7 @@ Example:
     TransferLeader(operator::Member),
     /// Activate the new version's behaviour once every node has been upgraded
     #[command(after_help = OPERATOR_KEY)]
-    RaiseLevel(operator::Target),
+    RaiseVersion(operator::Target),
     /// Confirm that a node's clock is right although it has jumped
     #[command(after_help = "\
 The operator key is read from AUTHRAI_OPERATOR_KEY. The command applies to the node that it is sent to.")]
@@ -57,8 +57,7 @@ The operator key is read from AUTHRAI_OPERATOR_KEY. The command applies to the n
     /// Replace a lost operator key; needs access to the data directory of a stopped node
     #[command(after_help = "\
 Stop the node first, and start it again afterwards. The other nodes of the cluster must run. The command \
-prints a new operator key and deletes the lost one; the audit log records both. If the cluster's level is \
-lower than 3, the command also raises it, like `authrai cluster raise-level`.
+prints a new operator key and deletes the lost one; the audit log records both.
 
 Example:
   authrai cluster replace-operator-key --config authrai.toml")]
@@ -118,7 +117,7 @@ pub async fn run(command: Command) -> Result<(), Failure> {
         Command::Admit(args) => operator::admit(args).await,
         Command::Remove(args) => operator::remove(args).await,
         Command::TransferLeader(args) => operator::transfer_leader(args).await,
-        Command::RaiseLevel(args) => operator::raise_level(args).await,
+        Command::RaiseVersion(args) => operator::raise_version(args).await,
         Command::ConfirmClock(args) => operator::confirm_clock(args).await,
         Command::ReplaceOperatorKey(args) => Box::pin(operator_key::run(args)).await,
     }
@@ -163,9 +162,8 @@ async fn init(init: Init) -> Result<(), Failure> {
     let server = Server::start(&config, Founding::Allowed).await?;
     let app = server.app();
     let plans = plans(&config.plans.offered);
-    let operators = operator_plans(&config.plans.offered);
     let operator_key = async {
-        setup::plans(&app.requests, &plans, &operators).await?;
+        setup::plans(&app.requests, &plans).await?;
         let show = |key: &Secret| print_once(&next_steps(&config, &url, key));
         setup::first_operator_key(&app.requests, show).await
     };

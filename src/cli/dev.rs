@@ -9,7 +9,7 @@ use crate::actors::CommandError;
 use crate::config::{Config, PlanName, Profile};
 use crate::domain::Refusal;
 use crate::secrets::{self, KeyKind, Secret};
-use crate::server::{Founding, Server, operator_plans, plans};
+use crate::server::{Founding, Server, plans};
 use crate::setup::{self, DevKeys, DevSetup};
 
 use super::certificate;
@@ -57,7 +57,6 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     let wishes = DevSetup {
         api_key: fixed,
         plans: &plans,
-        operator_plans: &operator_plans(&config.plans.offered),
         plan: config.dev.plan.as_ref().map(PlanName::as_str),
         default_plan: config.plans.default.as_str(),
     };

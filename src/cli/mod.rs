@@ -230,7 +230,7 @@ mod tests {
     const WORDS: &str = "\
 dev
 serve
-cluster init certs join status admit remove transfer-leader raise-level confirm-clock replace-operator-key
+cluster init certs join status admit remove transfer-leader raise-version confirm-clock replace-operator-key
 backup create verify restore suspended lift
 audit verify
 config show reference

@@ -1,4 +1,4 @@
-//! `authrai cluster status`, `admit`, `remove`, `transfer-leader`, `raise-level` and
+//! `authrai cluster status`, `admit`, `remove`, `transfer-leader`, `raise-version` and
 //! `confirm-clock`, which call the API of a running node.
 //!
 //! Must not know more of the answers than it prints.
@@ -119,8 +119,9 @@ pub async fn status(status: Status) -> Result<(), Failure> {
     if status.json {
         return print(&format!("{answer:#}\n"));
     }
-    let [cluster, term, leader, level] = texts(&answer, ["cluster_id", "term", "leader", "level"]);
-    let mut out = format!("cluster {cluster}, term {term}, leader {leader}, level {level}\n\n");
+    let [cluster, term, leader, version] =
+        texts(&answer, ["cluster_id", "term", "leader", "version"]);
+    let mut out = format!("cluster {cluster}, term {term}, leader {leader}, version {version}\n\n");
     if answer["node"]["may_serve"] == false {
         out.push_str(
             "This node has no lease, so no quorum confirms this status: it is what the node knows, \
@@ -143,9 +144,9 @@ pub async fn status(status: Status) -> Result<(), Failure> {
             out.push_str(&format!("{:>5}  no lease: {why}\n", ""));
         }
     }
-    if let Some(level) = answer["level_available"].as_u64() {
+    if let Some(version) = answer["version_available"].as_u64() {
         out.push_str(&format!(
-            "\nevery member supports level {level}; run `authrai cluster raise-level` to activate \
+            "\nevery member supports version {version}; run `authrai cluster raise-version` to activate \
              its rules and limits\n"
         ));
     }
@@ -203,13 +204,13 @@ pub async fn transfer_leader(member: Member) -> Result<(), Failure> {
     print(&format!("Node {node} is the leader.\n"))
 }
 
-/// Raises the cluster to the newest level that every member supports.
+/// Raises the cluster to the newest version that every member supports.
 ///
 /// # Errors
 /// If a member does not answer, or the node does not finish in time.
-pub async fn raise_level(target: Target) -> Result<(), Failure> {
-    let answer = ask(target, Method::POST, "/v1/cluster/level", None).await?;
-    print(&format!("The cluster is at level {}.\n", text(&answer["level"])))
+pub async fn raise_version(target: Target) -> Result<(), Failure> {
+    let answer = ask(target, Method::POST, "/v1/cluster/version", None).await?;
+    print(&format!("The cluster is at version {}.\n", text(&answer["version"])))
 }
 
 /// Confirms the clock of the node that `target` names.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::config::Profile;
-use crate::domain::{OperatorKey, OperatorKeyId, Version};
+use crate::domain::{OperatorKey, OperatorKeyId};
 use crate::secrets::Secret;
 use crate::server::{Founding, Server};
 use crate::setup;
@@ -73,17 +73,8 @@ async fn replace_key(server: &Server, lost: Option<OperatorKeyId>) -> Result<(),
     };
     // Until then, the node possibly does not know the newest keys.
     app.handle.read_index(TIMEOUT).await.map_err(|error| no_quorum(&error))?;
-    let (keys, version) = {
-        let view = app.requests.views().load();
-        let keys: Vec<_> = view.state.operator_keys.values().cloned().collect();
-        (keys, view.state.version)
-    };
+    let keys: Vec<_> = app.requests.views().load().state.operator_keys.values().cloned().collect();
     let lost = find_lost(&keys, lost)?;
-    if version < Version::V3 {
-        // Without an operator key, nobody could order this.
-        let activated = app.handle.activate_newest_version(TIMEOUT).await;
-        activated.map_err(|error| no_quorum(&error))?;
-    }
     let show = |new: &Secret| print_once(&text(new, lost));
     setup::replace_operator_key(&app.requests, lost.id, show).await.map_err(|error| {
         let message = format!(

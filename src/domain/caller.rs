@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     Agent, AgentId, AgentStatus, ApiKey, ApiKeyId, Environment, Millis, OperatorKeyId, OrgId,
-    OrganizationStatus, Permission, Permissions, Refusal, State, Tenant, Version,
+    OrganizationStatus, Permission, Permissions, Refusal, State, Tenant,
 };
 use crate::codec::stored_enum;
 
@@ -23,7 +23,7 @@ stored_enum! {
         3 => Node(u64),
         /// The setup of the cluster, before there are keys.
         4 => Setup(()),
-        /// An agent that has authenticated itself, from [`Version::V4`] on.
+        /// An agent that has authenticated itself.
         5 => Agent(AgentId),
     }
 }
@@ -43,14 +43,6 @@ impl Actor {
             Self::Agent(id) => (agent, id.to_string()),
         };
         json!({ "type": kind, "id": id })
-    }
-
-    /// Returns the first version in which the actor can give commands.
-    pub(super) fn since(&self) -> Version {
-        match self {
-            Self::ApiKey(_) | Self::Operator(_) | Self::Node(_) | Self::Setup(()) => Version::V1,
-            Self::Agent(_) => Version::V4,
-        }
     }
 }
 
@@ -130,7 +122,7 @@ impl<'a> Caller<'a> {
 pub(super) struct Callers {
     /// The permission that an API key needs; `None` if no API key can give the command.
     permission: Option<Permission>,
-    /// A second permission, which API keys need from [`Version::V2`] on.
+    /// A second permission that an API key needs.
     second: Option<Permission>,
     agent: bool,
     operator: bool,
@@ -160,7 +152,7 @@ pub(super) fn setup() -> Callers {
 }
 
 impl Callers {
-    /// Requires a second permission of API keys, from [`Version::V2`] on.
+    /// Requires a second permission of API keys.
     pub(super) fn with(self, permission: Permission) -> Self {
         Self { second: Some(permission), ..self }
     }
@@ -211,7 +203,7 @@ pub(super) fn admit(
 }
 
 fn check_organization(state: &State, org: OrgId) -> Result<(), Refusal> {
-    match state.organizations.restrictions(org).status {
+    match state.organizations.status(org) {
         OrganizationStatus::Active => Ok(()),
         OrganizationStatus::Suspended => Err(Refusal::OrganizationSuspended(())),
         OrganizationStatus::Deleted => Err(Refusal::CallerUnknown(())),
@@ -243,14 +235,13 @@ fn admit_api_key(
     }
     let needed = callers.permission;
     let needed = needed.ok_or_else(|| Refusal::forbidden("an API key cannot do this"))?;
-    let is_bounded = state.version >= Version::V2;
-    let all = [Some(needed), callers.second.filter(|_| is_bounded)];
+    let all = [Some(needed), callers.second];
     if let Some(missing) = all.into_iter().flatten().find(|it| !key.permissions.contains(*it)) {
         let missing = missing.as_str();
         return Err(Refusal::forbidden(format!("this takes the permission {missing}")));
     }
     let is_test_key = key.tenant.environment == Environment::Test;
-    if is_bounded && is_test_key && needed.takes_a_live_key() {
+    if is_test_key && needed.takes_a_live_key() {
         return Err(Refusal::forbidden(
             "this belongs to the whole organization: it takes a live key",
         ));

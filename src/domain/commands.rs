@@ -1,7 +1,6 @@
 //! The table of all commands. Each row states the callers that can give the command, whether every
 //! node must see the effect before the caller gets the reply, the effect of applying the command
-//! again after its reply was lost, how the quota of the caller's organisation limits the command,
-//! and the first version in which it can be proposed.
+//! again after its reply was lost, and how the quota of the caller's organisation limits the command.
 //!
 //! Tags and field order are the stored form of the log, which golden vectors pin.
 
@@ -9,18 +8,17 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AddIdentity, ApiKeyId, ApplyPolicies, Approve, ChangePlan, CreateAgent, CreateApiKey,
-    CreateClient, CreateClientWithOwnKey, CreateDomain, CreateOperatorKey, CreateOrganization,
-    CreatePolicy, CreateResource, CreateTrustedIssuer, CreateWebhook, Decide, Decided,
-    DeleteApiKey, DeleteDomain, DeleteOperatorKey, DeleteOrganization, DeletePolicy,
-    DeleteResource, DeleteTrustedIssuer, DeleteWebhook, DenyApproval, DenyToken, DomainId,
-    IdempotencyClaim, IdentityId, IssueToken, LiftSuspension, Millis, OperatorKeyId, Outcome,
-    Permission, PolicyId, RecordClusterOperation, RecordDeliveries, RecordDomainCheck,
-    RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey, ResourceId, Restore,
-    RestrictOrganization, RetireSigningKey, RetryDelivery, RevokeAgent, RevokeAgentTokens,
+    CreateDomain, CreateOperatorKey, CreateOrganization, CreatePolicy, CreateResource,
+    CreateTrustedIssuer, CreateWebhook, Decide, Decided, DeleteApiKey, DeleteDomain,
+    DeleteOperatorKey, DeleteOrganization, DeletePolicy, DeleteResource, DeleteTrustedIssuer,
+    DeleteWebhook, DenyApproval, DenyToken, DomainId, IdempotencyClaim, IdentityId, IssueToken,
+    LiftSuspension, Millis, OperatorKeyId, Outcome, Permission, PolicyId, RecordClusterOperation,
+    RecordDeliveries, RecordDomainCheck, RegisterSigningKey, RemoveIdentity, ReplaceOperatorKey,
+    ResourceId, Restore, RetireSigningKey, RetryDelivery, RevokeAgent, RevokeAgentTokens,
     RevokePerson, RevokeSigningKey, RevokeToken, RotateAgentKey, RotateApiKey, RotateWebhookSecret,
-    SetOperatorPlans, SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId, UpdateAgent,
-    UpdateApiKey, UpdateClient, UpdateOrganization, UpdatePolicy, UpdateResource, UpdateSettings,
-    UpdateTrustedIssuer, UpdateWebhook, UseAssertion, Version, WebhookId,
+    SetPlans, State, Tick, TouchApiKeys, TrustedIssuerId, UpdateAgent, UpdateApiKey,
+    UpdateOrganization, UpdatePolicy, UpdateResource, UpdateSettings, UpdateTrustedIssuer,
+    UpdateWebhook, UseAssertion, WebhookId,
     caller::{Actor, Caller, Callers, agent, api_key, node, operator, setup},
     credential::Credential,
 };
@@ -121,31 +119,11 @@ pub(super) struct CommandRules {
     visible: Visible,
     repeat: Repeat,
     pub(super) limited: Limited,
-    since: Version,
-}
-
-/// Returns the newest version of a command or of a changed rule.
-const fn newest(mut versions: &[u32]) -> Version {
-    let mut newest = Version::V7.0;
-    while let [version, rest @ ..] = versions {
-        if *version > newest {
-            newest = *version;
-        }
-        versions = rest;
-    }
-    Version(newest)
-}
-
-impl Default for Version {
-    /// Returns the newest version.
-    fn default() -> Self {
-        Self::NEWEST
-    }
 }
 
 macro_rules! commands {
     ($command:ident; $(
-        $tag:literal $name:ident: $callers:expr, $visible:ident, $repeat:expr, $limited:expr, $since:literal;
+        $tag:literal $name:ident: $callers:expr, $visible:ident, $repeat:expr, $limited:expr;
     )+) => {
         stored_enum! {
             /// Any command.
@@ -166,10 +144,6 @@ macro_rules! commands {
             }
         )+
 
-        impl Version {
-            /// The newest version that this build knows.
-            pub const NEWEST: Self = newest(&[$( $since ),+]);
-        }
 
         impl Action {
             /// The name of each command, and when its caller gets the reply.
@@ -192,7 +166,6 @@ macro_rules! commands {
                         visible: Visible::$visible,
                         repeat: $repeat,
                         limited: $limited,
-                        since: Version($since),
                     }, )+
                 }
             }
@@ -221,96 +194,91 @@ use Permission::{
 use Repeat::{Deletes, Harmless, RestoresRight};
 
 commands! { command;
-    // Command: callers, visible, effect of a repeat, limited by a quota, version.
-    1   CreateOrganization: operator() | setup(), Committed, Harmless, Never, 1;
-    2   UpdateOrganization: operator(), Committed, Harmless, Never, 1;
-    10  CreateApiKey: api_key(ApiKeysWrite) | operator() | setup(), Everywhere, Harmless, AtQuota, 1;
+    // Command: callers, visible, effect of a repeat, limited by a quota.
+    1   CreateOrganization: operator() | setup(), Committed, Harmless, Never;
+    2   UpdateOrganization: operator(), Everywhere,
+            if command.suspended == Some(false) { RestoresRight } else { Harmless }, Never;
+    3   DeleteOrganization: operator(), Everywhere, Harmless, Never;
+    4   UpdateSettings: api_key(PoliciesWrite), Everywhere,
+            if command.gives_right() { RestoresRight } else { Harmless },
+            if command.gives_right() { AtQuota } else { AtDouble };
+    10  CreateApiKey: api_key(ApiKeysWrite) | operator() | setup(), Everywhere, Harmless, AtQuota;
     11  UpdateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere,
             if command.enabled == Some(true) { RestoresRight } else { Harmless },
-            if command.only_disables() { Never } else { AtQuota }, 1;
-    12  RotateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere, Harmless, AtDouble, 1;
+            if command.only_disables() { Never } else { AtQuota };
+    12  RotateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere, Harmless, AtDouble;
     13  DeleteApiKey: api_key(ApiKeysWrite) | operator(), Everywhere,
-            Deletes(Resource::ApiKey(command.0)), Never, 1;
-    14  TouchApiKeys: node(), Committed, Harmless, Never, 1;
-    20  CreateAgent: api_key(AgentsWrite), Committed, Harmless, AtQuota, 1;
+            Deletes(Resource::ApiKey(command.0)), Never;
+    14  TouchApiKeys: node(), Committed, Harmless, Never;
+    20  CreateAgent: api_key(AgentsWrite), Committed, Harmless, AtQuota;
     21  UpdateAgent: api_key(AgentsWrite), Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless },
-            if command.only_pauses() { Never } else { AtQuota }, 1;
-    22  RotateAgentKey: api_key(AgentsWrite), Everywhere, RestoresRight, AtDouble, 1;
-    23  RevokeAgentTokens: api_key(AgentsWrite), Everywhere, Harmless, Never, 1;
-    24  RevokeAgent: api_key(AgentsWrite), Everywhere, Harmless, Never, 1;
-    25  CreateClient: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;
-    26  UpdateClient: api_key(AgentsWrite), Everywhere, RestoresRight, AtQuota, 5;
-    27  CreateClientWithOwnKey: api_key(AgentsWrite), Committed, Harmless, AtQuota, 6;
-    30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;
-    31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never, 1;
-    32  DenyToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota, 1;
-    35  RevokePerson: api_key(TokensRevoke), Everywhere, Harmless, Never, 5;
-    36  UseAssertion: agent(), Committed, Harmless, AtQuota, 5;
-    40  RegisterSigningKey: node(), Everywhere, Harmless, Never, 1;
-    41  RetireSigningKey: operator() | node(), Committed, Harmless, Never, 1;
-    42  RevokeSigningKey: operator(), Everywhere, Harmless, Never, 1;
-    50  CreateOperatorKey: operator() | setup(), Everywhere, Harmless, Never, 1;
+            if command.only_pauses() { Never } else { AtQuota };
+    22  RotateAgentKey: api_key(AgentsWrite), Everywhere, RestoresRight, AtDouble;
+    23  RevokeAgentTokens: api_key(AgentsWrite), Everywhere, Harmless, Never;
+    24  RevokeAgent: api_key(AgentsWrite), Everywhere, Harmless, Never;
+    30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota;
+    31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never;
+    32  DenyToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota;
+    35  RevokePerson: api_key(TokensRevoke), Everywhere, Harmless, Never;
+    36  UseAssertion: agent(), Committed, Harmless, AtQuota;
+    40  RegisterSigningKey: node(), Everywhere, Harmless, Never;
+    41  RetireSigningKey: operator() | node(), Committed, Harmless, Never;
+    42  RevokeSigningKey: operator(), Everywhere, Harmless, Never;
+    50  CreateOperatorKey: operator() | setup(), Everywhere, Harmless, Never;
     51  DeleteOperatorKey: operator(), Everywhere,
-            Deletes(Resource::OperatorKey(command.0)), Never, 1;
-    52  ReplaceOperatorKey: setup(), Everywhere, Harmless, Never, 3;
-    60  Tick: node(), Committed, Harmless, Never, 1;
-    70  CreatePolicy: api_key(PoliciesWrite), Committed, Harmless, AtQuota, 1;
+            Deletes(Resource::OperatorKey(command.0)), Never;
+    52  ReplaceOperatorKey: setup(), Everywhere, Harmless, Never;
+    60  Tick: node(), Committed, Harmless, Never;
+    70  CreatePolicy: api_key(PoliciesWrite), Committed, Harmless, AtQuota;
     71  UpdatePolicy: api_key(PoliciesWrite), Committed, Harmless,
             match command.is_active.filter(|_| command.only_switches()) {
                 Some(false) => Never,
                 // The policy can deny tokens.
                 Some(true) => AtDouble,
                 None => AtQuota,
-            }, 1;
+            };
     72  DeletePolicy: api_key(PoliciesWrite), Committed,
-            Deletes(Resource::Policy(command.0)), Never, 1;
-    73  ApplyPolicies: api_key(PoliciesWrite), Committed, Harmless, AtQuota, 5;
-    80  Approve: api_key(ApprovalsWrite), Committed, Harmless, AtQuota, 1;
-    81  DenyApproval: api_key(ApprovalsWrite), Committed, Harmless, Never, 1;
+            Deletes(Resource::Policy(command.0)), Never;
+    73  ApplyPolicies: api_key(PoliciesWrite), Committed, Harmless, AtQuota;
+    80  Approve: api_key(ApprovalsWrite), Committed, Harmless, AtQuota;
+    81  DenyApproval: api_key(ApprovalsWrite), Committed, Harmless, Never;
     // A webhook receives the audit log.
-    100 CreateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless, AtQuota, 1;
+    100 CreateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless, AtQuota;
     101 UpdateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless,
-            if command.only_disables() { Never } else { AtQuota }, 1;
+            if command.only_disables() { Never } else { AtQuota };
     102 DeleteWebhook: api_key(WebhooksWrite), Committed,
-            Deletes(Resource::Webhook(command.0)), Never, 1;
-    103 RotateWebhookSecret: api_key(WebhooksWrite), Committed, Harmless, AtDouble, 1;
-    104 RecordDeliveries: node(), Committed, Harmless, Never, 1;
-    105 RetryDelivery: api_key(WebhooksWrite), Committed, Harmless, AtQuota, 1;
-    120 CreateDomain: api_key(DomainsWrite), Committed, Harmless, AtQuota, 1;
+            Deletes(Resource::Webhook(command.0)), Never;
+    103 RotateWebhookSecret: api_key(WebhooksWrite), Committed, Harmless, AtDouble;
+    104 RecordDeliveries: node(), Committed, Harmless, Never;
+    105 RetryDelivery: api_key(WebhooksWrite), Committed, Harmless, AtQuota;
+    120 CreateDomain: api_key(DomainsWrite), Committed, Harmless, AtQuota;
     121 DeleteDomain: api_key(DomainsWrite), Committed,
-            Deletes(Resource::Domain(command.0)), Never, 1;
-    122 RecordDomainCheck: api_key(DomainsWrite) | node(), Committed, Harmless, AtQuota, 1;
-    130 SetPlans: node() | setup(), Committed, Harmless, Never, 1;
+            Deletes(Resource::Domain(command.0)), Never;
+    122 RecordDomainCheck: api_key(DomainsWrite) | node(), Committed, Harmless, AtQuota;
+    130 SetPlans: node() | setup(), Committed, Harmless, Never;
     // A higher plan is the way out of a full quota.
-    131 ChangePlan: api_key(BillingWrite) | operator() | setup(), Committed, Harmless, AtDouble, 1;
-    150 Restore: setup(), Committed, Harmless, Never, 1;
-    151 LiftSuspension: operator(), Everywhere, Harmless, Never, 1;
+    131 ChangePlan: api_key(BillingWrite) | operator() | setup(), Committed, Harmless, AtDouble;
+    150 Restore: setup(), Committed, Harmless, Never;
+    151 LiftSuspension: operator(), Everywhere, Harmless, Never;
     // A resource limits the scopes of its tokens, and only the node applies that limit.
-    160 CreateResource: api_key(ResourcesWrite), Everywhere, Harmless, AtQuota, 5;
-    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight, AtQuota, 5;
+    160 CreateResource: api_key(ResourcesWrite), Everywhere, Harmless, AtQuota;
+    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight, AtQuota;
     162 DeleteResource: api_key(ResourcesWrite), Everywhere,
-            Deletes(Resource::ProtectedResource(command.0)), Never, 5;
+            Deletes(Resource::ProtectedResource(command.0)), Never;
     // The keys of an issuer are a credential of every agent behind it.
     170 CreateTrustedIssuer: api_key(TrustedIssuersWrite).with(AgentsWrite),
-            Committed, Harmless, AtQuota, 5;
+            Committed, Harmless, AtQuota;
     // For introspection, only the node checks the token of a workload.
     171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight,
-            if command.only_disables() { Never } else { AtQuota }, 5;
+            if command.only_disables() { Never } else { AtQuota };
     172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
-            Deletes(Resource::TrustedIssuer(command.0)), Never, 5;
-    175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota, 5;
+            Deletes(Resource::TrustedIssuer(command.0)), Never;
+    175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota;
     176 RemoveIdentity: api_key(AgentsWrite), Everywhere,
-            Deletes(Resource::Identity(command.id)), Never, 5;
+            Deletes(Resource::Identity(command.id)), Never;
     220 RecordClusterOperation: if command.operation.is_of_a_node() { node() } else { operator() },
-            Committed, Harmless, Never, 2;
-    230 RestrictOrganization: operator(), Everywhere,
-            if command.gives_right() { RestoresRight } else { Harmless }, Never, 3;
-    232 UpdateSettings: api_key(PoliciesWrite), Everywhere,
-            if command.gives_right() { RestoresRight } else { Harmless },
-            if command.gives_right() { AtQuota } else { AtDouble }, 5;
-    231 DeleteOrganization: operator(), Everywhere, Harmless, Never, 3;
-    240 SetOperatorPlans: node() | setup(), Committed, Harmless, Never, 2;
+            Committed, Harmless, Never;
 }
 
 impl Action {
@@ -324,20 +292,9 @@ impl Action {
     pub fn is_urgent(&self) -> bool {
         self.rules().limited != AtQuota
     }
-
-    /// Returns the first version in which the command can be proposed. The members of an older
-    /// cluster could not decode it.
-    pub fn since(&self) -> Version {
-        self.rules().since
-    }
 }
 
 impl Command {
-    /// Returns the first version in which this command of this actor can be proposed.
-    pub fn since(&self) -> Version {
-        self.action.since().max(self.actor.since())
-    }
-
     /// Returns the effect of applying the command again. With a claim, the second application only
     /// reads the kept reply.
     pub fn repeat(&self) -> Repeat {

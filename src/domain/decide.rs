@@ -3,7 +3,7 @@
 
 use super::{
     Action, Actor, Command, Decided, Environment, EventsSpent, Millis, Outcome, Quota, Refusal,
-    State, Version,
+    State,
     billing::{self, Allowance},
     caller,
     commands::Limited,
@@ -37,16 +37,13 @@ impl State {
             Some(claim) => idempotency::decide_once(self, at, caller, claim, decide),
             None => decide(),
         }?;
-        if self.version < Version::V2 {
-            return Ok(decision);
-        }
         let checked = sizes::check(self, &decision.events).and_then(|grows| {
             let is_audited = decision.events.iter().any(|event| event.fact.name().is_some());
             check_quotas(self, at, command, grows, is_audited)
         });
         match checked {
             Ok(()) => Ok(decision),
-            Err(refusal) => decision.refuse(self, refusal),
+            Err(refusal) => decision.refuse(refusal),
         }
     }
 }

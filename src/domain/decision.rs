@@ -1,8 +1,7 @@
 //! The decision on a command: its events, and its reply.
 
 use super::{
-    Event, Fact, Millis, Outcome, Refusal, Reply, ResourceKind, State, Tenant, Version,
-    caller::Caller,
+    Event, Fact, Millis, Outcome, Refusal, Reply, ResourceKind, State, Tenant, caller::Caller,
 };
 
 /// The effect of a command that is not refused outright.
@@ -61,9 +60,9 @@ impl<R> Decision<R> {
         Ok(decision)
     }
 
-    /// Replaces the reply with a refusal. From version 2 on, a nonce stays used up.
-    pub(super) fn refuse(mut self, state: &State, refusal: Refusal) -> Decided<R> {
-        if !self.uses_nonce || state.version < Version::V2 {
+    /// Replaces the reply with a refusal. A nonce stays used up.
+    pub(super) fn refuse(mut self, refusal: Refusal) -> Decided<R> {
+        if !self.uses_nonce {
             return Err(refusal);
         }
         self.events.truncate(1);

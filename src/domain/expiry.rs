@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     AgentEvent, ApiKeyEvent, Approval, ApprovalEvent, ApprovalStatus, Decide, Decided, Decision,
     Event, Fact, IdempotencyEvent, Millis, PersonEvent, PolicyEvent, SigningKeyEvent, State,
-    Tenant, TokenEvent, Version, WebhookEvent, caller::Caller,
+    Tenant, TokenEvent, WebhookEvent, caller::Caller,
 };
 use crate::limits;
 
@@ -23,12 +23,8 @@ impl Decide for Tick {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        let (most, most_large) = if state.version < Version::V2 {
-            (limits::PRUNE_BATCH_MAX, limits::PRUNE_BATCH_MAX)
-        } else {
-            (limits::PRUNE_BATCH_BOUNDED_MAX, limits::PRUNE_BATCH_LARGE_MAX)
-        };
-        let mut events: Vec<Event> = state.expired(at, most_large).take(most).collect();
+        let most = limits::PRUNE_BATCH_MAX;
+        let mut events: Vec<Event> = state.expired(at).take(most).collect();
         // A signing key is forgotten after the last token that it signed, so never in a tick that
         // left tokens.
         let room = most - events.len();
@@ -44,14 +40,13 @@ fn system(fact: impl Into<Fact>) -> Event {
 impl State {
     /// Returns whether a [`Tick`] at `at` would change anything.
     pub fn is_tick_due(&self, at: Millis) -> bool {
-        self.expired(at, 1).next().is_some() || self.forgettable_keys(at).next().is_some()
+        self.expired(at).next().is_some() || self.forgettable_keys(at).next().is_some()
     }
 
-    /// Returns the events that remove expired records, at most `most_large` of each kind of large
-    /// ones. Replicas of different builds must agree on the order.
-    fn expired(&self, at: Millis, most_large: usize) -> impl Iterator<Item = Event> {
-        let is_bounded = self.version >= Version::V2;
-        let orphaned = self.policies.windows.orphans().filter(move |_| is_bounded);
+    /// Returns the events that remove expired records, but only a few of each kind of large ones.
+    fn expired(&self, at: Millis) -> impl Iterator<Item = Event> {
+        let most_large = limits::PRUNE_BATCH_LARGE_MAX;
+        let orphaned = self.policies.windows.orphans();
         let windows = self.policies.windows.open.expired(at).chain(orphaned);
         let tokens = self.tokens.expired(at).map(TokenEvent::Expired);
         let tokens = tokens.chain(self.tokens.forgettable(at).map(TokenEvent::Forgotten));

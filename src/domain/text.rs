@@ -4,7 +4,7 @@
 //! The API checks first and reports every invalid field at once. These checks keep the state valid
 //! for every proposer.
 
-use super::{Refusal, Version};
+use super::Refusal;
 use crate::limits;
 
 /// Returns the refusal of `field`. The message continues a sentence that starts with the field's
@@ -17,10 +17,9 @@ fn check(field: &str, text: &str, most_chars: usize) -> Result<(), Refusal> {
     check_with(field, text, most_chars, char::is_control)
 }
 
-/// Checks text that can have several lines from [`Version::V3`] on.
-fn lines(version: Version, field: &str, text: &str, most_chars: usize) -> Result<(), Refusal> {
-    let is_break = |c: char| version >= Version::V3 && matches!(c, '\n' | '\r');
-    check_with(field, text, most_chars, |c| c.is_control() && !is_break(c))
+/// Checks text that can have several lines.
+fn lines(field: &str, text: &str, most_chars: usize) -> Result<(), Refusal> {
+    check_with(field, text, most_chars, |c| c.is_control() && !matches!(c, '\n' | '\r'))
 }
 
 fn check_with(
@@ -53,9 +52,9 @@ pub(super) fn name(field: &str, text: &str) -> Result<(), Refusal> {
 }
 
 /// Checks a description: up to [`limits::DESCRIPTION_MAX_CHARS`] characters.
-pub(super) fn description(version: Version, text: Option<&str>) -> Result<(), Refusal> {
+pub(super) fn description(text: Option<&str>) -> Result<(), Refusal> {
     let most = limits::DESCRIPTION_MAX_CHARS;
-    text.map_or(Ok(()), |text| lines(version, "description", text, most))
+    text.map_or(Ok(()), |text| lines("description", text, most))
 }
 
 /// Checks the name of a model, its provider or a framework: up to
@@ -65,17 +64,14 @@ pub(super) fn model(field: &str, text: Option<&str>) -> Result<(), Refusal> {
 }
 
 /// Checks the stated purpose of a token: up to [`limits::INTENT_MAX_CHARS`] characters.
-pub(super) fn intent(version: Version, text: Option<&str>) -> Result<(), Refusal> {
-    text.map_or(Ok(()), |text| lines(version, "intent", text, limits::INTENT_MAX_CHARS))
+pub(super) fn intent(text: Option<&str>) -> Result<(), Refusal> {
+    text.map_or(Ok(()), |text| lines("intent", text, limits::INTENT_MAX_CHARS))
 }
 
 /// Checks the reason for a denial: up to [`limits::DESCRIPTION_MAX_CHARS`] characters in any number
 /// of lines.
 pub(super) fn reason(text: Option<&str>) -> Result<(), Refusal> {
-    let is_refused = |c: char| c.is_control() && !matches!(c, '\n' | '\r');
-    text.map_or(Ok(()), |text| {
-        check_with("reason", text, limits::DESCRIPTION_MAX_CHARS, is_refused)
-    })
+    text.map_or(Ok(()), |text| lines("reason", text, limits::DESCRIPTION_MAX_CHARS))
 }
 
 /// Checks the target of a token: 1 to [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
@@ -140,14 +136,12 @@ mod tests {
     #[test]
     fn every_kind_of_text_has_a_maximum_length() {
         let long = |chars: usize| "x".repeat(chars);
-        for version in [Version::V2, Version::V3] {
-            let described = |text: &str| description(version, Some(text));
-            assert!(described(&long(limits::DESCRIPTION_MAX_CHARS)).is_ok());
-            assert!(described(&long(limits::DESCRIPTION_MAX_CHARS + 1)).is_err());
-            assert!(described("").is_ok() && description(version, None).is_ok());
-            assert!(intent(version, Some(&long(limits::INTENT_MAX_CHARS))).is_ok());
-            assert!(intent(version, Some(&long(limits::INTENT_MAX_CHARS + 1))).is_err());
-        }
+        let described = |text: &str| description(Some(text));
+        assert!(described(&long(limits::DESCRIPTION_MAX_CHARS)).is_ok());
+        assert!(described(&long(limits::DESCRIPTION_MAX_CHARS + 1)).is_err());
+        assert!(described("").is_ok() && description(None).is_ok());
+        assert!(intent(Some(&long(limits::INTENT_MAX_CHARS))).is_ok());
+        assert!(intent(Some(&long(limits::INTENT_MAX_CHARS + 1))).is_err());
         assert!(model("m", Some(&long(limits::DESCRIPTION_MAX_CHARS))).is_ok());
         assert!(model("m", Some(&long(limits::DESCRIPTION_MAX_CHARS + 1))).is_err());
         assert!(target_service(&long(limits::TARGET_SERVICE_MAX_CHARS)).is_ok());
@@ -164,12 +158,10 @@ mod tests {
     }
 
     #[test]
-    fn only_descriptions_and_intents_can_have_several_lines_from_version_3_on() {
+    fn only_descriptions_and_intents_can_have_several_lines() {
         for (text, in_lines) in [("a\nb\r\n", true), ("a\tb", false), ("a\u{85}b", false)] {
-            assert_eq!(description(Version::V3, Some(text)).is_ok(), in_lines, "{text:?}");
-            assert_eq!(intent(Version::V3, Some(text)).is_ok(), in_lines, "{text:?}");
-            assert!(description(Version::V2, Some(text)).is_err(), "{text:?}");
-            assert!(intent(Version::V2, Some(text)).is_err(), "{text:?}");
+            assert_eq!(description(Some(text)).is_ok(), in_lines, "{text:?}");
+            assert_eq!(intent(Some(text)).is_ok(), in_lines, "{text:?}");
             assert!(model("framework", Some(text)).is_err(), "{text:?}");
         }
     }

@@ -5,8 +5,6 @@ use std::ops::RangeInclusive;
 /// The longest remaining lifetime of a client assertion, in seconds (RFC 7523, section 3). Some libraries
 /// sign for an hour.
 pub const ASSERTION_TTL_MAX_S: u64 = 3_600;
-/// The same in a cluster at level 4.
-pub const ASSERTION_TTL_MAX_AT_LEVEL_4_S: u64 = 600;
 /// The longest body of an OAuth request.
 pub const FORM_MAX_BYTES: usize = 64 * 1024;
 /// The longest client assertion.

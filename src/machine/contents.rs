@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codec::stored_enum,
     domain::{
-        Agent, AgentId, ApiKey, ApiKeyId, Approval, ApprovalId, ApprovalSource, ClientSettings,
-        Delivery, DenialReason, DnsDomain, DomainStatus, EventDay, Hash, Head, IdempotencyRecord,
-        Identity, KnownPerson, LiveToken, Millis, OpenRetry, OperatorKey, OrgId, Organization,
-        Origin, Outbox, PersonId, Plan, Policy, Progress, ProtectedResource, RequestId,
-        Restoration, Restrictions, Settings, SigningKey, State, Tenant, ThrottleKey, TokenCount,
-        TokenDetails, TokenId, TrustAnchor, TrustedIssuer, Webhook, WebhookId, Window,
+        Agent, AgentId, ApiKey, ApiKeyId, Approval, Delivery, DenialReason, DnsDomain,
+        DomainStatus, EventDay, Hash, Head, IdempotencyRecord, Identity, KnownPerson, LiveToken,
+        Millis, OpenRetry, OperatorKey, OrgId, Organization, Origin, Outbox, PersonId, Plan,
+        Policy, Progress, ProtectedResource, RequestId, Restoration, Settings, SigningKey, State,
+        Tenant, ThrottleKey, TokenCount, TokenDetails, TokenId, TrustAnchor, TrustedIssuer,
+        Webhook, WebhookId, Window,
     },
 };
 
@@ -133,9 +133,9 @@ contents! { state, no_other;
         key.id.0, state.operator_keys.insert(key),
         unique no_other(state.operator_keys.by_secret(&key.secret_hash).map(|op| op.id == key.id)),
         "two operator keys with the same secret";
-    5 RetiredSecret((hash, until) => (Hash, Millis)):
-        state.retired_secrets.secrets.iter().map(|(hash, until)| (*hash, *until)),
-        hash, state.retired_secrets.secrets.insert(hash, until);
+    5 RetiredSecret((hash, org, until) => (Hash, OrgId, Millis)):
+        state.retired_secrets.secrets.iter().map(|(hash, (org, until))| (*hash, *org, *until)),
+        hash, state.retired_secrets.insert(hash, org, until);
     6 Agent(agent => Arc<Agent>): state.agents.values().cloned(),
         agent.id.0, state.agents.insert(agent),
         needs state.organizations.contains(&agent.tenant.org),
@@ -192,9 +192,9 @@ contents! { state, no_other;
             state.nonces.insert(tenant, agent, nonce, until);
         },
         needs state.agents.contains(agent), "a nonce of an unknown agent";
-    25 Denied((id, reason, until) => (RequestId, DenialReason, Millis)):
-        state.denials.reasons.iter().map(|(id, (reason, until))| (*id, *reason, *until)),
-        id, state.denials.reasons.insert(id, (reason, until));
+    25 Denied((id, reason, tenant, until) => (RequestId, DenialReason, Tenant, Millis)):
+        state.denials.reasons.iter().map(|(id, ((why, of), until))| (*id, *why, *of, *until)),
+        id, state.denials.insert(id, reason, tenant, until);
     30 Webhook(webhook => Arc<Webhook>): state.webhooks.values().cloned(),
         webhook.id.0, state.webhooks.insert(webhook),
         needs state.organizations.contains(&webhook.tenant.org),
@@ -247,10 +247,6 @@ contents! { state, no_other;
         id.0, state.agents.suspended.insert(id),
         needs state.restored.is_some() && state.agents.contains(id),
         "the suspension of an unknown agent";
-    70 ClientSettings(settings => Arc<ClientSettings>): state.agents.clients.values().cloned(),
-        settings.agent.0, state.agents.clients.insert(settings),
-        needs state.agents.tenant_of(settings.agent) == Some(settings.tenant),
-        "the settings of an unknown agent";
     71 ProtectedResource(resource => Arc<ProtectedResource>): state.resources.values().cloned(),
         resource.id.0, state.resources.insert(resource),
         needs state.organizations.contains(&resource.tenant.org),
@@ -272,18 +268,11 @@ contents! { state, no_other;
         [tenant.chain_key(), id.to_string().into_bytes()].concat(),
         state.persons.known.insert((tenant, id), known),
         needs state.organizations.contains(&tenant.org), "a person of an unknown organisation";
-    75 ApprovalSource((id, source) => (ApprovalId, Arc<ApprovalSource>)):
-        state.approvals.sources.iter().map(|(id, source)| (*id, Arc::clone(source))),
-        id.0, state.approvals.insert_source(id, source),
-        needs state.approvals.contains(id), "the source of an unknown approval";
     76 Settings((tenant, settings) => (Tenant, Settings)):
         state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, *settings)),
         tenant.chain_key(), state.organizations.configure(tenant, settings),
         needs state.organizations.contains(&tenant.org) && *settings != Settings::default(),
         "settings of an unknown organisation, or the default ones";
-    77 AgentWithOwnKey(id => AgentId): state.agents.with_own_key.iter().copied(),
-        id.0, state.agents.with_own_key.insert(id),
-        needs state.agents.contains(id), "the own key of an unknown agent";
     190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),
         crate::codec::encode(anchor), state.suspended_anchors.insert(anchor),
         needs state.restored.is_some(), "a suspended trust anchor without a restoration";
@@ -296,31 +285,6 @@ contents! { state, no_other;
         [*place], state.note_operation(id),
         needs usize::from(*place) <= state.recent_operations.len(),
         "a recent operation in the wrong position";
-    230 Restricted((org, restrictions) => (OrgId, Restrictions)):
-        state.organizations.restricted.iter().map(|(org, restrictions)| (*org, *restrictions)),
-        org.0, state.organizations.restrict(org, restrictions),
-        needs state.organizations.contains(org) && *restrictions != Restrictions::default(),
-        "restrictions of an unknown organisation, or none";
-    240 OperatorPlan(name => String): state.plans.operator_only.iter().cloned(),
-        name, state.plans.operator_only.insert(name);
-    241 DeniedTenant((id, tenant) => (RequestId, Tenant)):
-        state.denials.tenants.iter().map(|(id, tenant)| (*id, *tenant)),
-        id, state.denials.tenants.insert(id, tenant),
-        needs state.denials.reasons.get(id).is_some(), "the tenant of an unknown denied request";
-    250 ApiKeyCreator((id, creator) => (ApiKeyId, ApiKeyId)):
-        state.api_keys.creators.iter().map(|(id, creator)| (*id, *creator)),
-        id.0, state.api_keys.creators.insert(id, creator),
-        needs state.api_keys.contains(id), "the creator of an unknown API key";
-    251 ApprovalSubject((id, subject) => (ApprovalId, Hash)):
-        state.approvals.subjects.iter().map(|(id, subject)| (*id, *subject)),
-        id.0, state.approvals.insert_subject(id, subject),
-        needs state.approvals.contains(id), "the subject of an unknown approval";
-    252 RetiredSecretOwner((secret, org) => (Hash, OrgId)):
-        state.retired_secrets.owners.iter().map(|(secret, org)| (*secret, *org)),
-        secret, state.retired_secrets.owners.insert(secret, org),
-        needs state.retired_secrets.secrets.get(secret).is_some()
-            && state.organizations.contains(org),
-        "the owner of an unknown retired secret, or an unknown owner";
 }
 
 fn change_outbox(state: &mut State, id: WebhookId, change: impl FnOnce(&mut Outbox)) {

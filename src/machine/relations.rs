@@ -11,8 +11,8 @@ use authrai_cluster::limits::{
 
 use crate::limits::{
     AUDIT_ROW_MAX_BYTES, BODY_MAX_BYTES, EVENT_MAX_BYTES, FORWARDED_ANSWER_MAX_BYTES,
-    IDEMPOTENCY_REPLY_MAX_BYTES, IDEMPOTENCY_REPLY_V2_MAX_BYTES, ITEM_MAX_BYTES, POLICY_MAX_BYTES,
-    PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES,
+    IDEMPOTENCY_REPLY_MAX_BYTES, ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES,
+    STORED_ITEM_MAX_BYTES,
 };
 
 /// An upper bound for the headers of a forwarded request or response, and for the framing of an
@@ -42,4 +42,4 @@ const _: () = assert!(2 * ITEM_MAX_BYTES < STORED_ITEM_MAX_BYTES);
 const _: () = assert!(2 * ITEM_MAX_BYTES < REPLY_MAX_BYTES);
 const _: () = assert!(6 * POLICY_MAX_BYTES < EVENT_MAX_BYTES);
 const _: () = assert!(2 * POLICY_MAX_BYTES < ITEM_MAX_BYTES);
-const _: () = assert!(2 * IDEMPOTENCY_REPLY_V2_MAX_BYTES as usize <= ITEM_MAX_BYTES);
+const _: () = assert!(2 * IDEMPOTENCY_REPLY_MAX_BYTES as usize <= ITEM_MAX_BYTES);

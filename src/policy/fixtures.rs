@@ -21,6 +21,8 @@ pub fn agent() -> Agent {
         status: AgentStatus::Active,
         token_epoch: 0,
         key_epoch: 0,
+        has_own_key: false,
+        client: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,

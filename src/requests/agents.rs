@@ -7,10 +7,7 @@ use ed25519_dalek::SigningKey;
 use super::{Requests, WithSecret};
 use crate::{
     actors::{ProposalResult, RequestContext},
-    domain::{
-        Action, Agent, AgentId, ClientChanges, CreateAgent, CreateClient, CreateClientWithOwnKey,
-        Decide, Environment, RotateAgentKey, Tenant, Version,
-    },
+    domain::{Agent, AgentId, ClientSettings, CreateAgent, Environment, RotateAgentKey, Tenant},
     mint,
     secrets::{self, KeyKind, Secret},
 };
@@ -39,7 +36,7 @@ pub struct NewAgent {
     /// Whether the agent must sign its token requests.
     pub require_signature: bool,
     /// The settings for OAuth.
-    pub client: ClientChanges,
+    pub client: ClientSettings,
 }
 
 impl Requests {
@@ -72,25 +69,9 @@ impl Requests {
             metadata: new.metadata,
             public_key,
             require_signature: new.require_signature,
+            has_own_key: new.public_key.is_some(),
+            client: new.client,
         };
-        let create = CreateClient { agent: create, client: new.client };
-        // A cluster at an older level accepts only the older commands.
-        let version = self.views().load().state.version;
-        if new.public_key.is_some() && version >= Version::V6 {
-            self.propose_agent(context, CreateClientWithOwnKey(create), secret).await
-        } else if create.client.is_empty() {
-            self.propose_agent(context, create.agent, secret).await
-        } else {
-            self.propose_agent(context, create, secret).await
-        }
-    }
-
-    async fn propose_agent<C: Decide<Reply = Arc<Agent>> + Into<Action>>(
-        &self,
-        context: RequestContext,
-        create: C,
-        secret: Option<Secret>,
-    ) -> ProposalResult<(Arc<Agent>, Option<Secret>)> {
         match secret {
             Some(secret) => {
                 let completed = self.propose_with_secret(context, create, &secret).await?;

@@ -4,13 +4,12 @@
 use super::Requests;
 use crate::{
     actors::{CommandError, RequestContext},
-    domain::{Actor, ClusterOperation, OrgId, RecordClusterOperation, Version},
+    domain::{Actor, ClusterOperation, OrgId, RecordClusterOperation},
     mint,
 };
 
 impl Requests {
-    /// Records an operation that an operator requested. Records nothing until the cluster activates
-    /// the version that introduced such records.
+    /// Records an operation that an operator requested.
     ///
     /// # Errors
     ///
@@ -20,9 +19,6 @@ impl Requests {
         context: RequestContext,
         operation: ClusterOperation,
     ) -> Result<(), CommandError> {
-        if self.actors.node.views.load().state.version < Version::V2 {
-            return Ok(());
-        }
         let record = RecordClusterOperation { id: mint::ulid().to_be_bytes(), operation };
         self.propose(context, record).await.map(drop)
     }

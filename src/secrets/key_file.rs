@@ -23,7 +23,7 @@ use zeroize::Zeroizing;
 use super::{NONCE_BYTES, decrypt, encrypt, random};
 
 const FIRST_LINE: &str = "authrai key file 1";
-/// Prefix of temporary files that become key files. Earlier versions used `.tmp`.
+/// Prefix of temporary files that become key files.
 const DRAFT: &str = ".key-file-";
 const FILE_MAX_BYTES: u64 = 64 * 1024;
 const SEALED_VERSION: u8 = 1;
@@ -212,7 +212,7 @@ impl KeyFile {
     /// Whether the file at `path` is a temporary key file of an interrupted start.
     pub fn is_draft(path: &Path) -> bool {
         let name = path.file_name().map(|name| name.to_string_lossy());
-        name.is_some_and(|name| name.starts_with(DRAFT) || name.starts_with(".tmp"))
+        name.is_some_and(|name| name.starts_with(DRAFT))
     }
 
     /// Returns the text of the key file, for the file itself and for a joining node.

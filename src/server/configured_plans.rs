@@ -18,12 +18,7 @@ pub fn plans(offered: &OfferedPlans) -> Vec<Plan> {
             requests_per_second: plan.requests_per_second,
         },
         is_offered: true,
+        self_service: plan.self_service,
     };
     offered.iter().enumerate().map(plan).collect()
-}
-
-/// Returns the names of the configured plans that only an operator can assign.
-pub fn operator_plans(offered: &OfferedPlans) -> Vec<String> {
-    let operators = offered.iter().filter(|plan| !plan.self_service);
-    operators.map(|plan| plan.name.clone()).collect()
 }

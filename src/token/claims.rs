@@ -34,9 +34,9 @@ pub struct Claims<'a> {
     /// The id of the agent's organisation.
     #[serde(borrow)]
     pub org: Cow<'a, str>,
-    /// The environment: `live` or `test`. Tokens of old versions lack it.
-    #[serde(default, deserialize_with = "text", skip_serializing_if = "Option::is_none")]
-    pub env: Option<Cow<'a, str>>,
+    /// The environment: `live` or `test`.
+    #[serde(borrow)]
+    pub env: Cow<'a, str>,
     /// The purpose of the token, as stated in the request.
     #[serde(default, deserialize_with = "text", skip_serializing_if = "Option::is_none")]
     pub intent: Option<Cow<'a, str>>,

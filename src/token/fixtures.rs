@@ -17,7 +17,7 @@ pub(crate) const CLAIMS: &str = concat!(
     r#""client_id":"agent_01jzzzzzzzzzzzzzzzzzzzzzz1","aud":"billing","#,
     r#""scope":"db.read db.write","iat":1782914400,"exp":1782914700,"#,
     r#""jti":"tok_01jzzzzzzzzzzzzzzzzzzzzzz2","org":"org_01jzzzzzzzzzzzzzzzzzzzzzz3","#,
-    r#""intent":"größe"}"#
+    r#""env":"live","intent":"größe"}"#
 );
 
 /// Creates a live token with this header and these claims, valid or not, and signs it with

@@ -95,16 +95,12 @@ const BARE: &str = "eyJ";
 
 /// Returns the environment of a token: that of its prefix, and of its claim. They must agree.
 fn read_environment(prefix: Option<Prefix>, claims: &Claims<'_>) -> Result<Prefix, Malformed> {
-    let claimed = match claims.env.as_deref() {
-        Some("live") => Some(Prefix::Live),
-        Some("test") => Some(Prefix::Test),
-        Some(_) => return Err(Malformed::Claims),
-        None => None,
+    let claimed = match &*claims.env {
+        "live" => Prefix::Live,
+        "test" => Prefix::Test,
+        _ => return Err(Malformed::Claims),
     };
-    match (prefix, claimed) {
-        (Some(prefix), Some(claimed)) if prefix != claimed => Err(Malformed::Claims),
-        (prefix, claimed) => prefix.or(claimed).ok_or(Malformed::Prefix),
-    }
+    if prefix.is_none_or(|prefix| prefix == claimed) { Ok(claimed) } else { Err(Malformed::Claims) }
 }
 
 fn decode(part: &str, name: &'static str) -> Result<Vec<u8>, Malformed> {
@@ -258,7 +254,7 @@ mod tests {
         .into_iter()
         .map(|(from, to)| CLAIMS.replacen(from, to, 1))
         .collect();
-        for name in ["iss", "sub", "client_id", "aud", "scope", "iat", "exp", "jti", "org"] {
+        for name in ["iss", "sub", "client_id", "aud", "scope", "iat", "exp", "jti", "org", "env"] {
             bad.push(CLAIMS.replacen(&format!("{name:?}"), r#""x""#, 1));
         }
         bad.extend(
@@ -280,7 +276,7 @@ mod tests {
         let live = |jws: String| format!("rai_live_{jws}");
         for (token, why) in [
             (String::new(), Malformed::Prefix),
-            (format!("{header}.{claims}.{signature}"), Malformed::Prefix),
+            (good.replace("rai_live_", "rai_test_"), Malformed::Claims),
             (good.replace("rai_live_", "RAI_LIVE_"), Malformed::Prefix),
             (format!(" {good}"), Malformed::Prefix),
             (live(String::new()), Malformed::Parts),

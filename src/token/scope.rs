@@ -17,12 +17,6 @@ pub fn is_valid(scope: &str) -> bool {
     scope.len() <= SCOPE_MAX_BYTES && names.split('.').all(is_name)
 }
 
-/// Whether `scope` is valid, and its names consist of letters, digits, `_`, `-` and `:`.
-pub fn is_plain(scope: &str) -> bool {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-:.*".contains(c);
-    is_valid(scope) && scope.chars().all(is_plain)
-}
-
 fn is_name(segment: &str) -> bool {
     !segment.is_empty() && segment.chars().all(is_name_char)
 }
@@ -57,10 +51,10 @@ mod tests {
         let with_star = format!("{}.*", "a".repeat(SCOPE_MAX_BYTES - 2));
         for good in ["a", "db.read", "db.*", "*", "a.b.c.*", "A-1_x:y.z", "0", &longest, &with_star]
         {
-            assert!(is_valid(good) && is_plain(good), "{good}");
+            assert!(is_valid(good), "{good}");
         }
         for good in ["repo/read", "https://www.googleapis.com/auth/drive", "user@host.*", "!~#[]"] {
-            assert!(is_valid(good) && !is_plain(good), "{good}");
+            assert!(is_valid(good), "{good}");
         }
         let too_long = "a".repeat(SCOPE_MAX_BYTES + 1);
         let star_too_long = format!("{}.*", "a".repeat(SCOPE_MAX_BYTES - 1));
@@ -69,7 +63,7 @@ mod tests {
             ".*", "a,b", "a\"b", "a\\b", "é", "a\n", "a\0", "a\x7f", " a",
         ];
         for bad in bad.into_iter().chain([too_long.as_str(), &star_too_long]) {
-            assert!(!is_valid(bad) && !is_plain(bad), "{bad:?}");
+            assert!(!is_valid(bad), "{bad:?}");
         }
     }
 

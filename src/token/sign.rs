@@ -85,8 +85,8 @@ mod tests {
         "enp6enp6enp6enoxIiwiY2xpZW50X2lkIjoiYWdlbnRfMDFqenp6enp6enp6enp6enp6enp6enp6ejEiLCJhdWQiO",
         "iJiaWxsaW5nIiwic2NvcGUiOiJkYi5yZWFkIGRiLndyaXRlIiwiaWF0IjoxNzgyOTE0NDAwLCJleHAiOjE3ODI5MT",
         "Q3MDAsImp0aSI6InRva18wMWp6enp6enp6enp6enp6enp6enp6enp6MiIsIm9yZyI6Im9yZ18wMWp6enp6enp6enp",
-        "6enp6enp6enp6enp6MyIsImludGVudCI6Imdyw7bDn2UifQ.WFRJUJqCiOoRZ5L72beR03nYNmFM3yFl_tjPW-yZP",
-        "1fAAoeW6PzZKvCsk_hKE6Y-EdbADr6G5rS3nHEXEv7cDg",
+        "6enp6enp6enp6enp6MyIsImVudiI6ImxpdmUiLCJpbnRlbnQiOiJncsO2w59lIn0.qTUjoRdLRkMnxXFVXzd2QiMG",
+        "X3QTxngxmPQL_txxxA13DMR06kSnwhXbUkmNNFrBlT8CtV59UNyLEUhii90kCw",
     );
 
     fn claims() -> Claims<'static> {
@@ -105,7 +105,7 @@ mod tests {
     fn both_readers_return_the_signed_claims_and_the_length_is_known_before() {
         let signer = Signer::new(KID, &fixtures::SEED);
         for intent in [Some("größe \"\n\u{0}"), Some(""), None] {
-            let claims = Claims { intent: intent.map(Into::into), ..claims() };
+            let claims = Claims { intent: intent.map(Into::into), env: "test".into(), ..claims() };
             let token = signer.sign(Prefix::Test, &claims);
             assert_eq!(signed_len(Prefix::Test, KID, &claims), token.len());
             let parsed = parse(&token).unwrap();

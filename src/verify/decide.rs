@@ -135,13 +135,13 @@ fn check_issued(
     let live = &issued.live;
     let key = state.signing_keys.get(&live.signing_key).ok_or(Reason::UnknownKey)?;
     let agent = state.agents.get(&live.agent).ok_or(Reason::AgentRevoked)?;
-    let restrictions = state.organizations.restrictions(agent.tenant.org);
-    let is_deleted = restrictions.status == OrganizationStatus::Deleted;
+    let status = state.organizations.status(agent.tenant.org);
+    let is_deleted = status == OrganizationStatus::Deleted;
     if key.revoked_at.is_some() || live.revoked || is_deleted {
         return Err(Reason::Revoked);
     }
     check_epoch(live, agent)?;
-    if restrictions.status == OrganizationStatus::Suspended {
+    if status == OrganizationStatus::Suspended {
         return Err(Reason::OrganizationSuspended);
     }
     let origin = state.origin_status(issued);
@@ -212,7 +212,7 @@ fn explain_miss(state: &State, issuer: &str, now_s: u64, token: &str) -> Result<
     }
     let agent =
         parsed.claims.client_id.parse::<AgentId>().ok().and_then(|id| state.agents.get(&id));
-    let status = agent.map(|agent| state.organizations.restrictions(agent.tenant.org).status);
+    let status = agent.map(|agent| state.organizations.status(agent.tenant.org));
     if key.revoked_at.is_some() || status == Some(OrganizationStatus::Deleted) {
         return Err(Reason::Revoked);
     }
@@ -235,7 +235,7 @@ fn explain_miss(state: &State, issuer: &str, now_s: u64, token: &str) -> Result<
 /// if the view contains it.
 fn could_be_issued_here(parsed: &ParsedToken<'_>, issuer: &str, agent: Option<&Agent>) -> bool {
     let Claims { iss, sub, client_id, aud, iat, exp, jti, org, .. } = &parsed.claims;
-    // Tokens of old versions have the issuer of the cluster.
+    // One organisation can have the issuer of the cluster itself.
     let is_issuer = |agent: &Agent| iss == issuer || *iss == agent.tenant.issuer(issuer);
     iss.starts_with(issuer)
         && !aud.is_empty()

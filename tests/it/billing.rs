@@ -32,8 +32,8 @@ async fn only_operators_can_assign_plans_without_self_service() {
     let given = node.operator.patch(&path, &json!({"plan": "enterprise"})).await.expect(200);
     assert_eq!(given["plan"], "enterprise");
     assert_eq!(node.api.get("/v1/billing").await.expect(200)["plan"], "enterprise");
-    let both = node.operator.patch(&path, &json!({"plan": "free", "name": "x"})).await;
-    assert_eq!(both.expect_problem(422, "validation_failed")["errors"][0]["field"], "plan");
+    let both = node.operator.patch(&path, &json!({"plan": "team", "name": "x"})).await;
+    assert_fields(&both.expect(200), json!({"plan": "team", "name": "x"}));
     let node = node.restart().await;
     let again = node.api.put("/v1/billing/plan", &json!({"plan": "unlimited"})).await;
     again.expect_problem(403, "plan_not_self_service");

@@ -215,7 +215,7 @@ async fn production_data_is_initialised_once_and_then_served() {
     // If the operator key cannot be printed, the command fails. Files of an interrupted start do no
     // harm.
     std::fs::create_dir(&data_dir).expect("made");
-    std::fs::write(data_dir.join(".tmpAbCdEf"), "").expect("written");
+    std::fs::write(data_dir.join(".key-file-AbCdEf"), "").expect("written");
     let full = std::fs::File::options().write(true).open("/dev/full").expect("the device");
     let unprinted = authrai(&["cluster", "init", "--config", file]).stdout(full).output();
     assert!(!unprinted.expect("the binary").status.success());

@@ -196,7 +196,7 @@ fn every_key_and_certificate_is_rotated() {
 }
 
 #[test]
-fn a_cluster_is_backed_up_and_its_level_raised() {
+fn a_cluster_is_backed_up_and_its_version_raised() {
     let printed = follow(include_str!("../../docs/upgrading.md"), "", "");
     assert!(printed.contains("before-upgrade.backup"), "{printed}");
 }

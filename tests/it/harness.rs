@@ -9,7 +9,7 @@ use std::{
 
 use authrai::{
     config::{Config, Flag, PlanName, Profile, Sources},
-    server::{Founding, Server, operator_plans, plans},
+    server::{Founding, Server, plans},
     setup::{self, DevSetup},
 };
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderMap};
@@ -277,7 +277,6 @@ impl TestNode {
         let options = DevSetup {
             api_key: None,
             plans: &plans(&config.plans.offered),
-            operator_plans: &operator_plans(&config.plans.offered),
             plan: config.dev.plan.as_ref().map(PlanName::as_str),
             default_plan: config.plans.default.as_str(),
         };

@@ -103,8 +103,7 @@ fn case(route: &str) -> Option<Case> {
         "PUT /v1/billing/plan" => Case { accepted: false, ..PLAIN },
         "POST /v1/organizations" => Case { names: &["plan"], ..OPERATOR },
         "PATCH /v1/organizations/{id}" => {
-            // The plan must be changed in a separate request.
-            Case { of: Some(Kind::Organization), without: &["plan"], ..OPERATOR }
+            Case { of: Some(Kind::Organization), names: &["plan"], ..OPERATOR }
         }
         "POST /v1/organizations/{id}/api-keys" => Case { of: Some(Kind::Organization), ..OPERATOR },
         "POST /v1/cluster/operator-keys" | "POST /v1/cluster/nodes" => OPERATOR,

@@ -84,13 +84,6 @@ async fn requests<'a>(api: &'a Caller, operator: &'a Caller, paused: usize) -> V
             format!("/v1/agents/{}", agents[0]),
             Some(json!({"status": "paused"})),
         ),
-        request(
-            "UpdateClient",
-            api,
-            Method::PATCH,
-            format!("/v1/agents/{}", agents[4]),
-            Some(json!({"max_delegation_depth": 1})),
-        ),
         post(
             "RevokePerson",
             api,
@@ -102,7 +95,7 @@ async fn requests<'a>(api: &'a Caller, operator: &'a Caller, paused: usize) -> V
         request("RevokeAgent", api, Method::DELETE, format!("/v1/agents/{}", agents[3]), None),
         post("RevokeToken", api, "/v1/tokens/revoke".into(), json!({"token_id": token})),
         request(
-            "RestrictOrganization",
+            "UpdateOrganization",
             operator,
             Method::PATCH,
             format!("/v1/organizations/{}", text(&tenant.expect(201), "id")),

@@ -1,4 +1,5 @@
-//! A rolling restart of a cluster while clients write and verify constantly.
+//! A rolling upgrade of a cluster while clients write and verify constantly. The program for tests
+//! supports a second version on request; any other one is only restarted.
 
 use std::sync::{
     Arc,
@@ -11,7 +12,7 @@ use serde_json::json;
 
 use crate::{
     cluster::{Script, caller, has_ended, retry_after, signal},
-    harness::{Caller, until_true},
+    harness::{Caller, text, until_true},
 };
 
 /// A client that writes and verifies without a pause. It retries a failed request once at another
@@ -51,7 +52,7 @@ async fn run_client(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_restart_loses_no_request_that_is_retried_once() {
+async fn a_rolling_upgrade_loses_no_request_that_is_retried_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let script = Script::new(dir.path());
     let mut info = script.start();
@@ -62,21 +63,27 @@ async fn a_rolling_restart_loses_no_request_that_is_retried_once() {
     let clients: Vec<_> = (0..3)
         .map(|first| tokio::spawn(run_client(api.clone(), first, token.clone(), Arc::clone(&stop))))
         .collect();
+    let script = script.with(&[("AUTHRAI_TEST_NEXT_VERSION", "1")]);
+    let raise = async || operator.post("/v1/cluster/version", &json!({})).await.expect(200);
     for node in 0..3 {
+        assert_eq!(raise().await, json!({"version": Version::NEWEST.0}), "a member is old");
         // The leader is restarted, too.
         signal(&info, node, "-TERM");
         until_true("the end of the node", async || has_ended(&info, node)).await;
         let script = &script;
         info = tokio::task::block_in_place(|| script.start());
     }
-    // All nodes run the same program.
-    let level = operator.post("/v1/cluster/level", &json!({})).await.expect(200);
-    assert_eq!(level, json!({"level": Version::NEWEST.0}));
-    let ordered = operator.newest("cluster.level_raise_ordered").await;
+    let has_next = cfg!(feature = "skewed-clock");
+    let version = raise().await;
+    assert_eq!(version, json!({"version": Version::NEWEST.0 + u32::from(has_next)}));
+    let ordered = operator.newest("cluster.version_raise_ordered").await;
     assert_eq!(ordered["actor"]["type"], "operator_key", "{ordered}");
-    // The first node activated that version while it was alone.
-    let raised = operator.newest("cluster.level_raised").await;
-    assert_eq!(raised["data"], level, "{raised}");
+    if has_next {
+        assert_eq!(operator.newest("cluster.version_raised").await["data"], version);
+        api[0].agent("upgraded").await;
+        let created = api[0].newest("agent.created").await;
+        assert!(text(&created, "request_id").ends_with("+next"), "{created}");
+    }
     stop.store(true, Ordering::Relaxed);
     for client in clients {
         let (sent, retried) = client.await.expect("no lost request");

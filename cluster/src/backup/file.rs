@@ -22,10 +22,10 @@ use super::{BackupError, Origin};
 use crate::base::codec::{self, CodecError};
 use crate::base::limits::{BACKUP_FRAME_BYTES, CODEC_MAX_BYTES};
 use crate::store::checked;
+use crate::store::identity::FORMAT;
 use crate::store::journal_rows::StoredRecord;
 
 const MAGIC: &[u8; 8] = b"ARAIBACK";
-const VERSION: u8 = 1;
 /// The version of the data in header and record frames.
 const CONTENT_VERSION: u8 = 1;
 const HEAD_BYTES: usize = 9;
@@ -71,7 +71,7 @@ pub(super) struct Writer<W: Write> {
 
 impl<W: Write> Writer<W> {
     pub(super) fn new(mut out: W, origin: &Origin) -> io::Result<Writer<W>> {
-        let prefix = [MAGIC.as_slice(), &[VERSION]].concat();
+        let prefix = [MAGIC.as_slice(), &[FORMAT]].concat();
         out.write_all(&prefix)?;
         let mut hash = Sha256::new();
         hash.update(&prefix);
@@ -155,8 +155,8 @@ impl<R: Read> Reader<R> {
             return Err(BackupError::NotABackup);
         }
         let found = start[MAGIC.len()];
-        if found != VERSION {
-            return Err(BackupError::Version { found, supported: VERSION });
+        if found != FORMAT {
+            return Err(BackupError::Version { found, supported: FORMAT });
         }
         let mut hash = Sha256::new();
         hash.update(start);

@@ -80,8 +80,8 @@ pub enum BackupError {
     },
     /// The state needs a version of the state machine that this program does not support.
     #[error(
-        "its cluster ran at level {found}, but this program supports only levels up to {newest}; \
-         run a newer version of AuthRAI"
+        "its cluster ran at version {found}, but this program supports only versions up to {newest}; \
+         run a newer release of AuthRAI"
     )]
     MachineVersion {
         /// The version that was active in the cluster.

@@ -98,8 +98,8 @@ pub enum Fatal {
     },
     /// The cluster has activated a version of the state machine that this build does not support.
     #[error(
-        "the cluster runs at level {version}, but this program supports only levels up to \
-         {newest}; start the version of AuthRAI that the other nodes run, or a newer one"
+        "the cluster runs at version {version}, but this program supports only versions up to \
+         {newest}; start the release of AuthRAI that the other nodes run, or a newer one"
     )]
     VersionUnknown {
         /// The version that the cluster has activated.
@@ -293,8 +293,8 @@ pub enum ProposeError {
     /// The cluster has not activated the version of the state machine that the command needs. The
     /// command was not appended.
     #[error(
-        "the command needs level {needs}, but the cluster runs at level {version}. Once every node \
-         is upgraded, run `authrai cluster raise-level`"
+        "the command needs version {needs}, but the cluster runs at version {version}. Once every node \
+         is upgraded, run `authrai cluster raise-version`"
     )]
     VersionNotActive {
         /// The lowest version that supports the command.

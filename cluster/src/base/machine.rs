@@ -110,11 +110,6 @@ pub trait Machine: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Returns the lowest active version at which every member supports admissions by an operator.
-    fn admitting_version() -> u32 {
-        1
-    }
-
     /// Returns the newest version of the state machine that this build supports; see
     /// [`Machine::activate_version`].
     fn newest_version(&self) -> u32 {

@@ -63,8 +63,8 @@ pub enum StartError {
     },
     /// Another version of this program wrote the data.
     #[error(
-        "the {what} at {place} has version {found}, but this program reads version {supported}. \
-         Start the version of AuthRAI that wrote it, or a newer one"
+        "the {what} at {place} has format version {found}, but this program reads only version \
+         {supported}. Start the release of AuthRAI that wrote it, or use an empty data directory"
     )]
     Version {
         /// The part of the data with another version.

@@ -12,7 +12,7 @@ use crate::base::machine::Machine;
 use crate::base::types::Metrics;
 use crate::peer::link::{ConnectionKind, Links, Target};
 use crate::peer::wire::Rpc;
-use crate::peer::wire::members::{AskStatus, StatusAnswer, StatusReasons};
+use crate::peer::wire::members::{AskStatus, StatusAnswer};
 
 impl<M: Machine> Core<M> {
     pub(crate) fn metrics(&self) -> Metrics {
@@ -80,10 +80,8 @@ impl<M: Machine> Core<M> {
             last_log_index: self.log.last_index(),
             applied_index: self.progress.published(),
             lease_left_ms: self.leasing.gate().left_ns(self.now()) / 1_000_000,
-            reasons: StatusReasons {
-                lease_refused: self.leasing.refused(),
-                not_ready: self.not_ready().map_or(0, |reason| reason.tag()),
-            },
+            lease_refused: self.leasing.refused(),
+            not_ready: self.not_ready().map_or(0, |reason| reason.tag()),
             newest_version: self.newest_version,
             round_trip_max_ms: self.timing.round_trip_max().as_millis() as u64,
             round_trips_us: self.round_trips.shortest_us(),

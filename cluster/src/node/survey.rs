@@ -27,7 +27,7 @@ pub(crate) async fn ask_voters<M: Machine>(core: &Arc<Core<M>>) -> Option<(u64, 
             let status = asking.ask_status(&target).await.inspect_err(|error| {
                 tracing::debug!(node = target.node, %error, "a voter returned no status");
             });
-            Some((target.node, sent.elapsed(), status.ok()?.reasons.not_ready))
+            Some((target.node, sent.elapsed(), status.ok()?.not_ready))
         })
     };
     let asking: Vec<_> = core.voters().into_iter().map(ask).collect();

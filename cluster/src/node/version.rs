@@ -77,7 +77,7 @@ pub(crate) async fn activate_or_remind<M: Machine>(core: Arc<Core<M>>) {
                 active,
                 version,
                 "every member supports a newer version of the state machine; its rules and limits \
-                 are inactive until you run `authrai cluster raise-level`"
+                 are inactive until you run `authrai cluster raise-version`"
             );
             return;
         }

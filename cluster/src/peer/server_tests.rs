@@ -338,7 +338,6 @@ async fn a_proposal_without_room_is_rejected_and_an_applied_one_is_answered() {
     stop.send_replace(true);
 }
 
-/// A build that ignores the status reads the body, and must not decode an answer from it.
 #[test]
 fn the_answer_to_a_removed_node_decodes_as_no_message() {
     fn is_none<A: Message>() -> bool {

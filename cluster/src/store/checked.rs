@@ -5,7 +5,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::base::codec::{self, CodecError};
 
-/// The version of every value here.
+/// The version of a value that has none of its own.
 const VERSION: u8 = 1;
 
 /// Returns the CRC-32 of `parts`, joined.
@@ -30,18 +30,36 @@ pub(crate) fn flipped_bit(difference: u32, bytes: usize) -> Option<usize> {
 
 /// Encodes `value` behind a checksum, which also covers `place`.
 pub(crate) fn encode<T: Serialize>(place: &[u8], value: &T) -> Result<Vec<u8>, CodecError> {
-    let body = codec::encode(VERSION, value)?;
+    encode_in(VERSION, place, value)
+}
+
+/// Works like [`encode`], for a value with a version of its own.
+pub(crate) fn encode_in<T: Serialize>(
+    version: u8,
+    place: &[u8],
+    value: &T,
+) -> Result<Vec<u8>, CodecError> {
+    let body = codec::encode(version, value)?;
     Ok([checksum(&[place, &body]).to_le_bytes().as_slice(), &body].concat())
 }
 
 /// Checks and decodes the result of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(place: &[u8], bytes: &[u8]) -> Result<T, CodecError> {
+    decode_in(VERSION, place, bytes)
+}
+
+/// Checks and decodes the result of [`encode_in`].
+pub(crate) fn decode_in<T: DeserializeOwned>(
+    version: u8,
+    place: &[u8],
+    bytes: &[u8],
+) -> Result<T, CodecError> {
     let damaged = |detail: &str| CodecError::Malformed(detail.to_owned());
     let (found, body) = bytes.split_first_chunk::<4>().ok_or_else(|| damaged("too few bytes"))?;
     if checksum(&[place, body]) != u32::from_le_bytes(*found) {
         return Err(damaged("the checksum does not match"));
     }
-    codec::decode(VERSION, body)
+    codec::decode(version, body)
 }
 
 #[cfg(test)]

@@ -20,6 +20,10 @@ use crate::base::start_error::StartError;
 
 const FILE: &str = "identity";
 
+/// The format of a whole data directory, and of a backup. It is the version byte of the identity, which
+/// a start reads first. Raise it with every change after which older data would be misread.
+pub(crate) const FORMAT: u8 = 2;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     pub cluster: ClusterId,
@@ -44,12 +48,13 @@ pub(crate) struct NewIdentity {
 
 /// Returns the content of the file.
 pub(super) fn encode(identity: &Identity) -> Result<Vec<u8>, Fatal> {
-    checked::encode(b"", identity)
+    checked::encode_in(FORMAT, b"", identity)
         .map_err(|e| Fatal::codec(DamagedPart::Identity, "the identity", e))
 }
 
 fn decode(place: &str, bytes: &[u8]) -> Result<Identity, Fatal> {
-    checked::decode(b"", bytes).map_err(|e| Fatal::codec(DamagedPart::Identity, place, e))
+    checked::decode_in(FORMAT, b"", bytes)
+        .map_err(|e| Fatal::codec(DamagedPart::Identity, place, e))
 }
 
 /// Returns whether `data_dir` belongs to a node.
@@ -80,7 +85,7 @@ pub(crate) fn check_or_write(
         let bytes = trees.meta.get(keys::IDENTITY);
         let bytes = bytes
             .map_err(|e| Fatal::sled_read(DamagedPart::Identity, "reading the identity", e))?;
-        bytes.map(|bytes| decode("the store", &bytes)).transpose()
+        bytes.map(|bytes| decode(&data_dir.join("store").display().to_string(), &bytes)).transpose()
     });
     let in_store = in_store.map_err(fatal)?;
     let in_file = match read_file(data_dir) {
@@ -161,7 +166,7 @@ mod tests {
     fn the_stored_form_of_an_identity_does_not_change() {
         let identity = Identity { cluster: [9; 16], node: 3, directory: 8, joined: true };
         let bytes = encode(&identity).expect("encodes");
-        assert_eq!(bytes[4..], [1, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
+        assert_eq!(bytes[4..], [2, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
         assert_eq!(bytes[..4], crc32fast::hash(&bytes[4..]).to_le_bytes());
         assert_eq!(decode("here", &bytes), Ok(identity));
     }

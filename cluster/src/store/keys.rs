@@ -15,7 +15,7 @@ pub(crate) const VOTE: &[u8] = b"vote";
 /// In tree `meta`: the last log id that is known to be committed.
 pub(crate) const COMMITTED: &[u8] = b"committed";
 /// In tree `meta`: the active version of the state machine.
-pub(crate) const ACTIVE_VERSION: &[u8] = b"level";
+pub(crate) const ACTIVE_VERSION: &[u8] = b"version";
 /// In tree `meta`: a lower bound of the value in the file `mark`.
 pub(crate) const SYNC_MARK_MIN: &[u8] = b"marked";
 /// In tree `meta`: the skipped entries of the log.

@@ -205,7 +205,7 @@ mod tests {
         let (_temp, alone) = &node(Vec::new());
         assert!(!request(alone, &damage()));
         assert_eq!(due(alone).expect("reads"), None);
-        // This request was written by an earlier version.
+        // The node wrote this request while it had other voters.
         fs::write(alone.join(REQUEST), b"old").expect("writes");
         assert!(!begin(alone, "old").expect("declines"));
         assert_eq!(due(alone).expect("reads"), None);

@@ -269,7 +269,7 @@ mod tests {
             let record = StoredRecord { tags: vec![b"t".to_vec()], bytes: vec![7; 20] };
             encode_record(CHAIN, seq, &record).expect("encodes")
         };
-        // This is how earlier versions wrote a segment.
+        // Rows that do not compress are stored like this.
         let (mut file, mut index, mut row) = (Vec::new(), Index::default(), None);
         let mut put = |row: RowBuilder| {
             index.rows.push(((row.first - 1) as u16, file.len() as u64));

@@ -24,10 +24,6 @@ use crate::base::types::Admitted;
 
 const MAGIC: &[u8; 8] = b"ARAISNAP";
 const VERSION: u8 = 1;
-/// The version of a header without admissions, which every build can read.
-const HEADER_VERSION: u8 = 1;
-/// The version of a header that ends with admissions.
-const ADMITTED_VERSION: u8 = 2;
 
 /// The position of a snapshot, and the replicated state apart from the state machine.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,25 +38,13 @@ pub(crate) struct Header {
     pub version: u32,
     /// The digest of all records up to `last`.
     pub digest: Digest,
-    /// Admissions that have not taken effect, by node. They follow the header if there are any.
-    #[serde(skip)]
+    /// Admissions that have not taken effect, by node.
     pub admitted: BTreeMap<u64, Admitted>,
 }
 
 impl Header {
-    fn encode(&self) -> Result<Vec<u8>, CodecError> {
-        if self.admitted.is_empty() {
-            return codec::encode(HEADER_VERSION, self);
-        }
-        codec::encode(ADMITTED_VERSION, &(self, &self.admitted))
-    }
-
     pub(crate) fn decode(bytes: &[u8]) -> Result<Header, CodecError> {
-        if bytes.first() != Some(&ADMITTED_VERSION) {
-            return codec::decode(HEADER_VERSION, bytes);
-        }
-        let (header, admitted): (Header, _) = codec::decode(ADMITTED_VERSION, bytes)?;
-        Ok(Header { admitted, ..header })
+        codec::decode(VERSION, bytes)
     }
 }
 
@@ -85,7 +69,7 @@ pub(crate) struct Writer<W: Write> {
 
 impl<W: Write> Writer<W> {
     pub(crate) fn new(mut out: W, header: &Header) -> io::Result<Writer<W>> {
-        let header = header.encode().map_err(io::Error::other)?;
+        let header = codec::encode(VERSION, header).map_err(io::Error::other)?;
         if header.len() > SNAPSHOT_META_MAX_BYTES {
             return Err(io::Error::other("the header is over its limit"));
         }
@@ -276,21 +260,12 @@ mod tests {
     }
 
     #[test]
-    fn the_version_of_a_header_depends_on_admissions() {
-        let bytes = header(BTreeMap::new()).encode().expect("encodes");
-        let mut expected = vec![1];
-        expected.extend([9; 16]);
-        expected.extend([0, 0, 0, 0, 1, 7, 3, 5]);
-        assert_eq!(bytes, expected);
-        assert_eq!(Header::decode(&bytes), Ok(header(BTreeMap::new())));
+    fn the_stored_form_of_admissions_does_not_change() {
         let admitted = Admitted { fingerprint: [4; 32], directory: 6, voter: true };
-        let with = header(BTreeMap::from([(2, admitted)])).encode().expect("encodes");
-        expected[0] = 2;
-        expected.extend([1, 2]);
-        expected.extend([4; 32]);
-        expected.extend([6, 1]);
-        assert_eq!(with, expected);
-        assert_eq!(Header::decode(&with), Ok(header(BTreeMap::from([(2, admitted)]))));
+        let header = header(BTreeMap::from([(2, admitted)]));
+        let bytes = codec::encode(VERSION, &header).expect("encodes");
+        assert_eq!(bytes[25..], [[1, 2].as_slice(), &[4; 32], &[6, 1]].concat());
+        assert_eq!(Header::decode(&bytes), Ok(header));
     }
 
     #[test]
@@ -319,12 +294,12 @@ mod tests {
     #[test]
     fn the_stored_form_of_a_snapshot_does_not_change() {
         let mut want = b"ARAISNAP\x01".to_vec();
-        want.extend([25, 0, 0, 0, 235, 233, 131, 253, 1]);
+        want.extend([26, 0, 0, 0, 148, 87, 39, 229, 1]);
         want.extend([9; 16]);
-        want.extend([0, 0, 0, 0, 1, 7, 3, 5]);
+        want.extend([0, 0, 0, 0, 1, 7, 3, 5, 0]);
         want.extend([1, 0, 0, 0, 183, 239, 220, 131, b'1']);
         want.extend([0; 4]);
-        want.extend([1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 48, 222, 207, 128]);
+        want.extend([1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 117, 124, 14, 212]);
         assert_eq!(file(b"1"), want);
     }
 }

@@ -82,3 +82,18 @@ async fn an_interrupted_founding_is_completed() {
     assert_eq!(node.handle().status().cluster_id, cluster);
     node.shutdown().await.expect("stops");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_of_another_format_is_refused() {
+    let dir = tempfile::tempdir().expect("a directory");
+    start(dir.path()).await.shutdown().await.expect("stops");
+    let path = dir.path().join("identity");
+    let mut body = std::fs::read(&path).expect("reads").split_off(4);
+    body[0] = 1;
+    let other = [crc32fast::hash(&body).to_le_bytes().as_slice(), &body].concat();
+    std::fs::write(&path, &other).expect("writes");
+    let error = try_start(Config::new(dir.path()), 0).await.map(|_| ()).expect_err("refused");
+    assert!(matches!(error, StartError::Version { found: 1, .. }), "{error:?}");
+    assert!(error.to_string().contains("Start the release of AuthRAI that wrote it"), "{error}");
+    assert_eq!(std::fs::read(&path).expect("reads"), other, "the directory is unchanged");
+}

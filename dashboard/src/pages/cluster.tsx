@@ -20,7 +20,7 @@ export function Cluster() {
         {(cluster) => (
           <>
             <p>
-              Term {cluster.term}, leader {cluster.leader ?? "none"}, level {cluster.level}
+              Term {cluster.term}, leader {cluster.leader ?? "none"}, version {cluster.version}
             </p>
             {cluster.node.not_ready_detail && <p className="notice">{cluster.node.not_ready_detail}</p>}
             <Table<Member>

@@ -48,12 +48,11 @@ impl Access {
         let allowed: Vec<&[String]> = bounds.iter().filter_map(|it| it.scope.as_deref()).collect();
         let of_parent = exchange.map(|exchange| &*exchange.grant.scope);
         let default = of_parent.or(allowed.first().copied());
-        let settings = state.agents.client(agent);
-        let requested = requested_scopes(form, &settings, &target, default)?;
+        let requested = requested_scopes(form, &agent.client, &target, default)?;
         if let Some(exchange) = exchange {
             exchange.check(&requested, &target.name)?;
         }
-        let scope = granted_scopes(requested, &settings, &target, &allowed)?;
+        let scope = granted_scopes(requested, &agent.client, &target, &allowed)?;
         Ok(Self { target, scope })
     }
 }

@@ -31,8 +31,7 @@ use crate::{
     },
     domain::{
         Actor, Agent, AgentId, AgentStatus, ClientAuth, Credential, Environment,
-        OrganizationStatus, Refusal, SignedRequest, State, UseAssertion, Version,
-        assertion_ttl_max_s,
+        OrganizationStatus, Refusal, SignedRequest, State, UseAssertion,
     },
     limits,
     oauth::{Assertion, CLIENT_ASSERTION, Jws},
@@ -131,7 +130,7 @@ impl Request<'_> {
             caller_rate::count(self.app, agent, refusal.is_none(), self.extensions)?;
         }
         let org = client.agent.tenant.org;
-        let status = self.app.views.without_lease().state.organizations.restrictions(org).status;
+        let status = self.app.views.without_lease().state.organizations.status(org);
         if status == OrganizationStatus::Suspended {
             return Err(organization_suspended());
         }
@@ -167,9 +166,7 @@ impl Request<'_> {
         agent: AgentId,
         signed: Option<SignedRequest>,
     ) -> Result<(), Problem> {
-        // The nodes of an older cluster do not know the command.
-        let is_known = self.app.views.without_lease().state.version >= Version::V5;
-        if let Some(signed) = signed.filter(|_| is_known) {
+        if let Some(signed) = signed {
             self.app.requests.propose(self.context(agent, None), UseAssertion(signed)).await?;
         }
         Ok(())
@@ -220,8 +217,7 @@ impl Request<'_> {
         if !self.in_turn(|| is_secret_of(secret, &agent)).await? {
             return Err(unknown_agent());
         }
-        let has_own_key = serve(self.app)?.view().state.agents.with_own_key.contains(&agent.id);
-        if agent.require_signature || has_own_key {
+        if agent.require_signature || agent.has_own_key {
             return Err(invalid_client(
                 "This agent must sign its requests, because it has require_signature or has supplied its own \
                  public_key. Use client_assertion instead of the secret key.",
@@ -260,15 +256,11 @@ impl Request<'_> {
         jws.check_verifiable().map_err(|why| not_valid(&why))?;
         let issuer = &self.server.issuer;
         let audiences = [issuer.clone(), format!("{issuer}/"), format!("{issuer}/oauth/token")];
-        let serving = serve(self.app)?;
-        let now_s = serving.now().latest_ms / 1000;
-        let ttl_max_s = assertion_ttl_max_s(serving.view().state.version);
-        drop(serving);
-        let assertion = Assertion::read(jws, &audiences, now_s, ttl_max_s);
+        let now_s = serve(self.app)?.now().latest_ms / 1000;
+        let assertion = Assertion::read(jws, &audiences, now_s, limits::ASSERTION_TTL_MAX_S);
         let assertion = assertion.map_err(|error| not_valid(&error))?;
         let agent = self.find_agent(&assertion.subject).await?;
-        let keys = serve(self.app)?.view().state.agents.client(&agent).keys;
-        let keys = assertion.keys(&agent.public_key, &keys);
+        let keys = assertion.keys(&agent.public_key, &agent.client.keys);
         if !proofs::is_signed_by_any(self.app, self.payer(), &assertion.jws, keys).await? {
             return Err(unknown_agent());
         }

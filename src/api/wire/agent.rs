@@ -19,7 +19,7 @@ use crate::{
     },
     domain::{
         self, AgentId, AgentStatus, AgentTokensRevoked, ClientChanges, ClientSettings, NamedKey,
-        State, Tenant, UpdateAgent,
+        Tenant, UpdateAgent,
     },
     limits,
     requests::NewAgent,
@@ -109,11 +109,13 @@ impl CreateAgent {
             metadata: self.metadata.unwrap_or_default(),
             public_key: self.public_key,
             require_signature: self.require_signature.unwrap_or(false),
-            client: ClientChanges {
-                keys: self.jwks,
-                allowed_scope: self.allowed_scope.map(Some),
-                default_scope: self.default_scope.map(Some),
-                max_delegation_depth: self.max_delegation_depth.map(depth),
+            client: ClientSettings {
+                keys: self.jwks.unwrap_or_default(),
+                allowed_scope: self.allowed_scope,
+                default_scope: self.default_scope,
+                max_delegation_depth: self
+                    .max_delegation_depth
+                    .map_or(limits::DELEGATION_DEPTH_DEFAULT, depth),
             },
         }
     }
@@ -198,15 +200,15 @@ impl FromFields for PatchAgent {
 }
 
 impl PatchAgent {
-    /// Returns the changes of the agent with this id, and those of its settings for OAuth.
-    pub fn into_update(self, id: AgentId) -> (UpdateAgent, ClientChanges) {
+    /// Returns the changes of the agent with this id.
+    pub fn into_update(self, id: AgentId) -> UpdateAgent {
         let client = ClientChanges {
             keys: self.jwks.map(Option::unwrap_or_default),
             allowed_scope: self.allowed_scope,
             default_scope: self.default_scope,
             max_delegation_depth: self.max_delegation_depth.map(depth),
         };
-        let update = UpdateAgent {
+        UpdateAgent {
             id,
             name: self.name,
             owner: self.owner,
@@ -217,8 +219,8 @@ impl PatchAgent {
             metadata: self.metadata,
             require_signature: self.require_signature,
             paused: self.status.map(|status| status == AgentStatus::Paused),
-        };
-        (update, client)
+            client,
+        }
     }
 }
 
@@ -297,13 +299,9 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Returns an agent with its settings in `state`.
-    pub fn of(agent: &domain::Agent, state: &State) -> Self {
-        Self::new(agent, state.agents.client(agent))
-    }
-
-    /// Returns an agent with these settings.
-    pub fn new(agent: &domain::Agent, settings: ClientSettings) -> Self {
+    /// Returns the agent as the API shows it.
+    pub fn new(agent: &domain::Agent) -> Self {
+        let settings = agent.client.clone();
         Self {
             id: schema::AgentId(agent.id.to_string()),
             name: agent.name.clone(),

@@ -10,7 +10,7 @@ use crate::{
         fields::{Checked, Fields, FromFields},
         rules,
     },
-    domain::{self, ApiKeyId, Environment, Millis, OrgId, Permission, Permissions},
+    domain::{self, Environment, Millis, OrgId, Permission, Permissions},
     limits,
     requests::{NewApiKey, WithSecret, api_key_kind},
     rfc3339,
@@ -146,17 +146,17 @@ pub struct ApiKey {
 
 impl ApiKey {
     /// Returns the key without its secret.
-    pub fn masked(key: &domain::ApiKey, created_by: Option<ApiKeyId>) -> Self {
+    pub fn masked(key: &domain::ApiKey) -> Self {
         let prefix = api_key_kind(key.tenant.environment).prefix();
-        Self::new(key, created_by, format!("{prefix}…{}", key.last_four))
+        Self::new(key, format!("{prefix}…{}", key.last_four))
     }
 
     /// Returns a new or rotated key with its secret.
-    pub fn with_secret(key: &WithSecret<domain::ApiKey>, created_by: Option<ApiKeyId>) -> Self {
-        Self::new(&key.value, created_by, key.secret.expose().to_owned())
+    pub fn with_secret(key: &WithSecret<domain::ApiKey>) -> Self {
+        Self::new(&key.value, key.secret.expose().to_owned())
     }
 
-    fn new(key: &domain::ApiKey, created_by: Option<ApiKeyId>, text: String) -> Self {
+    fn new(key: &domain::ApiKey, text: String) -> Self {
         let permissions = key.permissions.iter().map(Permission::as_str);
         Self {
             id: schema::ApiKeyId(key.id.to_string()),
@@ -165,7 +165,7 @@ impl ApiKey {
             environment: schema::Environment(key.tenant.environment.as_str()),
             permissions: permissions.map(schema::Permission).collect(),
             enabled: key.enabled,
-            created_by: created_by.map(|id| schema::ApiKeyId(id.to_string())),
+            created_by: key.created_by.map(|id| schema::ApiKeyId(id.to_string())),
             created_at: time(key.created_at),
             expires_at: key.expires_at.map(time),
             last_used_at: key.last_used_at.map(time),
@@ -183,7 +183,7 @@ mod tests {
     use super::*;
     use crate::{
         api::fields,
-        domain::Tenant,
+        domain::{ApiKeyId, Tenant},
         secrets::{KeyKind, Secret},
     };
 
@@ -218,13 +218,14 @@ mod tests {
             created_at: 0,
             expires_at: None,
             last_used_at: None,
+            created_by: None,
         };
-        let masked = serde_json::to_string(&ApiKey::masked(&key, None)).unwrap();
+        let masked = serde_json::to_string(&ApiKey::masked(&key)).unwrap();
         assert!(!masked.contains(secret.expose()));
-        assert_eq!(ApiKey::masked(&key, None).key, format!("rai_pk_live_…{}", secret.last_four()));
+        assert_eq!(ApiKey::masked(&key).key, format!("rai_pk_live_…{}", secret.last_four()));
         let text = secret.expose().to_owned();
         let key = WithSecret { value: Arc::new(key), secret };
-        assert_eq!(ApiKey::with_secret(&key, None).key, text);
+        assert_eq!(ApiKey::with_secret(&key).key, text);
     }
 
     #[test]

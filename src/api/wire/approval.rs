@@ -68,7 +68,7 @@ pub struct ApprovalRequest {
 impl ApprovalRequest {
     fn new(state: &State, approval: &domain::Approval) -> Self {
         let agent = approval.agent.to_string();
-        let source = state.approvals.sources.get(&approval.id);
+        let source = approval.source.as_ref();
         let parent = source.and_then(|source| state.tokens.get(&source.parent?));
         Self {
             scope: approval.scope.clone(),
@@ -159,7 +159,7 @@ impl Approval {
             status: schema::ApprovalStatus(approval.status_at(at).as_str()),
             request: ApprovalRequest::new(state, approval),
             agent: agent.map(|agent| agent.as_ref().into()),
-            stale: !state.is_approval_subject_same(approval),
+            stale: !state.is_approval_agent_same(approval),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),
             rule: approval.rule.rule,
             asked_by: asked_by.collect(),

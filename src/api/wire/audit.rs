@@ -337,6 +337,7 @@ mod tests {
             id: OrgId::from_ulid(1),
             name: "acme".into(),
             plan: "free".into(),
+            status: Default::default(),
             created_at: 0,
             updated_at: 0,
         };

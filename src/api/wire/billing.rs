@@ -87,12 +87,12 @@ pub struct Plan {
 
 impl Plan {
     /// Returns the plan as tenants see it.
-    pub fn new(plan: &domain::Plan, self_service: bool) -> Self {
+    pub fn new(plan: &domain::Plan) -> Self {
         Self {
             name: schema::PlanName(plan.name.clone()),
             price: plan.price.clone(),
             limits: (&plan.limits).into(),
-            self_service,
+            self_service: plan.self_service,
         }
     }
 }

@@ -31,11 +31,11 @@ pub struct Cluster {
     pub term: u64,
     /// The active version of the state machine, which determines rules and limits.
     #[schema(examples(1))]
-    pub level: u32,
+    pub version: u32,
     /// A newer version of the state machine that every member supports, or null if there is none.
-    /// `POST /v1/cluster/level` activates it.
+    /// `POST /v1/cluster/version` activates it.
     #[schema(required, examples(2))]
-    pub level_available: Option<u32>,
+    pub version_available: Option<u32>,
     /// The node that sent this response.
     pub node: ClusterNode,
     /// The members of the cluster, ordered by id.
@@ -88,7 +88,7 @@ pub struct ClusterMember {
     pub lease_refused: Option<schema::LeaseRefusal>,
     /// The newest version of the state machine that the member supports.
     #[schema(required, examples(1))]
-    pub newest_level: Option<u32>,
+    pub newest_version: Option<u32>,
     /// The reason why the member is not ready, as its `/readyz` reports it; `unreachable` if the
     /// member does not answer, and null if it is ready.
     #[schema(required)]
@@ -114,7 +114,7 @@ impl ClusterMember {
             lag: member.applied_index.map(|applied| longest.saturating_sub(applied)),
             lease_left_ms: member.lease_left_ms,
             lease_refused: member.lease_refused.map(|why| schema::LeaseRefusal(why.as_str())),
-            newest_level: member.newest_version,
+            newest_version: member.newest_version,
             not_ready: member.not_ready.map(schema::NotReady),
             round_trip_max_ms: member.round_trip_max_ms,
             round_trips: member.round_trips_us.into_iter().map(RoundTrip::from).collect(),
@@ -228,10 +228,10 @@ impl FromFields for TransferLeader {
 
 /// The active version of the state machine.
 #[derive(Debug, Serialize, ToSchema)]
-pub struct ClusterLevel {
+pub struct ClusterVersion {
     /// The active version of the state machine, which determines rules and limits.
     #[schema(examples(1))]
-    pub level: u32,
+    pub version: u32,
 }
 
 /// A confirmed clock.
@@ -328,11 +328,11 @@ impl Cluster {
         let supported = members.iter().map(|member| member.newest_version);
         let longest = members.iter().filter_map(|member| member.last_log_index).max().unwrap_or(0);
         Self {
-            level_available: level_available(status.version, supported),
+            version_available: version_available(status.version, supported),
             cluster_id: status.cluster_id_hex(),
             leader: status.leader,
             term: status.term,
-            level: status.version,
+            version: status.version,
             node: ClusterNode {
                 id: status.node_id,
                 role: schema::NodeRole(status.role.as_str()),
@@ -370,7 +370,7 @@ impl NodeCertificate {
 }
 
 /// Returns the newest version that all members support, if it is newer than the active one.
-fn level_available(active: u32, supported: impl Iterator<Item = Option<u32>>) -> Option<u32> {
+fn version_available(active: u32, supported: impl Iterator<Item = Option<u32>>) -> Option<u32> {
     // `None`, for a member that does not answer, is the minimum.
     supported.min().flatten().filter(|version| *version > active)
 }
@@ -478,7 +478,7 @@ mod tests {
 
     #[test]
     fn a_version_is_available_once_every_member_supports_it() {
-        let available = |supported: &[_]| level_available(1, supported.iter().copied());
+        let available = |supported: &[_]| version_available(1, supported.iter().copied());
         assert_eq!(available(&[Some(2), Some(3)]), Some(2));
         assert_eq!([available(&[Some(2), Some(1)]), available(&[Some(2), None])], [None; 2]);
     }

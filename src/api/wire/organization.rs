@@ -10,7 +10,7 @@ use crate::{
         fields::{Checked, Fields, FromFields},
         rules,
     },
-    domain::{self, OrganizationStatus, Restrictions, State},
+    domain::{self, OrganizationStatus},
 };
 
 /// A rule: the status of an organisation. Returns whether it is suspended.
@@ -50,23 +50,18 @@ pub struct PatchOrganization {
     /// `organization_suspended`, and its tokens are not valid.
     #[schema(rename = "status", value_type = schema::SettableOrganizationStatus, required = false)]
     pub suspended: Option<bool>,
-    /// The name of an available plan, which need not be `self_service`. Cannot be combined with
-    /// other fields.
+    /// The name of an available plan, which need not be `self_service`.
     #[schema(value_type = schema::PlanName, required = false)]
     pub plan: Option<String>,
 }
 
 impl FromFields for PatchOrganization {
     fn read(fields: &mut Fields) -> Option<Self> {
-        let patch = Self {
+        Some(Self {
             name: fields.changeable("name", name),
             suspended: fields.changeable("status", status),
             plan: fields.changeable("plan", plan_name),
-        };
-        if patch.plan.is_some() && (patch.name.is_some() || patch.suspended.is_some()) {
-            fields.fault("plan", "cannot be combined with other fields: send it separately");
-        }
-        Some(patch)
+        })
     }
 }
 
@@ -88,18 +83,13 @@ pub struct Organization {
 }
 
 impl Organization {
-    /// Returns an organisation with its restrictions in `state`.
-    pub fn of(organization: &domain::Organization, state: &State) -> Self {
-        Self::new(organization, state.organizations.restrictions(organization.id))
-    }
-
-    /// Returns a new organisation.
-    pub fn new(organization: &domain::Organization, restrictions: Restrictions) -> Self {
+    /// Returns the organisation as the API shows it.
+    pub fn new(organization: &domain::Organization) -> Self {
         Self {
             id: schema::OrganizationId(organization.id.to_string()),
             name: organization.name.clone(),
             plan: schema::PlanName(organization.plan.clone()),
-            status: schema::OrganizationStatus(restrictions.status.as_str()),
+            status: schema::OrganizationStatus(organization.status.as_str()),
             created_at: time(organization.created_at),
             updated_at: time(organization.updated_at),
         }

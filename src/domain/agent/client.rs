@@ -1,22 +1,36 @@
-//! The settings of an agent as an OAuth client, and the commands that change them.
-
-use std::sync::Arc;
+//! The settings of an agent as an OAuth client.
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    commands::{CreateAgent, UpdateAgent, check_credentials, next_epoch},
-    events::AgentEvent,
-    records::{Agent, ClientSettings},
-};
 use crate::{
-    domain::{
-        Decide, Decided, Event, Millis, NamedKey, Refusal, State, audited::set, caller::Caller,
-        jwk, text::invalid,
-    },
+    domain::{NamedKey, Refusal, audited::set, jwk, text::invalid},
     limits,
     token::scope,
 };
+
+/// The settings of an agent as an OAuth client.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientSettings {
+    /// Further keys with which the agent can sign assertions.
+    pub keys: Vec<NamedKey>,
+    /// The scopes that the agent's tokens can have; `None` for all.
+    pub allowed_scope: Option<Vec<String>>,
+    /// The scopes of a request that names none.
+    pub default_scope: Option<Vec<String>>,
+    /// The changes of holder below a token of the agent; 0 if nobody else can exchange its tokens.
+    pub max_delegation_depth: u8,
+}
+
+impl Default for ClientSettings {
+    fn default() -> Self {
+        Self {
+            keys: Vec::new(),
+            allowed_scope: None,
+            default_scope: None,
+            max_delegation_depth: limits::DELEGATION_DEPTH_DEFAULT,
+        }
+    }
+}
 
 /// Changes to the settings. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +63,7 @@ impl ClientChanges {
     }
 }
 
-fn check(settings: &ClientSettings) -> Result<(), Refusal> {
+pub(super) fn check(settings: &ClientSettings) -> Result<(), Refusal> {
     let keys = jwk::check(&settings.keys, limits::AGENT_KEYS_MAX);
     keys.map_err(|message| invalid("jwks", message))?;
     for (field, scopes) in
@@ -69,84 +83,4 @@ fn check(settings: &ClientSettings) -> Result<(), Refusal> {
             Err(invalid("max_delegation_depth", format!("must be at most {most}")))
         }
     }
-}
-
-/// Creates an agent with settings for OAuth.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CreateClient {
-    /// The agent.
-    pub agent: CreateAgent,
-    /// Its settings.
-    pub client: ClientChanges,
-}
-
-impl Decide for CreateClient {
-    type Reply = Arc<Agent>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut decision = self.agent.decide(state, at, caller)?;
-        if let (Ok(agent), false) = (&decision.reply, decision.events.is_empty()) {
-            let mut settings = ClientSettings::of(agent);
-            let changed = self.client.apply(&mut settings);
-            check(&settings)?;
-            decision.events.extend(event(agent, settings, &changed));
-        }
-        Ok(decision)
-    }
-}
-
-/// Creates an agent that has supplied its public key. The private half must stay with the agent, so it is
-/// no client secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CreateClientWithOwnKey(pub CreateClient);
-
-impl Decide for CreateClientWithOwnKey {
-    type Reply = Arc<Agent>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut decision = self.0.decide(state, at, caller)?;
-        if let (Ok(agent), false) = (&decision.reply, decision.events.is_empty()) {
-            let fact = AgentEvent::KeySupplied(agent.id).into();
-            decision.events.push(Event { chain: agent.tenant, fact });
-        }
-        Ok(decision)
-    }
-}
-
-/// Changes an agent and its settings for OAuth.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UpdateClient {
-    /// The agent, and its other changes.
-    pub agent: UpdateAgent,
-    /// The changes of the settings.
-    pub client: ClientChanges,
-}
-
-impl Decide for UpdateClient {
-    type Reply = Arc<Agent>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut decision = self.agent.decide(state, at, caller)?;
-        let Ok(agent) = &decision.reply else { return Ok(decision) };
-        let mut settings = state.agents.client(agent);
-        let changed = self.client.apply(&mut settings);
-        if changed.is_empty() {
-            return Ok(decision);
-        }
-        check(&settings)?;
-        let mut new = Agent { updated_at: at, ..Agent::clone(agent) };
-        if changed.contains(&"jwks") {
-            check_credentials(state, caller, agent)?;
-            new.key_epoch = next_epoch(agent.key_epoch)?;
-        }
-        let new = Arc::new(new);
-        decision.events.extend(event(&new, settings, &changed));
-        decision.reply = Ok(new);
-        Ok(decision)
-    }
-}
-
-fn event(agent: &Arc<Agent>, new: ClientSettings, changed: &[&'static str]) -> Option<Event> {
-    let event = AgentEvent::ClientChanged(Arc::clone(agent), Arc::new(new), changed.to_vec());
-    (!changed.is_empty()).then(|| Event { chain: agent.tenant, fact: event.into() })
 }

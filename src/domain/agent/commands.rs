@@ -4,10 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
+use super::{ClientChanges, ClientSettings, client};
 use crate::{
     domain::{
         Agent, AgentEvent, AgentId, AgentStatus, AgentTokensRevoked, Decide, Decided, Decision,
-        Fact, Millis, Permission, Quota, Refusal, ResourceKind, State, Version,
+        Fact, Millis, Permission, Quota, Refusal, ResourceKind, State,
         api_key::check_retired_secrets, audited::set, billing, caller::Caller, text,
     },
     limits,
@@ -38,6 +39,10 @@ pub struct CreateAgent {
     pub public_key: [u8; 32],
     /// Whether the agent must sign its token requests.
     pub require_signature: bool,
+    /// Whether the agent has supplied `public_key`, instead of getting a key pair from a node.
+    pub has_own_key: bool,
+    /// The settings for OAuth.
+    pub client: ClientSettings,
 }
 
 impl Decide for CreateAgent {
@@ -65,9 +70,12 @@ impl Decide for CreateAgent {
             created_at,
             updated_at: created_at,
             revoked_at: None,
+            has_own_key: self.has_own_key,
+            client: self.client.clone(),
         };
-        check_texts(state.version, &agent)?;
+        check_texts(&agent)?;
         check_metadata(&agent.metadata)?;
+        client::check(&agent.client)?;
         if let Some(known) = known {
             let changed_since = known.updated_at != created_at;
             let is_same = known.tenant == tenant && (changed_since || **known == agent);
@@ -83,10 +91,10 @@ impl Decide for CreateAgent {
     }
 }
 
-fn check_texts(version: Version, agent: &Agent) -> Result<(), Refusal> {
+fn check_texts(agent: &Agent) -> Result<(), Refusal> {
     text::name("name", &agent.name)?;
     text::name("owner", &agent.owner)?;
-    text::description(version, agent.description.as_deref())?;
+    text::description(agent.description.as_deref())?;
     text::model("model_provider", agent.model_provider.as_deref())?;
     text::model("model_name", agent.model_name.as_deref())?;
     text::model("framework", agent.framework.as_deref())
@@ -146,11 +154,13 @@ pub struct UpdateAgent {
     pub require_signature: Option<bool>,
     /// `Some(true)` pauses the agent, `Some(false)` activates it.
     pub paused: Option<bool>,
+    /// Changes to the settings for OAuth.
+    pub client: ClientChanges,
 }
 
 impl UpdateAgent {
     /// Returns a command that changes nothing.
-    pub const fn nothing(id: AgentId) -> Self {
+    pub fn nothing(id: AgentId) -> Self {
         Self {
             id,
             name: None,
@@ -162,13 +172,16 @@ impl UpdateAgent {
             metadata: None,
             require_signature: None,
             paused: None,
+            client: ClientChanges::default(),
         }
     }
 
-    /// Returns whether the command gives the agent a right: activates it, or lifts the signature
-    /// requirement.
+    /// Returns whether the command can give the agent a right: it activates the agent, lifts the
+    /// signature requirement, or changes the settings for OAuth.
     pub(in crate::domain) fn gives_right(&self) -> bool {
-        self.paused == Some(false) || self.require_signature == Some(false)
+        self.paused == Some(false)
+            || self.require_signature == Some(false)
+            || !self.client.is_empty()
     }
 
     /// Returns whether the command does nothing but pause the agent.
@@ -183,15 +196,22 @@ impl Decide for UpdateAgent {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find_unrevoked(state, caller, self.id)?;
         if self.require_signature == Some(false) {
-            check_credentials(state, caller, old)?;
+            check_credentials(caller, old)?;
         }
         let mut agent = Agent::clone(old);
         let mut facts: Vec<Fact> = Vec::new();
         let changed = self.change_fields(&mut agent);
-        check_texts(state.version, &agent)?;
+        check_texts(&agent)?;
         // The old metadata was checked when it was set, and can be far larger than the rest.
         if self.metadata.is_some() {
             check_metadata(&agent.metadata)?;
+        }
+        if !self.client.is_empty() {
+            client::check(&agent.client)?;
+        }
+        if changed.contains(&"jwks") {
+            check_credentials(caller, &agent)?;
+            agent.key_epoch = next_epoch(agent.key_epoch)?;
         }
         if !changed.is_empty() {
             agent.updated_at = at;
@@ -209,7 +229,7 @@ impl Decide for UpdateAgent {
 }
 
 impl UpdateAgent {
-    /// Changes the descriptive fields, and returns the names of those that are different now.
+    /// Changes all fields but the status, and returns the names of those that are different now.
     fn change_fields(&self, agent: &mut Agent) -> Vec<&'static str> {
         let mut names = Vec::new();
         set(&mut agent.name, &self.name, "name", &mut names);
@@ -221,6 +241,7 @@ impl UpdateAgent {
         let merged = self.metadata.as_ref().map(|patch| merge_metadata(&agent.metadata, patch));
         set(&mut agent.metadata, &merged, "metadata", &mut names);
         set(&mut agent.require_signature, &self.require_signature, "require_signature", &mut names);
+        names.extend(self.client.apply(&mut agent.client));
         names
     }
 }
@@ -245,13 +266,9 @@ fn merge_metadata(
 /// Requires the permission to write API keys from a caller that lifts the signature requirement of
 /// an agent, or replaces the key that signs. The requirement protects the agent from API keys that
 /// can only change agents and issue tokens.
-pub(super) fn check_credentials(
-    state: &State,
-    caller: Caller<'_>,
-    agent: &Agent,
-) -> Result<(), Refusal> {
+fn check_credentials(caller: Caller<'_>, agent: &Agent) -> Result<(), Refusal> {
     let has_right = caller.holds([Permission::ApiKeysWrite].into_iter().collect());
-    if has_right || !agent.require_signature || state.version < Version::V2 {
+    if has_right || !agent.require_signature {
         return Ok(());
     }
     Err(Refusal::forbidden(
@@ -277,13 +294,14 @@ impl Decide for RotateAgentKey {
         if old.public_key == self.public_key {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        check_credentials(state, caller, old)?;
+        check_credentials(caller, old)?;
         if state.retired_secrets.contains(&self.public_key) {
             return Err(text::invalid("public_key", "was replaced a short while ago"));
         }
         check_retired_secrets(state, old.tenant.org)?;
         let agent = Arc::new(Agent {
             public_key: self.public_key,
+            has_own_key: false,
             key_epoch: next_epoch(old.key_epoch)?,
             updated_at: at,
             ..Agent::clone(old)
@@ -293,7 +311,7 @@ impl Decide for RotateAgentKey {
     }
 }
 
-pub(super) fn next_epoch(epoch: u32) -> Result<u32, Refusal> {
+fn next_epoch(epoch: u32) -> Result<u32, Refusal> {
     epoch
         .checked_add(1)
         .ok_or_else(|| Refusal::too_many("key or token changes of this agent", u32::MAX.into()))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Agent, AgentId, AgentStatus, ClientSettings, Data, PublicKey, State,
+    Agent, AgentId, AgentStatus, Data, PublicKey, State,
     audited::{events, object, only},
     jwk,
     stored::Size,
@@ -19,12 +19,6 @@ events! {
         /// The named fields were changed.
         Updated(agent: Arc<Agent>, changed: Vec<&'static str>) =
             "agent.updated" about agent.id, only(data(agent), changed, "agent_id");
-        /// The named settings for OAuth were changed.
-        ClientChanged(
-            agent: Arc<Agent>,
-            settings: Arc<ClientSettings>,
-            changed: Vec<&'static str>
-        ) = "agent.updated" about agent.id, only(client_data(settings), changed, "agent_id");
         /// The agent was paused.
         Paused(agent: Arc<Agent>) = "agent.paused" about agent.id, status(agent);
         /// The agent was activated.
@@ -43,8 +37,6 @@ events! {
             "agent.suspension_lifted" about agent.id, status(agent);
     }
     bookkeeping {
-        /// The new agent has made its key itself.
-        KeySupplied(AgentId);
         /// The state no longer needs the revoked agent.
         Forgotten(AgentId);
     }
@@ -62,6 +54,10 @@ fn data(agent: &Agent) -> Data {
         "key_thumbprint": PublicKey::Ed25519(agent.public_key).thumbprint(),
         "require_signature": agent.require_signature,
         "status": agent.status.as_str(),
+        "jwks": jwk::audited(&agent.client.keys),
+        "allowed_scope": agent.client.allowed_scope,
+        "default_scope": agent.client.default_scope,
+        "max_delegation_depth": agent.client.max_delegation_depth,
     }))
 }
 
@@ -69,15 +65,6 @@ fn rotation(agent: &Agent) -> Data {
     let mut data = only(data(agent), &["key_thumbprint"], "name");
     data.insert("key_epoch".into(), agent.key_epoch.into());
     data
-}
-
-fn client_data(settings: &ClientSettings) -> Data {
-    object(json!({
-        "jwks": jwk::audited(&settings.keys),
-        "allowed_scope": settings.allowed_scope,
-        "default_scope": settings.default_scope,
-        "max_delegation_depth": settings.max_delegation_depth,
-    }))
 }
 
 fn status(agent: &Agent) -> Data {
@@ -97,12 +84,8 @@ impl AgentEvent {
             Self::Updated(agent, _) => {
                 Size::changed("metadata", agent, state.agents.get(&agent.id))
             }
-            Self::ClientChanged(agent, settings, _) => {
-                Size::changed("jwks", settings, state.agents.clients.get(&agent.id))
-            }
             Self::Paused(_)
             | Self::Activated(_)
-            | Self::KeySupplied(_)
             | Self::Forgotten(_)
             | Self::KeyRotated(..)
             | Self::TokensRevoked(..)
@@ -113,25 +96,19 @@ impl AgentEvent {
 
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(agent)
-            | Self::Updated(agent, _)
-            | Self::Paused(agent)
-            | Self::Activated(agent) => state.agents.insert(Arc::clone(agent)),
-            Self::ClientChanged(agent, settings, changed) => {
+            Self::Created(agent) | Self::Paused(agent) | Self::Activated(agent) => {
+                state.agents.insert(Arc::clone(agent))
+            }
+            Self::Updated(agent, changed) => {
                 // An evaluation can have granted a token because the agent had an `allowed_scope`.
-                if changed.contains(&"allowed_scope") && settings.allowed_scope.is_none() {
+                if changed.contains(&"allowed_scope") && agent.client.allowed_scope.is_none() {
                     state.policies.advance_epoch(agent.tenant);
                 }
                 state.agents.insert(Arc::clone(agent));
-                state.agents.clients.insert(Arc::clone(settings));
-            }
-            Self::KeySupplied(id) => {
-                state.agents.with_own_key.insert(*id);
             }
             Self::KeyRotated(agent, old_key) => {
-                state.agents.with_own_key.remove(&agent.id);
                 state.agents.insert(Arc::clone(agent));
-                state.retire_secret(*old_key, agent.updated_at, Some(agent.tenant.org));
+                state.retire_secret(*old_key, agent.updated_at, agent.tenant.org);
             }
             Self::TokensRevoked(agent, _) | Self::Revoked(agent, _) => {
                 if agent.status == AgentStatus::Revoked {

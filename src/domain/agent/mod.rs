@@ -13,7 +13,7 @@ mod revoked;
 #[cfg(test)]
 mod tests;
 
-pub use client::{ClientChanges, CreateClient, CreateClientWithOwnKey, UpdateClient};
+pub use client::{ClientChanges, ClientSettings};
 pub use commands::*;
 pub use events::AgentEvent;
-pub use records::{Agent, AgentConditions, AgentStatus, Agents, ClientSettings};
+pub use records::{Agent, AgentConditions, AgentStatus, Agents};

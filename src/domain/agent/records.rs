@@ -6,10 +6,11 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::ClientSettings;
 use crate::{
     codec::{self, stored_tags},
     domain::{
-        AgentId, Hash, Millis, NamedKey, OrgId, Tenant,
+        AgentId, Hash, Millis, OrgId, Tenant,
         collections::{Counts, Found, Record, Span, Table},
     },
     limits,
@@ -64,6 +65,11 @@ pub struct Agent {
     pub updated_at: Millis,
     /// The time of the revocation.
     pub revoked_at: Option<Millis>,
+    /// Whether the agent has supplied `public_key`. The private half must then stay with the agent, so
+    /// it is no client secret.
+    pub has_own_key: bool,
+    /// The settings for OAuth.
+    pub client: ClientSettings,
 }
 
 impl Agent {
@@ -102,54 +108,6 @@ impl Record for Agent {
     }
 }
 
-/// The settings of an agent as an OAuth client.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClientSettings {
-    /// The agent.
-    pub agent: AgentId,
-    /// The tenant to which the agent belongs.
-    pub tenant: Tenant,
-    /// Further keys with which the agent can sign assertions.
-    pub keys: Vec<NamedKey>,
-    /// The scopes that the agent's tokens can have; `None` for all.
-    pub allowed_scope: Option<Vec<String>>,
-    /// The scopes of a request that names none.
-    pub default_scope: Option<Vec<String>>,
-    /// The changes of holder below a token of the agent; 0 if nobody else can exchange its tokens.
-    pub max_delegation_depth: u8,
-}
-
-impl ClientSettings {
-    /// Returns the settings of an agent for which none were chosen.
-    pub fn of(agent: &Agent) -> Self {
-        Self {
-            agent: agent.id,
-            tenant: agent.tenant,
-            keys: Vec::new(),
-            allowed_scope: None,
-            default_scope: None,
-            max_delegation_depth: limits::DELEGATION_DEPTH_DEFAULT,
-        }
-    }
-}
-
-impl Record for ClientSettings {
-    type Id = AgentId;
-    type List = Tenant;
-
-    fn id(&self) -> AgentId {
-        self.agent
-    }
-
-    fn list(&self) -> Tenant {
-        self.tenant
-    }
-
-    fn quota(&self) -> (OrgId, u64) {
-        (self.tenant.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
-    }
-}
-
 /// Conditions on agents. All of them must hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AgentConditions {
@@ -176,7 +134,7 @@ impl AgentConditions {
     }
 }
 
-/// The bytes of revoked agents, with their settings and identities.
+/// The bytes of revoked agents, with their identities.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::domain) struct RevokedBytes {
     pub(super) of_agent: OrdMap<AgentId, (OrgId, u64)>,
@@ -191,10 +149,6 @@ pub struct Agents {
     /// [`Agent::policy_digest`] of large agents. Each token request needs the digest, and computes
     /// that of a small agent.
     digests: OrdMap<AgentId, Hash>,
-    /// The settings of the agents for which some were chosen.
-    pub clients: Table<ClientSettings>,
-    /// Agents that have supplied their public key, until a rotation gives them a key from a node.
-    pub(crate) with_own_key: OrdSet<AgentId>,
     /// Agents that a restoration suspended, until an operator lifts that.
     pub(crate) suspended: OrdSet<AgentId>,
     /// The bytes of the revoked agents.
@@ -213,12 +167,6 @@ impl Agents {
     /// Returns the tenant of an agent.
     pub fn tenant_of(&self, id: AgentId) -> Option<Tenant> {
         self.get(&id).map(|agent| agent.tenant)
-    }
-
-    /// Returns the settings of an agent as an OAuth client.
-    pub fn client(&self, agent: &Agent) -> ClientSettings {
-        let chosen = self.clients.get(&agent.id);
-        chosen.map_or_else(|| ClientSettings::of(agent), |chosen| ClientSettings::clone(chosen))
     }
 
     /// Returns a page of a tenant's agents that meet the conditions, the newest first.
@@ -251,19 +199,14 @@ impl Agents {
     /// Returns a digest of everything that an approver sees of an agent of this state. An approval
     /// stays valid while the digest stays the same.
     pub(in crate::domain) fn approver_digest_of(&self, agent: &Agent) -> Hash {
-        let seen = (self.policy_digest_of(agent), agent.public_key, agent.require_signature);
-        match self.clients.get(&agent.id).map(|client| &client.keys) {
-            Some(keys) if !keys.is_empty() => Sha256::digest(codec::encode(&(seen, keys))).into(),
-            _ => Sha256::digest(codec::encode(&seen)).into(),
-        }
+        let credentials = (agent.public_key, agent.require_signature, &agent.client.keys);
+        Sha256::digest(codec::encode(&(self.policy_digest_of(agent), credentials))).into()
     }
 
-    /// Removes an agent with its settings.
+    /// Removes an agent.
     pub(crate) fn remove(&mut self, id: AgentId) {
         self.table.remove(&id);
         self.digests.remove(&id);
-        self.clients.remove(&id);
-        self.with_own_key.remove(&id);
     }
 
     /// Inserts an agent, or replaces the one with its id.

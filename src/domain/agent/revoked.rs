@@ -1,6 +1,6 @@
 //! The end of a revoked agent: its bytes, and the time at which the state forgets it.
 //!
-//! A revoked agent stays on record for [`limits::REVOKED_AGENT_RETENTION_S`], with its settings and
+//! A revoked agent stays on record for [`limits::REVOKED_AGENT_RETENTION_S`], with its
 //! identities. Meanwhile their bytes are counted apart, so that a revocation makes room for another
 //! agent at once. The counts follow from the records. Must not know plans.
 
@@ -29,9 +29,8 @@ impl State {
         let agent = self.agents.get(&id).filter(|agent| agent.status == AgentStatus::Revoked);
         let counted = agent.map(|agent| {
             let (org, own) = agent.quota();
-            let settings = self.agents.clients.get(&id).map_or(0, |settings| settings.quota().1);
             let identities = self.identities.list(&id).map(|identity| identity.quota().1);
-            (org, own + settings + identities.sum::<u64>())
+            (org, own + identities.sum::<u64>())
         });
         let revoked = &mut self.agents.revoked;
         if let Some((org, bytes)) = revoked.of_agent.remove(&id) {
@@ -58,7 +57,7 @@ impl State {
         due.map(|(_, id)| *id).filter(has_no_nonce)
     }
 
-    /// Removes a revoked agent with its settings and identities.
+    /// Removes a revoked agent with its identities.
     pub(super) fn forget_agent(&mut self, id: AgentId) {
         let identities: Vec<_> = self.identities.list(&id).map(|identity| identity.id).collect();
         for identity in identities {

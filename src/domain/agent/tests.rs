@@ -236,10 +236,6 @@ fn changing_the_credentials_of_an_agent_that_must_sign_needs_api_keys_write() {
         ("lifting the requirement", weak, require_signature(false), forbidden.clone()),
         ("replacing the key", weak, rotate(1, 71), forbidden),
     ]);
-    let mut in_version_1 = world.clone();
-    in_version_1.state.version = Version::V1;
-    in_version_1.events(weak, rotate(1, 71));
-    in_version_1.events(weak, require_signature(false));
     assert_eq!(world.events(weak, require_signature(true)), [""; 0]);
     world.events(ALICE, rotate(1, 71));
     assert_eq!(world.events(ALICE, require_signature(false)), ["agent.updated"]);

@@ -8,7 +8,6 @@ use crate::{
     domain::{
         ApiKey, ApiKeyEvent, ApiKeyId, Decide, Decided, Decision, Deleted, Environment, Event,
         Hash, Millis, OrgId, Permissions, PreviousSecret, Refusal, ResourceKind, State, Tenant,
-        Version,
         audited::set,
         caller::Caller,
         shares::{self, Bound},
@@ -50,7 +49,7 @@ impl Decide for CreateApiKey {
         state.organizations.open(self.org)?;
         text::name("name", &self.name)?;
         text::last_four(&self.last_four)?;
-        let creator = caller.api_key().filter(|_| state.version >= Version::V2);
+        let creator = caller.api_key();
         let inherited = creator.and_then(|creator| state.api_keys.expiry(creator));
         let expires_at = self.expires_at.or(inherited);
         if let Some(key) = state.api_keys.get(&self.id) {
@@ -83,8 +82,9 @@ impl Decide for CreateApiKey {
             created_at: at,
             expires_at,
             last_used_at: None,
+            created_by: creator.map(|creator| creator.id),
         });
-        let event = ApiKeyEvent::Created(Arc::clone(&key), creator.map(|creator| creator.id));
+        let event = ApiKeyEvent::Created(Arc::clone(&key));
         Ok(Decision::one(Tenant::live(self.org), event, key))
     }
 }
@@ -134,8 +134,8 @@ fn check_grant(caller: Caller<'_>, granted: Permissions) -> Result<(), Refusal> 
 }
 
 /// Refuses to change or delete a key with permissions that the caller does not hold.
-fn check_control(state: &State, caller: Caller<'_>, key: &ApiKey) -> Result<(), Refusal> {
-    if state.version < Version::V2 || caller.holds(key.permissions) {
+fn check_control(caller: Caller<'_>, key: &ApiKey) -> Result<(), Refusal> {
+    if caller.holds(key.permissions) {
         return Ok(());
     }
     Err(Refusal::forbidden(
@@ -156,8 +156,8 @@ fn find<'a>(
     id: ApiKeyId,
 ) -> Result<&'a Arc<ApiKey>, Refusal> {
     let is_seen = |key: &ApiKey| match caller.api_key() {
-        Some(own) if state.version >= Version::V2 => key.is_seen_from(own.tenant),
-        _ => caller.sees(key.tenant.org),
+        Some(own) => key.is_seen_from(own.tenant),
+        None => caller.sees(key.tenant.org),
     };
     state.api_keys.get(&id).filter(|key| is_seen(key)).ok_or(Refusal::NotFound(KIND))
 }
@@ -185,7 +185,7 @@ impl Decide for UpdateApiKey {
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.id)?;
-        check_control(state, caller, old)?;
+        check_control(caller, old)?;
         let mut new = ApiKey::clone(old);
         let mut changed = Vec::new();
         if let Some(name) = &self.name {
@@ -228,8 +228,7 @@ impl Decide for RotateApiKey {
         }
         text::last_four(&self.last_four)?;
         text::grace(self.grace_s)?;
-        check_grant(caller, old.permissions)?;
-        check_takeover(state, caller, old)?;
+        check_takeover(state, caller, old.id)?;
         check_new_secret(state, old.tenant.org, &self.secret_hash)?;
         let previous = (self.grace_s > 0).then(|| PreviousSecret {
             hash: old.secret_hash,
@@ -246,22 +245,17 @@ impl Decide for RotateApiKey {
     }
 }
 
-/// Checks that the caller can take over `key`, which it can use once it has the new secret. The key
-/// must expire no later than the caller's own, and cannot be one of its ancestors.
-fn check_takeover(state: &State, caller: Caller<'_>, key: &ApiKey) -> Result<(), Refusal> {
-    let Some(own) = caller.api_key().filter(|_| state.version >= Version::V2) else {
+/// Refuses to rotate a key that is neither the caller's own nor a descendant of it. A rotation returns
+/// the new secret, with which the caller could continue after its own key has ended.
+fn check_takeover(state: &State, caller: Caller<'_>, id: ApiKeyId) -> Result<(), Refusal> {
+    if caller.api_key().is_none_or(|own| own.id == id || state.api_keys.descends_from(id, own.id)) {
         return Ok(());
-    };
-    if state.api_keys.descends_from(own.id, key.id) {
-        return Err(Refusal::forbidden("an API key cannot rotate a key from which it descends"));
     }
-    let expiry = |key| state.api_keys.expiry(key).unwrap_or(Millis::MAX);
-    if expiry(key) > expiry(own) {
-        return Err(Refusal::forbidden(
-            "an API key cannot rotate a key that works longer than itself",
-        ));
-    }
-    Ok(())
+    Err(Refusal::forbidden(
+        "an API key can rotate only itself and its descendants: the keys that it created, and the \
+         keys that those created. Nothing was done. Rotate the key with the key itself, or delete \
+         it and create a new one",
+    ))
 }
 
 /// Deletes an API key.
@@ -273,7 +267,7 @@ impl Decide for DeleteApiKey {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
         let key = find(state, caller, self.0)?;
-        check_control(state, caller, key)?;
+        check_control(caller, key)?;
         let event = ApiKeyEvent::Deleted(Arc::clone(key), at);
         Ok(Decision::one(Tenant::live(key.tenant.org), event, Deleted))
     }
@@ -302,12 +296,9 @@ impl Decide for TouchApiKeys {
 /// Refuses a new secret to `org` while the state remembers too many of its old ones. The new secret
 /// will have to be remembered too.
 pub(in crate::domain) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Refusal> {
-    if state.version < Version::V2 {
-        return Ok(());
-    }
     let retired = &state.retired_secrets;
     let own = Bound {
-        used: retired.owners.count(&org),
+        used: retired.of_org.get(&org),
         most: limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX,
         what: "secrets of this organisation that were replaced or deleted in the last minute",
     };
@@ -316,5 +307,5 @@ pub(in crate::domain) fn check_retired_secrets(state: &State, org: OrgId) -> Res
         most: limits::RETIRED_SECRETS_MAX,
         what: "secrets in the cluster that were replaced or deleted in the last minute",
     };
-    shares::check(state, 1, &own, &all)
+    shares::check(1, &own, &all)
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     domain::{
-        ApiKey, ApiKeyId, Data, Hash, Millis, OrgId, Permission, State, Version,
+        ApiKey, ApiKeyId, Data, Hash, Millis, OrgId, Permission, State,
         audited::{events, object, only, time},
         stored::Size,
     },
@@ -17,8 +17,8 @@ events! {
     /// An event of an API key. Audited events hold the key as it is after the event; a deleted key
     /// as it was last.
     pub enum ApiKeyEvent {
-        /// The key was created, by the API key `creator` if there is one.
-        Created(key: Arc<ApiKey>, creator: Option<ApiKeyId>) = "api_key.created", data(key);
+        /// The key was created.
+        Created(key: Arc<ApiKey>) = "api_key.created", data(key);
         /// The named fields were changed.
         Updated(key: Arc<ApiKey>, changed: Vec<&'static str>) =
             "api_key.updated", only(data(key), changed, "api_key_id");
@@ -63,7 +63,7 @@ fn rotation(key: &ApiKey) -> Data {
 impl ApiKeyEvent {
     pub(in crate::domain) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
-            Self::Created(key, _) => Size::new("name", key),
+            Self::Created(key) => Size::new("name", key),
             Self::Updated(key, _) | Self::Rotated(key, ..) => Size::uncounted("name", key),
             Self::Deleted(..)
             | Self::SuspensionLifted(_)
@@ -76,18 +76,14 @@ impl ApiKeyEvent {
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         let keys = &mut state.api_keys;
         match self {
-            Self::Created(key, creator) => {
-                keys.insert(Arc::clone(key));
-                keys.creators.extend(creator.map(|creator| (key.id, creator)));
-            }
-            Self::Updated(key, _) => keys.insert(Arc::clone(key)),
+            Self::Created(key) | Self::Updated(key, _) => keys.insert(Arc::clone(key)),
             Self::Rotated(key, old_hash, at) => {
                 keys.insert(Arc::clone(key));
-                state.retire_secret(*old_hash, *at, Some(key.tenant.org));
+                state.retire_secret(*old_hash, *at, key.tenant.org);
             }
             Self::Deleted(key, at) => {
                 keys.remove(key.id);
-                state.retire_secret(key.secret_hash, *at, Some(key.tenant.org));
+                state.retire_secret(key.secret_hash, *at, key.tenant.org);
             }
             Self::SuspensionLifted(key) => {
                 keys.suspended.remove(&key.id);
@@ -105,17 +101,8 @@ impl ApiKeyEvent {
 
 impl State {
     /// Remembers a secret that stopped working at `at`.
-    pub(in crate::domain) fn retire_secret(
-        &mut self,
-        secret: Hash,
-        at: Millis,
-        org: Option<OrgId>,
-    ) {
+    pub(in crate::domain) fn retire_secret(&mut self, secret: Hash, at: Millis, org: OrgId) {
         let until = at.saturating_add(limits::RETIRED_SECRET_MEMORY_S * 1000);
-        self.retired_secrets.remove(&secret);
-        self.retired_secrets.secrets.insert(secret, until);
-        if let Some(org) = org.filter(|_| self.version >= Version::V2) {
-            self.retired_secrets.owners.insert(secret, org);
-        }
+        self.retired_secrets.insert(secret, org, until);
     }
 }

@@ -6,7 +6,7 @@
 
 use std::{ops::Deref, sync::Arc};
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -51,6 +51,8 @@ pub struct ApiKey {
     pub expires_at: Option<Millis>,
     /// The time of the last use, exact to a minute.
     pub last_used_at: Option<Millis>,
+    /// The key that created this one, and can be deleted; `None` if an operator or the setup did.
+    pub created_by: Option<ApiKeyId>,
 }
 
 impl ApiKey {
@@ -101,8 +103,6 @@ impl Record for ApiKey {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ApiKeys {
     table: Table<ApiKey>,
-    /// The creator of each key that another key created. The creator can be deleted.
-    pub(crate) creators: OrdMap<ApiKeyId, ApiKeyId>,
     /// Keys that a restoration suspended, until an operator lifts that.
     pub(crate) suspended: OrdSet<ApiKeyId>,
 }
@@ -132,15 +132,10 @@ impl ApiKeys {
         self.page(&seen.collect::<Vec<_>>(), span)
     }
 
-    /// Returns the key that created this one; `None` if an operator, the setup or an old build did.
-    pub fn creator(&self, id: ApiKeyId) -> Option<ApiKeyId> {
-        self.creators.get(&id).copied()
-    }
-
     /// Returns the ancestors of `id`, the creator first. The limit is one more than there can be.
     fn ancestors(&self, id: ApiKeyId) -> impl Iterator<Item = ApiKeyId> {
-        std::iter::successors(self.creator(id), |id| self.creator(*id))
-            .take(limits::API_KEY_GENERATIONS_MAX)
+        let creator = |id: &ApiKeyId| self.get(id)?.created_by;
+        std::iter::successors(creator(&id), creator).take(limits::API_KEY_GENERATIONS_MAX)
     }
 
     /// Returns whether the key and all its ancestors work at `at`.
@@ -165,7 +160,7 @@ impl ApiKeys {
     }
 
     /// Returns whether `ancestor` created `id` or one of its ancestors.
-    pub fn descends_from(&self, id: ApiKeyId, ancestor: ApiKeyId) -> bool {
+    pub(in crate::domain) fn descends_from(&self, id: ApiKeyId, ancestor: ApiKeyId) -> bool {
         self.ancestors(id).any(|id| id == ancestor)
     }
 
@@ -184,7 +179,6 @@ impl ApiKeys {
 
     pub(in crate::domain) fn remove(&mut self, id: ApiKeyId) {
         self.table.remove(&id);
-        self.creators.remove(&id);
         self.suspended.remove(&id);
     }
 }

@@ -7,15 +7,15 @@
 
 use crate::domain::{
     Hash, Millis, OrgId,
-    collections::{Expiring, Owners},
+    collections::{Counts, Expiring},
 };
 
 /// The remembered secrets, each until the time given.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RetiredSecrets {
-    pub(crate) secrets: Expiring<Hash, Millis>,
-    /// The organisation of each secret. Those of operators have none.
-    pub(crate) owners: Owners<Hash, OrgId>,
+    /// The organisation of each secret. Those of operators have [`OrgId::SYSTEM`].
+    pub(crate) secrets: Expiring<Hash, (OrgId, Millis)>,
+    pub(in crate::domain) of_org: Counts<OrgId>,
 }
 
 impl RetiredSecrets {
@@ -24,8 +24,15 @@ impl RetiredSecrets {
         self.secrets.get(secret).is_some()
     }
 
+    pub(crate) fn insert(&mut self, secret: Hash, org: OrgId, until: Millis) {
+        self.remove(&secret);
+        self.secrets.insert(secret, (org, until));
+        self.of_org.add(org, 1);
+    }
+
     pub(in crate::domain) fn remove(&mut self, secret: &Hash) {
-        self.secrets.remove(secret);
-        self.owners.remove(secret);
+        if let Some((org, _)) = self.secrets.remove(secret) {
+            self.of_org.subtract(org, 1);
+        }
     }
 }

@@ -107,13 +107,7 @@ fn invalid_commands_on_api_keys_are_refused() {
             create(CreateApiKey { secret_hash: hash(3), ..live(9) }),
             taken.clone(),
         ),
-        (
-            "permissions that the creator does not hold",
-            CLERK,
-            create(live(9)),
-            cannot_grant.clone(),
-        ),
-        ("rotating a key with more permissions", CLERK, rotate_key(1, 50, 0), cannot_grant),
+        ("permissions that the creator does not hold", CLERK, create(live(9)), cannot_grant),
         ("rotating to the secret of another key", ALICE, rotate_key(1, 3, 0), taken),
         (
             "updating a key of another organisation",

@@ -23,7 +23,7 @@ impl Decide for Approve {
                 "the key that asked for a token cannot approve it; another one has to",
             ));
         }
-        if old.status_at(at) == ApprovalStatus::Pending && !state.is_approval_subject_same(old) {
+        if old.status_at(at) == ApprovalStatus::Pending && !state.is_approval_agent_same(old) {
             return Err(Refusal::ApprovalStale(()));
         }
         answer(old, at, caller, ApprovalStatus::Approved, None, ApprovalEvent::Approved)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Approval, ApprovalId, ApprovalSource, Data, Hash, State, Subject,
+    Approval, ApprovalId, Data, State, Subject,
     audited::{events, object, time, without_query},
     stored::Size,
 };
@@ -13,13 +13,9 @@ use crate::domain::{
 events! {
     /// An event of an approval, which it holds as it is after the event.
     pub enum ApprovalEvent {
-        /// A token request needs an approval. The event holds a digest of the agent as the approver
-        /// sees it, and the source of the request if the token has an origin.
-        Requested(
-            approval: Arc<Approval>,
-            subject: Option<Hash>,
-            source: Option<Arc<ApprovalSource>>
-        ) = "approval.requested" about resource(approval), data_with(approval, source.as_deref());
+        /// A token request needs an approval.
+        Requested(approval: Arc<Approval>) =
+            "approval.requested" about resource(approval), request(approval);
         /// The request was approved.
         Approved(approval: Arc<Approval>) =
             "approval.approved" about resource(approval), data(approval);
@@ -67,19 +63,18 @@ fn denial(approval: &Approval) -> Data {
     data
 }
 
-fn data_with(approval: &Approval, source: Option<&ApprovalSource>) -> Data {
-    let mut data = data(approval);
-    if let Some(source) = source {
-        data.insert("subject".into(), json!(source.subject));
-        data.insert("may_act".into(), json!(source.may_act.map(|agent| agent.to_string())));
-    }
+fn request(approval: &Approval) -> Data {
+    let (mut data, source) = (data(approval), approval.source.as_ref());
+    let subject = source.map_or_else(|| approval.agent.to_string(), |it| it.subject.clone());
+    data.insert("subject".into(), json!(subject));
+    data.insert("may_act".into(), json!(source.and_then(|it| it.may_act).map(|id| id.to_string())));
     data
 }
 
 impl ApprovalEvent {
     pub(in crate::domain) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
-            Self::Requested(approval, ..) | Self::Joined(approval) => Size::new("scope", approval),
+            Self::Requested(approval) | Self::Joined(approval) => Size::new("scope", approval),
             Self::Denied(approval) => Size::uncounted("reason", approval),
             Self::Approved(_) | Self::Consumed(_) | Self::Expired(_) | Self::Forgotten(_) => None,
         }
@@ -88,16 +83,8 @@ impl ApprovalEvent {
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         let approvals = &mut state.approvals;
         match self {
-            Self::Requested(approval, subject, source) => {
-                approvals.insert(Arc::clone(approval));
-                if let Some(source) = source {
-                    approvals.insert_source(approval.id, Arc::clone(source));
-                }
-                if let Some(subject) = subject {
-                    approvals.insert_subject(approval.id, *subject);
-                }
-            }
-            Self::Approved(approval)
+            Self::Requested(approval)
+            | Self::Approved(approval)
             | Self::Denied(approval)
             | Self::Consumed(approval)
             | Self::Joined(approval)

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -90,6 +90,10 @@ pub struct Approval {
     pub token: Option<TokenId>,
     /// The reason for the denial.
     pub reason: Option<String>,
+    /// A digest of the agent as the approver sees it, and of its credentials.
+    pub agent_digest: Hash,
+    /// The source of the request, if the token would have an origin.
+    pub source: Option<ApprovalSource>,
 }
 
 impl Approval {
@@ -102,13 +106,12 @@ impl Approval {
     }
 
     fn request(&self) -> impl Serialize + PartialEq {
-        (self.agent, &self.scope, self.ttl_s, &self.target_service, &self.intent)
+        (self.agent, &self.scope, self.ttl_s, &self.target_service, &self.intent, &self.source)
     }
 
-    /// Returns a digest of the request, of the rule, and of `subject`, the agent as the approver
-    /// sees it. Equal requests have equal digests.
-    pub(super) fn digest(&self, subject: Option<&Hash>) -> Hash {
-        let all = (self.request(), self.rule, self.rule_digest, subject);
+    /// Returns a digest of the request, of the rule and of the agent. Equal requests have equal digests.
+    fn digest(&self) -> Hash {
+        let all = (self.request(), self.rule, self.rule_digest, self.agent_digest);
         Sha256::digest(codec::encode(&all)).into()
     }
 
@@ -152,10 +155,6 @@ impl Record for Approval {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Approvals {
     pub(in crate::domain) table: Table<Approval>,
-    /// Digests of the agents as approvers saw them. Approvals of old builds have none.
-    pub(crate) subjects: OrdMap<ApprovalId, Hash>,
-    /// The sources of requests for tokens with an origin.
-    pub(crate) sources: OrdMap<ApprovalId, Arc<ApprovalSource>>,
     /// Open approvals by [`Approval::digest`].
     open: OrdSet<(Tenant, Hash, ApprovalId)>,
     /// Denied and expired approvals in the same way.
@@ -209,21 +208,14 @@ impl Approvals {
     pub(super) fn open_like(
         &self,
         new: &Approval,
-        subject: Option<Hash>,
-        source: Option<&ApprovalSource>,
     ) -> impl Iterator<Item = &Arc<Approval>> + use<'_> {
-        let equal = self.open.range(like(new, subject, source));
+        let equal = self.open.range(like(new));
         equal.filter_map(|(_, _, id)| self.get(id))
     }
 
     /// Returns the newest denied or expired approval with the digest of `new`.
-    pub(super) fn refused_like(
-        &self,
-        new: &Approval,
-        subject: Option<Hash>,
-        source: Option<&ApprovalSource>,
-    ) -> Option<&Arc<Approval>> {
-        let (_, _, id) = self.refused.range(like(new, subject, source)).next_back()?;
+    pub(super) fn refused_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
+        let (_, _, id) = self.refused.range(like(new)).next_back()?;
         self.get(id)
     }
 
@@ -236,17 +228,10 @@ impl Approvals {
         }
     }
 
-    fn entry(&self, approval: &Approval) -> (Tenant, Hash, ApprovalId) {
-        let subject = self.subjects.get(&approval.id).copied();
-        let source = self.sources.get(&approval.id).map(Arc::as_ref);
-        (approval.tenant, approval.digest(bound_to(subject, source).as_ref()), approval.id)
-    }
-
     pub(crate) fn insert(&mut self, approval: Arc<Approval>) {
         self.unlist(approval.id);
-        let entry = self.entry(&approval);
         if let Some(index) = self.index(approval.status) {
-            index.insert(entry);
+            index.insert(entry(&approval));
         }
         if !approval.status.is_open() {
             self.ended.insert((None, approval.due(), approval.id));
@@ -255,38 +240,15 @@ impl Approvals {
         self.table.insert(approval);
     }
 
-    /// Sets the digest of the agent as the approver sees it.
-    pub(crate) fn insert_subject(&mut self, id: ApprovalId, subject: Hash) {
-        let approval = self.get(&id).cloned();
-        self.unlist(id);
-        self.subjects.insert(id, subject);
-        if let Some(approval) = approval {
-            self.insert(approval);
-        }
-    }
-
-    /// Sets the source of the request.
-    pub(crate) fn insert_source(&mut self, id: ApprovalId, source: Arc<ApprovalSource>) {
-        let approval = self.get(&id).cloned();
-        self.unlist(id);
-        self.sources.insert(id, source);
-        if let Some(approval) = approval {
-            self.insert(approval);
-        }
-    }
-
     pub(super) fn remove(&mut self, id: ApprovalId) {
         self.unlist(id);
         self.table.remove(&id);
-        self.subjects.remove(&id);
-        self.sources.remove(&id);
     }
 
     fn unlist(&mut self, id: ApprovalId) {
         let Some(old) = self.get(&id).cloned() else { return };
-        let entry = self.entry(&old);
         if let Some(index) = self.index(old.status) {
-            index.remove(&entry);
+            index.remove(&entry(&old));
         }
         self.ended.remove(&(None, old.due(), id));
         self.ended.remove(&(Some(old.tenant), old.due(), id));
@@ -294,20 +256,11 @@ impl Approvals {
 }
 
 /// Returns the range of an index with the digest of `new`.
-fn like(
-    new: &Approval,
-    subject: Option<Hash>,
-    source: Option<&ApprovalSource>,
-) -> RangeInclusive<(Tenant, Hash, ApprovalId)> {
-    let digest = new.digest(bound_to(subject, source).as_ref());
-    let entry = |id| (new.tenant, digest, ApprovalId(id));
-    entry([0; 16])..=entry([u8::MAX; 16])
+fn like(new: &Approval) -> RangeInclusive<(Tenant, Hash, ApprovalId)> {
+    let (tenant, digest, _) = entry(new);
+    (tenant, digest, ApprovalId([0; 16]))..=(tenant, digest, ApprovalId([u8::MAX; 16]))
 }
 
-/// Returns a digest of everything but the request to which an approval is bound.
-fn bound_to(subject: Option<Hash>, source: Option<&ApprovalSource>) -> Option<Hash> {
-    match source {
-        None => subject,
-        Some(source) => Some(Sha256::digest(codec::encode(&(subject, source))).into()),
-    }
+fn entry(approval: &Approval) -> (Tenant, Hash, ApprovalId) {
+    (approval.tenant, approval.digest(), approval.id)
 }

@@ -8,8 +8,8 @@ use super::{Approval, ApprovalEvent, ApprovalStatus};
 use crate::{
     codec,
     domain::{
-        Agent, AgentId, ApiKeyId, ApprovalId, ApprovalSource, Decided, Decision, Event, Hash,
-        Millis, Refusal, ResourceKind, State, Tenant, TokenId, TokenReply, Version,
+        Agent, ApiKeyId, ApprovalId, Decided, Decision, Event, Hash, Millis, Refusal, ResourceKind,
+        State, Tenant, TokenId, TokenReply,
         caller::Caller,
         shares::{self, Bound},
     },
@@ -25,14 +25,12 @@ pub(in crate::domain) fn request(
     at: Millis,
     requester: Option<ApiKeyId>,
     new: Approval,
-    source: Option<ApprovalSource>,
 ) -> Decided<TokenReply> {
     let pending = |approval: &Arc<Approval>| TokenReply::Pending(Arc::clone(approval));
     if let Some(known) = state.approvals.get(&new.id) {
         return Decision::repeated(&pending(known), known.has_request_of(&new), KIND);
     }
-    let subject = subject_now(state, new.agent);
-    let mut equal = state.approvals.open_like(&new, subject, source.as_ref());
+    let mut equal = state.approvals.open_like(&new);
     if let Some(known) = equal.find(|known| known.status_at(at) == ApprovalStatus::Pending) {
         let Some(requester) = requester.filter(|key| !known.asked_by.contains(key)) else {
             return Ok(Decision::unchanged(pending(known)));
@@ -55,7 +53,7 @@ pub(in crate::domain) fn request(
     );
     let reply = pending(&new);
     let chain = new.tenant;
-    let requested = ApprovalEvent::Requested(new, subject, source.map(Arc::new));
+    let requested = ApprovalEvent::Requested(new);
     events.push(Event { chain, fact: requested.into() });
     Ok(Decision::of(events, reply))
 }
@@ -73,16 +71,12 @@ fn make_room(state: &State, tenant: Tenant) -> Result<Option<&Arc<Approval>>, Re
         most: limits::APPROVALS_PER_TENANT_MAX as u64,
         what: "approvals in this environment, answered ones included",
     };
-    let is_bounded = state.version >= Version::V2;
     let all = Bound {
         used: state.approvals.len() as u64,
-        most: if is_bounded { limits::APPROVALS_MAX as u64 } else { u64::MAX },
+        most: limits::APPROVALS_MAX as u64,
         what: "approvals in the cluster, answered ones included",
     };
-    let Err(full) = shares::check(state, 1, &own, &all) else { return Ok(None) };
-    if !is_bounded {
-        return Err(full);
-    }
+    let Err(full) = shares::check(1, &own, &all) else { return Ok(None) };
     // The state forgets an approval of another tenant only if the cluster has no room at all.
     let is_cluster_full = all.used >= all.most && own.used < own.most;
     let any = || state.approvals.oldest_ended(None).filter(|_| is_cluster_full);
@@ -98,7 +92,7 @@ pub(in crate::domain) fn check_collector(
 ) -> Result<(), Refusal> {
     let approval = id.and_then(|id| state.approvals.get(&id));
     let approver = approval.and_then(|approval| approval.answered_by);
-    let collector = caller.api_key().map(|key| key.id).filter(|_| state.version >= Version::V2);
+    let collector = caller.api_key().map(|key| key.id);
     if collector.is_some() && collector == approver {
         return Err(Refusal::forbidden(
             "the key that approved a token request cannot collect the token; another one has to",
@@ -110,14 +104,8 @@ pub(in crate::domain) fn check_collector(
 /// Returns the approval that answers `new`, because an earlier request was equal: one that a person gave,
 /// and whose token was not collected, or one that was denied or has expired a short time ago. So a client
 /// that repeats its request learns of the refusal, and a person is not asked again at once.
-pub(in crate::domain) fn answered(
-    state: &State,
-    at: Millis,
-    new: &Approval,
-    source: Option<&ApprovalSource>,
-) -> Option<ApprovalId> {
-    let subject = subject_now(state, new.agent);
-    let open = || state.approvals.open_like(new, subject, source);
+pub(in crate::domain) fn answered(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
+    let open = || state.approvals.open_like(new);
     let with = |status| open().find(|known| known.status_at(at) == status);
     if let Some(approved) = with(ApprovalStatus::Approved) {
         return Some(approved.id);
@@ -125,7 +113,7 @@ pub(in crate::domain) fn answered(
     if with(ApprovalStatus::Pending).is_some() {
         return None;
     }
-    let refused = state.approvals.refused_like(new, subject, source);
+    let refused = state.approvals.refused_like(new);
     // One that has expired is open until the next tick.
     let refused = with(ApprovalStatus::Expired).or(refused);
     let stands = |known: &&Arc<Approval>| {
@@ -139,19 +127,16 @@ pub(in crate::domain) fn answered(
 }
 
 /// Returns the event that `token` is issued on approval `id`. The approval must be for the request
-/// and the rule of `requested`, and for `source`.
+/// and the rule of `requested`.
 pub(in crate::domain) fn collect(
     state: &State,
     at: Millis,
     id: ApprovalId,
     requested: &Approval,
-    source: Option<&ApprovalSource>,
     token: TokenId,
 ) -> Result<ApprovalEvent, Refusal> {
     let approval = state.approvals.find(requested.tenant, id).ok_or(Refusal::NotFound(KIND))?;
-    if !approval.has_request_of(requested)
-        || state.approvals.sources.get(&id).map(Arc::as_ref) != source
-    {
+    if !approval.has_request_of(requested) {
         return Err(Refusal::ApprovalElsewhere(()));
     }
     match approval.status_at(at) {
@@ -160,7 +145,7 @@ pub(in crate::domain) fn collect(
     }
     let is_rule_same = approval.rule.policy == requested.rule.policy
         && approval.rule_digest == requested.rule_digest;
-    if !is_rule_same || !state.is_approval_subject_same(approval) {
+    if !is_rule_same || approval.agent_digest != requested.agent_digest {
         return Err(Refusal::ApprovalStale(()));
     }
     Ok(ApprovalEvent::Consumed(Arc::new(Approval {
@@ -170,39 +155,28 @@ pub(in crate::domain) fn collect(
     })))
 }
 
-/// Returns the digest of the agent that a new approval is valid for.
-fn subject_now(state: &State, agent: AgentId) -> Option<Hash> {
-    let agent = state.agents.get(&agent).filter(|_| state.version >= Version::V2);
-    agent.map(|agent| state.approval_subject(agent))
-}
-
 impl State {
     /// Returns the digest of an agent, and of all its credentials: the holder of a new one must not collect a
     /// token that a person has approved for somebody else.
-    fn approval_subject(&self, agent: &Agent) -> Hash {
+    pub(crate) fn approval_digest(&self, agent: &Agent) -> Hash {
         let digest = self.agents.approver_digest_of(agent);
         // The epoch of an issuer advances with its keys.
         let epoch = |issuer| self.trusted_issuers.get(&issuer).map(|issuer| issuer.epoch);
         let identities = self.identities.list(&agent.id);
         let identities: Vec<_> = identities.map(|it| (it.id, epoch(it.issuer))).collect();
-        match self.version >= Version::V7 && !identities.is_empty() {
-            true => Sha256::digest(codec::encode(&(digest, identities))).into(),
-            false => digest,
-        }
+        Sha256::digest(codec::encode(&(digest, identities))).into()
     }
 
     /// Returns whether the rule and the agent are the same as when the approval was requested.
     pub fn is_approval_current(&self, approval: &Approval) -> bool {
         let rule = self.policies.rule(approval.tenant, approval.rule);
         rule.is_some_and(|(_, digest)| digest == approval.rule_digest)
-            && self.is_approval_subject_same(approval)
+            && self.is_approval_agent_same(approval)
     }
 
-    /// Returns whether the agent is the same as when the approval was requested. Old builds did not
-    /// bind approvals to the agent; theirs are always the same.
-    pub fn is_approval_subject_same(&self, approval: &Approval) -> bool {
-        let Some(then) = self.approvals.subjects.get(&approval.id) else { return true };
+    /// Returns whether the agent is the same as when the approval was requested.
+    pub fn is_approval_agent_same(&self, approval: &Approval) -> bool {
         let agent = self.agents.get(&approval.agent);
-        agent.is_some_and(|agent| self.approval_subject(agent) == *then)
+        agent.is_some_and(|agent| self.approval_digest(agent) == approval.agent_digest)
     }
 }

@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Excess, Period, Plan, PlanTooSmall, Quota};
 use crate::{
     domain::{
-        BillingEvent, Decide, Decided, Decision, Millis, OrgId, Organization, Refusal,
-        ResourceKind, State, Tenant, Version, caller::Caller, text, text::invalid,
+        BillingEvent, Decide, Decided, Decision, Event, Millis, OrgId, Organization, Refusal,
+        ResourceKind, State, Tenant, caller::Caller, text, text::invalid,
     },
     limits,
 };
@@ -74,38 +74,6 @@ fn check_plan_name(text: &str) -> Result<(), Refusal> {
     ))
 }
 
-/// Replaces the names of the plans to which only an operator can change an organisation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SetOperatorPlans(pub Vec<String>);
-
-impl SetOperatorPlans {
-    /// Returns whether the command can be proposed in this version of the cluster, and would change
-    /// the state.
-    pub fn is_due(&self, state: &State) -> bool {
-        state.version >= Version::V2 && self.names() != state.plans.operator_only
-    }
-
-    fn names(&self) -> OrdSet<String> {
-        self.0.iter().cloned().collect()
-    }
-}
-
-impl Decide for SetOperatorPlans {
-    type Reply = ();
-
-    fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        if self.0.len() > limits::PLANS_MAX {
-            return Err(Refusal::too_many("plans", limits::PLANS_MAX as u64));
-        }
-        self.0.iter().try_for_each(|name| check_plan_name(name))?;
-        let names = self.names();
-        if names == state.plans.operator_only {
-            return Ok(Decision::unchanged(()));
-        }
-        Ok(Decision::one(Tenant::SYSTEM, BillingEvent::OperatorPlansSet(names), ()))
-    }
-}
-
 /// Changes the plan of an organisation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangePlan {
@@ -122,34 +90,43 @@ impl Decide for ChangePlan {
         if !caller.sees(self.org) {
             return Err(Refusal::NotFound(ResourceKind::Organization(())));
         }
-        let old = state.organizations.open(self.org)?;
-        if old.plan == self.plan {
-            return Ok(Decision::unchanged(Arc::clone(old)));
-        }
-        let to = state.plans.offered(&self.plan).ok_or_else(|| unknown_plan(state))?;
-        // The state has no such plans before [`Version::V2`].
-        if caller.api_key().is_some() && state.plans.is_operator_only(&to.name) {
-            return Err(Refusal::PlanNotSelfService(to.name.clone()));
-        }
-        check_usage(state, at, old.id, to)?;
-        let org = Arc::new(Organization {
-            plan: to.name.clone(),
-            updated_at: at,
-            ..Organization::clone(old)
-        });
-        let from_rank = state.plan_of(old.id).map_or(0, |from| from.rank);
-        let is_upgrade = to.rank >= from_rank;
-        let event =
-            if is_upgrade { BillingEvent::PlanUpgraded } else { BillingEvent::PlanDowngraded };
-        let event = event(Arc::clone(&org), old.plan.clone(), Arc::clone(to));
-        Ok(Decision::one(Tenant::live(org.id), event, org))
+        let mut org = Arc::clone(state.organizations.open(self.org)?);
+        let event = change_plan(state, at, caller, &mut org, &self.plan)?;
+        Ok(Decision::of(event.into_iter().collect(), org))
     }
+}
+
+/// Moves `org` to the plan of this name, and returns the event unless it is on that plan already.
+pub(in crate::domain) fn change_plan(
+    state: &State,
+    at: Millis,
+    caller: Caller<'_>,
+    org: &mut Arc<Organization>,
+    plan: &str,
+) -> Result<Option<Event>, Refusal> {
+    if org.plan == plan {
+        return Ok(None);
+    }
+    let to = state.plans.offered(plan).ok_or_else(|| unknown_plan(state))?;
+    if caller.api_key().is_some() && !to.self_service {
+        return Err(Refusal::PlanNotSelfService(to.name.clone()));
+    }
+    check_usage(state, at, org.id, to)?;
+    let from = org.plan.clone();
+    *org = Arc::new(Organization {
+        plan: to.name.clone(),
+        updated_at: at,
+        ..Organization::clone(org)
+    });
+    let is_upgrade = state.plans.get(&from).is_none_or(|from| to.rank >= from.rank);
+    let event = if is_upgrade { BillingEvent::PlanUpgraded } else { BillingEvent::PlanDowngraded };
+    let fact = event(Arc::clone(org), from, Arc::clone(to)).into();
+    Ok(Some(Event { chain: Tenant::live(org.id), fact }))
 }
 
 fn check_usage(state: &State, at: Millis, org: OrgId, to: &Plan) -> Result<(), Refusal> {
     let usage = state.usage_of(org, at);
-    let counted = |quota: &Quota| *quota != Quota::StateBytes || state.version >= Version::V2;
-    let excess = Quota::ALL.into_iter().filter(counted).filter_map(|quota| {
+    let excess = Quota::ALL.into_iter().filter_map(|quota| {
         let (limit, usage) = (to.limits.of(quota)?, usage.of(quota));
         (usage > limit).then_some(Excess { quota, limit, usage })
     });

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdMap;
 use serde_json::{Value, json};
 
 use super::{Plan, PlanLimits};
@@ -17,10 +17,6 @@ events! {
     pub enum BillingEvent {
         /// All plans were replaced by these.
         PlansSet(plans: OrdMap<String, Arc<Plan>>) = "plans.updated", catalogue(plans);
-        /// The names of the plans to which only an operator can change an organisation were
-        /// replaced by these.
-        OperatorPlansSet(names: OrdSet<String>) =
-            "plans.self_service_updated", object(json!({ "operator_only": names }));
         /// The organisation changed from the plan of this name to a higher one.
         PlanUpgraded(org: Arc<Organization>, from: String, to: Arc<Plan>) =
             "billing.plan_upgraded", change(from, to);
@@ -39,6 +35,7 @@ fn catalogue(plans: &OrdMap<String, Arc<Plan>>) -> Data {
             "name": plan.name,
             "price": plan.price,
             "is_offered": plan.is_offered,
+            "self_service": plan.self_service,
             "limits": limits(&plan.limits),
         })
     };
@@ -65,14 +62,13 @@ impl BillingEvent {
             Self::PlansSet(plans) => {
                 Size::of_bytes("plans", plans.values().map(crate::codec::encoded_len).sum(), false)
             }
-            Self::OperatorPlansSet(_) | Self::PlanUpgraded(..) | Self::PlanDowngraded(..) => None,
+            Self::PlanUpgraded(..) | Self::PlanDowngraded(..) => None,
         }
     }
 
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         match self {
             Self::PlansSet(plans) => state.plans.by_name.clone_from(plans),
-            Self::OperatorPlansSet(names) => state.plans.operator_only.clone_from(names),
             Self::PlanUpgraded(org, ..) | Self::PlanDowngraded(org, ..) => {
                 state.organizations.insert(Arc::clone(org));
             }

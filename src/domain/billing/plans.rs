@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{codec::stored_tags, domain::Millis, limits};
@@ -18,7 +18,7 @@ stored_tags! {
         /// Webhook endpoints.
         3 => Webhooks = "webhooks",
         /// Bytes of all records of the organisation.
-        200 => StateBytes = "state_bytes",
+        4 => StateBytes = "state_bytes",
     }
 }
 
@@ -82,14 +82,14 @@ pub struct Plan {
     pub limits: PlanLimits,
     /// Whether organisations can change to the plan.
     pub is_offered: bool,
+    /// Whether an organisation can choose the plan itself. Otherwise only an operator can assign it.
+    pub self_service: bool,
 }
 
 /// All plans.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plans {
     pub(crate) by_name: OrdMap<String, Arc<Plan>>,
-    /// The names of the plans to which only an operator can change an organisation.
-    pub(crate) operator_only: OrdSet<String>,
 }
 
 impl Plans {
@@ -108,11 +108,6 @@ impl Plans {
         let mut plans: Vec<_> = self.by_name.values().filter(|plan| plan.is_offered).collect();
         plans.sort_by_key(|plan| plan.rank);
         plans
-    }
-
-    /// Returns whether only an operator can change an organisation to the plan of this name.
-    pub fn is_operator_only(&self, name: &str) -> bool {
-        self.operator_only.contains(name)
     }
 
     /// Returns whether exactly these plans are offered.

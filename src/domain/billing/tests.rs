@@ -166,29 +166,28 @@ fn the_newest_configuration_determines_the_offered_plans() {
 #[test]
 fn only_an_operator_can_change_an_organization_to_an_operator_plan() {
     let mut world = world_on("tiny");
-    let operator_plans = |names: &[&str]| {
-        SetOperatorPlans(names.iter().map(|name| (*name).to_owned()).collect()).into()
+    let plans = |self_service| {
+        let mut plans = new_plans();
+        plans[2].self_service = self_service;
+        Action::from(SetPlans(plans))
     };
-    let events = world.events(NODE, operator_plans(&["big", "gone"]));
-    assert_eq!(events, ["plans.self_service_updated"]);
-    assert!(world.events(NODE, operator_plans(&["gone", "big"])).is_empty(), "the same names");
+    assert_eq!(world.events(NODE, plans(false)), ["plans.updated"]);
+    assert!(world.events(NODE, plans(false)).is_empty(), "the same plans");
     world.assert_refused(vec![
         ("by an API key", ALICE, change("big"), Refusal::PlanNotSelfService("big".into())),
         (
             "setting the plans",
             BOB,
-            operator_plans(&[]),
+            plans(true),
             Refusal::Forbidden("an API key cannot do this".into()),
         ),
     ]);
     world.run_as(ALICE, change("small")).expect("a self-service plan");
     world.run_as(OPERATOR, change("big")).expect("an operator");
     world.run_as(ALICE, change("big")).expect("no change");
-    world.run_as(NODE, operator_plans(&[])).expect("accepted");
+    world.run_as(NODE, plans(true)).expect("accepted");
     world.run_as(ALICE, change("small")).expect("accepted");
     world.run_as(ALICE, change("big")).expect("a self-service plan");
-    let result = world.state.decide(T0, &command(NODE, operator_plans(&["No Name"])));
-    assert_eq!(invalid_field(result), "plans");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Period, Plan, PlanLimitReached, Quota};
 use crate::{
-    domain::{AgentStatus, Millis, OrgId, Refusal, State, Tenant, Version},
+    domain::{AgentStatus, Millis, OrgId, Refusal, State, Tenant},
     limits,
 };
 
@@ -78,7 +78,6 @@ impl State {
             (self.approvals.bytes_of(org), 1),
             (self.webhooks.bytes_of(org), 1),
             (self.domains.bytes_of(org), 1),
-            (self.agents.clients.bytes_of(org), 1),
             (self.resources.bytes_of(org), 1),
             (self.trusted_issuers.bytes_of(org), 1),
             (self.identities.bytes_of(org), 1),
@@ -91,10 +90,9 @@ impl State {
         all.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
     }
 
-    /// Counts the bytes of an audit event at `at`. Old builds do not count, so replicas count only
-    /// from the version on in which the count matters.
+    /// Counts the bytes of an audit event at `at`.
     pub fn count_event_bytes(&mut self, chain: Tenant, at: Millis, bytes: u64) {
-        if self.version >= Version::V2 && self.organizations.contains(&chain.org) {
+        if self.organizations.contains(&chain.org) {
             self.usage.count_event_bytes(chain.org, at, bytes);
         }
     }

@@ -43,7 +43,7 @@ events! {
         NodeRemoved(node: u64) = "cluster.node_removed", of_node(*node);
         /// This version of the state machine is active.
         VersionActivated(version: u32) =
-            "cluster.level_raised", object(json!({ "level": version }));
+            "cluster.version_raised", object(json!({ "version": version }));
         /// An operator ordered that a node leads.
         LeaderChangeOrdered(operation: OperationId, node: u64) =
             "cluster.leader_change_ordered", of_node(*node);
@@ -52,7 +52,7 @@ events! {
             "cluster.node_removal_ordered", of_node(*node);
         /// An operator ordered that the newest version becomes active.
         VersionActivationOrdered(operation: OperationId) =
-            "cluster.level_raise_ordered", Data::new();
+            "cluster.version_raise_ordered", Data::new();
         /// An operator confirmed the clock of a node.
         ClockConfirmed(operation: OperationId, node: u64) =
             "cluster.clock_confirmed", of_node(*node);

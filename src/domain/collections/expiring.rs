@@ -18,6 +18,12 @@ impl Expires for Millis {
     }
 }
 
+impl<T> Expires for (T, Millis) {
+    fn expires_at(&self) -> Millis {
+        self.1
+    }
+}
+
 impl<T: Expires> Expires for Arc<T> {
     fn expires_at(&self) -> Millis {
         self.as_ref().expires_at()

@@ -4,7 +4,6 @@
 mod counts;
 mod expiring;
 mod merge;
-mod owners;
 mod span;
 mod table;
 mod tree;
@@ -12,7 +11,6 @@ mod tree;
 pub use counts::Counts;
 pub use expiring::{Expires, Expiring};
 pub(in crate::domain) use merge::merge;
-pub use owners::Owners;
 pub use span::{Found, Span};
 pub use table::{Record, Table};
 pub use tree::Tree;

@@ -6,7 +6,7 @@ use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, StoredReply};
 use crate::{
     codec,
     domain::{
-        Decided, Decision, Event, Millis, OrgId, Outcome, Refusal, State, Tenant, Version,
+        Decided, Decision, Event, Millis, OrgId, Outcome, Refusal, State, Tenant,
         caller::Caller,
         shares::{self, Bound},
         text::invalid,
@@ -29,10 +29,7 @@ pub(in crate::domain) fn decide_once(
             false => Err(Refusal::IdempotencyKeyReused(())),
         };
         // The command is not carried out, but a signed request uses up its nonce.
-        let nonce = match state.version >= Version::V2 {
-            true => decide().ok().and_then(Decision::into_nonce),
-            false => None,
-        };
+        let nonce = decide().ok().and_then(Decision::into_nonce);
         return Decision::with_nonce(nonce, replayed);
     }
     let mut decision = decide()?;
@@ -41,7 +38,7 @@ pub(in crate::domain) fn decide_once(
     };
     let reply = StoredReply { outcome: codec::encode(outcome), sealed: claim.sealed.clone() };
     if let Err(refusal) = check_room(state, org, reply.bytes()) {
-        return decision.refuse(state, refusal);
+        return decision.refuse(refusal);
     }
     let record = IdempotencyRecord {
         org,
@@ -55,10 +52,7 @@ pub(in crate::domain) fn decide_once(
 }
 
 fn check_room(state: &State, org: OrgId, more: u64) -> Result<(), Refusal> {
-    let most = match state.version < Version::V2 {
-        true => limits::IDEMPOTENCY_REPLY_MAX_BYTES,
-        false => limits::IDEMPOTENCY_REPLY_V2_MAX_BYTES,
-    };
+    let most = limits::IDEMPOTENCY_REPLY_MAX_BYTES;
     if more > most {
         let message = format!(
             "cannot be used here: the answer would have {more} bytes, and at most {most} are \
@@ -87,6 +81,6 @@ fn check_room(state: &State, org: OrgId, more: u64) -> Result<(), Refusal> {
         most: limits::IDEMPOTENCY_BYTES_MAX,
         what: "bytes of answers remembered for idempotency keys in the cluster",
     };
-    shares::check(state, 1, &own_records, &all_records)?;
-    shares::check(state, more, &own_bytes, &all_bytes)
+    shares::check(1, &own_records, &all_records)?;
+    shares::check(more, &own_bytes, &all_bytes)
 }

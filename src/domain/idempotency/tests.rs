@@ -108,9 +108,6 @@ fn a_refused_signed_request_uses_up_its_nonce() {
         ("no room", full, claim(4, 2), Refusal::too_many(no_room, most)),
     ] {
         let new = signed_issue(2, claim);
-        let mut in_version_1 = world.clone();
-        in_version_1.state.version = Version::V1;
-        assert_eq!(in_version_1.run(&new), Err(refusal.clone()), "{case}, in version 1");
         assert_eq!(world.run(&new), Ok((Outcome::Refused(refusal), vec!["-"])), "{case}");
         let captured = Command { idempotency: None, ..new };
         assert_eq!(world.run(&captured), Err(Refusal::NonceUsed(())), "{case}");
@@ -150,7 +147,7 @@ fn a_tick_removes_a_limited_number_of_idempotency_records() {
     let reply = StoredReply { outcome: vec![1], sealed: Vec::new() };
     let record = IdempotencyRecord { org: org(1), request: hash(1), reply, expires_at: T0 };
     let record = Arc::new(record);
-    for n in 0..limits::PRUNE_BATCH_BOUNDED_MAX as u64 + 1 {
+    for n in 0..limits::PRUNE_BATCH_MAX as u64 + 1 {
         let mut id = hash(0);
         id[..8].copy_from_slice(&n.to_be_bytes());
         world.state.replies.insert(id, Arc::clone(&record));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Data, Millis, OperatorKey, State,
+    Data, Millis, OperatorKey, OrgId, State,
     audited::{events, object},
     stored::Size,
 };
@@ -44,7 +44,7 @@ impl OperatorKeyEvent {
             }
             Self::Deleted(key, at) => {
                 state.operator_keys.remove(&key.id);
-                state.retire_secret(key.secret_hash, *at, None);
+                state.retire_secret(key.secret_hash, *at, OrgId::SYSTEM);
             }
         }
     }

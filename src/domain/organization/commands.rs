@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     domain::{
-        Decide, Decided, Decision, DefaultEffect, Deleted, DomainEvent, Event, Fact, Millis, OrgId,
-        Organization, OrganizationEvent, OrganizationStatus, Refusal, ResourceKind, Restrictions,
-        Settings, State, Tenant, WebhookEvent, audited::set, billing, caller::Caller, text,
+        Decide, Decided, Decision, DefaultEffect, Deleted, DomainEvent, Event, Millis, OrgId,
+        Organization, OrganizationEvent, OrganizationStatus, Refusal, ResourceKind, Settings,
+        State, Tenant, WebhookEvent, audited::set, billing, caller::Caller, text,
     },
     limits,
 };
@@ -47,6 +47,7 @@ impl Decide for CreateOrganization {
             id: self.id,
             name: self.name.clone(),
             plan: plan.name.clone(),
+            status: OrganizationStatus::Active,
             created_at: at,
             updated_at: at,
         });
@@ -61,77 +62,38 @@ pub struct UpdateOrganization {
     pub id: OrgId,
     /// A new name.
     pub name: Option<String>,
+    /// Whether the organisation's API keys and tokens are refused.
+    pub suspended: Option<bool>,
+    /// The name of an offered plan.
+    pub plan: Option<String>,
 }
 
 impl Decide for UpdateOrganization {
     type Reply = Arc<Organization>;
 
-    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        self.decide_with(None, state, at)
-    }
-}
-
-impl UpdateOrganization {
-    /// Decides the changes of this command together with those of the restrictions.
-    fn decide_with(
-        &self,
-        suspended: Option<bool>,
-        state: &State,
-        at: Millis,
-    ) -> Decided<Arc<Organization>> {
-        let old = state.organizations.open(self.id)?;
-        let mut new = Organization::clone(old);
-        let mut restrictions = state.organizations.restrictions(self.id);
-        let mut changed = Vec::new();
-        if let Some(name) = &self.name {
-            text::name("name", name)?;
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let mut org = Arc::clone(state.organizations.open(self.id)?);
+        let mut events = Vec::new();
+        let system = |event: OrganizationEvent| Event { chain: Tenant::SYSTEM, fact: event.into() };
+        let changed = |org: &Organization| Organization { updated_at: at, ..org.clone() };
+        if let Some(name) = self.name.clone().filter(|name| *name != org.name) {
+            text::name("name", &name)?;
+            org = Arc::new(Organization { name, ..changed(&org) });
+            events.push(system(OrganizationEvent::Updated(Arc::clone(&org), vec!["name"])));
         }
-        set(&mut new.name, &self.name, "name", &mut changed);
-        let status = suspended.map(|suspended| match suspended {
-            true => OrganizationStatus::Suspended,
-            false => OrganizationStatus::Active,
-        });
-        let status = status.filter(|status| *status != restrictions.status);
-        if changed.is_empty() && status.is_none() {
-            return Ok(Decision::unchanged(Arc::clone(old)));
+        let is_suspended = org.status == OrganizationStatus::Suspended;
+        if let Some(suspended) = self.suspended.filter(|suspended| *suspended != is_suspended) {
+            let (status, event): (_, fn(_) -> _) = match suspended {
+                true => (OrganizationStatus::Suspended, OrganizationEvent::Suspended),
+                false => (OrganizationStatus::Active, OrganizationEvent::Activated),
+            };
+            org = Arc::new(Organization { status, ..changed(&org) });
+            events.push(system(event(Arc::clone(&org))));
         }
-        new.updated_at = at;
-        let org = Arc::new(new);
-        let mut facts: Vec<Fact> = Vec::new();
-        if !changed.is_empty() {
-            facts.push(OrganizationEvent::Updated(Arc::clone(&org), changed).into());
+        if let Some(plan) = &self.plan {
+            events.extend(billing::change_plan(state, at, caller, &mut org, plan)?);
         }
-        if let Some(status) = status {
-            restrictions.status = status;
-            facts.push(OrganizationEvent::of_status(Arc::clone(&org), restrictions).into());
-        }
-        Ok(Decision::all(Tenant::SYSTEM, facts, org))
-    }
-}
-
-/// Changes an organisation and its [`Restrictions`]. `None` leaves a field as it is.
-///
-/// [`Restrictions`]: crate::domain::Restrictions
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RestrictOrganization {
-    /// The organisation, and its other changes.
-    pub update: UpdateOrganization,
-    /// Whether the organisation's API keys and tokens are refused.
-    pub suspended: Option<bool>,
-}
-
-impl RestrictOrganization {
-    /// Returns whether the command lifts a restriction.
-    pub(in crate::domain) fn gives_right(&self) -> bool {
-        self.suspended == Some(false)
-    }
-}
-
-impl Decide for RestrictOrganization {
-    type Reply = Arc<Organization>;
-
-    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        self.update.decide_with(self.suspended, state, at)
+        Ok(Decision::of(events, org))
     }
 }
 
@@ -197,9 +159,9 @@ impl Decide for DeleteOrganization {
             .domains
             .list(&org.id)
             .map(|domain| event(domain.chain(), DomainEvent::Deleted(Arc::clone(domain)).into()));
-        let deleted = Arc::new(Organization { updated_at: at, ..Organization::clone(org) });
-        let restrictions = Restrictions { status: OrganizationStatus::Deleted };
-        let deleted = OrganizationEvent::of_status(deleted, restrictions);
+        let status = OrganizationStatus::Deleted;
+        let deleted = Organization { status, updated_at: at, ..Organization::clone(org) };
+        let deleted = OrganizationEvent::Deleted(Arc::new(deleted));
         let deleted = event(Tenant::SYSTEM, deleted.into());
         Ok(Decision::of(webhooks.chain(domains).chain([deleted]).collect(), Deleted))
     }

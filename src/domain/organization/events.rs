@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use crate::domain::{
-    Data, Organization, OrganizationStatus, Restrictions, Settings, State, Tenant,
+    Data, Organization, Settings, State, Tenant,
     audited::{events, object, only},
     stored::Size,
 };
@@ -22,14 +22,11 @@ events! {
         Configured(tenant: Tenant, settings: Settings, changed: Vec<&'static str>) =
             "settings.updated", only(settings_data(*tenant, *settings), changed, "environment");
         /// An operator suspended the organisation.
-        Suspended(org: Arc<Organization>, restrictions: Restrictions) =
-            "organization.suspended", name(org);
+        Suspended(org: Arc<Organization>) = "organization.suspended", name(org);
         /// An operator ended the suspension of the organisation.
-        Activated(org: Arc<Organization>, restrictions: Restrictions) =
-            "organization.activated", name(org);
+        Activated(org: Arc<Organization>) = "organization.activated", name(org);
         /// An operator deleted the organisation.
-        Deleted(org: Arc<Organization>, restrictions: Restrictions) =
-            "organization.deleted", name(org);
+        Deleted(org: Arc<Organization>) = "organization.deleted", name(org);
     }
     bookkeeping {}
 }
@@ -56,16 +53,6 @@ fn name(org: &Organization) -> Data {
 }
 
 impl OrganizationEvent {
-    /// Creates the event of an organisation whose status has changed to that in `restrictions`.
-    pub(super) fn of_status(org: Arc<Organization>, restrictions: Restrictions) -> Self {
-        let event = match restrictions.status {
-            OrganizationStatus::Active => Self::Activated,
-            OrganizationStatus::Suspended => Self::Suspended,
-            OrganizationStatus::Deleted => Self::Deleted,
-        };
-        event(org, restrictions)
-    }
-
     pub(in crate::domain) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(org) | Self::Updated(org, ..) => Size::uncounted("name", org),
@@ -78,7 +65,11 @@ impl OrganizationEvent {
 
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(org) | Self::Updated(org, _) => {
+            Self::Created(org)
+            | Self::Updated(org, _)
+            | Self::Suspended(org)
+            | Self::Activated(org)
+            | Self::Deleted(org) => {
                 state.organizations.insert(Arc::clone(org));
             }
             Self::Configured(tenant, settings, changed) => {
@@ -86,12 +77,6 @@ impl OrganizationEvent {
                 if changed.contains(&"default_effect") {
                     state.policies.advance_epoch(*tenant);
                 }
-            }
-            Self::Suspended(org, restrictions)
-            | Self::Activated(org, restrictions)
-            | Self::Deleted(org, restrictions) => {
-                state.organizations.insert(Arc::clone(org));
-                state.organizations.restrict(org.id, *restrictions);
             }
         }
     }

@@ -9,6 +9,4 @@ mod tests;
 
 pub use commands::*;
 pub use events::OrganizationEvent;
-pub use records::{
-    DefaultEffect, Organization, OrganizationStatus, Organizations, Restrictions, Settings,
-};
+pub use records::{DefaultEffect, Organization, OrganizationStatus, Organizations, Settings};

@@ -54,17 +54,12 @@ pub struct Organization {
     pub name: String,
     /// The name of the plan.
     pub plan: String,
+    /// Whether the organisation can use the cluster.
+    pub status: OrganizationStatus,
     /// The time of creation.
     pub created_at: Millis,
     /// The time of the last change.
     pub updated_at: Millis,
-}
-
-/// The restrictions that an operator has placed on an organisation. Every verification reads them.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Restrictions {
-    /// Whether the organisation can use the cluster.
-    pub status: OrganizationStatus,
 }
 
 /// The settings that an organisation has chosen for one of its environments.
@@ -94,8 +89,8 @@ impl Record for Organization {
 pub struct Organizations {
     table: Table<Organization>,
     on_plan: Counts<String>,
-    /// The organisations with a restriction.
-    pub(crate) restricted: OrdMap<OrgId, Restrictions>,
+    /// The status of the few organisations that are not active. Every verification looks here.
+    inactive: OrdMap<OrgId, OrganizationStatus>,
     /// The environments whose settings differ from the default.
     pub(crate) configured: OrdMap<Tenant, Settings>,
 }
@@ -121,7 +116,7 @@ impl Organizations {
     /// [`Refusal::NotFound`], or [`Refusal::OrganizationDeleted`].
     pub(in crate::domain) fn open(&self, id: OrgId) -> Result<&Arc<Organization>, Refusal> {
         let org = self.get(&id).ok_or(Refusal::NotFound(ResourceKind::Organization(())))?;
-        match self.restrictions(id).status {
+        match org.status {
             OrganizationStatus::Active | OrganizationStatus::Suspended => Ok(org),
             OrganizationStatus::Deleted => Err(Refusal::OrganizationDeleted(())),
         }
@@ -132,18 +127,9 @@ impl Organizations {
         self.open(id).is_ok()
     }
 
-    /// Returns the restrictions of an organisation.
-    pub fn restrictions(&self, id: OrgId) -> Restrictions {
-        self.restricted.get(&id).copied().unwrap_or_default()
-    }
-
-    /// Replaces the restrictions of an organisation.
-    pub(crate) fn restrict(&mut self, id: OrgId, restrictions: Restrictions) {
-        if restrictions == Restrictions::default() {
-            self.restricted.remove(&id);
-        } else {
-            self.restricted.insert(id, restrictions);
-        }
+    /// Returns the status of an organisation.
+    pub fn status(&self, id: OrgId) -> OrganizationStatus {
+        self.inactive.get(&id).copied().unwrap_or_default()
     }
 
     /// Returns the settings of an environment.
@@ -166,6 +152,12 @@ impl Organizations {
     }
 
     pub(crate) fn insert(&mut self, org: Arc<Organization>) {
+        match org.status {
+            OrganizationStatus::Active => self.inactive.remove(&org.id),
+            OrganizationStatus::Suspended | OrganizationStatus::Deleted => {
+                self.inactive.insert(org.id, org.status)
+            }
+        };
         self.on_plan.add(org.plan.clone(), 1);
         if let Some(old) = self.table.insert(org) {
             self.on_plan.subtract(old.plan.clone(), 1);

@@ -59,7 +59,7 @@ fn organizations_are_listed_newest_first() {
 }
 
 #[test]
-fn each_change_of_a_restriction_has_its_event() {
+fn each_change_of_the_status_has_its_event() {
     let mut world = World::new();
     for (suspended, expected) in [
         (false, vec![]),
@@ -69,18 +69,32 @@ fn each_change_of_a_restriction_has_its_event() {
     ] {
         assert_eq!(world.events(OPERATOR, restrict_org(1, Some(suspended))), expected);
     }
-    assert!(world.state.organizations.restricted.is_empty());
+    assert_eq!(world.state.organizations.status(org(1)), OrganizationStatus::Active);
 }
 
 #[test]
-fn other_changes_keep_the_restrictions_of_an_organization() {
+fn other_changes_keep_the_status_of_an_organization() {
     let mut world = World::new();
     world.events(OPERATOR, restrict_org(1, Some(true)));
     world.events(OPERATOR, update_org(1, Some("New")));
     world.events(OPERATOR, ChangePlan { org: org(1), plan: "small".into() }.into());
-    let restrictions = world.state.organizations.restrictions(org(1));
-    assert_eq!(restrictions.status, OrganizationStatus::Suspended);
-    assert_eq!(world.state.organizations.restrictions(org(2)), Restrictions::default());
+    let statuses = [1, 2].map(|n| world.state.organizations.status(org(n)));
+    assert_eq!(statuses, [OrganizationStatus::Suspended, OrganizationStatus::Active]);
+}
+
+#[test]
+fn all_fields_of_an_organization_change_together_or_not_at_all() {
+    let mut world = World::new();
+    let change = |plan: &str| {
+        let (name, plan) = (Some("New".into()), Some(plan.into()));
+        Action::from(UpdateOrganization { id: org(1), name, suspended: Some(true), plan })
+    };
+    assert_eq!(invalid_field(world.state.decide(T0, &command(OPERATOR, change("gold")))), "plan");
+    let events = ["organization.updated", "organization.suspended", "billing.plan_downgraded"];
+    assert_eq!(world.events(OPERATOR, change("small")), events);
+    let changed = &world.state.organizations[&org(1)];
+    let expected = ("New", OrganizationStatus::Suspended, "small");
+    assert_eq!((changed.name.as_str(), changed.status, changed.plan.as_str()), expected);
 }
 
 #[test]

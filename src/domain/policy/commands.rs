@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CheckedRules, Rule, events::without_rules};
+use super::{CheckedRules, Rule};
 use crate::{
     domain::{
         Decide, Decided, Decision, Deleted, Fact, Millis, Policy, PolicyEvent, PolicyId, Refusal,
-        ResourceKind, State, Tenant, Version, audited::set, caller::Caller, text, text::invalid,
+        ResourceKind, State, Tenant, audited::set, caller::Caller, text, text::invalid,
     },
     limits,
 };
@@ -72,14 +72,14 @@ impl CreatePolicy {
             updated_at: created_at,
             revision: 1,
         };
-        check_fields(state.version, &policy)?;
+        check_fields(&policy)?;
         check_rules(&policy.rules)?;
         if let Some(known) = known {
             let changed_since = known.revision != policy.revision;
             let is_same = known.tenant == tenant && (changed_since || **known == policy);
             return Decision::repeated(known, is_same, KIND);
         }
-        check_size(state, &policy)?;
+        check_size(&policy)?;
         let policy = Arc::new(policy);
         Ok(Decision::one(tenant, PolicyEvent::Created(Arc::clone(&policy)), policy))
     }
@@ -94,9 +94,9 @@ pub(super) fn check_count(count: usize) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn check_fields(version: Version, policy: &Policy) -> Result<(), Refusal> {
+fn check_fields(policy: &Policy) -> Result<(), Refusal> {
     text::name("name", &policy.name)?;
-    text::description(version, policy.description.as_deref())?;
+    text::description(policy.description.as_deref())?;
     if policy.priority > limits::PRIORITY_MAX {
         return Err(invalid("priority", format!("must be 0 to {}", limits::PRIORITY_MAX)));
     }
@@ -135,10 +135,7 @@ fn is_bounded(rule: &Rule) -> bool {
 }
 
 /// Limits the stored form of the whole policy.
-fn check_size(state: &State, policy: &Policy) -> Result<(), Refusal> {
-    if state.version < Version::V2 {
-        return Ok(());
-    }
+fn check_size(policy: &Policy) -> Result<(), Refusal> {
     match policy.stored_bytes() {
         0..=limits::POLICY_MAX_BYTES => Ok(()),
         bytes => {
@@ -157,15 +154,9 @@ fn check_steps(state: &State, new: &Policy) -> Result<(), Refusal> {
     if !new.is_active {
         return Ok(());
     }
-    let (others, own) = if state.version >= Version::V2 {
-        let known = state.policies.get(&new.id).map_or(0, |old| old.active_steps());
-        (state.policies.steps.get(&new.tenant).saturating_sub(known), new.active_steps())
-    } else {
-        let others = state.policies.list(&new.tenant);
-        let others = others.filter(|policy| policy.is_active && policy.id != new.id);
-        (others.fold(0u64, |sum, policy| sum.saturating_add(policy.steps)), new.steps)
-    };
-    check_all_steps(others.saturating_add(own))
+    let known = state.policies.get(&new.id).map_or(0, |old| old.active_steps());
+    let others = state.policies.steps.get(&new.tenant).saturating_sub(known);
+    check_all_steps(others.saturating_add(new.active_steps()))
 }
 
 /// Limits the steps that the active policies of a tenant have after a change.
@@ -244,7 +235,7 @@ impl UpdatePolicy {
         let revision = old.revision.saturating_add(1);
         let changed = self.change_fields(&mut policy);
         if !changed.is_empty() {
-            check_size(state, &policy)?;
+            check_size(&policy)?;
             (policy.updated_at, policy.revision) = (at, revision);
             facts.push(PolicyEvent::Updated(Arc::new(policy.clone()), changed).into());
         }
@@ -254,7 +245,7 @@ impl UpdatePolicy {
             let event = if is_active { PolicyEvent::Activated } else { PolicyEvent::Deactivated };
             facts.push(event(Arc::new(policy.clone())).into());
         }
-        check_fields(state.version, &policy)?;
+        check_fields(&policy)?;
         // The old rules were checked when they were set, and can have thousands of patterns.
         if self.rules.is_some() {
             check_rules(&policy.rules)?;
@@ -286,14 +277,9 @@ impl DeletePolicy {
         let known = state.policies.find(tenant, self.0).ok_or(Refusal::NotFound(KIND))?;
         let mut policy = Arc::clone(known);
         let mut facts: Vec<Fact> = Vec::new();
-        if policy.is_active && state.version >= Version::V3 {
+        if policy.is_active {
             policy = Arc::new(Policy { is_active: false, updated_at: at, ..Policy::clone(known) });
             facts.push(PolicyEvent::Deactivated(Arc::clone(&policy)).into());
-        }
-        if check_size(state, &policy).is_err() {
-            // The policy is older than the limit. The event cannot hold its rules, but deleting
-            // must work.
-            policy = without_rules(&policy);
         }
         facts.push(PolicyEvent::Deleted(policy).into());
         Ok(Decision::all(known.tenant, facts, Deleted))

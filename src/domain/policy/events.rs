@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{Effect, Rule, Rules, ThrottleKey, Window};
+use super::{Effect, Rule, ThrottleKey, Window};
 use crate::domain::{
     Data, Policy, State,
     audited::{events, object, only},
@@ -123,9 +123,4 @@ impl PolicyEvent {
             Self::ThrottleForgotten(key) => policies.remove_window(key),
         }
     }
-}
-
-/// Returns a policy without its rules, for the event of one whose rules are too large to show.
-pub(super) fn without_rules(policy: &Policy) -> Arc<Policy> {
-    Arc::new(Policy { rules: Rules::from(Vec::new()), ..policy.clone() })
 }

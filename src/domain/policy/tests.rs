@@ -344,16 +344,6 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
     paused.events(ALICE, pause(false));
     let collected = Action::IssueToken(collect(&paused, 10, id));
     assert_eq!(paused.events(ALICE, collected), ["approval.consumed", "token.issued"]);
-
-    let mut in_version_1 = World::new();
-    in_version_1.state.version = Version::V1;
-    in_version_1.events(ALICE, Action::CreateApiKey(new_key(5, 1, Environment::Live)));
-    in_version_1.events(ALICE, create(1, vec![approval_rule()]));
-    let new = deny(&in_version_1, 1, PolicyDecision::RequireApproval(rule_ref(1, 0)));
-    in_version_1.events(ALICE, Action::DenyToken(new));
-    in_version_1.events(ALICE, agent_changes().remove(0));
-    assert!(in_version_1.state.approvals.subjects.is_empty());
-    in_version_1.events(APPROVER, Approve(ApprovalId::from_ulid(1)).into());
 }
 
 #[test]
@@ -426,18 +416,13 @@ fn the_size_and_the_cost_of_policies_are_limited() {
 }
 
 #[test]
-fn the_deletion_of_an_active_policy_deactivates_it_first_from_version_3_on() {
+fn the_deletion_of_an_active_policy_deactivates_it_first() {
     let both = &["policy.deactivated", "policy.deleted"][..];
-    for (version, is_active, events) in [
-        (Version::V2, true, &both[1..]),
-        (Version::V3, true, both),
-        (Version::V3, false, &both[1..]),
-    ] {
+    for (is_active, events) in [(true, both), (false, &both[1..])] {
         let mut world = World::new();
-        world.state.version = version;
         let new = CreatePolicy { is_active, ..new_policy(1, vec![approval_rule()]) };
         world.events(ALICE, Action::CreatePolicy(new));
-        assert_eq!(world.events(ALICE, DeletePolicy(pol(1)).into()), events, "{version:?}");
+        assert_eq!(world.events(ALICE, DeletePolicy(pol(1)).into()), events);
         assert!(!world.state.policies.contains(&pol(1)));
     }
 }

@@ -7,7 +7,7 @@
 use super::{Counted, Effect, Per, PolicyResult, RuleRef, ThrottleKey, Window};
 use crate::{
     domain::{
-        Agent, Hash, Millis, Refusal, State, Tenant, Throttled, Version,
+        Agent, Hash, Millis, Refusal, State, Tenant, Throttled,
         shares::{self, Bound},
         text::invalid,
     },
@@ -33,8 +33,7 @@ pub(in crate::domain) fn check(
     agent: &Agent,
     result: &PolicyResult,
 ) -> Result<ThrottleCheck, Refusal> {
-    if state.version >= Version::V2 && result.throttles.len() > limits::THROTTLES_PER_EVALUATION_MAX
-    {
+    if result.throttles.len() > limits::THROTTLES_PER_EVALUATION_MAX {
         return Err(invalid("judged", "has too many throttles"));
     }
     let mut counted: Vec<(ThrottleKey, Window)> = Vec::new();
@@ -81,11 +80,7 @@ fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Refusal>
         most: limits::THROTTLE_WINDOWS_MAX as u64,
         what: "windows of throttles in the cluster",
     };
-    if state.version >= Version::V2 {
-        return shares::check(state, opened, &own, &all);
-    }
-    // An older build checks only whether there is room for one.
-    if all.used < all.most { Ok(()) } else { Err(Refusal::too_many(all.what, all.most)) }
+    shares::check(opened, &own, &all)
 }
 
 fn key(place: RuleRef, rule: Hash, per: Per, agent: &Agent) -> ThrottleKey {

@@ -8,7 +8,7 @@ use super::{ProtectedResource, ProtectedResourceEvent, ResourceScope, TokenForma
 use crate::{
     domain::{
         AgentId, Decide, Decided, Decision, Deleted, Millis, Refusal, ResourceId, ResourceKind,
-        State, Version, agent,
+        State, agent,
         audited::set,
         caller::Caller,
         text::{self, invalid},
@@ -76,7 +76,7 @@ impl Decide for CreateResource {
         check(state, caller, &resource)?;
         // The index of names has both spellings, and each must lead to one resource.
         let is_taken = |name: &str| state.resources.named(tenant, name).is_some();
-        if is_taken(&self.key) || state.version >= Version::V7 && is_taken(&self.identifier) {
+        if is_taken(&self.key) || is_taken(&self.identifier) {
             return Err(Refusal::Exists(KIND));
         }
         let most = limits::RESOURCES_PER_TENANT_MAX;
@@ -101,7 +101,7 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
         if !scope::is_valid(&one.name) || one.name.ends_with('*') || is_repeated {
             return Err(invalid("scopes", format!("entry {place} is not a new scope without *")));
         }
-        text::description(state.version, one.description.as_deref())?;
+        text::description(one.description.as_deref())?;
     }
     let is_known = |name: &String| resource.scopes.iter().any(|scope| scope.name == *name);
     if let Some(default) = &resource.default_scope

@@ -66,10 +66,6 @@ fn the_oldest_closed_approval_is_forgotten_at_the_limit_and_an_open_one_never() 
     let full =
         Refusal::too_many("approvals in this environment, answered ones included", most as u64);
 
-    let mut in_version_1 = world.clone();
-    in_version_1.state.version = Version::V1;
-    assert_eq!(request_approval(&mut in_version_1, 50), Err(full.clone()));
-
     for (n, expected) in [(50, vec![1, 3, 4, 5, 6]), (51, vec![3, 4, 5, 6]), (52, vec![4, 5, 6])] {
         assert_eq!(request_approval(&mut world, n), Ok(vec!["-", "approval.requested"]));
         assert_eq!(remaining(&world), expected);
@@ -107,22 +103,17 @@ fn remembered_denials_are_limited_for_each_tenant() {
     let mut world = with_approval_rule();
     let most = limits::DENIALS_PER_TENANT_MAX;
     let denied = PolicyDecision::Deny(None);
-    world.state.denials.tenants.add(ALICE_TENANT, most);
+    world.state.denials.of_tenant.add(ALICE_TENANT, most);
     let what = "token requests of this environment that policies declined in the last 30 seconds";
     let full = Refusal::too_many(what, most);
     world.refuses("full", ALICE, deny(&world, 10, denied), full);
     assert_eq!(limits::DENIAL_MEMORY_S, 30, "the refusal states this number");
-    let mut in_version_1 = world.clone();
-    in_version_1.state.version = Version::V1;
-    let action = deny(&in_version_1, 10, denied);
-    assert_eq!(in_version_1.events(ALICE, action), ["token.denied"]);
-    assert_eq!(in_version_1.state.denials.tenants.iter().count(), 0);
 
     world.state.denials = Denials::default();
     let action = deny(&world, 10, denied);
     assert_eq!(world.events(ALICE, action.clone()), ["token.denied"]);
     assert_eq!(world.events(ALICE, action), [""; 0], "the same command again");
-    assert_eq!(world.state.denials.tenants.count(&ALICE_TENANT), 1);
+    assert_eq!(world.state.denials.of_tenant.get(&ALICE_TENANT), 1);
     let mut world = world.at(T0 + limits::DENIAL_MEMORY_S * 1000);
     world.events(NODE, Tick.into());
     assert_eq!(world.state.denials, Denials::default());

@@ -37,7 +37,6 @@ fn rows() -> Vec<Row> {
     vec![
         row(new_org(9), &[], &[OPERATOR, SETUP]),
         row(update_org(1, Some("New")), &[], &[OPERATOR]),
-        row(restrict_org(1, Some(true)), &[], &[OPERATOR]),
         row(DeleteOrganization(org(2)), &[], &[OPERATOR]),
         row(new_key(9, 1, Environment::Live), &[ApiKeysWrite], &[OPERATOR, SETUP]),
         row(update_key(2, Some("New"), None), &[ApiKeysWrite], &[OPERATOR]),
@@ -52,9 +51,6 @@ fn rows() -> Vec<Row> {
         row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),
         row(RevokeToken(TokenRef::Id(tok(1))), &[TokensRevoke], &[AGENT]),
         row(deny_token(1, 1, denied), &[TokensIssue], &[AGENT]),
-        row(CreateClientWithOwnKey(new_client(9)), &[AgentsWrite], &[]),
-        row(new_client(9), &[AgentsWrite], &[]),
-        row(update_client(1, ClientChanges::default()), &[AgentsWrite], &[]),
         row(RevokePerson(PersonId::of("i", "s")), &[TokensRevoke], &[]),
         row(UseAssertion(signed(1, S0)), &[], &[AGENT]),
         row(new_resource(1), &[ResourcesWrite], &[]),
@@ -89,7 +85,6 @@ fn rows() -> Vec<Row> {
         row(DeleteDomain(dom(1)), &[DomainsWrite], &[]),
         row(domain_check(), &[DomainsWrite], &[NODE]),
         row(SetPlans(new_plans()), &[], &[NODE, SETUP]),
-        row(SetOperatorPlans(vec!["big".into()]), &[], &[NODE, SETUP]),
         row(ChangePlan { org: org(1), plan: "big".into() }, &[BillingWrite], &[OPERATOR, SETUP]),
         row(new_restore(1), &[], &[SETUP]),
         row(LiftSuspension(Suspension::All(())), &[], &[OPERATOR]),
@@ -177,7 +172,7 @@ fn a_command_needs_exactly_the_rights_in_its_row() {
 
 #[test]
 fn a_test_key_cannot_change_resources_of_the_whole_organization() {
-    let mut world = World::new();
+    let world = World::new();
     let mut organization_wide = 0;
     for Row { command, permissions, .. } in rows() {
         let is_organization_wide = permissions.iter().any(|permission| {
@@ -188,10 +183,6 @@ fn a_test_key_cannot_change_resources_of_the_whole_organization() {
         let is_allowed = !permissions.is_empty() && !is_organization_wide;
         assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
-        world.state.version = Version::V1;
-        let in_version_1 = check_caller(&world, ALICE_TEST, &command);
-        assert_eq!(in_version_1.is_ok(), !permissions.is_empty(), "{command:?}");
-        world.state.version = Version::NEWEST;
     }
     assert_eq!(organization_wide, 4);
 }

@@ -23,13 +23,13 @@ pub(crate) fn named_key(n: u8) -> NamedKey {
 }
 
 /// An agent whose tokens can change hands as often as the limits allow.
-pub(crate) fn new_client(n: u8) -> CreateClient {
-    let client = ClientChanges { max_delegation_depth: Some(8), ..ClientChanges::default() };
-    CreateClient { agent: new_agent(n), client }
+pub(crate) fn new_client(n: u8) -> CreateAgent {
+    let client = ClientSettings { max_delegation_depth: 8, ..ClientSettings::default() };
+    CreateAgent { client, ..new_agent(n) }
 }
 
-pub(crate) fn update_client(n: u128, client: ClientChanges) -> UpdateClient {
-    UpdateClient { agent: update_agent(n), client }
+pub(crate) fn update_client(n: u128, client: ClientChanges) -> UpdateAgent {
+    UpdateAgent { client, ..update_agent(n) }
 }
 
 pub(crate) fn new_resource(n: u8) -> CreateResource {

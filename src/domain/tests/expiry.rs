@@ -45,7 +45,7 @@ fn a_revoked_token_is_remembered_until_after_its_expiry() {
 
 #[test]
 fn a_tick_removes_a_limited_number_of_records() {
-    const MOST: usize = limits::PRUNE_BATCH_BOUNDED_MAX;
+    const MOST: usize = limits::PRUNE_BATCH_MAX;
     let mut world = World::new();
     for n in 2..=MOST as u128 + 5 {
         world.events(ALICE, Action::IssueToken(new_token(n, 1, S0, 10)));
@@ -53,9 +53,6 @@ fn a_tick_removes_a_limited_number_of_records() {
     world.events(NODE, RetireSigningKey(sig(1)).into());
     let at = (S0 + 1_000) * 1000;
     let all = MOST + 5;
-    let mut in_version_1 = world.clone();
-    in_version_1.state.version = Version::V1;
-    assert_eq!(tick(&mut in_version_1, at), 2 * all + 1, "the limit is higher in version 1");
     assert_eq!(tick(&mut world, at), MOST);
     assert_eq!(tick(&mut world, at), MOST);
     // The tokens of a key are removed before the key.

@@ -1,11 +1,10 @@
-//! Tests of stored forms: later versions must read the bytes that the first version wrote, with the
-//! same meaning.
+//! Tests of stored forms: from the first release on, these bytes must keep their meaning.
 
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc};
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{super::*, world::*};
+use super::{super::*, golden_clients::client_settings, world::*};
 use crate::codec;
 
 /// Asserts that each item has this stored form, in hexadecimal, and that the stored form reads
@@ -61,6 +60,8 @@ fn agent_request() -> CreateAgent {
         metadata: BTreeMap::from([("f".into(), "g".into())]),
         public_key: [8; 32],
         require_signature: true,
+        has_own_key: true,
+        client: ClientSettings::default(),
     }
 }
 
@@ -76,11 +77,19 @@ fn agent_patch() -> UpdateAgent {
         metadata: Some(Some(BTreeMap::from([("c".into(), None)]))),
         require_signature: Some(false),
         paused: Some(true),
+        client: ClientChanges::default(),
     }
 }
 
 pub(crate) fn an_organization() -> Organization {
-    Organization { id: org(1), name: "a".into(), plan: "b".into(), created_at: 2, updated_at: 3 }
+    Organization {
+        id: org(1),
+        name: "a".into(),
+        plan: "b".into(),
+        status: OrganizationStatus::Active,
+        created_at: 2,
+        updated_at: 3,
+    }
 }
 
 pub(crate) fn an_api_key() -> ApiKey {
@@ -96,6 +105,7 @@ pub(crate) fn an_api_key() -> ApiKey {
         created_at: 6,
         expires_at: Some(7),
         last_used_at: None,
+        created_by: Some(key(8)),
     }
 }
 
@@ -128,6 +138,8 @@ pub(crate) fn an_agent() -> Agent {
         created_at: 6,
         updated_at: 7,
         revoked_at: Some(8),
+        has_own_key: true,
+        client: client_settings(),
     }
 }
 
@@ -209,7 +221,12 @@ fn every_stored_action_keeps_its_meaning() {
     let key_change = UpdateApiKey { id: key(1), name: Some("a".into()), enabled: Some(false) };
     let key_rotation =
         RotateApiKey { id: key(1), secret_hash: hash(2), last_four: "abcd".into(), grace_s: 3 };
-    let org_change = UpdateOrganization { id: org(1), name: None };
+    let org_change = UpdateOrganization {
+        id: org(1),
+        name: None,
+        suspended: Some(true),
+        plan: Some("a".into()),
+    };
     let agent_key = RotateAgentKey { id: agent(1), public_key: [2; 32] };
     check(&[
         (

@@ -7,8 +7,6 @@ use super::{super::*, golden::check, world::*};
 
 pub(crate) fn client_settings() -> ClientSettings {
     ClientSettings {
-        agent: agent(1),
-        tenant: ALICE_TENANT,
         keys: vec![
             named_key(2),
             NamedKey { id: None, key: PublicKey::P256(Point { x: [3; 32], y: [4; 32] }) },
@@ -110,10 +108,6 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
         (
             new_client(1).into(),
             "011900000000000000000000000000000001074167656e7420310b656e67696e656572696e670001066f70656e6169000001047465616d04626c75650101010101010101010101010101010101010101010101010101010101010101000000000108",
-        ),
-        (
-            CreateClientWithOwnKey(new_client(1)).into(),
-            "011b00000000000000000000000000000001074167656e7420310b656e67696e656572696e670001066f70656e6169000001047465616d04626c75650101010101010101010101010101010101010101010101010101010101010101000000000108",
         ),
         (
             update_client(1, client).into(),

@@ -14,6 +14,7 @@ pub(crate) fn a_plan() -> Plan {
             requests_per_second: 4,
         },
         is_offered: true,
+        self_service: false,
     }
 }
 
@@ -30,8 +31,6 @@ pub(crate) fn a_token_count() -> TokenCount {
 fn every_stored_action_on_plans_keeps_its_meaning() {
     check(&[
         (SetPlans(vec![a_plan()]).into(), "018201016101620101020001030401"),
-        (SetOperatorPlans(vec!["a".into()]).into(), "01f0010161"),
-        (restrict_org(1, Some(true)), "01e600000000000000000000000000000001000101"),
         (DeleteOrganization(org(1)).into(), "01e700000000000000000000000000000001"),
         (
             Action::RecordClusterOperation(an_operation(ClusterOperation::KeyFileGiven(2))),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{super::*, golden::check, world::*};
+use super::{super::*, golden::check, golden_clients::an_approval_source, world::*};
 
 pub(crate) fn a_rule() -> Rule {
     Rule {
@@ -60,6 +60,8 @@ pub(crate) fn an_approval() -> Approval {
         answered_at: Some(6),
         token: Some(tok(1)),
         reason: None,
+        agent_digest: hash(7),
+        source: None,
     }
 }
 
@@ -162,7 +164,10 @@ fn every_stored_outcome_of_policies_keeps_its_meaning() {
         (Outcome::TokenDenied(None), "010d00"),
         (Outcome::TokenThrottled(a_throttled()), "010e00000000000000000000000000000001020304"),
         (
-            Outcome::ApprovalPending(Arc::new(an_approval())),
+            Outcome::ApprovalPending(Arc::new(Approval {
+                source: Some(an_approval_source()),
+                ..an_approval()
+            })),
             "010f000000000000000000000000000000010000000000000000000000000000000101000000000000000000000000000000010101610201620000000000000000000000000000000001020303030303030303030303030303030303030303030303030303030303030303010000000000000000000000000000000105040501000000000000000000000000000000020106010000000000000000000000000000000100",
         ),
         (Outcome::Refused(Refusal::NonceUsed(())), "011010"),

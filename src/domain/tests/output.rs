@@ -1,4 +1,4 @@
-//! Tests of the maximum size of all that a command adds, which version 2 introduced.
+//! Tests of the maximum size of all that a command adds.
 
 use super::{super::*, world::*};
 use crate::{codec, limits};
@@ -47,29 +47,6 @@ fn the_size_of_a_policy_is_limited_however_it_grows() {
     assert_eq!(world.events(ALICE, Action::UpdatePolicy(patch("d"))), ["policy.updated"]);
 }
 
-/// In version 1, replicas of older builds, which have no limit, apply the same commands.
-#[test]
-fn a_policy_of_version_1_has_no_maximum_size_and_can_be_deleted_in_version_2() {
-    let mut world = World::new();
-    world.state.version = Version::V1;
-    let large = policy_of(limits::RULES_MAX * 1_000);
-    assert!(codec::encoded_len(&large) > limits::POLICY_MAX_BYTES);
-    let events = world.events(ALICE, Action::CreatePolicy(large));
-    assert_eq!(events, ["policy.created"]);
-    let text = longest_event(&world, DeletePolicy(pol(1)).into());
-    assert!(text > limits::EVENT_MAX_BYTES, "{text}");
-    assert_eq!(world.events(ALICE, Action::UpdatePolicy(patch("d"))), ["policy.updated"]);
-    world.state.version = Version::V2;
-    assert_eq!(refused_field(&world, Action::UpdatePolicy(patch("e"))), "rules");
-    let deactivate = UpdatePolicy { is_active: Some(false), ..update_policy(1) };
-    let deactivate = Action::UpdatePolicy(deactivate);
-    assert!(longest_event(&world, deactivate.clone()) < 1_000);
-    assert_eq!(world.events(ALICE, deactivate), ["policy.deactivated"]);
-    let text = longest_event(&world, DeletePolicy(pol(1)).into());
-    assert!(text < limits::EVENT_MAX_BYTES, "{text}");
-    assert_eq!(world.events(ALICE, DeletePolicy(pol(1)).into()), ["policy.deleted"]);
-}
-
 #[test]
 fn every_rule_costs_a_minimum_of_steps() {
     let mut world = World::new();
@@ -114,10 +91,6 @@ fn an_evaluation_has_a_limited_number_of_throttles() {
         Action::IssueToken(hashed(IssueToken { evaluation, ..new_token(9, 1, S0, 300) }))
     };
     assert_eq!(refused_field(&world, issue(&world, number)), "judged");
-    world.state.version = Version::V1;
-    let many = issue(&world, number);
-    assert!(world.state.decide(T0, &command(ALICE, many)).is_ok(), "version 1 has no limit");
-    world.state.version = Version::V2;
     let most = issue(&world, number - 1);
     assert_eq!(world.events(ALICE, most).last(), Some(&"token.issued"));
     // The digests in the keys of windows were computed when the policy was written.
@@ -128,12 +101,10 @@ fn an_evaluation_has_a_limited_number_of_throttles() {
 
 #[test]
 fn the_size_of_a_kept_reply_is_limited() {
-    let mut world = World::new();
-    let sealed = vec![7; limits::IDEMPOTENCY_REPLY_V2_MAX_BYTES as usize];
+    let world = World::new();
+    let sealed = vec![7; limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize];
     let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed };
     let action = Action::CreateAgent(new_agent(9));
     let command = Command { idempotency: Some(claim), ..command(ALICE, action) };
     assert_eq!(invalid_field(world.state.decide(T0, &command)), "Idempotency-Key");
-    world.state.version = Version::V1;
-    assert!(world.run(&command).is_ok(), "the limit is higher in version 1");
 }

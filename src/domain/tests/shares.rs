@@ -93,11 +93,11 @@ fn shared_limits() -> Vec<SharedLimit> {
             name: "denied requests",
             most: limits::DENIALS_MAX,
             fill: |state, all| {
-                let one = (DenialReason::Policy(None), T0);
+                let one = ((DenialReason::Policy(None), BOB_TENANT), T0);
                 state.denials.reasons.fill(ids(all).map(u128::to_be_bytes), &one);
             },
             set_own: |state, own| {
-                state.denials.tenants.add(ALICE_TENANT, own);
+                state.denials.of_tenant.add(ALICE_TENANT, own);
             },
             command: deny,
         },
@@ -125,10 +125,10 @@ fn shared_limits() -> Vec<SharedLimit> {
             name: "retired secrets",
             most: limits::RETIRED_SECRETS_MAX,
             fill: |state, all| {
-                state.retired_secrets.secrets.fill(ids(all).map(hash_of), &T0);
+                state.retired_secrets.secrets.fill(ids(all).map(hash_of), &(org(2), T0));
             },
             set_own: |state, own| {
-                state.retired_secrets.owners.add(org(1), own);
+                state.retired_secrets.of_org.add(org(1), own);
             },
             command: rotate,
         },
@@ -155,19 +155,17 @@ fn a_tenant_that_holds_as_much_as_is_free_gets_no_more_and_others_do() {
         let free = if name == "bytes of replies" { 10_000 } else { 90 };
         let mut filled = World::new().state;
         fill(&mut filled, most - free);
-        let decide = |version, actor, number| {
-            let mut state = State { version, ..filled.clone() };
+        let decide = |actor, number| {
+            let mut state = filled.clone();
             set_own(&mut state, number);
             state.decide(T0, &command(actor))?.reply
         };
-        let result = decide(Version::V2, ALICE, free);
+        let result = decide(ALICE, free);
         assert!(matches!(&result, Err(Refusal::TooMany(_))), "{name}: {result:?}");
-        for (case, version, actor, number) in [
-            ("one record less", Version::V2, ALICE, free - 1),
-            ("another organisation", Version::V2, BOB, free),
-            ("version 1", Version::V1, ALICE, free),
-        ] {
-            let result = decide(version, actor, number);
+        for (case, actor, number) in
+            [("one record less", ALICE, free - 1), ("another organisation", BOB, free)]
+        {
+            let result = decide(actor, number);
             assert!(result.is_ok(), "{name}, {case}: {result:?}");
         }
     }

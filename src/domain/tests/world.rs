@@ -55,11 +55,12 @@ pub(crate) fn new_org(n: u128) -> CreateOrganization {
 }
 
 pub(crate) fn update_org(n: u128, name: Option<&str>) -> Action {
-    Action::UpdateOrganization(UpdateOrganization { id: org(n), name: name.map(Into::into) })
+    UpdateOrganization { id: org(n), name: name.map(Into::into), suspended: None, plan: None }
+        .into()
 }
 
 pub(crate) fn restrict_org(n: u128, suspended: Option<bool>) -> Action {
-    RestrictOrganization { update: UpdateOrganization { id: org(n), name: None }, suspended }.into()
+    UpdateOrganization { id: org(n), name: None, suspended, plan: None }.into()
 }
 
 pub(crate) fn deny_by_default() -> UpdateSettings {
@@ -79,6 +80,7 @@ pub(crate) fn new_plan(name: &str, rank: u16, most: Option<u64>) -> Plan {
             requests_per_second: 10 + u32::from(rank),
         },
         is_offered: true,
+        self_service: true,
     }
 }
 
@@ -135,6 +137,8 @@ pub(crate) fn new_agent(n: u8) -> CreateAgent {
         metadata: BTreeMap::from([("team".into(), "blue".into())]),
         public_key: [n; 32],
         require_signature: false,
+        has_own_key: false,
+        client: ClientSettings::default(),
     }
 }
 

@@ -227,15 +227,13 @@ fn an_agent_can_revoke_what_derives_from_its_tokens_but_not_their_ancestors() {
 }
 
 #[test]
-fn from_level_7_on_revoking_the_ended_token_of_another_agent_changes_nothing() {
+fn revoking_the_ended_token_of_another_agent_changes_nothing() {
     let mut world = world_with_chain();
     world.events(ALICE, RevokeAgentTokens(agent(8)).into());
     let revoke = || RevokeToken(TokenRef::Id(tok(9))).into();
     for by in [4, 12] {
         assert_eq!(world.events(Actor::Agent(agent(by)), revoke()), [""; 0]);
     }
-    world.state.version = Version::V6;
-    assert_eq!(world.events(Actor::Agent(agent(4)), revoke()), ["token.revoked"]);
 }
 
 #[test]

@@ -221,7 +221,7 @@ fn check_room(state: &State, tenant: Tenant) -> Result<(), Refusal> {
         most: limits::LIVE_TOKENS_MAX,
         what: "live tokens in the cluster",
     };
-    shares::check(state, 1, &own, &all)?;
+    shares::check(1, &own, &all)?;
     let own = Bound {
         used: state.tokens.counts.get(&tenant),
         most: limits::TOKEN_RECORDS_PER_TENANT_MAX,
@@ -232,7 +232,7 @@ fn check_room(state: &State, tenant: Tenant) -> Result<(), Refusal> {
         most: limits::TOKEN_RECORDS_MAX,
         what: "unexpired tokens, revoked ones included, in the cluster",
     };
-    shares::check(state, 1, &own, &all)
+    shares::check(1, &own, &all)
 }
 
 /// Denies a token that the policies do not grant, or requests the approval that they require.
@@ -279,10 +279,9 @@ impl DenyToken {
             return None;
         };
         let agent = state.agents.get(&self.agent)?;
-        let request = self.request(agent);
-        let new = request.approval(state, at, self.id, rule).ok()?;
         let source = self.source.check(state, at, agent).ok()?.approval_source();
-        approval::answered(state, at, &new, source.as_ref())
+        let new = Request { source, ..self.request(agent) }.approval(state, at, self.id, rule);
+        approval::answered(state, at, &new.ok()?)
     }
 }
 

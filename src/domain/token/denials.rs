@@ -8,7 +8,7 @@ use crate::{
     codec::stored_enum,
     domain::{
         AgentId, Millis, RuleRef, Seconds, Tenant, Throttled, TokenReply,
-        collections::{Expires, Expiring, Owners},
+        collections::{Counts, Expiring},
     },
 };
 
@@ -66,27 +66,29 @@ impl From<DenialReason> for TokenReply {
     }
 }
 
-impl Expires for (DenialReason, Millis) {
-    fn expires_at(&self) -> Millis {
-        self.1
-    }
-}
-
 /// The remembered denials.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Denials {
-    pub(crate) reasons: Expiring<RequestId, (DenialReason, Millis)>,
-    pub(crate) tenants: Owners<RequestId, Tenant>,
+    /// The reason and the tenant of each denial, until the time given.
+    pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant), Millis)>,
+    pub(in crate::domain) of_tenant: Counts<Tenant>,
 }
 
 impl Denials {
     /// Returns the reply to a request that was denied recently.
     pub(super) fn reply_to(&self, request: &RequestId) -> Option<TokenReply> {
-        self.reasons.get(request).map(|(reason, _)| (*reason).into())
+        self.reasons.get(request).map(|((reason, _), _)| (*reason).into())
+    }
+
+    pub(crate) fn insert(&mut self, id: RequestId, why: DenialReason, of: Tenant, until: Millis) {
+        self.remove(&id);
+        self.reasons.insert(id, ((why, of), until));
+        self.of_tenant.add(of, 1);
     }
 
     pub(super) fn remove(&mut self, request: &RequestId) {
-        self.reasons.remove(request);
-        self.tenants.remove(request);
+        if let Some(((_, tenant), _)) = self.reasons.remove(request) {
+            self.of_tenant.subtract(tenant, 1);
+        }
     }
 }

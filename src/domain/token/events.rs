@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     domain::{
-        AgentId, Data, Hash, Millis, State, Subject, Tenant, TokenCount, TokenId, Version,
+        AgentId, Data, Hash, Millis, State, Subject, Tenant, TokenCount, TokenId,
         audited::{events, object, time, without_query},
         stored::Size,
     },
@@ -130,13 +130,9 @@ impl TokenEvent {
                 }
             }
             Self::Denied(denial) => {
-                let value = (denial.reason, denial.remembered_until);
-                state.denials.remove(&denial.request);
-                state.denials.reasons.insert(denial.request, value);
-                if state.version >= Version::V2
-                    && let Some(tenant) = state.agents.tenant_of(denial.agent)
-                {
-                    state.denials.tenants.insert(denial.request, tenant);
+                if let Some(tenant) = state.agents.tenant_of(denial.agent) {
+                    let Denial { request, reason, remembered_until, .. } = **denial;
+                    state.denials.insert(request, reason, tenant, remembered_until);
                 }
             }
             Self::NonceUsed(agent, nonce, until) => {

@@ -73,9 +73,7 @@ impl State {
             tokens += 1;
             changes += u8::from(one.live.agent != holder);
             holder = one.live.agent;
-            let chosen = self.agents.clients.get(&holder);
-            let most =
-                chosen.map_or(limits::DELEGATION_DEPTH_DEFAULT, |it| it.max_delegation_depth);
+            let most = self.agents.get(&holder).map_or(0, |it| it.client.max_delegation_depth);
             if changes > most {
                 let message = format!("can change hands {most} times below {holder}");
                 return Err(invalid(SUBJECT_TOKEN, message));

@@ -37,5 +37,4 @@ pub use origin::{Lineage, OriginStatus};
 pub use records::{ANY_TARGET, Grant, IssuedToken, LiveToken, Origin, TokenDetails};
 pub(crate) use restored::RestoredTokens;
 pub use search::{TokenSearch, TokenSubject};
-pub use signatures::assertion_ttl_max_s;
 pub use source::{ClientAuth, GrantType, Provenance, TokenSource};

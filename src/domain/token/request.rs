@@ -7,8 +7,7 @@ use crate::{
     domain::{
         Agent, AgentStatus, ApiKeyId, Approval, ApprovalId, ApprovalSource, ApprovalStatus,
         Decided, Decision, Effect, Evaluation, Event, Fact, Millis, PolicyDecision, PolicyEvent,
-        Refusal, RuleRef, Seconds, SignedRequest, State, Tenant, TokenId, TokenReply, Version,
-        approval,
+        Refusal, RuleRef, Seconds, SignedRequest, State, Tenant, TokenId, TokenReply, approval,
         policy::{ThrottleCheck, check_throttles},
         shares::{self, Bound},
         text::{self, invalid},
@@ -56,16 +55,15 @@ impl Request<'_> {
     /// Checks that the agent can get tokens, and the fields of the request.
     pub(super) fn check(&self, state: &State) -> Result<(), Refusal> {
         check_active(state, self.agent)?;
-        check_scope(state.version, self.scope)?;
-        self.check_allowed_scope(state)?;
+        check_scope(self.scope)?;
+        self.check_allowed_scope()?;
         text::target_service(self.target_service)?;
-        text::intent(state.version, self.intent)
+        text::intent(self.intent)
     }
 
     /// Refuses scopes beyond those that the agent's tokens can have.
-    fn check_allowed_scope(&self, state: &State) -> Result<(), Refusal> {
-        let chosen = state.agents.clients.get(&self.agent.id);
-        let Some(allowed) = chosen.and_then(|chosen| chosen.allowed_scope.as_ref()) else {
+    fn check_allowed_scope(&self) -> Result<(), Refusal> {
+        let Some(allowed) = &self.agent.client.allowed_scope else {
             return Ok(());
         };
         let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
@@ -106,6 +104,8 @@ impl Request<'_> {
             answered_at: None,
             reason: None,
             token: None,
+            agent_digest: state.approval_digest(self.agent),
+            source: self.source.clone(),
         })
     }
 
@@ -134,10 +134,7 @@ impl Request<'_> {
             (PolicyDecision::Allow(_), Some(_)) => return Err(Refusal::ApprovalStale(())),
             (PolicyDecision::RequireApproval(rule), Some(id)) => {
                 let requested = self.approval(state, at, id, rule)?;
-                facts.push(
-                    approval::collect(state, at, id, &requested, self.source.as_ref(), token)?
-                        .into(),
-                );
+                facts.push(approval::collect(state, at, id, &requested, token)?.into());
             }
             (PolicyDecision::RequireApproval(_), None) | (PolicyDecision::Deny(_), _) => {
                 return Err(invalid("judged", "does not grant the request"));
@@ -167,7 +164,7 @@ impl Request<'_> {
             PolicyDecision::RequireApproval(rule) => {
                 let mut new = self.approval(state, at, ApprovalId(self.id), rule)?;
                 new.asked_by.extend(requester);
-                approval::request(state, at, requester, new, self.source.clone())
+                approval::request(state, at, requester, new)
             }
         }
     }
@@ -199,20 +196,16 @@ pub(super) fn check_active(state: &State, agent: &Agent) -> Result<(), Refusal> 
     }
 }
 
-fn check_scope(version: Version, scope: &[String]) -> Result<(), Refusal> {
-    let (is_valid, characters): (fn(&str) -> bool, _) = match version < Version::V3 {
-        true => (scope::is_plain, "letters, digits, _, - and :"),
-        false => (scope::is_valid, "visible ASCII characters other than \", \\, comma and *"),
-    };
+fn check_scope(scope: &[String]) -> Result<(), Refusal> {
     if scope.is_empty() || scope.len() > limits::SCOPES_MAX {
         return Err(invalid("scope", format!("must hold 1 to {} scopes", limits::SCOPES_MAX)));
     }
     for (place, one) in scope.iter().enumerate() {
-        if !is_valid(one) {
+        if !scope::is_valid(one) {
             let most = limits::SCOPE_MAX_BYTES;
             let message = format!(
-                "entry {place} is not name(.name)* of {characters}, the last one possibly *, of \
-                 at most {most} bytes"
+                "entry {place} is not name(.name)* of visible ASCII characters other than \", \\, \
+                 comma and *, the last one possibly *, of at most {most} bytes"
             );
             return Err(invalid("scope", message));
         }
@@ -233,11 +226,8 @@ pub(super) fn check_ttl(ttl: Seconds) -> Result<(), Refusal> {
 
 /// Refuses to deny one more request of `tenant` at the limit.
 fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Refusal> {
-    if state.version < Version::V2 {
-        return Ok(());
-    }
     let own = Bound {
-        used: state.denials.tenants.count(&tenant),
+        used: state.denials.of_tenant.get(&tenant),
         most: limits::DENIALS_PER_TENANT_MAX,
         what: "token requests of this environment that policies declined in the last 30 seconds",
     };
@@ -246,5 +236,5 @@ fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Refusal> {
         most: limits::DENIALS_MAX,
         what: "token requests in the cluster that policies declined in the last 30 seconds",
     };
-    shares::check(state, 1, &own, &all)
+    shares::check(1, &own, &all)
 }

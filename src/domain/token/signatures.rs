@@ -6,19 +6,11 @@
 use super::{SignedRequest, TokenEvent};
 use crate::{
     domain::{
-        Agent, Millis, Refusal, Seconds, State, Version,
+        Agent, Millis, Refusal, State,
         shares::{self, Bound},
     },
     limits,
 };
-
-/// Returns the longest remaining lifetime of an assertion that the state remembers until it ends.
-pub fn assertion_ttl_max_s(version: Version) -> Seconds {
-    match version >= Version::V5 {
-        true => limits::ASSERTION_TTL_MAX_S,
-        false => limits::ASSERTION_TTL_MAX_AT_LEVEL_4_S,
-    }
-}
 
 /// Checks an agent's signature on a request, and returns the event that uses up its nonce.
 ///
@@ -53,13 +45,8 @@ pub(super) fn admit(
         return Err(Refusal::NonceUsed(()));
     }
     check_room(state, agent)?;
-    let ends = match signed.expires_s {
-        Some(end) if state.version >= Version::V4 => {
-            let most = signed.created_s.saturating_add(assertion_ttl_max_s(state.version));
-            window_ends.max(end.min(most))
-        }
-        _ => window_ends,
-    };
+    let latest = signed.created_s.saturating_add(limits::ASSERTION_TTL_MAX_S);
+    let ends = signed.expires_s.map_or(window_ends, |end| window_ends.max(end.min(latest)));
     let until = ends.saturating_add(limits::NONCE_MARGIN_S).saturating_mul(1000);
     Ok(Some(TokenEvent::NonceUsed(agent.id, signed.nonce, until)))
 }
@@ -79,9 +66,6 @@ pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Refusal> {
             limits::NONCES_PER_AGENT_MAX as u64,
         ));
     }
-    if state.version < Version::V2 {
-        return Ok(());
-    }
     let own = Bound {
         used: state.nonces.of_tenant.get(&agent.tenant),
         most: limits::NONCES_PER_TENANT_MAX,
@@ -92,5 +76,5 @@ pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Refusal> {
         most: limits::NONCES_MAX as u64,
         what: "signed requests in the cluster in the last minutes",
     };
-    shares::check(state, 1, &own, &all)
+    shares::check(1, &own, &all)
 }

@@ -218,18 +218,13 @@ fn live_tokens_are_listed_newest_first_across_agents_and_keys() {
 }
 
 #[test]
-fn oauth_scopes_and_several_lines_of_intent_are_valid_from_version_3_on() {
-    let mut world = World::new();
+fn oauth_scopes_and_several_lines_of_intent_are_valid() {
+    let world = World::new();
     for action in [
         issue(|new| new.scope = vec!["repo/read".into(), "user@host.*".into()]),
         issue(|new| new.intent = Some("one\ntwo".into())),
     ] {
-        for (version, is_valid) in [(Version::V1, false), (Version::V2, false), (Version::V3, true)]
-        {
-            world.state.version = version;
-            let decided = world.state.decide(T0, &command(ALICE, action.clone()));
-            assert_eq!(decided.is_ok(), is_valid, "{version:?} {action:?}");
-        }
+        assert!(world.state.decide(T0, &command(ALICE, action.clone())).is_ok(), "{action:?}");
     }
 }
 

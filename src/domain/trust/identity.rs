@@ -8,7 +8,7 @@ use super::{ClaimValue, Identity, TrustEvent};
 use crate::{
     domain::{
         AgentId, AgentStatus, Decide, Decided, Decision, Deleted, IdentityId, Millis, Refusal,
-        ResourceKind, State, TrustedIssuerId, Version, agent,
+        ResourceKind, State, TrustedIssuerId, agent,
         caller::Caller,
         text::{self, invalid},
     },
@@ -48,7 +48,7 @@ impl Decide for AddIdentity {
             return Decision::repeated(known, **known == identity, KIND);
         }
         let status = agent::find(state, caller, self.agent)?.status;
-        if state.version >= Version::V7 && status == AgentStatus::Revoked {
+        if status == AgentStatus::Revoked {
             return Err(Refusal::AgentNotActive(status));
         }
         if state.trusted_issuers.find(tenant, self.issuer).is_none() {

@@ -8,7 +8,6 @@ use super::{IssuerKind, TrustedIssuer};
 use crate::{
     domain::{
         Agent, Hash, IdentityId, Millis, Refusal, Seconds, State, TrustAnchor, TrustedIssuerId,
-        Version,
     },
     limits,
 };
@@ -62,7 +61,7 @@ impl ForeignProof {
         match has_identity
             && is_current
             && self.suspended(state).is_none()
-            && (!self.is_single_use(issuer) || self.is_unused(state, at, agent))
+            && (!self.is_single_use(issuer) || self.is_unused(state, at))
             && self.subject.len() <= limits::SUBJECT_MAX_BYTES
         {
             true => Ok(issuer),
@@ -83,16 +82,13 @@ impl ForeignProof {
 
     /// Returns whether the token was never used. A token from before a restoration could have been used
     /// after the backup was made, and the state does not remember a token for long.
-    fn is_unused(&self, state: &State, at: Millis, agent: &Agent) -> bool {
+    fn is_unused(&self, state: &State, at: Millis) -> bool {
         let most = limits::SINGLE_USE_TTL_MAX_S + limits::FOREIGN_SKEW_S;
         let is_new = state.restored.as_ref().is_none_or(|restored| {
             let restored_s = (restored.at / 1000).saturating_add(limits::FOREIGN_SKEW_S);
             self.issued_s.is_some_and(|issued_s| issued_s > restored_s)
         });
-        let is_used = match state.version >= Version::V6 {
-            true => state.nonces.users.get(&self.nonce) > 0,
-            false => state.nonces.is_used(agent.id, self.nonce),
-        };
+        let is_used = state.nonces.users.get(&self.nonce) > 0;
         is_new && self.expires_s <= (at / 1000).saturating_add(most) && !is_used
     }
 

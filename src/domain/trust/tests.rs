@@ -69,7 +69,7 @@ fn a_token_of_a_single_use_issuer_works_once() {
 }
 
 #[test]
-fn from_level_6_on_a_second_agent_cannot_use_a_single_use_token_again() {
+fn a_second_agent_cannot_use_a_single_use_token_again() {
     let mut world = world_with_workload();
     world.events(ALICE, new_agent(4).into());
     world.events(ALICE, new_identity(2, 4, 1).into());
@@ -77,9 +77,7 @@ fn from_level_6_on_a_second_agent_cannot_use_a_single_use_token_again() {
     world.events(ALICE, from_workload(2, once(1)));
     let source = TokenSource { workload: Some(once(2)), ..source() };
     let again = Action::from(IssueToken { source, ..new_token(3, 4, S0, 300) });
-    world.refuses("second agent", ALICE, again.clone(), Refusal::ProofRefused(()));
-    world.state.version = Version::V5;
-    assert_eq!(world.events(ALICE, again), ["token.issued", "-"]);
+    world.refuses("second agent", ALICE, again, Refusal::ProofRefused(()));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     domain::{
         Decide, Decided, Decision, Deleted, Fact, Millis, OrgId, Quota, Refusal, ResourceKind,
-        State, TrustAnchor, Version, Webhook, WebhookEvent, WebhookId,
+        State, TrustAnchor, Webhook, WebhookEvent, WebhookId,
         api_key::check_retired_secrets,
         audited::set,
         billing,
@@ -60,7 +60,7 @@ impl Decide for CreateWebhook {
             created_at,
             updated_at: created_at,
         };
-        check(state.version, &webhook)?;
+        check(&webhook)?;
         if let Some(known) = known {
             let changed_since = known.updated_at != created_at;
             let is_same = known.tenant == tenant && (changed_since || **known == webhook);
@@ -81,7 +81,6 @@ impl Decide for CreateWebhook {
 }
 
 fn check_room(state: &State, org: OrgId) -> Result<(), Refusal> {
-    let is_bounded = state.version >= Version::V2;
     let own = Bound {
         used: state.webhooks.count_of(org) as u64,
         most: limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64,
@@ -89,13 +88,13 @@ fn check_room(state: &State, org: OrgId) -> Result<(), Refusal> {
     };
     let all = Bound {
         used: state.webhooks.len() as u64,
-        most: if is_bounded { limits::WEBHOOKS_MAX as u64 } else { u64::MAX },
+        most: limits::WEBHOOKS_MAX as u64,
         what: "webhooks in the cluster",
     };
-    shares::check(state, 1, &own, &all)
+    shares::check(1, &own, &all)
 }
 
-fn check(version: Version, webhook: &Webhook) -> Result<(), Refusal> {
+fn check(webhook: &Webhook) -> Result<(), Refusal> {
     let url = &webhook.url;
     if url.is_empty() || url.len() > limits::WEBHOOK_URL_MAX_BYTES {
         let most = limits::WEBHOOK_URL_MAX_BYTES;
@@ -104,7 +103,7 @@ fn check(version: Version, webhook: &Webhook) -> Result<(), Refusal> {
     if url.chars().any(char::is_control) {
         return Err(invalid("url", "contains a control character"));
     }
-    text::description(version, webhook.description.as_deref())?;
+    text::description(webhook.description.as_deref())?;
     check_secret(&webhook.secret)?;
     let all = webhook.events.contains(EVERY_EVENT);
     if webhook.events.is_empty() || all && webhook.events.len() > 1 {
@@ -177,7 +176,7 @@ impl Decide for UpdateWebhook {
             webhook.keep_choice(end, position);
         }
         let changed = self.change_fields(&mut webhook);
-        check(state.version, &webhook)?;
+        check(&webhook)?;
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
             webhook.updated_at = at;

@@ -100,7 +100,7 @@ impl WebhookEvent {
             }
             Self::Deleted(webhook, at) => {
                 webhooks.remove(webhook.id);
-                state.retire_secret(digest(&webhook.secret), *at, Some(webhook.tenant.org));
+                state.retire_secret(digest(&webhook.secret), *at, webhook.tenant.org);
             }
             Self::DeliveriesRecorded(id, outbox) => webhooks.insert_outbox(*id, Arc::clone(outbox)),
             Self::PreviousSecretForgotten(id) => {

@@ -220,9 +220,6 @@ fn subscribing_to_events_needs_the_permission_to_read_the_audit_log() {
         ("another URL", weak, Action::UpdateWebhook(other_url), missing.clone()),
         ("more events", weak, Action::UpdateWebhook(more_events), missing),
     ]);
-    let mut in_version_1 = world.clone();
-    in_version_1.state.version = Version::V1;
-    in_version_1.events(weak, Action::CreateWebhook(new_webhook(2)));
     world.events(weak, rotate(2, 0));
     world.events(weak, DeleteWebhook(wh(1)).into());
 }

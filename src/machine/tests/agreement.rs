@@ -298,7 +298,7 @@ proptest! {
 const OTHER_EVENTS: [&str; 8] = [
     "cluster.admission_withdrawn",
     "cluster.entry_skipped",
-    "cluster.level_raised",
+    "cluster.version_raised",
     "cluster.node_admitted",
     "cluster.node_joined",
     "cluster.node_moved",

@@ -106,9 +106,10 @@ fn changes() -> impl Strategy<Value = ClientChanges> {
 pub(super) fn clients() -> impl Strategy<Value = Action> {
     let kinds = || select(IssuerKind::ALL.to_vec());
     prop_oneof![
-        3 => (1u8..7, changes()).prop_map(|(id, client)| {
-            let create = CreateClient { agent: new_agent(id), client };
-            if id % 2 == 0 { CreateClientWithOwnKey(create).into() } else { create.into() }
+        3 => (1u8..7, changes()).prop_map(|(id, changes)| {
+            let mut create = CreateAgent { has_own_key: id % 2 == 0, ..new_agent(id) };
+            changes.apply(&mut create.client);
+            create.into()
         }),
         3 => (1u128..7, changes()).prop_map(|(id, client)| update_client(id, client).into()),
         6 => Just(RevokePerson(PersonId::of("a", "b")).into()),

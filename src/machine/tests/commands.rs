@@ -198,7 +198,9 @@ fn organizations() -> impl Strategy<Value = Action> {
             CreateOrganization { name, ..new_org(id) }.into()
         }),
         1 => (1u128..4, option::of(text())).prop_map(|(id, name)| update_org(id, name.as_deref())),
-        3 => (1u128..4, restriction()).prop_map(|(id, suspended)| restrict_org(id, suspended)),
+        3 => (1u128..4, restriction(), option::weighted(0.2, Just("small".to_owned()))).prop_map(
+            |(id, suspended, plan)| UpdateOrganization { id: org(id), name: None, suspended, plan }.into()
+        ),
         1 => (option::of(effect()), restriction(), restriction()).prop_map(
             |(default_effect, verify_requires_target, registered_resources_only)| {
                 UpdateSettings { default_effect, verify_requires_target, registered_resources_only }
@@ -424,7 +426,6 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
     let likely = match &action {
         Action::CreateOrganization(_)
         | Action::UpdateOrganization(_)
-        | Action::RestrictOrganization(_)
         | Action::DeleteOrganization(_)
         | Action::RevokeSigningKey(_)
         | Action::CreateOperatorKey(_)
@@ -439,7 +440,6 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
         | Action::RetireSigningKey(_)
         | Action::RecordDeliveries(_)
         | Action::SetPlans(_)
-        | Action::SetOperatorPlans(_)
         | Action::Tick(_) => vec![NODE],
         Action::RecordDomainCheck(_) => vec![ALICE, BOB, NODE],
         Action::IssueToken(_) | Action::DenyToken(_) | Action::RevokeToken(_) => {

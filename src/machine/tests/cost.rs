@@ -65,7 +65,9 @@ fn small() -> World {
         world.run_as(actor, action).expect("accepted");
     }
     clients::add_chain(&mut world);
-    world.state.approvals.insert(pending(1, agent(1)));
+    let agent_digest = world.state.approval_digest(&world.state.agents[&agent(1)]);
+    let approval = Approval { agent_digest, ..Approval::clone(&pending(1, agent(1))) };
+    world.state.approvals.insert(Arc::new(approval));
     let outbox = world.state.webhooks.outboxes.get_mut(&wh(1)).expect("created");
     Arc::make_mut(outbox).log.push_back(delivery(1));
     world
@@ -93,6 +95,7 @@ fn pending_for_old_agent(n: u128) -> Arc<Approval> {
         ttl_s: 300,
         target_service: "any".into(),
         intent: None,
+        agent_digest: hash_of(n),
         rule: RuleRef { policy: pol(1), rule: limits::THROTTLES_PER_EVALUATION_MAX as u16 },
         ..Approval::clone(&pending(n, agent(1)))
     })
@@ -125,7 +128,6 @@ fn large() -> World {
         let id = agent(new_id(n));
         state.agents.insert(Arc::new(Agent { id, ..Agent::clone(&sample_agent) }));
         state.approvals.insert(pending_for_old_agent(new_id(n)));
-        state.approvals.insert_subject(apr(new_id(n)), hash_of(n));
         state.approvals.insert(denied(new_id(n + MANY), id));
         let hash = hash_of(n);
         let record = LiveToken {
@@ -160,14 +162,14 @@ fn large() -> World {
             signing_key: sig(3),
             ..details
         });
-        state.denials.reasons.insert([n as u8; 16], (DenialReason::Policy(None), T0 + 9));
+        state.denials.insert([n as u8; 16], DenialReason::Policy(None), ALICE_TENANT, T0 + 9);
         state.agents.suspended.insert(id);
         let window = Window { ends_at: T0 + 600_000, count: 1 };
         let counted = Counted::Agent(id);
         state.policies.insert_window(&ThrottleKey { policy: pol(1), rule: hash, counted }, window);
         let reply = IdempotencyRecord { expires_at: T0 + 9, ..an_idempotency_record() };
         state.replies.insert(hash, Arc::new(reply));
-        state.retired_secrets.secrets.insert(hash_of(n + MANY), T0 + 9);
+        state.retired_secrets.insert(hash_of(n + MANY), org(2), T0 + 9);
     }
     clients::fill(state);
     // Approvals up to the limit: the state forgets one to make room for the next.
@@ -283,7 +285,6 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
         (NODE, SetPlans(vec![new_plan("other", 7, None)]).into()),
         (ALICE, Action::ChangePlan(ChangePlan { org: org(1), plan: "huge".into() })),
         (OPERATOR, LiftSuspension(Suspension::All(())).into()),
-        (NODE, SetOperatorPlans(vec!["other".into()]).into()),
         (NODE, Action::RecordClusterOperation(an_operation(ClusterOperation::KeyFileGiven(2)))),
     ]
     .into_iter()

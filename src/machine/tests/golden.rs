@@ -9,8 +9,8 @@ use super::super::{
 use crate::{
     codec,
     domain::{
-        ApprovalId, Counted, DenialReason, EventDay, Head, OpenRetry, OrganizationStatus, Outcome,
-        PersonId, Refusal, Restrictions, Tenant, TrustAnchor, WebhookId, Window,
+        Counted, DenialReason, EventDay, Head, OpenRetry, Outcome, PersonId, Refusal, Tenant,
+        TrustAnchor, WebhookId, Window,
         tests::{
             golden::*, golden_clients::*, golden_plans::*, golden_policy::*, golden_webhook::*,
             world::*,
@@ -43,7 +43,7 @@ fn every_snapshot_record_keeps_its_meaning() {
             "01040000000000000000000000000000000101610202020202020202020202020202020202020202020202020202020202020202046162636403",
         ),
         (
-            Record::RetiredSecret((hash(1), 2)),
+            Record::RetiredSecret((hash(1), org(3), 2)),
             "0105010101010101010101010101010101010101010101010101010101010101010102",
         ),
         (
@@ -103,11 +103,11 @@ fn every_snapshot_record_keeps_its_meaning() {
             "011800000000000000000000000000000001020202020202020202020202020202020202020202020202020202020202020203",
         ),
         (
-            Record::Denied(([1; 16], DenialReason::Policy(Some(a_rule_ref())), 3)),
+            Record::Denied(([1; 16], DenialReason::Policy(Some(a_rule_ref())), ALICE_TENANT, 3)),
             "0119010101010101010101010101010101010101000000000000000000000000000000010203",
         ),
         (
-            Record::Denied(([1; 16], DenialReason::Throttled(a_throttled()), 3)),
+            Record::Denied(([1; 16], DenialReason::Throttled(a_throttled()), ALICE_TENANT, 3)),
             "011901010101010101010101010101010101020000000000000000000000000000000102030403",
         ),
         (
@@ -144,28 +144,7 @@ fn every_snapshot_record_keeps_its_meaning() {
             "013c010101010101010101010101010101010909090909090909090909090909090907fd00bffa1d9f010000080808080808080808080808080808080808080808080808080808080808080802",
         ),
         (Record::SuspendedApiKey(key(1)), "013d00000000000000000000000000000001"),
-        (
-            Record::Restricted((org(1), Restrictions { status: OrganizationStatus::Suspended })),
-            "01e60000000000000000000000000000000102",
-        ),
-        (Record::OperatorPlan("a".into()), "01f00161"),
         (Record::RecentOperation((2, [1; 16])), "01dc0201010101010101010101010101010101"),
-        (
-            Record::DeniedTenant(([1; 16], ALICE_TENANT)),
-            "01f1010101010101010101010101010101010000000000000000000000000000000101",
-        ),
-        (
-            Record::ApiKeyCreator((key(1), key(2))),
-            "01fa0000000000000000000000000000000100000000000000000000000000000002",
-        ),
-        (
-            Record::ApprovalSubject((ApprovalId::from_ulid(1), hash(2))),
-            "01fbfb00000000000000000000000000000000010202020202020202020202020202020202020202020202020202020202020202",
-        ),
-        (
-            Record::RetiredSecretOwner((hash(2), org(1))),
-            "01fbfc00020202020202020202020202020202020202020202020202020202020202020200000000000000000000000000000001",
-        ),
         (
             Record::SuspendedAnchor(TrustAnchor::Issuer(tis(1))),
             "01be0100000000000000000000000000000001",
@@ -174,10 +153,6 @@ fn every_snapshot_record_keeps_its_meaning() {
         (
             Record::TokenOrigin((hash(1), Arc::new(an_origin()))),
             "010d0101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010000000000000000000000000000000201000000000000000000000000000000030170796d706f6e7a72646d7734686d78736e686f78716f6c6c616e0161016204",
-        ),
-        (
-            Record::ClientSettings(Arc::new(client_settings())),
-            "01460000000000000000000000000000000100000000000000000000000000000001010301026b32010202020202020202020202020202020202020202020202020202020202020202000203030303030303030303030303030303030303030303030303030303030303030404040404040404040404040404040404040404040404040404040404040404000301050106010101610007",
         ),
         (
             Record::ProtectedResource(Arc::new(a_resource())),
@@ -196,14 +171,9 @@ fn every_snapshot_record_keeps_its_meaning() {
             "014a000000000000000000000000000000010170796d706f6e7a72646d7734686d78736e686f78716f6c6c616e010203",
         ),
         (
-            Record::ApprovalSource((ApprovalId::from_ulid(1), Arc::new(an_approval_source()))),
-            "014b0000000000000000000000000000000101010101010101010101010101010101010101010101010101010101010101010101610100000000000000000000000000000002",
-        ),
-        (
             Record::Settings((ALICE_TENANT, some_settings())),
             "014c0000000000000000000000000000000101020100",
         ),
-        (Record::AgentWithOwnKey(agent(1)), "014d00000000000000000000000000000001"),
     ]);
 }
 

@@ -129,20 +129,15 @@ fn enlarge(action: &mut Action, fill: Fill) {
     match action {
         Action::CreateOrganization(new) => fill.name(&mut new.name),
         Action::UpdateOrganization(change) => fill.name(change.name.get_or_insert_default()),
-        Action::RestrictOrganization(change) => {
-            fill.name(change.update.name.get_or_insert_default());
-        }
         Action::CreateApiKey(new) => fill.name(&mut new.name),
         Action::UpdateApiKey(change) => fill.name(change.name.get_or_insert_default()),
-        Action::CreateAgent(new) => fill.agent(new),
-        Action::CreateClient(new) | Action::CreateClientWithOwnKey(CreateClientWithOwnKey(new)) => {
-            fill.agent(&mut new.agent);
-            client_fill::client(fill, &mut new.client);
+        Action::CreateAgent(new) => {
+            fill.agent(new);
+            client_fill::client(fill).apply(&mut new.client);
         }
-        Action::UpdateAgent(change) => fill.agent_changes(change),
-        Action::UpdateClient(change) => {
-            fill.agent_changes(&mut change.agent);
-            client_fill::client(fill, &mut change.client);
+        Action::UpdateAgent(change) => {
+            fill.agent_changes(change);
+            change.client = client_fill::client(fill);
         }
         Action::IssueToken(new) => {
             fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
@@ -235,7 +230,6 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::CreateDomain(_)
         | Action::DeleteDomain(_)
         | Action::ChangePlan(_)
-        | Action::SetOperatorPlans(_)
         | Action::RecordClusterOperation(_)
         | Action::LiftSuspension(_) => {}
     }

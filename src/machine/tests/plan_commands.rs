@@ -2,21 +2,21 @@
 
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
-use crate::domain::{
-    Action, ChangePlan, IdempotencyClaim, SetOperatorPlans, SetPlans, tests::world::*,
-};
+use crate::domain::{Action, ChangePlan, IdempotencyClaim, Plan, SetPlans, tests::world::*};
 
 pub(super) fn plans() -> impl Strategy<Value = Action> {
     let name = || select(vec!["tiny", "small", "big", "other", "No Name"]);
     let most = option::weighted(0.7, prop_oneof![8 => 0u64..40, 1 => Just(u64::MAX)]);
-    let set = vec((name(), most), 1..5).prop_map(|plans| {
+    let set = vec((name(), most, any::<bool>()), 1..5).prop_map(|plans| {
         let ranked = plans.into_iter().zip(0..);
-        SetPlans(ranked.map(|((name, most), rank)| new_plan(name, rank, most)).collect()).into()
+        let plans = ranked.map(|((name, most, self_service), rank)| Plan {
+            self_service,
+            ..new_plan(name, rank, most)
+        });
+        SetPlans(plans.collect()).into()
     });
     prop_oneof![
-        1 => set,
-        1 => vec(name().prop_map(str::to_owned), 0..3)
-            .prop_map(|names| SetOperatorPlans(names).into()),
+        2 => set,
         2 => (1u128..4, name()).prop_map(|(id, plan)| {
             Action::ChangePlan(ChangePlan { org: org(id), plan: plan.into() })
         }),

@@ -193,7 +193,7 @@ fn another_encoding_of_an_issued_token_is_refused() {
         assert_eq!(reason(&state, &other), Reason::Malformed, "{other:?}");
     }
     let other_environment = token.replace("rai_live_", "rai_test_");
-    assert_eq!(reason(&state, &other_environment), Reason::NotIssued);
+    assert_eq!(reason(&state, &other_environment), Reason::Malformed);
 }
 
 #[test]

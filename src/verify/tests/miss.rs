@@ -52,7 +52,9 @@ fn the_first_reason_that_applies_is_returned() {
             restrict(state, OrganizationStatus::Suspended, false);
         }),
         (Reason::Expired, |state, _| state.clock = EXPIRES_AT_S * 1_000),
-        (Reason::NotIssued, |_, token| *token = token.replace("rai_live_", "rai_test_")),
+        (Reason::NotIssued, |state, _| {
+            change_agent(state, |agent| agent.tenant.environment = Environment::Test);
+        }),
     ];
     assert_first_reason_wins(&causes.map(|(reason, _)| reason), |indexes| {
         let (mut state, mut token) = (sample_state(), fixtures::token(HEADER, CLAIMS));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::{Reason, Valid, Verdict, VerifyRequest, View, decide, decide_settled};
 use crate::{
     domain::{
-        Agent, AgentStatus, Environment, LiveToken, OrgId, OrganizationStatus, Restrictions,
+        Agent, AgentStatus, Environment, LiveToken, OrgId, Organization, OrganizationStatus,
         Settings, SigningKey, State, Tenant, TokenDetails,
     },
     token::{
@@ -50,6 +50,8 @@ fn sample_state() -> State {
         status: AgentStatus::Active,
         token_epoch: 5,
         key_epoch: 0,
+        has_own_key: false,
+        client: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
@@ -126,7 +128,9 @@ fn change_token(state: &mut State, token: &str, change: impl FnOnce(&mut LiveTok
 /// Places these restrictions on the organisation and the environment of the agent.
 fn restrict(state: &mut State, status: OrganizationStatus, verify_requires_target: bool) {
     let tenant = agent_of(state).tenant;
-    state.organizations.restrict(tenant.org, Restrictions { status });
+    let (name, plan) = (String::new(), String::new());
+    let org = Organization { id: tenant.org, name, plan, status, created_at: 0, updated_at: 0 };
+    state.organizations.insert(Arc::new(org));
     state
         .organizations
         .configure(tenant, Settings { verify_requires_target, ..Settings::default() });

@@ -45,10 +45,10 @@ pub struct Cluster {
 impl Cluster {
     /// Creates a cluster of `size` in `folder`, with an organisation and its key.
     pub async fn create(settings: Settings, size: Size, recorder: Recorder) -> io::Result<Self> {
-        let (network, old) = (settings.network.clone(), settings.previous.is_some());
+        let (network, old) = (settings.network.clone(), settings.upgrade);
         settings.certificates(size.voters + size.learners)?;
         let mut first = Process::set_up(&settings, 1, true)?;
-        first.previous = old;
+        first.is_old = old;
         let operator_key = first.init(&settings)?;
         let mut api = Api::new(operator_key).map_err(io::Error::other)?;
         network.serve(1).await?;
@@ -57,7 +57,7 @@ impl Cluster {
         let mut processes = vec![first];
         for id in 2..=size.voters + size.learners {
             let mut node = Process::set_up(&settings, id, id <= size.voters)?;
-            node.previous = old;
+            node.is_old = old;
             network.serve(id).await?;
             node.start(&settings, Some(1))?;
             admit(&api, &network, 1, &mut node).await.map_err(io::Error::other)?;

@@ -27,13 +27,16 @@ pub const SNAPSHOT_EVERY: std::ops::RangeInclusive<u64> = 500..=2_000;
 /// The free space that remains on a full disk.
 const SPARE_BYTES: u64 = 64 * 1024;
 
+/// The variable that makes the program for tests support a second version of the state machine.
+const NEXT_VERSION: &str = "AUTHRAI_TEST_NEXT_VERSION";
+
 /// The common settings of all nodes of a run.
 pub struct Settings {
     pub binary: PathBuf,
     pub folder: PathBuf,
     pub network: Network,
-    /// The previous program, which nodes run until they are upgraded.
-    pub previous: Option<PathBuf>,
+    /// Whether the nodes are upgraded to a second version during the run.
+    pub upgrade: bool,
     /// Whether each node gets its own disk (tmpfs), which can be filled.
     pub own_disks: bool,
     /// The number of log entries between two snapshots.
@@ -48,7 +51,7 @@ impl Settings {
 
     /// Runs the program on `file` until it ends, and returns its output.
     pub fn run(&self, arguments: &[&str], file: &Path) -> io::Result<String> {
-        finished(Command::new(&self.binary).args(arguments).arg(file))
+        finished(Command::new(&self.binary).env(NEXT_VERSION, "1").args(arguments).arg(file))
     }
 }
 
@@ -71,8 +74,8 @@ pub struct Process {
     pub voter: bool,
     /// The error of its lease clock in parts per million; positive if the clock is fast.
     pub clock_ppm: i64,
-    /// Whether the node runs the previous program, if there is one.
-    pub previous: bool,
+    /// Whether the node supports only the first version, although the run has a second one.
+    pub is_old: bool,
 }
 
 impl Process {
@@ -115,7 +118,7 @@ impl Process {
             vote = if voter { "" } else { "voter = false\n" },
         );
         fs::write(settings.folder.join(format!("node-{id}.toml")), config)?;
-        Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, previous: false })
+        Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, is_old: false })
     }
 
     fn config(settings: &Settings, id: u64) -> PathBuf {
@@ -151,14 +154,15 @@ impl Process {
     /// Returns the program without arguments. If a limit on file sizes simulates a full disk, a
     /// write beyond the limit is an error instead of a fatal signal.
     fn program(&self, settings: &Settings) -> Command {
-        let previous = settings.previous.as_ref().filter(|_| self.previous);
-        let binary = previous.unwrap_or(&settings.binary);
-        if self.own_disk {
-            return Command::new(binary);
+        let mut command = Command::new(&settings.binary);
+        if !self.own_disk {
+            command = Command::new("bash");
+            command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]).arg(&settings.binary);
         }
-        let mut bash = Command::new("bash");
-        bash.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]).arg(binary);
-        bash
+        if settings.upgrade && !self.is_old {
+            command.env(NEXT_VERSION, "1");
+        }
+        command
     }
 
     fn log(&self, settings: &Settings) -> io::Result<File> {
@@ -328,7 +332,7 @@ mod tests {
             binary,
             folder: folder.to_owned(),
             network: Network::claim().expect("a network"),
-            previous: None,
+            upgrade: false,
             own_disks: false,
             snapshot_every: *SNAPSHOT_EVERY.start(),
         };

@@ -63,9 +63,9 @@ pub struct Options {
     /// The program under test
     #[arg(long, value_name = "FILE", env = "AUTHRAI_BIN")]
     binary: PathBuf,
-    /// The previous program: nodes start with it, and are upgraded one by one under load
-    #[arg(long, value_name = "FILE", env = "AUTHRAI_PREVIOUS_BIN")]
-    previous_binary: Option<PathBuf>,
+    /// First upgrade the nodes one by one under load, to a version that only tests have
+    #[arg(long)]
+    upgrade: bool,
     /// Whether the nodes can have their own disks (tmpfs), which disappear afterwards
     #[arg(long, hide = true)]
     own_disks: bool,
@@ -85,6 +85,7 @@ impl Options {
         let mut command = vec!["scripts/chaos".to_owned()];
         command.extend(build.split_whitespace().map(str::to_owned));
         command.push(format!("--seed {seed} --nodes {nodes} --learners {learners}"));
+        command.extend(self.upgrade.then(|| "--upgrade".to_owned()));
         if self.round_trip_ms > 0 {
             command.push(format!("--round-trip-ms {}", self.round_trip_ms));
         }
@@ -172,15 +173,13 @@ pub fn check(history: &Path) -> io::Result<bool> {
 async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder) -> io::Result<()> {
     let own_disks = options.own_disks && options.kill_cycles.is_none();
     let binary = own_copy(&options.binary, folder, "authrai")?;
-    let previous = options.previous_binary.as_ref();
-    let previous = previous.map(|path| own_copy(path, folder, "authrai-previous")).transpose()?;
     let size = Size { voters: options.nodes, learners: options.learners };
     let network = Network::claim()?;
     network.set_round_trip(Duration::from_millis(options.round_trip_ms));
     let snapshot_every = (options.minutes * SNAPSHOT_EVERY_PER_MINUTE)
         .clamp(*SNAPSHOT_EVERY.start(), *SNAPSHOT_EVERY.end());
-    let folder = folder.to_owned();
-    let settings = Settings { binary, previous, folder, network, own_disks, snapshot_every };
+    let (folder, upgrade) = (folder.to_owned(), options.upgrade);
+    let settings = Settings { binary, upgrade, folder, network, own_disks, snapshot_every };
     let mut cluster = Box::pin(Cluster::create(settings, size, recorder)).await?;
     let load = cluster.world.start(seed);
     let injected = Box::pin(inject(options, &mut cluster, seed)).await;
@@ -191,7 +190,7 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
 
 /// Injects all faults and upgrades while clients use the cluster.
 async fn inject(options: &Options, cluster: &mut Cluster, seed: u64) -> io::Result<()> {
-    if cluster.settings.previous.is_some() {
+    if cluster.settings.upgrade {
         upgrade(cluster).await?;
     }
     match options.kill_cycles {
@@ -215,16 +214,21 @@ async fn upgrade(cluster: &mut Cluster) -> io::Result<()> {
         recorder.record(Event::FaultBegins { at: recorder.now() });
         let node = cluster.node(*id)?;
         node.stop().await?;
-        node.previous = false;
+        node.is_old = false;
         cluster.start(*id)?;
         let (at, detail) = (recorder.now(), id.to_string());
         recorder.record(Event::Fault { at, kind: "upgrade of a node".into(), detail });
         until_recovered(cluster).await?;
         sleep(MIXED_FOR).await;
     }
-    cluster.write_as_operator(Method::POST, "/cluster/level", None, None).await?;
+    cluster.write_as_operator(Method::POST, "/cluster/version", None, None).await?;
+    let (api, leader) = (cluster.world.api(), cluster.leader().await?);
+    let status = api.read(&api.operator_key, cluster.world.network().api(leader), "/v1/cluster");
+    if status.await.is_none_or(|(_, status)| status["version"].as_u64() <= Some(1)) {
+        return Err(io::Error::other("the cluster has not activated the new version"));
+    }
     let (at, detail) = (recorder.now(), String::new());
-    recorder.record(Event::Fault { at, kind: "raised to the new level".into(), detail });
+    recorder.record(Event::Fault { at, kind: "raised to the new version".into(), detail });
     println!("      upgraded {ids:?} one by one, and activated the new version");
     Ok(())
 }
@@ -327,8 +331,8 @@ mod tests {
         );
         assert_eq!(again(&["--kill-cycles", "9"]), format!("{start} --kill-cycles 9"));
         assert_eq!(
-            again(&["--build=--debug --previous abc"]),
-            "scripts/chaos --debug --previous abc --seed 7 --nodes 5 --learners 1 --minutes 2"
+            again(&["--build=--debug", "--upgrade"]),
+            "scripts/chaos --debug --seed 7 --nodes 5 --learners 1 --upgrade --minutes 2"
         );
     }
 }

@@ -17,7 +17,7 @@ fn split_prefixed(data: &[u8]) -> Option<(&[u8], &[u8])> {
     rest.split_at_checked(usize::from(u16::from_le_bytes(*length)))
 }
 
-/// Reads a sequence of commands, each after its length. State machines of every level apply the
+/// Reads a sequence of commands, each after its length. A state machine applies the
 /// valid ones, must not panic, and must produce a state whose snapshot can be read back.
 #[allow(dead_code, reason = "each fuzz target uses one of these")]
 pub fn commands(mut data: &[u8]) -> bool {
@@ -38,21 +38,16 @@ pub fn commands(mut data: &[u8]) -> bool {
     if commands.is_empty() {
         return false;
     }
-    let newest = AuthMachine::default().newest_version();
-    for level in [1, newest] {
-        let mut machine = AuthMachine::default();
-        machine.activate_version(level);
-        for (index, command) in (1..).zip(&commands) {
-            let applied =
-                machine.apply(LogPosition { index, at_ms: 1_000 * index }, command.clone());
-            let reply = AuthMachine::encode_reply(&applied.reply);
-            assert_eq!(AuthMachine::decode_reply(&reply), Ok(applied.reply));
-            for record in applied.records {
-                chain::split(&record.bytes).expect("a record that was just linked");
-            }
+    let mut machine = AuthMachine::default();
+    for (index, command) in (1..).zip(&commands) {
+        let applied = machine.apply(LogPosition { index, at_ms: 1_000 * index }, command.clone());
+        let reply = AuthMachine::encode_reply(&applied.reply);
+        assert_eq!(AuthMachine::decode_reply(&reply), Ok(applied.reply));
+        for record in applied.records {
+            chain::split(&record.bytes).expect("a record that was just linked");
         }
-        written_and_read(&machine);
     }
+    written_and_read(&machine);
     true
 }
 

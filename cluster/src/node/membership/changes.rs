@@ -120,9 +120,6 @@ impl<M: Machine> Core<M> {
         if known.removed.contains(&node) {
             return ChangeAnswer::Refused(Refusal::Removed);
         }
-        if known.version < M::admitting_version() {
-            return ChangeAnswer::Refused(Refusal::VersionTooLow);
-        }
         let membership = metrics.membership_config.membership();
         let member = membership.get_node(&node);
         if member.is_some_and(|member| member.directory != directory) {

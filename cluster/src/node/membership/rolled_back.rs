@@ -76,6 +76,6 @@ impl<M: Machine> Core<M> {
         let cluster = self.members.state();
         let target = Target::member(node, cluster.member(node)?);
         let status = self.ask_status(&target).await.ok()?;
-        Some(status.reasons.not_ready == NotReady::REBUILDING)
+        Some(status.not_ready == NotReady::REBUILDING)
     }
 }

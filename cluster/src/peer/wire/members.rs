@@ -95,7 +95,7 @@ stored_tags! {
         /// The node does not support the active version of the state machine.
         #[error(
             "the node's program does not support the version of the state machine that `authrai \
-             cluster raise-level` activated; install the program version that the members run"
+             cluster raise-version` activated; install the release that the members run"
         )]
         9 => TooOld,
         /// A member did not report the versions that it supports.
@@ -121,12 +121,6 @@ stored_tags! {
              node"
         )]
         13 => LearnerOnly,
-        /// The active version of the state machine does not support admissions.
-        #[error(
-            "the active version of the state machine does not support admissions; upgrade every \
-             member, then run `authrai cluster raise-level`"
-        )]
-        14 => VersionTooLow,
     }
 }
 
@@ -220,40 +214,16 @@ pub(crate) struct StatusAnswer {
     pub applied_index: u64,
     /// The remaining time of its lease in milliseconds; 0 without a lease.
     pub lease_left_ms: u64,
-    pub reasons: StatusReasons,
+    /// The reason why the last lease request was refused; `None` if it was granted.
+    pub lease_refused: Option<Reason>,
+    /// The tag of the reason why the node is not ready, see [`crate::NotReady`]; 0 if it is ready.
+    pub not_ready: u8,
     /// The newest version of the state machine that the node supports.
     pub newest_version: u32,
     /// The longest round trip that the node's timeouts allow for, in milliseconds.
     pub round_trip_max_ms: u64,
     /// The measured round trip to each voter that answers, in microseconds.
     pub round_trips_us: BTreeMap<u64, u64>,
-}
-
-/// Why a node has no lease, and why it is not ready. The low byte of the sent number is the tag of
-/// `lease_refused`, or 0, and the high byte is `not_ready`. A build without support for the high
-/// byte reads both as an unknown reason.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "u16", into = "u16")]
-pub(crate) struct StatusReasons {
-    /// The reason why the last lease request was refused; `None` if it was granted.
-    pub lease_refused: Option<Reason>,
-    /// The tag of the reason why the node is not ready, see [`crate::NotReady`]; 0 if it is ready,
-    /// or if its build does not report this.
-    pub not_ready: u8,
-}
-
-impl From<StatusReasons> for u16 {
-    fn from(reasons: StatusReasons) -> u16 {
-        u16::from_le_bytes([reasons.lease_refused.map_or(0, u8::from), reasons.not_ready])
-    }
-}
-
-impl From<u16> for StatusReasons {
-    fn from(sent: u16) -> StatusReasons {
-        // A reason that only a newer build supports is lost: it reads as `None`.
-        let [reason, not_ready] = sent.to_le_bytes();
-        StatusReasons { lease_refused: Reason::try_from(reason).ok(), not_ready }
-    }
 }
 
 stored_tags! {

@@ -35,10 +35,10 @@ fn messages_about_members_keep_their_bytes() {
     ] {
         let diverged = Some(Reason::Diverged);
         for (lease_refused, not_ready, why) in [
-            (None, 0, &[0][..]),
-            (diverged, 0, &[7]),
-            (diverged, 13, &[251, 7, 13]),
-            (None, 13, &[251, 0, 13]),
+            (None, 0, &[0, 0][..]),
+            (diverged, 0, &[1, 7, 0]),
+            (diverged, 13, &[1, 7, 13]),
+            (None, 13, &[0, 13]),
         ] {
             let answer = StatusAnswer {
                 role,
@@ -46,7 +46,8 @@ fn messages_about_members_keep_their_bytes() {
                 last_log_index: 9,
                 applied_index: 8,
                 lease_left_ms: 7,
-                reasons: StatusReasons { lease_refused, not_ready },
+                lease_refused,
+                not_ready,
                 newest_version: 6,
                 round_trip_max_ms: 200,
                 round_trips_us: [(3, 90)].into(),

@@ -50,8 +50,7 @@ impl Rpc {
     }
 }
 
-/// The status of the only answer that a removed node gets. The body is empty: a build that ignores
-/// the status cannot decode a message from it, so the call fails there too.
+/// The status of the only answer that a removed node gets. The body is empty, so that it decodes as no message.
 pub(super) const REMOVED: StatusCode = StatusCode::GONE;
 
 /// Requests the leader to append a command.

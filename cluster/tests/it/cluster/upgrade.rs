@@ -95,12 +95,12 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
     let config = cluster.config(3, cluster.places[&3].address);
     let error = cluster.restart_on(3, config.clone(), Counter::default()).await.expect_err("old");
     let message = error.to_string();
-    assert!(message.contains("level 2") && message.contains("start the version"), "{message}");
+    assert!(message.contains("version 2") && message.contains("start the release"), "{message}");
     cluster.restart_on(3, config, newer()).await.expect("starts");
     cluster.ready(3).await;
     let got = cluster.join(4, |_| {}).await;
     assert!(
-        matches!(&got, Err(StartError::NotAdmitted { detail }) if detail.contains("level")),
+        matches!(&got, Err(StartError::NotAdmitted { detail }) if detail.contains("version")),
         "{got:?}"
     );
     cluster.stop_all().await;

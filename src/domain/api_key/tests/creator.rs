@@ -64,8 +64,8 @@ fn a_key_works_only_while_all_its_ancestors_work() {
     let mut deleted = with_descendants();
     deleted.events(ALICE, DeleteApiKey(key(10)).into());
     assert!(works(&deleted, 9) && !works(&deleted, 10) && !works(&deleted, 11));
-    assert_eq!(deleted.state.api_keys.creator(key(10)), None, "a deleted key has no creator");
-    assert_eq!(deleted.state.api_keys.creator(key(11)), Some(key(10)));
+    assert_eq!(deleted.state.api_keys.get(&key(10)), None);
+    assert_eq!(deleted.state.api_keys[&key(11)].created_by, Some(key(10)));
     deleted.refuses("the creator is deleted", api_key(11), rename(11), Refusal::CallerUnknown(()));
 
     let mut rotated = with_descendants();
@@ -129,19 +129,19 @@ fn a_key_cannot_take_over_a_more_powerful_key() {
     let cannot_change = Refusal::forbidden(
         "an API key cannot change a key that holds permissions which it does not hold",
     );
-    let cannot_grant =
-        Refusal::forbidden("an API key cannot grant permissions that it does not hold");
-    let is_ancestor = Refusal::forbidden("an API key cannot rotate a key from which it descends");
-    let works_longer =
-        Refusal::forbidden("an API key cannot rotate a key that works longer than itself");
+    let no_descendant = Refusal::forbidden(
+        "an API key can rotate only itself and its descendants: the keys that it created, and the \
+         keys that those created. Nothing was done. Rotate the key with the key itself, or delete \
+         it and create a new one",
+    );
     world.assert_refused(vec![
         ("renaming a key with more permissions", CLERK, rename(9), cannot_change.clone()),
         ("disabling a key with more permissions", CLERK, enable(9, false), cannot_change.clone()),
         ("deleting a key with more permissions", CLERK, DeleteApiKey(key(9)).into(), cannot_change),
-        ("rotating a key with more permissions", CLERK, rotate(9, 0), cannot_grant),
-        ("rotating the creator", api_key(9), rotate(1, 0), is_ancestor.clone()),
-        ("rotating an older ancestor", api_key(11), rotate(9, 0), is_ancestor),
-        ("rotating a key that works longer", api_key(12), rotate(9, 0), works_longer),
+        ("rotating a key with more permissions", CLERK, rotate(9, 0), no_descendant.clone()),
+        ("rotating the creator", api_key(9), rotate(1, 0), no_descendant.clone()),
+        ("rotating an older ancestor", api_key(11), rotate(9, 0), no_descendant.clone()),
+        ("rotating a key that works longer", api_key(12), rotate(9, 0), no_descendant),
     ]);
     world.events(api_key(9), rotate(11, 0));
     world.events(api_key(12), rotate(12, 0));
@@ -166,17 +166,7 @@ fn the_number_of_generations_of_api_keys_is_limited() {
     assert_eq!(youngest, None, "the youngest key stops with its oldest ancestor");
     // No command creates a circle. Its keys do not work, and the check terminates.
     let mut circle = with_descendants();
-    circle.state.api_keys.creators.insert(key(9), key(11));
+    let first = ApiKey::clone(&circle.state.api_keys[&key(9)]);
+    circle.state.api_keys.insert(ApiKey { created_by: Some(key(11)), ..first }.into());
     assert!([9, 10, 11].iter().all(|n| !works(&circle, *n)));
-}
-
-#[test]
-fn creators_are_neither_recorded_nor_checked_in_version_1() {
-    let mut world = World::new();
-    world.state.version = Version::V1;
-    world.events(ALICE_TEST, Action::CreateApiKey(live(9)));
-    assert_eq!(world.state.api_keys.creator(key(9)), None);
-    world.events(CLERK, rename(1));
-    world.events(ALICE_TEST, DeleteApiKey(key(2)).into());
-    assert!(works(&world, 9));
 }

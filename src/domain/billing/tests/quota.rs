@@ -92,11 +92,6 @@ fn a_full_state_quota_refuses_only_commands_that_add_records() {
         world.events(ALICE, DeletePolicy(pol(n)).into());
     }
     world.run_as(ALICE, large_policy(3_000)).expect("deleted policies do not count");
-    // Version 1 has no quotas in bytes.
-    world.state.version = Version::V1;
-    for n in 4_000..4_010 {
-        world.run_as(ALICE, large_policy(n)).expect("no quota");
-    }
 }
 
 /// Returns whether an earlier command of [`security_actions`] took the same right away.
@@ -216,15 +211,11 @@ fn a_full_event_quota_refuses_audited_commands_but_none_that_takes_a_right_away(
         let result = far_above.run_as(ALICE, action.clone());
         assert!(result.is_ok_and(|(_, events)| !events.is_empty() || is_repeat(&action)));
     }
-    // The quota is that of a day, and version 1 has none.
+    // The quota is that of a day.
     let mut tomorrow = with_event_bytes(limit).at(T0 + DAY_MS);
     assert_eq!(tomorrow.events(ALICE, rename()), ["agent.updated"]);
     let counted = tomorrow.state.usage_of(org(1), T0 + DAY_MS).event_bytes_today;
     assert!(counted > 0 && counted < 10_000, "{counted}");
-    let mut in_version_1 = with_event_bytes(limit);
-    in_version_1.state.version = Version::V1;
-    assert_eq!(in_version_1.events(ALICE, rename()), ["agent.updated"]);
-    assert_eq!(in_version_1.state.usage.event_bytes(org(1), T0), limit, "events do not count");
 }
 
 #[test]

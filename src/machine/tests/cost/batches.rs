@@ -16,14 +16,12 @@ fn batches(world: &World) -> Vec<(Actor, Action, u32)> {
     let report = RecordDeliveries { endpoints: endpoints.collect() };
     let plans: Vec<Plan> =
         (0..90).map(|rank| new_plan(&format!("plan-{rank}"), rank + 10, None)).collect();
-    let names: Vec<String> = plans.iter().map(|plan| plan.name.clone()).collect();
     let mut throttles = new_policy(9, vec![throttle(1, Per::Agent); limits::RULES_MAX]);
     throttles.rules.steps = limits::RULES_MAX as u64;
     vec![
         (NODE, TouchApiKeys(keys).into(), 150),
         (NODE, Action::RecordDeliveries(report), 50),
         (NODE, SetPlans(plans).into(), 150),
-        (NODE, SetOperatorPlans(names).into(), 50),
         (ALICE, Action::CreatePolicy(throttles), 100),
         (ALICE, Action::CreatePolicy(large_items::policy_with_most_patterns(9)), 1_000),
         (NODE, Tick.into(), 1_500),
@@ -57,7 +55,7 @@ fn the_cost_of_a_command_that_changes_many_records_is_limited() {
     let late = T0 + 30 * 86_400_000;
     let (large, large_items) = (large().at(late), with_large_due_items().at(late));
     let due = large.state.tokens.len() + large.state.approvals.len();
-    assert!(due > 4 * limits::PRUNE_BATCH_MAX, "{due} records are due, more than a tick removes");
+    assert!(due > 40 * limits::PRUNE_BATCH_MAX, "{due} records are due, more than a tick removes");
     let mut all: Vec<_> = batches(&large).into_iter().map(|batch| (&large, batch)).collect();
     all.push((&large_items, (NODE, Tick.into(), 1_500)));
     for (world, (actor, action, most)) in all {
@@ -69,6 +67,6 @@ fn the_cost_of_a_command_that_changes_many_records_is_limited() {
         let decision = world.state.decide(world.state.clock, &command(NODE, Tick.into()));
         decision.map(|decision| decision.events.len())
     };
-    assert_eq!(tick(&large), Ok(limits::PRUNE_BATCH_BOUNDED_MAX));
+    assert_eq!(tick(&large), Ok(limits::PRUNE_BATCH_MAX));
     assert!(tick(&large_items).is_ok_and(|number| number > 2 * limits::PRUNE_BATCH_LARGE_MAX));
 }

@@ -39,9 +39,6 @@ pub(super) fn fill(state: &mut State) {
     });
     for n in 1_000..1_000 + MANY {
         let of = agent(n);
-        let settings =
-            ClientSettings::of(&Agent { id: of, ..Agent::clone(&state.agents[&agent(1)]) });
-        state.agents.clients.insert(Arc::new(settings));
         let known = KnownPerson { until: T0 + 9, granted_at: T0, revoked_through: 0 };
         let person = PersonId::of("i", &n.to_string());
         state.persons.known.insert((ALICE_TENANT, person), known);
@@ -81,7 +78,6 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     let person = PersonId::of("https://i2.example", "job");
     vec![
         (ALICE, new_client(9).into()),
-        (ALICE, CreateClientWithOwnKey(new_client(9)).into()),
         (ALICE, update_client(4, keys).into()),
         (ALICE, IssueToken { source: source.clone(), ..token }.into()),
         (ALICE, DenyToken { source, ..request }.into()),

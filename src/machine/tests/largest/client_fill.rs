@@ -24,9 +24,9 @@ fn scopes(fill: Fill) -> Vec<String> {
     scopes
 }
 
-pub(super) fn client(fill: Fill, changes: &mut ClientChanges) {
-    changes.keys = Some(keys(fill, limits::AGENT_KEYS_MAX));
-    changes.default_scope = Some(Some(scopes(fill)));
+pub(super) fn client(fill: Fill) -> ClientChanges {
+    let keys = Some(keys(fill, limits::AGENT_KEYS_MAX));
+    ClientChanges { keys, default_scope: Some(Some(scopes(fill))), ..ClientChanges::default() }
 }
 
 pub(super) fn source(fill: Fill, source: &mut TokenSource) {
