@@ -1,36 +1,13 @@
-//! The settings of an agent as an OAuth client.
+//! Changes to the settings of an agent as an OAuth client, and the limits of these settings.
 
 use serde::{Deserialize, Serialize};
 
+use super::ClientSettings;
 use crate::{
     domain::{NamedKey, Refusal, audited::set, jwk, text::invalid},
     limits,
     token::scope,
 };
-
-/// The settings of an agent as an OAuth client.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClientSettings {
-    /// Further keys with which the agent can sign assertions.
-    pub keys: Vec<NamedKey>,
-    /// The scopes that the agent's tokens can have; `None` for all.
-    pub allowed_scope: Option<Vec<String>>,
-    /// The scopes of a request that names none.
-    pub default_scope: Option<Vec<String>>,
-    /// The changes of holder below a token of the agent; 0 if nobody else can exchange its tokens.
-    pub max_delegation_depth: u8,
-}
-
-impl Default for ClientSettings {
-    fn default() -> Self {
-        Self {
-            keys: Vec::new(),
-            allowed_scope: None,
-            default_scope: None,
-            max_delegation_depth: limits::DELEGATION_DEPTH_DEFAULT,
-        }
-    }
-}
 
 /// Changes to the settings. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

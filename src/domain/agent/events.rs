@@ -97,7 +97,7 @@ impl AgentEvent {
     pub(in crate::domain) fn apply(&self, state: &mut State) {
         match self {
             Self::Created(agent) | Self::Paused(agent) | Self::Activated(agent) => {
-                state.agents.insert(Arc::clone(agent))
+                state.agents.insert(Arc::clone(agent));
             }
             Self::Updated(agent, changed) => {
                 // An evaluation can have granted a token because the agent had an `allowed_scope`.

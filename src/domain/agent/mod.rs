@@ -13,7 +13,7 @@ mod revoked;
 #[cfg(test)]
 mod tests;
 
-pub use client::{ClientChanges, ClientSettings};
+pub use client::ClientChanges;
 pub use commands::*;
 pub use events::AgentEvent;
-pub use records::{Agent, AgentConditions, AgentStatus, Agents};
+pub use records::{Agent, AgentConditions, AgentStatus, Agents, ClientSettings};

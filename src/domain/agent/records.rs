@@ -6,11 +6,10 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::ClientSettings;
 use crate::{
     codec::{self, stored_tags},
     domain::{
-        AgentId, Hash, Millis, OrgId, Tenant,
+        AgentId, Hash, Millis, NamedKey, OrgId, Tenant,
         collections::{Counts, Found, Record, Span, Table},
     },
     limits,
@@ -105,6 +104,30 @@ impl Record for Agent {
 
     fn quota(&self) -> (OrgId, u64) {
         (self.tenant.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
+    }
+}
+
+/// The settings of an agent as an OAuth client.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientSettings {
+    /// Further keys with which the agent can sign assertions.
+    pub keys: Vec<NamedKey>,
+    /// The scopes that the agent's tokens can have; `None` for all.
+    pub allowed_scope: Option<Vec<String>>,
+    /// The scopes of a request that names none.
+    pub default_scope: Option<Vec<String>>,
+    /// The changes of holder below a token of the agent; 0 if nobody else can exchange its tokens.
+    pub max_delegation_depth: u8,
+}
+
+impl Default for ClientSettings {
+    fn default() -> Self {
+        Self {
+            keys: Vec::new(),
+            allowed_scope: None,
+            default_scope: None,
+            max_delegation_depth: limits::DELEGATION_DEPTH_DEFAULT,
+        }
     }
 }
 

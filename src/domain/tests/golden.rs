@@ -14,7 +14,7 @@ pub(crate) fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(table: 
     for (item, hex) in table {
         let bytes = codec::encode(item);
         if hex::encode(&bytes) != **hex {
-            wrong += &format!("{item:?}\n    {}\n", hex::encode(&bytes));
+            wrong += &format!("{item:?}\n    was {hex}\n    is {}\n", hex::encode(&bytes));
         }
         assert_eq!(codec::decode::<T>(&bytes).as_ref(), Ok(item));
     }
