@@ -36,10 +36,7 @@ use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-pub use self::{
-    configured_plans::{operator_plans, plans},
-    start_error::StartError,
-};
+pub use self::{configured_plans::plans, start_error::StartError};
 use self::{
     connection_limiter::ConnectionLimiter, forwarded::TrustedProxies, listener::Listener, tls::Tls,
     transport::Transport,
@@ -185,8 +182,6 @@ impl Server {
             views: views.clone(),
             proposals: Proposals::new(node.handle(), views.clone()),
             key_store,
-            issuer: Arc::clone(&issuer),
-            root,
             rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
             audit: audit.clone(),
             key_file,
@@ -195,7 +190,6 @@ impl Server {
             resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
             recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
             plans: plans(&config.plans.offered),
-            operator_plans: operator_plans(&config.plans.offered),
         })
         .await
         .map_err(|error| StartError::Actors(error.to_string()))?;

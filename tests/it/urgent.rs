@@ -250,8 +250,8 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
         patch("UpdateApiKey", &key, disabled()),
         patch("UpdateAgent", &agent, json!({"status": "paused"})),
         patch("UpdateAgent", &agent, json!({"require_signature": true})),
-        patch("UpdateClient", &agent, json!({"allowed_scope": longest, "max_delegation_depth": 0})),
-        patch("UpdateClient", &agent, json!({"allowed_scope": null, "jwks": null})),
+        patch("UpdateAgent", &agent, json!({"allowed_scope": longest, "max_delegation_depth": 0})),
+        patch("UpdateAgent", &agent, json!({"allowed_scope": null, "jwks": null})),
         patch("UpdateResource", &resource, json!({"scopes": [{"name": "b"}], "agent_id": null})),
         patch("UpdateTrustedIssuer", &issuer, json!({"audiences": ["a"], "single_use": true})),
         (

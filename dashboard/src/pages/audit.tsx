@@ -46,14 +46,14 @@ export function Audit() {
             : `The chain is damaged at event ${chain.first_bad_seq}.`}
         </p>
       )}
-      <form className="filters" role="search" onSubmit={(event) => event.preventDefault()}>
+      <search className="filters">
         <label>
           Event <input type="search" placeholder="token.issued" value={event} onChange={change(setEvent)} />
         </label>
         <label>
           Agent id <input type="search" value={agent} onChange={change(setAgent)} />
         </label>
-      </form>
+      </search>
       <Result of={events}>
         {({ data, next_after_seq }) => (
           <>
@@ -108,7 +108,9 @@ function Recheck() {
     let isCurrent = true;
     setResult("");
     if (file) verdictOn(file, head).then((text) => isCurrent && setResult(text));
-    return () => void (isCurrent = false);
+    return () => {
+      isCurrent = false;
+    };
   }, [file, head]);
   return (
     <section className="card">

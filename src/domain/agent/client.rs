@@ -1,19 +1,10 @@
-//! The settings of an agent as an OAuth client, and the commands that change them.
-
-use std::sync::Arc;
+//! Changes to the settings of an agent as an OAuth client, and the limits of these settings.
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    commands::{CreateAgent, UpdateAgent, check_credentials, next_epoch},
-    events::AgentEvent,
-    records::{Agent, ClientSettings},
-};
+use super::ClientSettings;
 use crate::{
-    domain::{
-        Decide, Decided, Event, Millis, NamedKey, Refusal, State, audited::set, caller::Caller,
-        jwk, text::invalid,
-    },
+    domain::{NamedKey, Refusal, audited::set, jwk, text::invalid},
     limits,
     token::scope,
 };
@@ -49,7 +40,7 @@ impl ClientChanges {
     }
 }
 
-fn check(settings: &ClientSettings) -> Result<(), Refusal> {
+pub(super) fn check(settings: &ClientSettings) -> Result<(), Refusal> {
     let keys = jwk::check(&settings.keys, limits::AGENT_KEYS_MAX);
     keys.map_err(|message| invalid("jwks", message))?;
     for (field, scopes) in
@@ -69,91 +60,4 @@ fn check(settings: &ClientSettings) -> Result<(), Refusal> {
             Err(invalid("max_delegation_depth", format!("must be at most {most}")))
         }
     }
-}
-
-/// Creates an agent with settings for OAuth.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CreateClient {
-    /// The agent.
-    pub agent: CreateAgent,
-    /// Its settings.
-    pub client: ClientChanges,
-}
-
-impl Decide for CreateClient {
-    type Reply = Arc<Agent>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut decision = self.agent.decide(state, at, caller)?;
-        if let (Ok(agent), false) = (&decision.reply, decision.events.is_empty()) {
-            let mut settings = ClientSettings::of(agent);
-            let changed = self.client.apply(&mut settings);
-            check(&settings)?;
-            decision.events.extend(event(agent, settings, &changed));
-        }
-        Ok(decision)
-    }
-}
-
-/// Creates an agent that has supplied its public key. The private half must stay with the agent, so it is
-/// no client secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CreateClientWithOwnKey(pub CreateClient);
-
-impl Decide for CreateClientWithOwnKey {
-    type Reply = Arc<Agent>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut decision = self.0.decide(state, at, caller)?;
-        if let (Ok(agent), false) = (&decision.reply, decision.events.is_empty()) {
-            let fact = AgentEvent::KeySupplied(agent.id).into();
-            decision.events.push(Event { chain: agent.tenant, fact });
-        }
-        Ok(decision)
-    }
-}
-
-/// Changes an agent and its settings for OAuth.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UpdateClient {
-    /// The agent, and its other changes.
-    pub agent: UpdateAgent,
-    /// The changes of the settings.
-    pub client: ClientChanges,
-}
-
-impl UpdateClient {
-    /// Returns whether the command changes only the keys and the limits of the agent, or restricts it.
-    pub(in crate::domain) fn only_sets_limits(&self) -> bool {
-        self.agent.only_restricts()
-    }
-}
-
-impl Decide for UpdateClient {
-    type Reply = Arc<Agent>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut decision = self.agent.decide(state, at, caller)?;
-        let Ok(agent) = &decision.reply else { return Ok(decision) };
-        let mut settings = state.agents.client(agent);
-        let changed = self.client.apply(&mut settings);
-        if changed.is_empty() {
-            return Ok(decision);
-        }
-        check(&settings)?;
-        let mut new = Agent { updated_at: at, ..Agent::clone(agent) };
-        if changed.contains(&"jwks") {
-            check_credentials(state, caller, agent)?;
-            new.key_epoch = next_epoch(agent.key_epoch)?;
-        }
-        let new = Arc::new(new);
-        decision.events.extend(event(&new, settings, &changed));
-        decision.reply = Ok(new);
-        Ok(decision)
-    }
-}
-
-fn event(agent: &Arc<Agent>, new: ClientSettings, changed: &[&'static str]) -> Option<Event> {
-    let event = AgentEvent::ClientChanged(Arc::clone(agent), Arc::new(new), changed.to_vec());
-    (!changed.is_empty()).then(|| Event { chain: agent.tenant, fact: event.into() })
 }

@@ -37,7 +37,6 @@ fn rows() -> Vec<Row> {
     vec![
         row(new_org(9), &[], &[OPERATOR, SETUP]),
         row(update_org(1, Some("New")), &[], &[OPERATOR]),
-        row(restrict_org(1, Some(true)), &[], &[OPERATOR]),
         row(DeleteOrganization(org(2)), &[], &[OPERATOR]),
         row(new_key(9, 1, Environment::Live), &[ApiKeysWrite], &[OPERATOR, SETUP]),
         row(update_key(2, Some("New"), None), &[ApiKeysWrite], &[OPERATOR]),
@@ -52,11 +51,6 @@ fn rows() -> Vec<Row> {
         row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),
         row(RevokeToken(TokenRef::Id(tok(1))), &[TokensRevoke], &[AGENT]),
         row(deny_token(1, 1, denied), &[TokensIssue], &[AGENT]),
-        row(CreateClientWithOwnKey(new_client(9)), &[AgentsWrite], &[]),
-        row(new_client(9), &[AgentsWrite], &[]),
-        row(update_client(1, ClientChanges::default()), &[AgentsWrite], &[]),
-        row(exchanged(new_token(9, 1, S0, 300), hash(1)), &[TokensIssue], &[AGENT]),
-        row(deny_token_from(), &[TokensIssue], &[AGENT]),
         row(RevokePerson(PersonId::of("i", "s")), &[TokensRevoke], &[]),
         row(UseAssertion(signed(1, S0)), &[], &[AGENT]),
         row(new_resource(1), &[ResourcesWrite], &[]),
@@ -91,7 +85,6 @@ fn rows() -> Vec<Row> {
         row(DeleteDomain(dom(1)), &[DomainsWrite], &[]),
         row(domain_check(), &[DomainsWrite], &[NODE]),
         row(SetPlans(new_plans()), &[], &[NODE, SETUP]),
-        row(SetOperatorPlans(vec!["big".into()]), &[], &[NODE, SETUP]),
         row(ChangePlan { org: org(1), plan: "big".into() }, &[BillingWrite], &[OPERATOR, SETUP]),
         row(new_restore(1), &[], &[SETUP]),
         row(LiftSuspension(Suspension::All(())), &[], &[OPERATOR]),
@@ -102,11 +95,6 @@ fn rows() -> Vec<Row> {
         row(an_operation(ClusterOperation::BackupOrdered(2)), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::KeyFileGiven(2)), &[], &[NODE]),
     ]
-}
-
-fn deny_token_from() -> DenyTokenFrom {
-    let denied = evaluation(1, S0, PolicyDecision::Deny(None));
-    DenyTokenFrom { request: deny_token(1, 1, denied), source: source() }
 }
 
 fn rotate_webhook_secret() -> RotateWebhookSecret {
@@ -184,7 +172,7 @@ fn a_command_needs_exactly_the_rights_in_its_row() {
 
 #[test]
 fn a_test_key_cannot_change_resources_of_the_whole_organization() {
-    let mut world = World::new();
+    let world = World::new();
     let mut organization_wide = 0;
     for Row { command, permissions, .. } in rows() {
         let is_organization_wide = permissions.iter().any(|permission| {
@@ -195,10 +183,6 @@ fn a_test_key_cannot_change_resources_of_the_whole_organization() {
         let is_allowed = !permissions.is_empty() && !is_organization_wide;
         assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
-        world.state.version = Version::V1;
-        let in_version_1 = check_caller(&world, ALICE_TEST, &command);
-        assert_eq!(in_version_1.is_ok(), !permissions.is_empty(), "{command:?}");
-        world.state.version = Version::NEWEST;
     }
     assert_eq!(organization_wide, 4);
 }

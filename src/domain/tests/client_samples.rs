@@ -23,13 +23,13 @@ pub(crate) fn named_key(n: u8) -> NamedKey {
 }
 
 /// An agent whose tokens can change hands as often as the limits allow.
-pub(crate) fn new_client(n: u8) -> CreateClient {
-    let client = ClientChanges { max_delegation_depth: Some(8), ..ClientChanges::default() };
-    CreateClient { agent: new_agent(n), client }
+pub(crate) fn new_client(n: u8) -> CreateAgent {
+    let client = ClientSettings { max_delegation_depth: 8, ..ClientSettings::default() };
+    CreateAgent { client, ..new_agent(n) }
 }
 
-pub(crate) fn update_client(n: u128, client: ClientChanges) -> UpdateClient {
-    UpdateClient { agent: update_agent(n), client }
+pub(crate) fn update_client(n: u128, client: ClientChanges) -> UpdateAgent {
+    UpdateAgent { client, ..update_agent(n) }
 }
 
 pub(crate) fn new_resource(n: u8) -> CreateResource {
@@ -125,7 +125,6 @@ pub(crate) fn source() -> TokenSource {
         grant: GrantType::ClientCredentials,
         client_auth: ClientAuth::Key,
         issuer: "https://auth.example".into(),
-        ttl_s: 300,
         parent: None,
         may_act: None,
         workload: None,
@@ -134,12 +133,12 @@ pub(crate) fn source() -> TokenSource {
 }
 
 /// Returns the command that issues `token` in exchange for the one with the hash `parent`.
-pub(crate) fn exchanged(token: IssueToken, parent: Hash) -> IssueTokenFrom {
+pub(crate) fn exchanged(token: IssueToken, parent: Hash) -> IssueToken {
     let grant = GrantType::TokenExchange;
-    IssueTokenFrom { token, source: TokenSource { grant, parent: Some(parent), ..source() } }
+    IssueToken { source: TokenSource { grant, parent: Some(parent), ..source() }, ..token }
 }
 
 /// Returns the command that issues a token that agent `may_act` can exchange.
-pub(crate) fn delegable(token: IssueToken, may_act: u128) -> IssueTokenFrom {
-    IssueTokenFrom { token, source: TokenSource { may_act: Some(agent(may_act)), ..source() } }
+pub(crate) fn delegable(token: IssueToken, may_act: u128) -> IssueToken {
+    IssueToken { source: TokenSource { may_act: Some(agent(may_act)), ..source() }, ..token }
 }

@@ -26,7 +26,7 @@ fn standing(world: &World, n: u128) -> OriginStatus {
 fn issue(world: &mut World, n: u128, of: u128, next: u128, parent: Option<u128>) {
     let parent = parent.map(|parent| hash_of(world, parent));
     let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
-    world.events(ALICE, IssueTokenFrom { token: new_token(n, of, S0, 300), source }.into());
+    world.events(ALICE, IssueToken { source, ..new_token(n, of, S0, 300) }.into());
 }
 
 /// Returns a world in which agents 4 to 11 hold the tokens 4 to 11, each derived from the one before.
@@ -227,15 +227,13 @@ fn an_agent_can_revoke_what_derives_from_its_tokens_but_not_their_ancestors() {
 }
 
 #[test]
-fn from_level_7_on_revoking_the_ended_token_of_another_agent_changes_nothing() {
+fn revoking_the_ended_token_of_another_agent_changes_nothing() {
     let mut world = world_with_chain();
     world.events(ALICE, RevokeAgentTokens(agent(8)).into());
     let revoke = || RevokeToken(TokenRef::Id(tok(9))).into();
     for by in [4, 12] {
         assert_eq!(world.events(Actor::Agent(agent(by)), revoke()), [""; 0]);
     }
-    world.state.version = Version::V6;
-    assert_eq!(world.events(Actor::Agent(agent(4)), revoke()), ["token.revoked"]);
 }
 
 #[test]

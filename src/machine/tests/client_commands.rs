@@ -10,8 +10,8 @@ use crate::domain::{tests::world::*, *};
 
 /// Makes the source of a token fit the state: an exchange of an existing token by its holder or by the
 /// agent that it names, and proofs at the present epochs. Random epochs leave some of them outdated.
-pub(super) fn fit_issue(state: &State, at: Millis, command: &mut IssueTokenFrom) {
-    let IssueTokenFrom { token: new, source } = command;
+pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
+    let source = &mut new.source;
     new.approval = None;
     let signing_key = state.signing_keys.values().find(|key| key.can_sign());
     new.signing_key = signing_key.map_or(new.signing_key, |key| key.id);
@@ -106,9 +106,10 @@ fn changes() -> impl Strategy<Value = ClientChanges> {
 pub(super) fn clients() -> impl Strategy<Value = Action> {
     let kinds = || select(IssuerKind::ALL.to_vec());
     prop_oneof![
-        3 => (1u8..7, changes()).prop_map(|(id, client)| {
-            let create = CreateClient { agent: new_agent(id), client };
-            if id % 2 == 0 { CreateClientWithOwnKey(create).into() } else { create.into() }
+        3 => (1u8..7, changes()).prop_map(|(id, changes)| {
+            let mut create = CreateAgent { has_own_key: id % 2 == 0, ..new_agent(id) };
+            changes.apply(&mut create.client);
+            create.into()
         }),
         3 => (1u128..7, changes()).prop_map(|(id, client)| update_client(id, client).into()),
         6 => Just(RevokePerson(PersonId::of("a", "b")).into()),

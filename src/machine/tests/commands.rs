@@ -43,19 +43,14 @@ impl Step {
         match &mut command.action {
             Action::IssueToken(new) => {
                 move_to_present(state, at, new);
-                collect_existing_approval(state, new);
+                match new.source == source() {
+                    true => collect_existing_approval(state, new),
+                    false => client_commands::fit_issue(state, at, new),
+                }
                 make_issue_current(state, at, new);
             }
-            Action::IssueTokenFrom(command) => {
-                move_to_present(state, at, &mut command.token);
-                client_commands::fit_issue(state, at, command);
-                make_issue_current(state, at, &mut command.token);
-            }
             Action::DenyToken(new) => {
-                make_current(state, new.agent, at, &mut new.evaluation, new.signed.as_mut());
-            }
-            Action::DenyTokenFrom(DenyTokenFrom { request: new, source }) => {
-                client_commands::fit_source(state, at, new.agent, source);
+                client_commands::fit_source(state, at, new.agent, &mut new.source);
                 make_current(state, new.agent, at, &mut new.evaluation, new.signed.as_mut());
             }
             Action::RemoveIdentity(remove) => client_commands::fit_identity(state, remove),
@@ -103,6 +98,7 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     new.target_service.clone_from(&chosen.target_service);
     let is_other_request = new.id.0[15].is_multiple_of(8);
     new.intent = if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
+    new.ttl_s = chosen.ttl_s;
     new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
     new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
 }
@@ -202,7 +198,9 @@ fn organizations() -> impl Strategy<Value = Action> {
             CreateOrganization { name, ..new_org(id) }.into()
         }),
         1 => (1u128..4, option::of(text())).prop_map(|(id, name)| update_org(id, name.as_deref())),
-        3 => (1u128..4, restriction()).prop_map(|(id, suspended)| restrict_org(id, suspended)),
+        3 => (1u128..4, restriction(), option::weighted(0.2, Just("small".to_owned()))).prop_map(
+            |(id, suspended, plan)| UpdateOrganization { id: org(id), name: None, suspended, plan }.into()
+        ),
         1 => (option::of(effect()), restriction(), restriction()).prop_map(
             |(default_effect, verify_requires_target, registered_resources_only)| {
                 UpdateSettings { default_effect, verify_requires_target, registered_resources_only }
@@ -399,12 +397,12 @@ fn approvals() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// Returns requests of tokens and of approvals with a source.
+/// Returns requests of tokens and of approvals with any source.
 fn issue_from() -> impl Strategy<Value = Action> {
     let request = prop_oneof![4 => issue().boxed(), 1 => approvals().boxed()];
     (request, client_commands::sources()).prop_map(|(action, source)| match action {
-        Action::IssueToken(token) => IssueTokenFrom { token, source }.into(),
-        Action::DenyToken(request) => DenyTokenFrom { request, source }.into(),
+        Action::IssueToken(token) => IssueToken { source, ..token }.into(),
+        Action::DenyToken(request) => DenyToken { source, ..request }.into(),
         other => other,
     })
 }
@@ -428,7 +426,6 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
     let likely = match &action {
         Action::CreateOrganization(_)
         | Action::UpdateOrganization(_)
-        | Action::RestrictOrganization(_)
         | Action::DeleteOrganization(_)
         | Action::RevokeSigningKey(_)
         | Action::CreateOperatorKey(_)
@@ -443,14 +440,9 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
         | Action::RetireSigningKey(_)
         | Action::RecordDeliveries(_)
         | Action::SetPlans(_)
-        | Action::SetOperatorPlans(_)
         | Action::Tick(_) => vec![NODE],
         Action::RecordDomainCheck(_) => vec![ALICE, BOB, NODE],
-        Action::IssueToken(_)
-        | Action::IssueTokenFrom(_)
-        | Action::DenyToken(_)
-        | Action::DenyTokenFrom(_)
-        | Action::RevokeToken(_) => {
+        Action::IssueToken(_) | Action::DenyToken(_) | Action::RevokeToken(_) => {
             vec![ALICE, ALICE, ALICE_TEST, BOB, Actor::Agent(agent(1))]
         }
         _ => vec![ALICE, ALICE, ALICE_TEST, BOB],
