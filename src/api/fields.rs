@@ -1,21 +1,89 @@
 //! Validation of JSON objects, field by field, with all errors in one answer.
 //!
-//! A request body implements [`FromFields`] and reads each field with a rule: a function from a
-//! JSON value to the value of the field, or to an error that names the allowed values. The code is
-//! our own because serde, and the crates that validate after it, stop at the first field of a wrong
-//! type; `deserr` does not, but leaves the rules and messages, most of this code, to its user. Must
-//! not know HTTP.
+//! [`request_body!`] declares a body, and names a rule for each field: a function from a JSON value
+//! to the value of the field, or to an error that names the allowed values. The code is our own
+//! because serde, and the crates that validate after it, stop at the first field of a wrong type;
+//! `deserr` does not, but leaves the rules and messages, most of this code, to its user.
+//!
+//! This module must not know HTTP.
 
 use serde_json::{Map, Value};
 
 use super::problem::FieldError;
 use crate::{limits, spelling::nearest};
 
-/// A request body.
+/// A request body. Implement it by hand only if its fields depend on each other, or if another
+/// module declares the type.
 pub trait FromFields: Sized + Send + 'static {
     /// Reads the fields. Returns `None` only after an error was recorded in `fields`.
     fn read(fields: &mut Fields) -> Option<Self>;
 }
+
+/// Declares a request body: its struct, its schema in the OpenAPI document, and its [`FromFields`].
+///
+/// A field has the form `presence name: T as Schema = rule,`; a `bool` needs no schema and no rule.
+/// The presence is the method of [`Fields`] that reads the field:
+///
+/// | presence | type in the struct | can be absent | can be null |
+/// | --- | --- | --- | --- |
+/// | `required` | `T` | no | no |
+/// | `optional` | `Option<T>` | yes | yes, which means absent |
+/// | `changeable` | `Option<T>` | yes | no |
+/// | `clearable` | `Option<Option<T>>` | yes | yes, which removes the value |
+macro_rules! request_body {
+    ($(#[$meta:meta])* pub struct $name:ident { $($fields:tt)+ }) => {
+        request_body!(@next [$(#[$meta])* $name] [] $($fields)+);
+    };
+
+    // Each step moves one field to the list of those that are done.
+    (@next $head:tt $done:tt $(#[$meta:meta])* $presence:ident $field:ident: bool, $($rest:tt)*) => {
+        request_body!(@next $head $done
+            $(#[$meta])* $presence $field: bool as bool = $crate::api::rules::boolean, $($rest)*);
+    };
+    (@next $head:tt $done:tt
+        $(#[$meta:meta])* $presence:ident $field:ident: $type:ty as $schema:ty = $rule:expr,
+        $($rest:tt)*
+    ) => {
+        request_body!(@type $presence $type, $schema,
+            $head $done [$(#[$meta])* $presence $field = $rule] $($rest)*);
+    };
+    (@type required $type:ty, $schema:ty, $($rest:tt)+) => {
+        request_body!(@add [$type, (value_type = $schema) ?] $($rest)+);
+    };
+    (@type optional $type:ty, $schema:ty, $($rest:tt)+) => {
+        request_body!(@add [Option<$type>, (value_type = Option<$schema>)] $($rest)+);
+    };
+    (@type changeable $type:ty, $schema:ty, $($rest:tt)+) => {
+        request_body!(@add [Option<$type>, (value_type = $schema, required = false)] $($rest)+);
+    };
+    (@type clearable $type:ty, $schema:ty, $($rest:tt)+) => {
+        request_body!(@add [Option<Option<$type>>, (value_type = Option<$schema>)] $($rest)+);
+    };
+    (@add $type:tt $head:tt [$($done:tt)*] $field:tt $($rest:tt)*) => {
+        request_body!(@next $head [$($done)* $field $type] $($rest)*);
+    };
+
+    (@next [$(#[$meta:meta])* $name:ident] [$(
+        [$(#[$field_meta:meta])* $presence:ident $field:ident = $rule:expr]
+        [$type:ty, $schema:tt $($or_return:tt)?]
+    )+]) => {
+        #[derive(Debug, utoipa::ToSchema)]
+        $(#[$meta])*
+        #[serde(deny_unknown_fields)]
+        pub struct $name {
+            $( #[schema $schema] $(#[$field_meta])* pub $field: $type, )+
+        }
+
+        impl $crate::api::fields::FromFields for $name {
+            fn read(fields: &mut $crate::api::fields::Fields) -> Option<Self> {
+                // All fields are read before the first `?`, so that the answer names every error.
+                let ($($field,)+) = ($( fields.$presence(stringify!($field), $rule), )+);
+                Some(Self { $( $field $(: $field $or_return)? ),+ })
+            }
+        }
+    };
+}
+pub(super) use request_body;
 
 /// The errors of one field. Each has a path inside the field (`[2]`, `.key`, or empty for the field
 /// itself) and a message.
@@ -232,39 +300,27 @@ mod tests {
     use super::*;
     use crate::api::rules::{array, integer, text};
 
-    #[derive(Debug, PartialEq)]
-    struct Sample {
-        name: String,
-        ttl: Option<u64>,
-        note: Option<Option<String>>,
-        inner: Vec<Inner>,
-    }
-
-    #[derive(Debug, PartialEq)]
-    struct Inner {
-        size: u64,
-    }
-
-    impl FromFields for Sample {
-        fn read(fields: &mut Fields) -> Option<Self> {
-            let name = fields.required("name", text(1..=5));
-            let ttl = fields.optional("ttl", integer(1..=9, "seconds"));
-            let note = fields.clearable("note", text(0..=5));
-            let inner = fields.optional("inner", array(0..=2, object));
-            Some(Self { name: name?, ttl, note, inner: inner.unwrap_or_default() })
+    request_body! {
+        #[derive(PartialEq)]
+        pub struct Sample {
+            required name: String as String = text(1..=5),
+            optional ttl: u64 as u64 = integer(1..=9, "seconds"),
+            clearable note: String as String = text(0..=5),
+            optional inner: Vec<Inner> as Vec<Inner> = array(0..=2, object),
         }
     }
 
-    impl FromFields for Inner {
-        fn read(fields: &mut Fields) -> Option<Self> {
-            Some(Self { size: fields.required("size", integer(0..=9, ""))? })
+    request_body! {
+        #[derive(PartialEq)]
+        pub struct Inner {
+            required size: u64 as u64 = integer(0..=9, ""),
         }
     }
 
     #[test]
     fn null_means_absent_except_in_a_field_that_can_be_removed() {
         let read: Sample = read(json!({"name": "a", "ttl": null, "note": null})).unwrap();
-        assert_eq!(read, Sample { name: "a".into(), ttl: None, note: Some(None), inner: vec![] });
+        assert_eq!(read, Sample { name: "a".into(), ttl: None, note: Some(None), inner: None });
     }
 
     #[test]

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     domain::{
@@ -26,72 +26,38 @@ use crate::{
     secrets::Secret,
 };
 
-/// A new agent.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateAgent {
-    /// The name of the agent. Policies can refer to it.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-    /// The team or service that owns the agent. Policies can refer to it.
-    #[schema(value_type = schema::Name)]
-    pub owner: String,
-    /// The purpose of the agent.
-    #[schema(value_type = Option<schema::Description>)]
-    pub description: Option<String>,
-    /// The provider of the model, such as `openai` or `anthropic`.
-    #[schema(value_type = Option<schema::Model>)]
-    pub model_provider: Option<String>,
-    /// The name of the model, such as `gpt-4` or `claude-3`.
-    #[schema(value_type = Option<schema::Model>)]
-    pub model_name: Option<String>,
-    /// The framework of the agent, such as `langchain` or `autogen`.
-    #[schema(value_type = Option<schema::Model>)]
-    pub framework: Option<String>,
-    /// Additional key-value pairs of your choice.
-    #[schema(value_type = Option<schema::Metadata>)]
-    pub metadata: Option<BTreeMap<String, String>>,
-    /// The public part of your own Ed25519 key. If you send it, AuthRAI does not create a secret
-    /// key, and the agent authenticates at the OAuth endpoints with signed assertions.
-    #[schema(value_type = Option<schema::PublicKey>)]
-    pub public_key: Option<[u8; 32]>,
-    /// Whether the agent must sign its token requests with its secret key. Defaults to false.
-    pub require_signature: Option<bool>,
-    /// Further public keys with which the agent can sign assertions: a JWK Set (RFC 7517) with up to 4
-    /// keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need one.
-    #[schema(value_type = Option<schema::AgentJwks>)]
-    pub jwks: Option<Vec<NamedKey>>,
-    /// The scopes that the agent's tokens can have. By default, only policies limit them.
-    #[schema(value_type = Option<schema::Scopes>)]
-    pub allowed_scope: Option<Vec<String>>,
-    /// The scopes of the agent's OAuth requests that name none.
-    #[schema(value_type = Option<schema::Scopes>)]
-    pub default_scope: Option<Vec<String>>,
-    /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0 means
-    /// that no other agent can exchange it.
-    #[schema(value_type = Option<schema::DelegationDepth>)]
-    pub max_delegation_depth: Option<u64>,
-}
-
-impl FromFields for CreateAgent {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let name_ = fields.required("name", name);
-        let owner = fields.required("owner", name);
-        Some(Self {
-            description: fields.optional("description", description),
-            model_provider: fields.optional("model_provider", model),
-            model_name: fields.optional("model_name", model),
-            framework: fields.optional("framework", model),
-            metadata: fields.optional("metadata", metadata(metadata_value)),
-            public_key: fields.optional("public_key", public_key::strong),
-            require_signature: fields.optional("require_signature", rules::boolean),
-            jwks: fields.optional("jwks", jwks(limits::AGENT_KEYS_MAX)),
-            allowed_scope: fields.optional("allowed_scope", scopes(1)),
-            default_scope: fields.optional("default_scope", scopes(1)),
-            max_delegation_depth: fields.optional("max_delegation_depth", delegation_depth),
-            name: name_?,
-            owner: owner?,
-        })
+request_body! {
+    /// A new agent.
+    pub struct CreateAgent {
+        /// The name of the agent. Policies can refer to it.
+        required name: String as schema::Name = name,
+        /// The team or service that owns the agent. Policies can refer to it.
+        required owner: String as schema::Name = name,
+        /// The purpose of the agent.
+        optional description: String as schema::Description = description,
+        /// The provider of the model, such as `openai` or `anthropic`.
+        optional model_provider: String as schema::Model = model,
+        /// The name of the model, such as `gpt-4` or `claude-3`.
+        optional model_name: String as schema::Model = model,
+        /// The framework of the agent, such as `langchain` or `autogen`.
+        optional framework: String as schema::Model = model,
+        /// Additional key-value pairs of your choice.
+        optional metadata: BTreeMap<String, String> as schema::Metadata = metadata(metadata_value),
+        /// The public part of your own Ed25519 key. If you send it, AuthRAI does not create a secret
+        /// key, and the agent authenticates at the OAuth endpoints with signed assertions.
+        optional public_key: [u8; 32] as schema::PublicKey = public_key::strong,
+        /// Whether the agent must sign its token requests with its secret key. Defaults to false.
+        optional require_signature: bool,
+        /// Further public keys with which the agent can sign assertions: a JWK Set (RFC 7517) with up to 4
+        /// keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need one.
+        optional jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
+        /// The scopes that the agent's tokens can have. By default, only policies limit them.
+        optional allowed_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The scopes of the agent's OAuth requests that name none.
+        optional default_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0 means
+        /// that no other agent can exchange it.
+        optional max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
     }
 }
 
@@ -128,72 +94,41 @@ fn depth(number: u64) -> u8 {
     u8::try_from(number).unwrap_or(u8::MAX)
 }
 
-/// Changes to an agent, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
-/// null removes a value.
-#[derive(Debug, Default, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchAgent {
-    /// The name of the agent. Policies can refer to it.
-    #[schema(value_type = schema::Name, required = false)]
-    pub name: Option<String>,
-    /// The team or service that owns the agent. Policies can refer to it.
-    #[schema(value_type = schema::Name, required = false)]
-    pub owner: Option<String>,
-    /// The purpose of the agent.
-    #[schema(value_type = Option<schema::Description>)]
-    pub description: Option<Option<String>>,
-    /// The provider of the model, such as `openai` or `anthropic`.
-    #[schema(value_type = Option<schema::Model>)]
-    pub model_provider: Option<Option<String>>,
-    /// The name of the model, such as `gpt-4` or `claude-3`.
-    #[schema(value_type = Option<schema::Model>)]
-    pub model_name: Option<Option<String>>,
-    /// The framework of the agent, such as `langchain` or `autogen`.
-    #[schema(value_type = Option<schema::Model>)]
-    pub framework: Option<Option<String>>,
-    /// Key-value pairs to set. A pair with the value null is removed. To remove all pairs, send
-    /// null instead of an object.
-    #[schema(value_type = Option<schema::MetadataPatch>)]
-    pub metadata: Option<Option<BTreeMap<String, Option<String>>>>,
-    /// Whether the agent must sign its token requests with its secret key.
-    #[schema(value_type = bool, required = false)]
-    pub require_signature: Option<bool>,
-    /// Further public keys with which the agent can sign assertions, instead of the old ones: a JWK Set
-    /// (RFC 7517) with up to 4 keys, Ed25519, P-256, P-384 or RSA.
-    #[schema(value_type = Option<schema::AgentJwks>)]
-    pub jwks: Option<Option<Vec<NamedKey>>>,
-    /// The scopes that the agent's tokens can have.
-    #[schema(value_type = Option<schema::Scopes>)]
-    pub allowed_scope: Option<Option<Vec<String>>>,
-    /// The scopes of the agent's OAuth requests that name none.
-    #[schema(value_type = Option<schema::Scopes>)]
-    pub default_scope: Option<Option<Vec<String>>>,
-    /// How many times a token of the agent can change hands by token exchange.
-    #[schema(value_type = schema::DelegationDepth, required = false)]
-    pub max_delegation_depth: Option<u64>,
-    /// Set `paused` to suspend the agent and all its tokens, and `active` to resume.
-    #[schema(value_type = schema::SettableStatus, required = false)]
-    pub status: Option<AgentStatus>,
-}
-
-impl FromFields for PatchAgent {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let settable_status = rules::one_of(schema::SETTABLE_STATUSES, AgentStatus::as_str);
-        Some(Self {
-            name: fields.changeable("name", name),
-            owner: fields.changeable("owner", name),
-            description: fields.clearable("description", description),
-            model_provider: fields.clearable("model_provider", model),
-            model_name: fields.clearable("model_name", model),
-            framework: fields.clearable("framework", model),
-            metadata: fields.clearable("metadata", metadata(metadata_change)),
-            require_signature: fields.changeable("require_signature", rules::boolean),
-            jwks: fields.clearable("jwks", jwks(limits::AGENT_KEYS_MAX)),
-            allowed_scope: fields.clearable("allowed_scope", scopes(1)),
-            default_scope: fields.clearable("default_scope", scopes(1)),
-            max_delegation_depth: fields.changeable("max_delegation_depth", delegation_depth),
-            status: fields.changeable("status", settable_status),
-        })
+request_body! {
+    /// Changes to an agent, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    /// null removes a value.
+    #[derive(Default, PartialEq, Eq)]
+    pub struct PatchAgent {
+        /// The name of the agent. Policies can refer to it.
+        changeable name: String as schema::Name = name,
+        /// The team or service that owns the agent. Policies can refer to it.
+        changeable owner: String as schema::Name = name,
+        /// The purpose of the agent.
+        clearable description: String as schema::Description = description,
+        /// The provider of the model, such as `openai` or `anthropic`.
+        clearable model_provider: String as schema::Model = model,
+        /// The name of the model, such as `gpt-4` or `claude-3`.
+        clearable model_name: String as schema::Model = model,
+        /// The framework of the agent, such as `langchain` or `autogen`.
+        clearable framework: String as schema::Model = model,
+        /// Key-value pairs to set. A pair with the value null is removed. To remove all pairs, send
+        /// null instead of an object.
+        clearable metadata: BTreeMap<String, Option<String>> as schema::MetadataPatch =
+            metadata(metadata_change),
+        /// Whether the agent must sign its token requests with its secret key.
+        changeable require_signature: bool,
+        /// Further public keys with which the agent can sign assertions, instead of the old ones: a JWK Set
+        /// (RFC 7517) with up to 4 keys, Ed25519, P-256, P-384 or RSA.
+        clearable jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
+        /// The scopes that the agent's tokens can have.
+        clearable allowed_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The scopes of the agent's OAuth requests that name none.
+        clearable default_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// How many times a token of the agent can change hands by token exchange.
+        changeable max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
+        /// Set `paused` to suspend the agent and all its tokens, and `active` to resume.
+        changeable status: AgentStatus as schema::SettableStatus =
+            rules::one_of(schema::SETTABLE_STATUSES, AgentStatus::as_str),
     }
 }
 

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{NOT_A_TIME, environment, name, schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     domain::{self, ApiKeyId, Environment, Millis, OrgId, Permission, Permissions},
@@ -16,34 +16,21 @@ use crate::{
     rfc3339,
 };
 
-/// A new API key.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateApiKey {
-    /// A name that describes the purpose of the key.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-    /// The environment to which the key gives access.
-    #[schema(value_type = schema::Environment)]
-    pub environment: Environment,
-    /// The permissions of the key. Defaults to all permissions of the key that creates it, which
-    /// cannot grant any others. A key that an operator creates defaults to all except
-    /// `billing:write`.
-    #[schema(value_type = Option<schema::Permissions>)]
-    pub permissions: Option<Permissions>,
-    /// The time from which the key is no longer valid. It cannot be later than the expiry of the
-    /// key that creates this one, which is also the default.
-    #[schema(value_type = Option<schema::FutureTimestamp>)]
-    pub expires_at: Option<Millis>,
-}
-
-impl FromFields for CreateApiKey {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let name = fields.required("name", name);
-        let environment = fields.required("environment", environment);
-        let permissions = fields.optional("permissions", permissions);
-        let expires_at = fields.optional("expires_at", timestamp);
-        Some(Self { name: name?, environment: environment?, permissions, expires_at })
+request_body! {
+    /// A new API key.
+    #[derive(PartialEq, Eq)]
+    pub struct CreateApiKey {
+        /// A name that describes the purpose of the key.
+        required name: String as schema::Name = name,
+        /// The environment to which the key gives access.
+        required environment: Environment as schema::Environment = environment,
+        /// The permissions of the key. Defaults to all permissions of the key that creates it, which
+        /// cannot grant any others. A key that an operator creates defaults to all except
+        /// `billing:write`.
+        optional permissions: Permissions as schema::Permissions = permissions,
+        /// The time from which the key is no longer valid. It cannot be later than the expiry of the
+        /// key that creates this one, which is also the default.
+        optional expires_at: Millis as schema::FutureTimestamp = timestamp,
     }
 }
 
@@ -73,40 +60,24 @@ impl CreateApiKey {
     }
 }
 
-/// Changes to an API key, as a JSON merge patch (RFC 7396): omitted fields keep their values.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchApiKey {
-    /// A name that describes the purpose of the key.
-    #[schema(value_type = schema::Name, required = false)]
-    pub name: Option<String>,
-    /// Whether the key can be used. Disabling it takes effect at once.
-    #[schema(value_type = bool, required = false)]
-    pub enabled: Option<bool>,
-}
-
-impl FromFields for PatchApiKey {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            name: fields.changeable("name", name),
-            enabled: fields.changeable("enabled", rules::boolean),
-        })
+request_body! {
+    /// Changes to an API key, as a JSON merge patch (RFC 7396): omitted fields keep their values.
+    #[derive(PartialEq, Eq)]
+    pub struct PatchApiKey {
+        /// A name that describes the purpose of the key.
+        changeable name: String as schema::Name = name,
+        /// Whether the key can be used. Disabling it takes effect at once.
+        changeable enabled: bool,
     }
 }
 
-/// The parameters of the rotation of an API key.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct RotateKey {
-    /// The time for which the old secret remains valid, in seconds. Defaults to 0.
-    #[schema(value_type = Option<schema::GraceSeconds>)]
-    pub grace_seconds: Option<u64>,
-}
-
-impl FromFields for RotateKey {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let grace = rules::integer(0..=limits::ROTATION_GRACE_MAX_S, "seconds");
-        Some(Self { grace_seconds: fields.optional("grace_seconds", grace) })
+request_body! {
+    /// The parameters of the rotation of an API key.
+    #[derive(PartialEq, Eq)]
+    pub struct RotateKey {
+        /// The time for which the old secret remains valid, in seconds. Defaults to 0.
+        optional grace_seconds: u64 as schema::GraceSeconds =
+            rules::integer(0..=limits::ROTATION_GRACE_MAX_S, "seconds"),
     }
 }
 

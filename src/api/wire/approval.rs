@@ -6,7 +6,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::{description, schema, time};
 use crate::{
     api::{
-        fields::{Fields, FromFields},
+        fields::request_body,
         query::{FromQuery, Parameters},
     },
     domain::{self, Agent, ApprovalStatus, Millis, State},
@@ -173,18 +173,11 @@ impl Approval {
     }
 }
 
-/// The details of a denial.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct DenyApproval {
-    /// Why the request is denied. The approval and the audit log show it.
-    #[schema(value_type = Option<schema::Description>)]
-    pub reason: Option<String>,
-}
-
-impl FromFields for DenyApproval {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self { reason: fields.optional("reason", description) })
+request_body! {
+    /// The details of a denial.
+    pub struct DenyApproval {
+        /// Why the request is denied. The approval and the audit log show it.
+        optional reason: String as schema::Description = description,
     }
 }
 

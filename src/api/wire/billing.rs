@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     domain::{self, OrgId, Period, Usage},
@@ -19,18 +19,12 @@ pub(super) fn plan_name(value: Value) -> Checked<String> {
     rules::text(1..=limits::PLAN_NAME_MAX_BYTES)(value)
 }
 
-/// A change of plan.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct ChangePlan {
-    /// The name of an available plan.
-    #[schema(value_type = schema::PlanName)]
-    pub plan: String,
-}
-
-impl FromFields for ChangePlan {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self { plan: fields.required("plan", plan_name)? })
+request_body! {
+    /// A change of plan.
+    #[derive(PartialEq, Eq)]
+    pub struct ChangePlan {
+        /// The name of an available plan.
+        required plan: String as schema::PlanName = plan_name,
     }
 }
 

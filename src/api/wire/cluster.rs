@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{name, public_key, round_trip::RoundTrip, schema, suspension::Restored, time, time_s};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     domain,
@@ -167,22 +167,21 @@ impl From<Admission> for ClusterAdmitted {
     }
 }
 
-/// The admission of a node.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct AdmitNode {
-    /// The id of the node. Optional while the node waits to be admitted.
-    #[schema(value_type = Option<schema::NodeId>)]
-    pub node_id: Option<u64>,
-    /// The SHA-256 of the node's certificate, in hex, as the node printed it.
-    #[schema(value_type = schema::HashHex)]
-    pub fingerprint: [u8; 32],
-    /// The id of the node's data directory, in hex, as the node printed it.
-    #[schema(value_type = schema::DirectoryId)]
-    pub directory: u64,
-    /// Whether the node gets a vote.
-    #[schema(value_type = schema::MemberRole)]
-    pub role: bool,
+request_body! {
+    /// The admission of a node.
+    #[derive(PartialEq, Eq)]
+    pub struct AdmitNode {
+        /// The id of the node. Optional while the node waits to be admitted.
+        optional node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
+        /// The SHA-256 of the node's certificate, in hex, as the node printed it.
+        required fingerprint: [u8; 32] as schema::HashHex = hex_digits::<32>,
+        /// The id of the node's data directory, in hex, as the node printed it.
+        required directory: u64 as schema::DirectoryId =
+            |value| hex_digits(value).map(u64::from_be_bytes),
+        /// Whether the node gets a vote.
+        required role: bool as schema::MemberRole =
+            rules::one_of([true, false], schema::member_role),
+    }
 }
 
 /// A rule: as many bytes in hex.
@@ -194,35 +193,12 @@ fn hex_digits<const BYTES: usize>(value: serde_json::Value) -> Checked<[u8; BYTE
     Ok(bytes)
 }
 
-impl FromFields for AdmitNode {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let node_id = fields.optional("node_id", rules::integer(1..=limits::NODE_ID_MAX, ""));
-        let fingerprint = fields.required("fingerprint", hex_digits::<32>);
-        let directory = fields.required("directory", hex_digits::<8>);
-        let role = fields.required("role", rules::one_of([true, false], schema::member_role));
-        Some(Self {
-            node_id,
-            fingerprint: fingerprint?,
-            directory: u64::from_be_bytes(directory?),
-            role: role?,
-        })
-    }
-}
-
-/// The choice of a new leader.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct TransferLeader {
-    /// The id of the new leader.
-    #[schema(value_type = schema::NodeId)]
-    pub node_id: u64,
-}
-
-impl FromFields for TransferLeader {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            node_id: fields.required("node_id", rules::integer(1..=limits::NODE_ID_MAX, ""))?,
-        })
+request_body! {
+    /// The choice of a new leader.
+    #[derive(PartialEq, Eq)]
+    pub struct TransferLeader {
+        /// The id of the new leader.
+        required node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
     }
 }
 
@@ -421,18 +397,12 @@ impl From<&domain::SigningKey> for SigningKey {
     }
 }
 
-/// A new operator key.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateOperatorKey {
-    /// A name that describes the purpose of the key.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-}
-
-impl FromFields for CreateOperatorKey {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self { name: fields.required("name", name)? })
+request_body! {
+    /// A new operator key.
+    #[derive(PartialEq, Eq)]
+    pub struct CreateOperatorKey {
+        /// A name that describes the purpose of the key.
+        required name: String as schema::Name = name,
     }
 }
 

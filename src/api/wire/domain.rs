@@ -6,31 +6,25 @@ use utoipa::ToSchema;
 use super::{schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     dns,
     domain::{self, DnsDomain},
 };
 
-/// A new domain.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateDomain {
-    /// The name of the domain, with at least two labels. An international name is converted to its
-    /// `xn--…` form.
-    #[schema(value_type = schema::DomainName)]
-    pub domain: String,
+request_body! {
+    /// A new domain.
+    #[derive(PartialEq, Eq)]
+    pub struct CreateDomain {
+        /// The name of the domain, with at least two labels. An international name is converted to its
+        /// `xn--…` form.
+        required domain: String as schema::DomainName = name,
+    }
 }
 
 fn name(value: serde_json::Value) -> Checked<String> {
     Ok(dns::normalise(&rules::string(value)?)?)
-}
-
-impl FromFields for CreateDomain {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self { domain: fields.required("domain", name)? })
-    }
 }
 
 /// The DNS record that proves control of a domain.

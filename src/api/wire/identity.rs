@@ -9,25 +9,31 @@ use utoipa::ToSchema;
 use super::{schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     domain::{self, ClaimValue, TrustedIssuerId},
     limits,
 };
 
-/// A new identity of an agent.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct AddIdentity {
-    /// The id of the trusted issuer.
-    #[schema(value_type = schema::TrustedIssuerId)]
-    pub trusted_issuer_id: TrustedIssuerId,
-    /// The claims that a token must have, all of them. A name that begins with `/` is a JSON pointer (RFC
-    /// 6901). A `*` in a value matches any characters. A claim that is an array matches if one of its items
-    /// does.
-    #[schema(value_type = schema::IdentityClaims)]
-    pub claims: BTreeMap<String, ClaimValue>,
+request_body! {
+    /// A new identity of an agent.
+    pub struct AddIdentity {
+        /// The id of the trusted issuer.
+        required trusted_issuer_id: TrustedIssuerId as schema::TrustedIssuerId =
+            rules::parsed("the id of a trusted issuer, tis_ and 26 characters"),
+        /// The claims that a token must have, all of them. A name that begins with `/` is a JSON pointer (RFC
+        /// 6901). A `*` in a value matches any characters. A claim that is an array matches if one of its items
+        /// does.
+        required claims: BTreeMap<String, ClaimValue> as schema::IdentityClaims = claims,
+    }
+}
+
+fn claims(value: Value) -> Checked<BTreeMap<String, ClaimValue>> {
+    match rules::map(limits::IDENTITY_CLAIMS_MAX, 1..=limits::CLAIM_MAX_CHARS, claim)(value)? {
+        claims if claims.is_empty() => Err("must have at least one claim".into()),
+        claims => Ok(claims),
+    }
 }
 
 fn claim(value: Value) -> Checked<ClaimValue> {
@@ -45,19 +51,6 @@ fn claim(value: Value) -> Checked<ClaimValue> {
             Err("must be one value; name a nested claim with a JSON pointer, as in /a/b".into())
         }
         Value::Null => Err("must be text, a whole number, true or false; got null".into()),
-    }
-}
-
-impl FromFields for AddIdentity {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let an_issuer = rules::parsed("the id of a trusted issuer, tis_ and 26 characters");
-        let trusted_issuer_id = fields.required("trusted_issuer_id", an_issuer);
-        let claims = rules::map(limits::IDENTITY_CLAIMS_MAX, 1..=limits::CLAIM_MAX_CHARS, claim);
-        let claims = fields.required("claims", |value| match claims(value)? {
-            claims if claims.is_empty() => Err("must have at least one claim".into()),
-            claims => Ok(claims),
-        });
-        Some(Self { trusted_issuer_id: trusted_issuer_id?, claims: claims? })
     }
 }
 

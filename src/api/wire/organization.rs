@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{billing::plan_name, name, schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, Fields, FromFields, request_body},
         rules,
     },
     domain::{self, OrganizationStatus, Restrictions, State},
@@ -19,23 +19,14 @@ fn status(value: Value) -> Checked<bool> {
     Ok(status == OrganizationStatus::Suspended)
 }
 
-/// A new organisation.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateOrganization {
-    /// The name of the organisation.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-    /// The name of an available plan. Defaults to the plan in the node's configuration.
-    #[schema(value_type = Option<schema::PlanName>)]
-    pub plan: Option<String>,
-}
-
-impl FromFields for CreateOrganization {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let name = fields.required("name", name);
-        let plan = fields.optional("plan", plan_name);
-        Some(Self { name: name?, plan })
+request_body! {
+    /// A new organisation.
+    #[derive(PartialEq, Eq)]
+    pub struct CreateOrganization {
+        /// The name of the organisation.
+        required name: String as schema::Name = name,
+        /// The name of an available plan. Defaults to the plan in the node's configuration.
+        optional plan: String as schema::PlanName = plan_name,
     }
 }
 

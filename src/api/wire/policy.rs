@@ -7,7 +7,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::{description, name, schema, time};
 use crate::{
     api::{
-        fields::{self, Checked, Fields, FromFields},
+        fields::{self, Checked, Fields, FromFields, request_body},
         query::{FromQuery, Parameters},
         rules,
     },
@@ -134,7 +134,7 @@ impl From<&domain::Rule> for Rule {
     }
 }
 
-fn rules_(value: Value) -> Checked<Vec<RuleDraft>> {
+fn rule_list(value: Value) -> Checked<Vec<RuleDraft>> {
     rules::array(1..=limits::RULES_MAX, fields::object)(value)
 }
 
@@ -143,38 +143,22 @@ fn priority(value: Value) -> Checked<u16> {
     u16::try_from(whole).map_err(|_| "is too large".into())
 }
 
-/// A new policy.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreatePolicy {
-    /// The name of the policy.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-    /// The purpose of the policy.
-    #[schema(value_type = Option<schema::Description>)]
-    pub description: Option<String>,
-    /// The priority of the rules. The matching rule with the highest priority decides. Defaults to
-    /// 100.
-    #[schema(value_type = Option<schema::Priority>)]
-    pub priority: Option<u16>,
-    /// The rules of the policy.
-    #[schema(value_type = Vec<Rule>, min_items = 1, max_items = 100)]
-    pub rules: Vec<RuleDraft>,
-    /// Whether the policy applies to token requests. Defaults to true.
-    pub is_active: Option<bool>,
-}
-
-impl FromFields for CreatePolicy {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let name = fields.required("name", name);
-        let rules = fields.required("rules", rules_);
-        Some(Self {
-            description: fields.optional("description", description),
-            priority: fields.optional("priority", priority),
-            is_active: fields.optional("is_active", rules::boolean),
-            name: name?,
-            rules: rules?,
-        })
+request_body! {
+    /// A new policy.
+    #[derive(PartialEq, Eq)]
+    pub struct CreatePolicy {
+        /// The name of the policy.
+        required name: String as schema::Name = name,
+        /// The purpose of the policy.
+        optional description: String as schema::Description = description,
+        /// The priority of the rules. The matching rule with the highest priority decides. Defaults to
+        /// 100.
+        optional priority: u16 as schema::Priority = priority,
+        /// The rules of the policy.
+        #[schema(min_items = 1, max_items = 100)]
+        required rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
+        /// Whether the policy applies to token requests. Defaults to true.
+        optional is_active: bool,
     }
 }
 
@@ -186,37 +170,22 @@ impl From<CreatePolicy> for PolicyDraft {
     }
 }
 
-/// Changes to a policy, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
-/// null removes a value.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchPolicy {
-    /// The name of the policy.
-    #[schema(value_type = schema::Name, required = false)]
-    pub name: Option<String>,
-    /// The purpose of the policy.
-    #[schema(value_type = Option<schema::Description>)]
-    pub description: Option<Option<String>>,
-    /// The priority of the rules. The matching rule with the highest priority decides.
-    #[schema(value_type = schema::Priority, required = false)]
-    pub priority: Option<u16>,
-    /// The new rules, which replace all old ones.
-    #[schema(value_type = Vec<Rule>, required = false, min_items = 1, max_items = 100)]
-    pub rules: Option<Vec<RuleDraft>>,
-    /// Whether the policy applies to token requests.
-    #[schema(value_type = bool, required = false)]
-    pub is_active: Option<bool>,
-}
-
-impl FromFields for PatchPolicy {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            name: fields.changeable("name", name),
-            description: fields.clearable("description", description),
-            priority: fields.changeable("priority", priority),
-            rules: fields.changeable("rules", rules_),
-            is_active: fields.changeable("is_active", rules::boolean),
-        })
+request_body! {
+    /// Changes to a policy, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    /// null removes a value.
+    #[derive(PartialEq, Eq)]
+    pub struct PatchPolicy {
+        /// The name of the policy.
+        changeable name: String as schema::Name = name,
+        /// The purpose of the policy.
+        clearable description: String as schema::Description = description,
+        /// The priority of the rules. The matching rule with the highest priority decides.
+        changeable priority: u16 as schema::Priority = priority,
+        /// The new rules, which replace all old ones.
+        #[schema(min_items = 1, max_items = 100)]
+        changeable rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
+        /// Whether the policy applies to token requests.
+        changeable is_active: bool,
     }
 }
 

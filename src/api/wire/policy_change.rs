@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{
-        fields::{self, Checked, Fields, FromFields},
+        fields::{self, Checked, Fields, FromFields, request_body},
         rules,
     },
     domain::PoliciesApplied,
@@ -78,21 +78,14 @@ pub(super) fn changes(value: Value) -> Checked<Vec<ChangeDraft>> {
     rules::array(0..=limits::POLICY_CHANGES_MAX, fields::object)(value)
 }
 
-/// Changes of policies that take effect together.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct ApplyPolicies {
-    /// The changes, each of another policy. Their order does not matter.
-    #[schema(value_type = Vec<PolicyChange>, max_items = 1000)]
-    pub changes: Vec<ChangeDraft>,
-    /// Whether to check the changes without making them. Defaults to false.
-    pub dry_run: Option<bool>,
-}
-
-impl FromFields for ApplyPolicies {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let dry_run = fields.optional("dry_run", rules::boolean);
-        Some(Self { changes: fields.required("changes", changes)?, dry_run })
+request_body! {
+    /// Changes of policies that take effect together.
+    pub struct ApplyPolicies {
+        /// The changes, each of another policy. Their order does not matter.
+        #[schema(max_items = 1000)]
+        required changes: Vec<ChangeDraft> as Vec<PolicyChange> = changes,
+        /// Whether to check the changes without making them. Defaults to false.
+        optional dry_run: bool,
     }
 }
 

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{AN_AGENT_ID, description, name, schema, time, token::scopes};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields, object},
+        fields::{Checked, object, request_body},
         rules,
     },
     domain::{self, AgentId, ProtectedResource, TokenFormat, UpdateResource},
@@ -16,16 +16,15 @@ use crate::{
     token::scope,
 };
 
-/// A scope of a resource.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct ResourceScope {
-    /// The scope, such as `files.read`, without `*`.
-    #[schema(value_type = schema::Scope)]
-    pub name: String,
-    /// A description for people.
-    #[schema(value_type = Option<schema::Description>)]
-    pub description: Option<String>,
+request_body! {
+    /// A scope of a resource.
+    #[derive(Clone, PartialEq, Eq, Serialize)]
+    pub struct ResourceScope {
+        /// The scope, such as `files.read`, without `*`.
+        required name: String as schema::Scope = scope_name,
+        /// A description for people.
+        optional description: String as schema::Description = description,
+    }
 }
 
 fn scope_name(value: Value) -> Checked<String> {
@@ -33,14 +32,6 @@ fn scope_name(value: Value) -> Checked<String> {
     match scope::is_valid(&text) && !text.ends_with('*') {
         true => Ok(text),
         false => Err("must be a scope without *, such as files.read".into()),
-    }
-}
-
-impl FromFields for ResourceScope {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let name = fields.required("name", scope_name);
-        let description = fields.optional("description", description);
-        Some(Self { name: name?, description })
     }
 }
 
@@ -76,86 +67,45 @@ fn page_url(value: Value) -> Checked<String> {
     }
 }
 
-/// A new resource.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateResource {
-    /// The URL of the service, which is the `aud` of its tokens. It cannot change.
-    #[schema(value_type = schema::ResourceUrl)]
-    pub identifier: String,
-    /// The name of the service.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-    /// The scopes of the service.
-    #[schema(value_type = Vec<ResourceScope>, min_items = 1, max_items = 100)]
-    pub scopes: Vec<domain::ResourceScope>,
-    /// The scopes of a request that names none.
-    #[schema(value_type = Option<schema::Scopes>)]
-    pub default_scope: Option<Vec<String>>,
-    /// The form of its tokens: `jwt`, the default, or `prefixed` with `rai_live_` or `rai_test_`.
-    #[schema(value_type = Option<schema::TokenFormat>)]
-    pub token_format: Option<TokenFormat>,
-    /// The id of the service's own agent, which can inspect and exchange the tokens that the service
-    /// receives.
-    #[schema(value_type = Option<schema::AgentId>)]
-    pub agent_id: Option<AgentId>,
-    /// The URL of a page for developers.
-    #[schema(value_type = Option<schema::PageUrl>)]
-    pub documentation: Option<String>,
-}
-
-impl FromFields for CreateResource {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let identifier = fields.required("identifier", identifier);
-        let name = fields.required("name", name);
-        let scopes_ = fields.required("scopes", resource_scopes);
-        Some(Self {
-            default_scope: fields.optional("default_scope", scopes(1)),
-            token_format: fields.optional("token_format", token_format),
-            agent_id: fields.optional("agent_id", rules::parsed(AN_AGENT_ID)),
-            documentation: fields.optional("documentation", page_url),
-            identifier: identifier?,
-            name: name?,
-            scopes: scopes_?,
-        })
+request_body! {
+    /// A new resource.
+    pub struct CreateResource {
+        /// The URL of the service, which is the `aud` of its tokens. It cannot change.
+        required identifier: String as schema::ResourceUrl = identifier,
+        /// The name of the service.
+        required name: String as schema::Name = name,
+        /// The scopes of the service.
+        #[schema(min_items = 1, max_items = 100)]
+        required scopes: Vec<domain::ResourceScope> as Vec<ResourceScope> = resource_scopes,
+        /// The scopes of a request that names none.
+        optional default_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The form of its tokens: `jwt`, the default, or `prefixed` with `rai_live_` or `rai_test_`.
+        optional token_format: TokenFormat as schema::TokenFormat = token_format,
+        /// The id of the service's own agent, which can inspect and exchange the tokens that the service
+        /// receives.
+        optional agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
+        /// The URL of a page for developers.
+        optional documentation: String as schema::PageUrl = page_url,
     }
 }
 
-/// Changes to a resource, as a JSON merge patch (RFC 7396): omitted fields keep their values, and null
-/// removes a value.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchResource {
-    /// The name of the service.
-    #[schema(value_type = schema::Name, required = false)]
-    pub name: Option<String>,
-    /// The scopes of the service, instead of all old ones.
-    #[schema(value_type = Vec<ResourceScope>, min_items = 1, max_items = 100, required = false)]
-    pub scopes: Option<Vec<domain::ResourceScope>>,
-    /// The scopes of a request that names none.
-    #[schema(value_type = Option<schema::Scopes>)]
-    pub default_scope: Option<Option<Vec<String>>>,
-    /// The form of its tokens.
-    #[schema(value_type = schema::TokenFormat, required = false)]
-    pub token_format: Option<TokenFormat>,
-    /// The id of the service's own agent.
-    #[schema(value_type = Option<schema::AgentId>)]
-    pub agent_id: Option<Option<AgentId>>,
-    /// The URL of a page for developers.
-    #[schema(value_type = Option<schema::PageUrl>)]
-    pub documentation: Option<Option<String>>,
-}
-
-impl FromFields for PatchResource {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            name: fields.changeable("name", name),
-            scopes: fields.changeable("scopes", resource_scopes),
-            default_scope: fields.clearable("default_scope", scopes(1)),
-            token_format: fields.changeable("token_format", token_format),
-            agent_id: fields.clearable("agent_id", rules::parsed(AN_AGENT_ID)),
-            documentation: fields.clearable("documentation", page_url),
-        })
+request_body! {
+    /// Changes to a resource, as a JSON merge patch (RFC 7396): omitted fields keep their values, and null
+    /// removes a value.
+    pub struct PatchResource {
+        /// The name of the service.
+        changeable name: String as schema::Name = name,
+        /// The scopes of the service, instead of all old ones.
+        #[schema(min_items = 1, max_items = 100)]
+        changeable scopes: Vec<domain::ResourceScope> as Vec<ResourceScope> = resource_scopes,
+        /// The scopes of a request that names none.
+        clearable default_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The form of its tokens.
+        changeable token_format: TokenFormat as schema::TokenFormat = token_format,
+        /// The id of the service's own agent.
+        clearable agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
+        /// The URL of a page for developers.
+        clearable documentation: String as schema::PageUrl = page_url,
     }
 }
 

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::{A_TOKEN_ID, schema, time};
 use crate::{
     api::{
-        fields::{Fields, FromFields},
+        fields::{Fields, FromFields, request_body},
         rules,
     },
     domain::{PersonRevoked, State, TokenId, TokenRef, TokenRevoked},
@@ -117,23 +117,15 @@ impl RevokedToken {
     }
 }
 
-/// A person, as an identity provider names them.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct RevokeSubject {
-    /// The URL of the identity provider: the `iss` of its assertions.
-    #[schema(value_type = schema::IssuerUrl)]
-    pub issuer: String,
-    /// The `sub` of the person there.
-    #[schema(value_type = schema::ExternalSubject)]
-    pub subject: String,
-}
-
-impl FromFields for RevokeSubject {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let issuer = fields.required("issuer", rules::text(1..=limits::ISSUER_MAX_CHARS));
-        let subject = fields.required("subject", rules::text(1..=limits::SUBJECT_MAX_BYTES));
-        Some(Self { issuer: issuer?, subject: subject? })
+request_body! {
+    /// A person, as an identity provider names them.
+    #[derive(PartialEq, Eq)]
+    pub struct RevokeSubject {
+        /// The URL of the identity provider: the `iss` of its assertions.
+        required issuer: String as schema::IssuerUrl = rules::text(1..=limits::ISSUER_MAX_CHARS),
+        /// The `sub` of the person there.
+        required subject: String as schema::ExternalSubject =
+            rules::text(1..=limits::SUBJECT_MAX_BYTES),
     }
 }
 

@@ -5,39 +5,23 @@ use utoipa::ToSchema;
 
 use super::schema;
 use crate::{
-    api::{
-        fields::{Fields, FromFields},
-        rules,
-    },
+    api::{fields::request_body, rules},
     domain::{self, DefaultEffect, Environment, UpdateSettings},
 };
 
-/// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchSettings {
-    /// The decision on token requests that no policy matches. An agent that asks for itself also
-    /// needs an `allowed_scope`.
-    #[schema(value_type = schema::DefaultEffect, required = false)]
-    pub default_effect: Option<DefaultEffect>,
-    /// Whether a verification must name its `target_service` to accept a token that was issued for
-    /// one service.
-    #[schema(value_type = bool, required = false)]
-    pub verify_requires_target: Option<bool>,
-    /// Whether agents get OAuth tokens only for registered resources.
-    #[schema(value_type = bool, required = false)]
-    pub registered_resources_only: Option<bool>,
-}
-
-impl FromFields for PatchSettings {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let effect = rules::one_of(DefaultEffect::ALL, DefaultEffect::as_str);
-        Some(Self {
-            default_effect: fields.changeable("default_effect", effect),
-            verify_requires_target: fields.changeable("verify_requires_target", rules::boolean),
-            registered_resources_only: fields
-                .changeable("registered_resources_only", rules::boolean),
-        })
+request_body! {
+    /// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.
+    #[derive(PartialEq, Eq)]
+    pub struct PatchSettings {
+        /// The decision on token requests that no policy matches. An agent that asks for itself also
+        /// needs an `allowed_scope`.
+        changeable default_effect: DefaultEffect as schema::DefaultEffect =
+            rules::one_of(DefaultEffect::ALL, DefaultEffect::as_str),
+        /// Whether a verification must name its `target_service` to accept a token that was issued for
+        /// one service.
+        changeable verify_requires_target: bool,
+        /// Whether agents get OAuth tokens only for registered resources.
+        changeable registered_resources_only: bool,
     }
 }
 

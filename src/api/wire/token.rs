@@ -10,7 +10,7 @@ use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
 use crate::{
     actors::{self, NewSource},
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         query::{FromQuery, Parameters},
         rules,
     },
@@ -22,56 +22,29 @@ use crate::{
     token::{self, Actor, scope},
 };
 
-/// A token request.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct IssueToken {
-    /// The id of the agent that gets the token.
-    #[schema(value_type = schema::AgentId)]
-    pub agent_id: AgentId,
-    /// The scopes of the token. A scope consists of names that are separated by dots, such as
-    /// `db.read`. A name can contain the characters of OAuth scopes except `,` and `*`, such as
-    /// `repo/read`. A final `*` covers all scopes that begin with the names before it.
-    #[schema(value_type = schema::Scopes)]
-    pub scope: Vec<String>,
-    /// The lifetime of the token, in seconds. Defaults to 300.
-    #[schema(value_type = Option<schema::TtlSeconds>)]
-    pub ttl: Option<u64>,
-    /// The service for which the token is intended. Defaults to `any`, which means every service.
-    #[schema(value_type = Option<schema::TargetService>)]
-    pub target_service: Option<String>,
-    /// The purpose of the token, in words.
-    #[schema(value_type = Option<schema::Intent>)]
-    pub intent: Option<String>,
-    /// The id of an agent that can exchange the token for one of its own. Without it, only the agent
-    /// itself and the service can.
-    #[schema(value_type = Option<schema::AgentId>)]
-    pub may_act: Option<AgentId>,
-    /// The id of the approval for this request. All other fields must be the same as in the request
-    /// that was approved.
-    #[schema(value_type = Option<schema::ApprovalId>)]
-    pub approval_id: Option<ApprovalId>,
-}
-
-impl FromFields for IssueToken {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let agent_id = fields.required("agent_id", rules::parsed(AN_AGENT_ID));
-        let scope = fields.required("scope", scopes(1));
-        let ttl = fields.optional("ttl", rules::integer(1..=limits::TTL_MAX_S, "seconds"));
-        let target_service = fields.optional("target_service", target_service);
-        let intent = fields.optional("intent", rules::lines(0..=limits::INTENT_MAX_CHARS));
-        let may_act = fields.optional("may_act", rules::parsed(AN_AGENT_ID));
-        let an_approval = rules::parsed("an approval's id, apr_ and 26 characters");
-        let approval_id = fields.optional("approval_id", an_approval);
-        Some(Self {
-            agent_id: agent_id?,
-            scope: scope?,
-            ttl,
-            target_service,
-            intent,
-            may_act,
-            approval_id,
-        })
+request_body! {
+    /// A token request.
+    #[derive(PartialEq, Eq)]
+    pub struct IssueToken {
+        /// The id of the agent that gets the token.
+        required agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
+        /// The scopes of the token. A scope consists of names that are separated by dots, such as
+        /// `db.read`. A name can contain the characters of OAuth scopes except `,` and `*`, such as
+        /// `repo/read`. A final `*` covers all scopes that begin with the names before it.
+        required scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The lifetime of the token, in seconds. Defaults to 300.
+        optional ttl: u64 as schema::TtlSeconds = rules::integer(1..=limits::TTL_MAX_S, "seconds"),
+        /// The service for which the token is intended. Defaults to `any`, which means every service.
+        optional target_service: String as schema::TargetService = target_service,
+        /// The purpose of the token, in words.
+        optional intent: String as schema::Intent = rules::lines(0..=limits::INTENT_MAX_CHARS),
+        /// The id of an agent that can exchange the token for one of its own. Without it, only the agent
+        /// itself and the service can.
+        optional may_act: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
+        /// The id of the approval for this request. All other fields must be the same as in the request
+        /// that was approved.
+        optional approval_id: ApprovalId as schema::ApprovalId =
+            rules::parsed("an approval's id, apr_ and 26 characters"),
     }
 }
 
@@ -276,7 +249,7 @@ mod tests {
     use super::*;
     use crate::api::fields;
 
-    fn faults<T: FromFields + std::fmt::Debug>(body: Value) -> Vec<String> {
+    fn faults<T: fields::FromFields + std::fmt::Debug>(body: Value) -> Vec<String> {
         let errors = fields::read::<T>(body).unwrap_err();
         errors.into_iter().map(|error| format!("{} {}", error.field, error.message)).collect()
     }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         rules,
     },
     domain::{self, Algorithm, IssuerKind, TrustedIssuerId, UpdateTrustedIssuer},
@@ -40,67 +40,35 @@ fn age(value: Value) -> Checked<u64> {
     rules::integer(1..=limits::FOREIGN_TOKEN_AGE_MAX_S, "seconds")(value)
 }
 
-/// A new trusted issuer.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateTrustedIssuer {
-    /// A name that describes the issuer.
-    #[schema(value_type = schema::Name)]
-    pub name: String,
-    /// The purpose of its tokens: `workload` and `spiffe` for agents that run on a platform, and
-    /// `identity_provider` for the people on whose behalf agents act.
-    #[schema(value_type = schema::IssuerKind)]
-    pub kind: IssuerKind,
-    /// The `iss` of its tokens, which is an https URL; for `spiffe`, `spiffe://` and the trust domain.
-    #[schema(value_type = schema::IssuerUrl)]
-    pub issuer: String,
-    /// The accepted values of `aud`. Defaults to the issuer of your own tokens.
-    #[schema(value_type = Option<schema::Audiences>)]
-    pub audiences: Option<Vec<String>>,
-    /// The public keys of the issuer (RFC 7517). By default, each node fetches them. Keys that are not usable
-    /// are skipped.
-    #[schema(value_type = Option<schema::TrustedJwks>)]
-    pub jwks: Option<KeySet>,
-    /// The URL of the keys, instead of `jwks`. By default, the OpenID configuration of the issuer names it.
-    #[schema(value_type = Option<schema::IssuerUrl>)]
-    pub jwks_uri: Option<String>,
-    /// The accepted algorithms. Defaults to all.
-    #[schema(value_type = Option<schema::Algorithms>)]
-    pub algorithms: Option<Vec<Algorithm>>,
-    /// The highest age of a token, in seconds. Defaults to 3600.
-    #[schema(value_type = Option<schema::ForeignTokenAge>)]
-    pub max_age_seconds: Option<u64>,
-    /// Whether each token of the issuer works once. Defaults to false, because platforms give a workload
-    /// the same token several times. Assertions about people always work once.
-    #[schema(value_type = Option<bool>)]
-    pub single_use: Option<bool>,
-    /// Whether tokens of the issuer are accepted. Defaults to true.
-    #[schema(value_type = Option<bool>)]
-    pub enabled: Option<bool>,
-    /// Whether only your own workloads get tokens of the issuer. Defaults to false: each identity then needs a
-    /// `sub` with no `*` except at its end, or the owner at an issuer that is known to be shared.
-    #[schema(value_type = Option<bool>)]
-    pub dedicated: Option<bool>,
-}
-
-impl FromFields for CreateTrustedIssuer {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let name = fields.required("name", name);
-        let kind = fields.required("kind", kind);
-        let issuer = fields.required("issuer", url);
-        Some(Self {
-            audiences: fields.optional("audiences", audiences),
-            jwks: fields.optional("jwks", key_set(limits::TRUSTED_KEYS_MAX)),
-            jwks_uri: fields.optional("jwks_uri", url),
-            algorithms: fields.optional("algorithms", algorithms),
-            max_age_seconds: fields.optional("max_age_seconds", age),
-            single_use: fields.optional("single_use", rules::boolean),
-            enabled: fields.optional("enabled", rules::boolean),
-            dedicated: fields.optional("dedicated", rules::boolean),
-            name: name?,
-            kind: kind?,
-            issuer: issuer?,
-        })
+request_body! {
+    /// A new trusted issuer.
+    pub struct CreateTrustedIssuer {
+        /// A name that describes the issuer.
+        required name: String as schema::Name = name,
+        /// The purpose of its tokens: `workload` and `spiffe` for agents that run on a platform, and
+        /// `identity_provider` for the people on whose behalf agents act.
+        required kind: IssuerKind as schema::IssuerKind = kind,
+        /// The `iss` of its tokens, which is an https URL; for `spiffe`, `spiffe://` and the trust domain.
+        required issuer: String as schema::IssuerUrl = url,
+        /// The accepted values of `aud`. Defaults to the issuer of your own tokens.
+        optional audiences: Vec<String> as schema::Audiences = audiences,
+        /// The public keys of the issuer (RFC 7517). By default, each node fetches them. Keys that are not usable
+        /// are skipped.
+        optional jwks: KeySet as schema::TrustedJwks = key_set(limits::TRUSTED_KEYS_MAX),
+        /// The URL of the keys, instead of `jwks`. By default, the OpenID configuration of the issuer names it.
+        optional jwks_uri: String as schema::IssuerUrl = url,
+        /// The accepted algorithms. Defaults to all.
+        optional algorithms: Vec<Algorithm> as schema::Algorithms = algorithms,
+        /// The highest age of a token, in seconds. Defaults to 3600.
+        optional max_age_seconds: u64 as schema::ForeignTokenAge = age,
+        /// Whether each token of the issuer works once. Defaults to false, because platforms give a workload
+        /// the same token several times. Assertions about people always work once.
+        optional single_use: bool,
+        /// Whether tokens of the issuer are accepted. Defaults to true.
+        optional enabled: bool,
+        /// Whether only your own workloads get tokens of the issuer. Defaults to false: each identity then needs a
+        /// `sub` with no `*` except at its end, or the owner at an issuer that is known to be shared.
+        optional dedicated: bool,
     }
 }
 
@@ -130,54 +98,29 @@ impl CreateTrustedIssuer {
     }
 }
 
-/// Changes to a trusted issuer, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
-/// null removes a value.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchTrustedIssuer {
-    /// A name that describes the issuer.
-    #[schema(value_type = schema::Name, required = false)]
-    pub name: Option<String>,
-    /// The accepted values of `aud`.
-    #[schema(value_type = schema::Audiences, required = false)]
-    pub audiences: Option<Vec<String>>,
-    /// The public keys of the issuer, which replace `jwks_uri`. With null, each node fetches them.
-    #[schema(value_type = Option<schema::TrustedJwks>)]
-    pub jwks: Option<Option<KeySet>>,
-    /// The URL of the keys, which replaces `jwks`.
-    #[schema(value_type = Option<schema::IssuerUrl>)]
-    pub jwks_uri: Option<Option<String>>,
-    /// The accepted algorithms.
-    #[schema(value_type = schema::Algorithms, required = false)]
-    pub algorithms: Option<Vec<Algorithm>>,
-    /// The highest age of a token, in seconds.
-    #[schema(value_type = schema::ForeignTokenAge, required = false)]
-    pub max_age_seconds: Option<u64>,
-    /// Whether each token of the issuer works once.
-    #[schema(value_type = bool, required = false)]
-    pub single_use: Option<bool>,
-    /// Whether tokens of the issuer are accepted.
-    #[schema(value_type = bool, required = false)]
-    pub enabled: Option<bool>,
-    /// Whether only your own workloads get tokens of the issuer. With false, the identities that rely on this
-    /// no longer work.
-    #[schema(value_type = bool, required = false)]
-    pub dedicated: Option<bool>,
-}
-
-impl FromFields for PatchTrustedIssuer {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            name: fields.changeable("name", name),
-            audiences: fields.changeable("audiences", audiences),
-            jwks: fields.clearable("jwks", key_set(limits::TRUSTED_KEYS_MAX)),
-            jwks_uri: fields.clearable("jwks_uri", url),
-            algorithms: fields.changeable("algorithms", algorithms),
-            max_age_seconds: fields.changeable("max_age_seconds", age),
-            single_use: fields.changeable("single_use", rules::boolean),
-            enabled: fields.changeable("enabled", rules::boolean),
-            dedicated: fields.changeable("dedicated", rules::boolean),
-        })
+request_body! {
+    /// Changes to a trusted issuer, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    /// null removes a value.
+    pub struct PatchTrustedIssuer {
+        /// A name that describes the issuer.
+        changeable name: String as schema::Name = name,
+        /// The accepted values of `aud`.
+        changeable audiences: Vec<String> as schema::Audiences = audiences,
+        /// The public keys of the issuer, which replace `jwks_uri`. With null, each node fetches them.
+        clearable jwks: KeySet as schema::TrustedJwks = key_set(limits::TRUSTED_KEYS_MAX),
+        /// The URL of the keys, which replaces `jwks`.
+        clearable jwks_uri: String as schema::IssuerUrl = url,
+        /// The accepted algorithms.
+        changeable algorithms: Vec<Algorithm> as schema::Algorithms = algorithms,
+        /// The highest age of a token, in seconds.
+        changeable max_age_seconds: u64 as schema::ForeignTokenAge = age,
+        /// Whether each token of the issuer works once.
+        changeable single_use: bool,
+        /// Whether tokens of the issuer are accepted.
+        changeable enabled: bool,
+        /// Whether only your own workloads get tokens of the issuer. With false, the identities that rely on this
+        /// no longer work.
+        changeable dedicated: bool,
     }
 }
 
@@ -284,18 +227,11 @@ impl From<&domain::TrustedIssuer> for TrustedIssuer {
     }
 }
 
-/// A token of a trusted issuer to try.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CheckToken {
-    /// The token.
-    #[schema(value_type = schema::ForeignToken)]
-    pub token: String,
-}
-
-impl FromFields for CheckToken {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self { token: fields.required("token", rules::string)? })
+request_body! {
+    /// A token of a trusted issuer to try.
+    pub struct CheckToken {
+        /// The token.
+        required token: String as schema::ForeignToken = rules::string,
     }
 }
 

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{
-        fields::{self, Checked, Fields, FromFields},
+        fields::{self, Checked, request_body},
         rules,
     },
     domain::{Environment, Lineage, OrgId, TokenId},
@@ -19,50 +19,27 @@ use crate::{
     verify::{Reason, Valid, Verdict, VerifyRequest},
 };
 
-/// A token to verify, and the conditions that it must meet.
-#[derive(Debug, Clone, Default, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct VerifyToken {
-    /// The token to verify.
-    #[schema(value_type = schema::TokenText)]
-    pub token: String,
-    /// Scopes that the token must cover, all of them.
-    #[schema(value_type = Option<schema::RequiredScopes>)]
-    pub required_scope: Option<Vec<String>>,
-    /// The name of the service that has received the token. Always send it: without it, tokens for
-    /// other services are valid too, unless `verify_requires_target` of the organisation is true.
-    #[schema(value_type = Option<schema::TargetService>)]
-    pub target_service: Option<String>,
-    /// The required environment. In production, always send `live`, because tokens of the test
-    /// environment are valid otherwise.
-    #[schema(value_type = Option<schema::Environment>)]
-    pub environment: Option<Environment>,
-    /// The organisation whose tokens are valid. By default, those of every organisation are.
-    #[schema(value_type = Option<schema::OrganizationId>)]
-    pub organization_id: Option<OrgId>,
-    /// The seconds for which a node that has lost its lease can still answer from the state that it
-    /// knows. Such a result has `stale_seconds`, and can miss a revocation. By default, the node
-    /// answers 503 instead.
-    #[schema(value_type = Option<schema::StalenessSeconds>)]
-    pub max_staleness: Option<u64>,
-}
-
-impl FromFields for VerifyToken {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let token = fields.required("token", rules::string);
-        let required_scope = fields.optional("required_scope", scopes(0));
-        let target_service = fields.optional("target_service", target_service);
-        let environment = fields.optional("environment", environment);
-        let organization_id = fields.optional("organization_id", rules::parsed(AN_ORGANIZATION_ID));
-        let max_staleness = fields.optional("max_staleness", staleness);
-        Some(Self {
-            token: token?,
-            required_scope,
-            target_service,
-            environment,
-            organization_id,
-            max_staleness,
-        })
+request_body! {
+    /// A token to verify, and the conditions that it must meet.
+    #[derive(Clone, Default, PartialEq, Eq)]
+    pub struct VerifyToken {
+        /// The token to verify.
+        required token: String as schema::TokenText = rules::string,
+        /// Scopes that the token must cover, all of them.
+        optional required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
+        /// The name of the service that has received the token. Always send it: without it, tokens for
+        /// other services are valid too, unless `verify_requires_target` of the organisation is true.
+        optional target_service: String as schema::TargetService = target_service,
+        /// The required environment. In production, always send `live`, because tokens of the test
+        /// environment are valid otherwise.
+        optional environment: Environment as schema::Environment = environment,
+        /// The organisation whose tokens are valid. By default, those of every organisation are.
+        optional organization_id: OrgId as schema::OrganizationId =
+            rules::parsed(AN_ORGANIZATION_ID),
+        /// The seconds for which a node that has lost its lease can still answer from the state that it
+        /// knows. Such a result has `stale_seconds`, and can miss a revocation. By default, the node
+        /// answers 503 instead.
+        optional max_staleness: u64 as schema::StalenessSeconds = staleness,
     }
 }
 
@@ -94,28 +71,17 @@ pub enum BatchItem {
     VerifyRequest(VerifyToken),
 }
 
-/// Up to 100 tokens to verify.
-#[derive(Debug, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct VerifyBatch {
-    /// The tokens, each alone or with its own conditions.
-    #[schema(value_type = Vec<BatchItem>, min_items = 1, max_items = 100)]
-    pub tokens: Vec<VerifyToken>,
-    /// Scopes that every token must cover, in addition to its own conditions.
-    #[schema(value_type = Option<schema::RequiredScopes>)]
-    pub required_scope: Option<Vec<String>>,
-    /// The `max_staleness` of every token. If a token has its own, the smaller value counts.
-    #[schema(value_type = Option<schema::StalenessSeconds>)]
-    pub max_staleness: Option<u64>,
-}
-
-impl FromFields for VerifyBatch {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let items = rules::array(1..=limits::VERIFY_BATCH_MAX, batch_item);
-        let tokens = fields.required("tokens", items);
-        let required_scope = fields.optional("required_scope", scopes(0));
-        let max_staleness = fields.optional("max_staleness", staleness);
-        Some(Self { tokens: tokens?, required_scope, max_staleness })
+request_body! {
+    /// Up to 100 tokens to verify.
+    pub struct VerifyBatch {
+        /// The tokens, each alone or with its own conditions.
+        #[schema(min_items = 1, max_items = 100)]
+        required tokens: Vec<VerifyToken> as Vec<BatchItem> =
+            rules::array(1..=limits::VERIFY_BATCH_MAX, batch_item),
+        /// Scopes that every token must cover, in addition to its own conditions.
+        optional required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
+        /// The `max_staleness` of every token. If a token has its own, the smaller value counts.
+        optional max_staleness: u64 as schema::StalenessSeconds = staleness,
     }
 }
 

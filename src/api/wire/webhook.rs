@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use super::{description, schema, time};
 use crate::{
     api::{
-        fields::{Checked, Fields, FromFields},
+        fields::{Checked, request_body},
         problem::TargetAnswer,
         rules,
     },
@@ -20,27 +20,16 @@ use crate::{
     webhooks::Answer,
 };
 
-/// A new webhook.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateWebhook {
-    /// The URL that receives the events: https, on the public internet.
-    #[schema(value_type = schema::WebhookUrl)]
-    pub url: String,
-    /// The names of the events to send, or `*` alone for all events.
-    #[schema(value_type = schema::WebhookEvents)]
-    pub events: BTreeSet<String>,
-    /// The purpose of the webhook.
-    #[schema(value_type = Option<schema::Description>)]
-    pub description: Option<String>,
-}
-
-impl FromFields for CreateWebhook {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let url = fields.required("url", rules::string);
-        let events = fields.required("events", events);
-        let description = fields.optional("description", description);
-        Some(Self { url: url?, events: events?, description })
+request_body! {
+    /// A new webhook.
+    #[derive(PartialEq, Eq)]
+    pub struct CreateWebhook {
+        /// The URL that receives the events: https, on the public internet.
+        required url: String as schema::WebhookUrl = rules::string,
+        /// The names of the events to send, or `*` alone for all events.
+        required events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// The purpose of the webhook.
+        optional description: String as schema::Description = description,
     }
 }
 
@@ -61,50 +50,30 @@ fn event_name(value: Value) -> Checked<String> {
     Err(format!("must be \"*\" or the name of an event: {}", event_names().join(", ")).into())
 }
 
-/// Changes to a webhook, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
-/// null removes the description.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchWebhook {
-    /// The URL that receives the events: https, on the public internet.
-    #[schema(value_type = schema::WebhookUrl, required = false)]
-    pub url: Option<String>,
-    /// The names of the events to send, or `*` alone for all events.
-    #[schema(value_type = schema::WebhookEvents, required = false)]
-    pub events: Option<BTreeSet<String>>,
-    /// The purpose of the webhook.
-    #[schema(value_type = Option<schema::Description>, required = false)]
-    pub description: Option<Option<String>>,
-    /// Whether the webhook receives events. Events that happen while it is disabled are never sent.
-    #[schema(value_type = bool, required = false)]
-    pub enabled: Option<bool>,
-}
-
-impl FromFields for PatchWebhook {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            url: fields.changeable("url", rules::string),
-            events: fields.changeable("events", events),
-            description: fields.clearable("description", description),
-            enabled: fields.changeable("enabled", rules::boolean),
-        })
+request_body! {
+    /// Changes to a webhook, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    /// null removes the description.
+    #[derive(PartialEq, Eq)]
+    pub struct PatchWebhook {
+        /// The URL that receives the events: https, on the public internet.
+        changeable url: String as schema::WebhookUrl = rules::string,
+        /// The names of the events to send, or `*` alone for all events.
+        changeable events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// The purpose of the webhook.
+        clearable description: String as schema::Description = description,
+        /// Whether the webhook receives events. Events that happen while it is disabled are never sent.
+        changeable enabled: bool,
     }
 }
 
-/// The parameters of the rotation of a signing secret.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct RotateSecret {
-    /// The time for which messages are also signed with the old secret, in seconds. Defaults to one
-    /// day; 0 ends the old secret at once.
-    #[schema(value_type = Option<schema::GraceSeconds>)]
-    pub grace_seconds: Option<u64>,
-}
-
-impl FromFields for RotateSecret {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let grace = rules::integer(0..=limits::ROTATION_GRACE_MAX_S, "seconds");
-        Some(Self { grace_seconds: fields.optional("grace_seconds", grace) })
+request_body! {
+    /// The parameters of the rotation of a signing secret.
+    #[derive(PartialEq, Eq)]
+    pub struct RotateSecret {
+        /// The time for which messages are also signed with the old secret, in seconds. Defaults to one
+        /// day; 0 ends the old secret at once.
+        optional grace_seconds: u64 as schema::GraceSeconds =
+            rules::integer(0..=limits::ROTATION_GRACE_MAX_S, "seconds"),
     }
 }
 
