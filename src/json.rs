@@ -15,6 +15,10 @@ use serde::{
 use serde_json::{Map, Value};
 use serde_path_to_error::{Path, Segment, Track};
 
+/// Largest whole number that every JSON parser reads exactly (RFC 7493, section 2.2). The hash of an
+/// audit event relies on that.
+pub const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
+
 /// The number of values that an object counts as, apart from its members. It needs that much more
 /// memory and time than any other value.
 pub const OBJECT_VALUES: usize = 8;
@@ -208,13 +212,6 @@ impl<'de> Visitor<'de> for Reader<'_> {
         }
         Ok(object.into())
     }
-}
-
-/// Reads an object within `limits` in which no object names a member twice. Returns `None` for any
-/// other text.
-pub fn object<T: Deserialize<'static>>(text: &[u8], limits: Limits) -> Option<T> {
-    let object = parse(text, limits).ok().filter(Value::is_object)?;
-    T::deserialize(object).ok()
 }
 
 #[cfg(test)]

@@ -22,8 +22,12 @@ pub use token_requests::*;
 pub use verification::*;
 pub use webhooks::*;
 
-// Defined with the wire format of tokens.
-pub use crate::token::{TOKEN_MAX_BYTES, scope::SCOPE_MAX_BYTES};
+// These limits are defined with their formats, which other programs also read.
+pub use crate::{
+    json::JSON_INTEGER_MAX,
+    signature::{NONCE_MAX_BYTES, NONCE_MIN_BYTES, SIGNATURE_HEADER_MAX_BYTES},
+    token::{JWK_ID_MAX_BYTES, RSA_BYTES, TOKEN_MAX_BYTES, scope::SCOPE_MAX_BYTES},
+};
 
 /// Largest item that is read from the log, from a snapshot or from another node. Far larger than
 /// any item that can be proposed, so every accepted item stays readable.
@@ -34,9 +38,6 @@ pub const PROPOSED_MAX_BYTES: usize = 1024 * 1024;
 
 /// Largest request body.
 pub const BODY_MAX_BYTES: usize = 1024 * 1024;
-/// Largest whole number that every JSON parser reads exactly (RFC 7493, section 2.2). The hash of an
-/// audit event relies on that.
-pub const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
 /// Most invalid fields that one error lists.
 pub const FAULTS_NAMED_MAX: usize = 100;
 /// How much of a body that is too large is read and discarded, so that the client can read the
@@ -236,12 +237,6 @@ pub const CONDITION_PARSER_STACK_BYTES: usize = 16 * 1024 * 1024;
 
 /// How long a signed request is valid after its creation.
 pub const SIGNATURE_WINDOW_S: u64 = 60;
-/// Shortest nonce of a signed request.
-pub const NONCE_MIN_BYTES: usize = 8;
-/// Longest nonce of a signed request.
-pub const NONCE_MAX_BYTES: usize = 128;
-/// Longest header of a signed request.
-pub const SIGNATURE_HEADER_MAX_BYTES: usize = 2 * 1024;
 /// Most remembered nonces of one agent.
 pub const NONCES_PER_AGENT_MAX: usize = 10_000;
 /// Most remembered nonces of one organisation in one environment.

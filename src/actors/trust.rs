@@ -19,8 +19,8 @@ use crate::{
     domain::{OrgId, TrustedIssuer},
     fair::{Capacity, Full, Limiter},
     limits,
-    oauth::KeySet,
     outbound::Fetcher,
+    token::KeySet,
 };
 
 /// Why the keys of an issuer are missing.

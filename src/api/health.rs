@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Redirect},
     routing::get,
 };
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -23,7 +24,6 @@ use super::{
     schema::NO_SIGNING_KEY,
     serving::{advice, now_ms, unavailable},
 };
-use crate::token::{Jwk, Jwks};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -142,7 +142,7 @@ const NO_SIGNING_KEY_WHY: &str = "This node has no active signing key yet, so it
 /// A node without a quorum returns the keys that it knows, with the header `AuthRAI-Stale: true`.
 #[utoipa::path(
     get, path = "/.well-known/jwks.json", tag = "Tokens", operation_id = "getJwks",
-    responses((status = 200, description = "The keys.", body = JwksBody)),
+    responses((status = 200, description = "The keys.", body = Jwks)),
     security(()),
 )]
 async fn jwks(State(app): State<App>) -> Answer<impl IntoResponse> {
@@ -159,33 +159,54 @@ async fn jwks(State(app): State<App>) -> Answer<impl IntoResponse> {
 }
 
 /// A JWK Set.
-#[derive(ToSchema)]
-#[schema(as = Jwks)]
-#[expect(dead_code, reason = "describes token::Jwks, which does not depend on utoipa")]
-struct JwksBody {
+#[derive(Serialize, ToSchema)]
+struct Jwks {
     /// The keys, in no particular order.
-    keys: Vec<JwkBody>,
+    keys: Vec<Jwk>,
 }
 
 /// The public key of a signing key.
-#[derive(ToSchema)]
-#[schema(as = Jwk)]
-#[expect(dead_code, reason = "describes token::Jwk, which does not depend on utoipa")]
-struct JwkBody {
+#[derive(Serialize, ToSchema)]
+struct Jwk {
     /// Key type: an octet key pair.
     #[schema(examples("OKP"))]
-    kty: String,
+    kty: &'static str,
     /// The curve.
     #[schema(examples("Ed25519"))]
-    crv: String,
+    crv: &'static str,
     /// The use of the key: signatures.
-    #[schema(rename = "use", examples("sig"))]
-    usage: String,
+    #[serde(rename = "use")]
+    #[schema(examples("sig"))]
+    usage: &'static str,
     /// The algorithm.
     #[schema(examples("EdDSA"))]
-    alg: String,
+    alg: &'static str,
     /// The id of the key, which a token has as `kid`.
     kid: String,
     /// The 32 bytes of the key, base64url without padding.
     x: String,
+}
+
+impl Jwk {
+    fn ed25519(kid: String, public_key: &[u8; 32]) -> Self {
+        let x = URL_SAFE_NO_PAD.encode(public_key);
+        Self { kty: "OKP", crv: "Ed25519", usage: "sig", alg: "EdDSA", kid, x }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_published_in_the_format_of_rfc_8037() {
+        // RFC 8037, appendix A.2.
+        let key = hex::decode("d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a");
+        let keys = vec![Jwk::ed25519("sig_1".into(), &key.unwrap().try_into().unwrap())];
+        let text = concat!(
+            r#"{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","alg":"EdDSA","kid":"sig_1","#,
+            r#""x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#
+        );
+        assert_eq!(serde_json::to_string(&Jwks { keys }).unwrap(), text);
+    }
 }

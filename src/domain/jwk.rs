@@ -1,86 +1,12 @@
-//! Public keys of agents and of trusted issuers, as the state keeps them.
-//!
-//! Nodes read them from JWKs (RFC 7517), and check signatures with them. Must not know how.
+//! The public keys of agents and of trusted issuers in the state: their limits, and their form in
+//! events.
 
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
-use crate::{codec::stored_enum, limits};
-
-stored_enum! {
-    /// A public key.
-    #[derive(Debug, Clone, PartialEq, Eq)]
-    pub enum PublicKey {
-        /// An Ed25519 key (RFC 8032).
-        1 => Ed25519([u8; 32]),
-        /// A point of the curve P-256.
-        2 => P256(Point),
-        /// An RSA key.
-        3 => Rsa(RsaKey),
-        /// A point of the curve P-384.
-        4 => P384(Point<Vec<u8>>),
-    }
-}
-
-/// The bytes of a coordinate on the curve P-384.
-pub const P384_BYTES: usize = 48;
-
-impl PublicKey {
-    /// Returns the required members of the key's JWK, in the order of their names (RFC 7638, section 3.2).
-    pub fn to_jwk(&self) -> Value {
-        let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-        let point = |curve: &str, x: &[u8], y: &[u8]| json!({"crv": curve, "kty": "EC", "x": encode(x), "y": encode(y)});
-        match self {
-            Self::Ed25519(key) => json!({"crv": "Ed25519", "kty": "OKP", "x": encode(key)}),
-            Self::P256(Point { x, y }) => point("P-256", x, y),
-            Self::P384(Point { x, y }) => point("P-384", x, y),
-            Self::Rsa(RsaKey { n, e }) => json!({"e": encode(e), "kty": "RSA", "n": encode(n)}),
-        }
-    }
-
-    /// Returns the SHA-256 thumbprint in base64url (RFC 7638).
-    pub fn thumbprint(&self) -> String {
-        URL_SAFE_NO_PAD.encode(Sha256::digest(self.to_jwk().to_string()))
-    }
-}
-
-/// The coordinates of a point, big-endian.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Point<C = [u8; 32]> {
-    /// The `x` of the JWK.
-    pub x: C,
-    /// The `y` of the JWK.
-    pub y: C,
-}
-
-/// The numbers of an RSA key, big-endian, without leading zeros.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RsaKey {
-    /// The modulus.
-    pub n: Vec<u8>,
-    /// The exponent.
-    pub e: Vec<u8>,
-}
-
-/// A public key, and the `kid` by which signatures name it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NamedKey {
-    /// The `kid`, if the JWK has one.
-    pub id: Option<String>,
-    /// The key.
-    pub key: PublicKey,
-}
-
-/// A key of a JWK Set that verifies nothing here.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SkippedKey {
-    /// The `kid`, if the JWK has one.
-    pub id: Option<String>,
-    /// The cause, as the end of a sentence that starts with the key.
-    pub reason: String,
-}
+use crate::{
+    limits,
+    token::{NamedKey, P384_BYTES, Point, PublicKey, RsaKey, SkippedKey},
+};
 
 /// Returns keys as events show them. Anybody can give another key the same `kid`, but not the same thumbprint.
 pub(super) fn audited(keys: &[NamedKey]) -> Value {

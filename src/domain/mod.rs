@@ -64,7 +64,6 @@ pub use expiry::Tick;
 pub use id::*;
 pub use idempotency::*;
 pub use issuer::RootOrganization;
-pub use jwk::{NamedKey, P384_BYTES, Point, PublicKey, RsaKey, SkippedKey};
 pub use operator_key::*;
 pub use organization::*;
 pub use permission::{Permission, Permissions};
@@ -80,6 +79,8 @@ pub use trust::*;
 pub use units::{Hash, Millis, Seconds};
 pub use version::Version;
 pub use webhook::*;
+
+pub use crate::token::{Algorithm, NamedKey, Point, PublicKey, RsaKey, SkippedKey};
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -7,8 +7,6 @@ pub const BODY_JSON: Limits = Limits { values: 256 * 1024, depth: 32 };
 /// Values and levels that a body can have beyond those of its schema, after the values are doubled.
 /// So a usual mistake gets the error of its field.
 pub const BODY_JSON_MARGIN: Limits = Limits { values: 256, depth: 6 };
-/// The limits on the header, and on the claims, of an assertion or of a token of a trusted issuer.
-pub const ASSERTION_JSON: Limits = Limits { values: 1_024, depth: 16 };
 /// The limits on a document of another server.
 pub const FETCHED_JSON: Limits = Limits { values: 8_192, depth: 16 };
 /// Most parameters of a form or of a query string.

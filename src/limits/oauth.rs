@@ -1,7 +1,5 @@
 //! Limits of OAuth: clients, resources, trusted issuers and delegation.
 
-use std::ops::RangeInclusive;
-
 /// The longest remaining lifetime of a client assertion, in seconds (RFC 7523, section 3). Some libraries
 /// sign for an hour.
 pub const ASSERTION_TTL_MAX_S: u64 = 3_600;
@@ -26,14 +24,10 @@ pub const DERIVED_COUNTED_MAX: usize = 1_000;
 
 /// Most keys of an agent in addition to its Ed25519 key.
 pub const AGENT_KEYS_MAX: usize = 4;
-/// Longest `kid` of a key.
-pub const JWK_ID_MAX_BYTES: usize = 256;
 /// Most members of a JWK, known and unknown ones, in the description of the API.
 pub const JWK_MEMBERS_MAX: usize = 16;
 /// Longest member of a JWK in the description of the API.
 pub const JWK_MEMBER_MAX_BYTES: usize = 4 * 1024;
-/// The length of the modulus of an RSA key: 2048 to 4096 bits.
-pub const RSA_BYTES: RangeInclusive<usize> = 256..=512;
 
 /// Most protected resources of one organisation in one environment.
 pub const RESOURCES_PER_TENANT_MAX: usize = 1_000;

@@ -7,8 +7,6 @@ mod assertion;
 mod foreign;
 mod form;
 mod identity;
-mod jwk;
-mod jws;
 mod resource_uri;
 mod scope_list;
 mod shared_issuers;
@@ -18,12 +16,12 @@ pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, PersonAssertion, is_trust_domain, is_workload_grant, problems};
 pub use form::Form;
 pub use identity::matches;
-pub use jwk::{KeySet, check_public, thumbprint, to_jwk};
-pub use jws::Jws;
 pub use resource_uri::resource_key;
 pub use scope_list::read_scope_list;
 pub use shared_issuers::SharedIssuer;
 pub use width::Customers;
+
+pub use crate::token::Jws;
 
 /// Returns whether clients can find the authorization servers of a cluster. They compare the issuer with
 /// the URL at which they found it (RFC 8414, section 3.3).

@@ -19,7 +19,12 @@ use std::borrow::Cow;
 use ed25519_dalek::{Signature, VerifyingKey};
 use sfv::{BareItem, Dictionary, FieldType, InnerList, ListEntry, Parameters, Parser};
 
-use crate::limits;
+/// Shortest nonce of a signed request.
+pub const NONCE_MIN_BYTES: usize = 8;
+/// Longest nonce of a signed request.
+pub const NONCE_MAX_BYTES: usize = 128;
+/// Longest header of a signed request.
+pub const SIGNATURE_HEADER_MAX_BYTES: usize = 2 * 1024;
 
 /// Why a signature is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -92,7 +97,7 @@ impl RequestSignature {
         }
         let [input, signature, digest] = headers.map(|(name, value)| match value {
             None => Err(Error::Missing(name)),
-            Some(long) if long.len() > limits::SIGNATURE_HEADER_MAX_BYTES => {
+            Some(long) if long.len() > SIGNATURE_HEADER_MAX_BYTES => {
                 Err(Error::Malformed(name, "it is too long"))
             }
             Some(value) => Ok(value.trim()),
@@ -164,7 +169,7 @@ fn read_parameters(parameters: &Parameters) -> Result<(String, u64, Option<u64>,
         }
     }
     let nonce = nonce.ok_or(bad("nonce is missing"))?;
-    if !(limits::NONCE_MIN_BYTES..=limits::NONCE_MAX_BYTES).contains(&nonce.len()) {
+    if !(NONCE_MIN_BYTES..=NONCE_MAX_BYTES).contains(&nonce.len()) {
         return Err(bad("nonce must be 8 to 128 characters long"));
     }
     let key_id = key_id.ok_or(bad("keyid is missing"))?;

@@ -1,21 +1,25 @@
-//! The format of tokens: claims, compact JWS, signatures, JWKS, scopes and targets.
+//! The formats of tokens and keys: claims, compact JWS, signatures, JWKs, scopes and targets.
 //!
 //! Without the prefix `rai_live_` or `rai_test_`, any JWT library can read a token (RFC 7519, RFC
-//! 8037, RFC 9068). This module depends on no other module, so an SDK can reuse it. It does not
-//! know issued or revoked tokens.
+//! 8037, RFC 9068). This module must not know the state, such as issued or revoked tokens, so that
+//! an SDK can reuse it.
 
 mod claims;
 #[cfg(test)]
 pub(crate) mod fixtures;
 mod jwk;
+mod jws;
+mod key;
 mod parse;
 pub mod scope;
 mod sign;
 pub mod target;
 
 pub use claims::{Actor, Claims, OriginClaims, SubjectId, split_scopes};
-pub use jwk::{Jwk, Jwks};
-pub use parse::{Malformed, ParsedToken, parse, read_claims};
+pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};
+pub use jws::{Jws, Malformed};
+pub use key::{Algorithm, NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey, thumbprint};
+pub use parse::{ParsedToken, parse, read_claims};
 pub use sign::{Signer, signed_len};
 
 use sha2::{Digest, Sha256};

@@ -1,47 +1,22 @@
-//! Parses and validates an untrusted token.
+//! Parses an untrusted text as a token of AuthRAI: a JWT with our prefix, header and claims.
 //!
-//! The parser is strict: each part has exactly one valid encoding, and no JSON member occurs twice.
-//! It does not check the signature: see [`ParsedToken::is_signed_by`]. The caller chooses the key.
+//! The parser does not check the signature: see [`ParsedToken::is_signed_by`]. The caller chooses
+//! the key.
+
+use std::mem;
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use ed25519_dalek::{Signature, VerifyingKey};
-use serde::{Deserialize, de::IgnoredAny};
+use ed25519_dalek::Signature;
+use serde::Deserialize;
+use serde_json::Value;
 
-use super::{Claims, Prefix, TOKEN_MAX_BYTES, TYP};
+use super::{Algorithm, Claims, Jws, Malformed, Prefix, PublicKey, TOKEN_MAX_BYTES, TYP};
 use crate::json;
 
 /// Longest accepted `kid`.
 const KID_MAX_BYTES: usize = 64;
 /// The limits on the header and on the claims, which nest one level for each token of a chain.
 const PART: json::Limits = json::Limits { values: 512, depth: 16 };
-
-/// Why a text is not a token.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Malformed {
-    /// The token is too long.
-    #[error("the token is longer than {TOKEN_MAX_BYTES} bytes")]
-    TooLong,
-    /// The prefix is missing.
-    #[error("the token does not start with rai_live_ or rai_test_")]
-    Prefix,
-    /// The token does not consist of the three parts of a compact JWS.
-    #[error("the token does not consist of three parts separated by dots (RFC 7515)")]
-    Parts,
-    /// The named part is not canonical base64url.
-    #[error("the {0} of the token is not canonical base64url without padding")]
-    Base64(&'static str),
-    /// The header is invalid.
-    #[error(
-        "the token's header is not a JSON object with alg EdDSA, typ at+jwt, a kid and no crit"
-    )]
-    Header,
-    /// The claims are not those of an access token.
-    #[error("the token's claims are not a JSON object with the claims of an access token")]
-    Claims,
-    /// The signature is not 64 bytes.
-    #[error("the token's signature is not 64 bytes")]
-    Signature,
-}
 
 /// The parts of a token. Untrusted until the signature is checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,18 +27,13 @@ pub struct ParsedToken<'a> {
     pub kid: String,
     /// The claims.
     pub claims: Claims<'static>,
-    signed: &'a str,
-    signature: [u8; 64],
+    jws: Jws<'a>,
 }
 
 impl ParsedToken<'_> {
-    /// Whether the token was signed with the private half of `public_key`. Refuses non-canonical
-    /// signatures, and points of small order in the key or the signature.
+    /// Whether the token was signed with the private half of `public_key`.
     pub fn is_signed_by(&self, public_key: &[u8; 32]) -> bool {
-        VerifyingKey::from_bytes(public_key).is_ok_and(|key| {
-            key.verify_strict(self.signed.as_bytes(), &Signature::from_bytes(&self.signature))
-                .is_ok()
-        })
+        self.jws.is_signed_by(&PublicKey::Ed25519(*public_key))
     }
 }
 
@@ -77,17 +47,17 @@ pub fn parse(token: &str) -> Result<ParsedToken<'_>, Malformed> {
         None if token.starts_with(BARE) => (None, token),
         None => return Err(Malformed::Prefix),
     };
-    let (signed, signature) = jws.rsplit_once('.').ok_or(Malformed::Parts)?;
-    let (header, claims) = signed.split_once('.').ok_or(Malformed::Parts)?;
-    if claims.contains('.') {
-        return Err(Malformed::Parts);
-    }
-    let kid = read_header(&decode(header, "header")?)?;
-    let claims: Claims<'static> =
-        json::object(&decode(claims, "claims")?, PART).ok_or(Malformed::Claims)?;
+    let mut jws = Jws::parse(jws, PART)?;
+    let is_ours =
+        jws.known_algorithm() == Some(Algorithm::EdDsa) && jws.typ.as_deref() == Some(TYP);
+    let kid = jws.key_id.take().filter(|kid| is_ours && is_kid(kid)).ok_or(Malformed::Header)?;
+    let claims = Value::Object(mem::take(&mut jws.claims));
+    let claims = Claims::deserialize(claims).map_err(|_| Malformed::Claims)?;
     let prefix = read_environment(prefix, &claims)?;
-    let signature = decode(signature, "signature")?.try_into().map_err(|_| Malformed::Signature)?;
-    Ok(ParsedToken { prefix, kid, claims, signed, signature })
+    if jws.signature.len() != Signature::BYTE_SIZE {
+        return Err(Malformed::Signature);
+    }
+    Ok(ParsedToken { prefix, kid, claims, jws })
 }
 
 /// The start of a JWT in its compact form: `{"`.
@@ -107,41 +77,9 @@ fn read_environment(prefix: Option<Prefix>, claims: &Claims<'_>) -> Result<Prefi
     }
 }
 
-fn decode(part: &str, name: &'static str) -> Result<Vec<u8>, Malformed> {
-    URL_SAFE_NO_PAD.decode(part).map_err(|_| Malformed::Base64(name))
-}
-
-/// Unknown members are ignored, as RFC 7515, section 4 requires. `crit` lists members that a reader
-/// must understand, and this program supports none.
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
-    typ: String,
-    kid: String,
-    #[serde(default, deserialize_with = "present")]
-    crit: bool,
-}
-
-fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
-    IgnoredAny::deserialize(deserializer).map(|_| true)
-}
-
-fn read_header(text: &[u8]) -> Result<String, Malformed> {
-    let header: Header = json::object(text, PART).ok_or(Malformed::Header)?;
-    let alg_fits = matches!(header.alg.as_str(), "EdDSA" | "Ed25519");
-    let kid_fits = (1..=KID_MAX_BYTES).contains(&header.kid.len())
-        && header.kid.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'));
-    if !alg_fits || !is_access_token(&header.typ) || !kid_fits || header.crit {
-        return Err(Malformed::Header);
-    }
-    Ok(header.kid)
-}
-
-/// Whether `typ` is the media type of an access token: case-insensitive, with an optional
-/// `application/` (RFC 7515, section 4.1.9; RFC 9068, section 4).
-fn is_access_token(typ: &str) -> bool {
-    let typ = typ.to_ascii_lowercase();
-    typ.strip_prefix("application/").unwrap_or(&typ) == TYP
+fn is_kid(text: &str) -> bool {
+    (1..=KID_MAX_BYTES).contains(&text.len())
+        && text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'))
 }
 
 /// Reads all or some claims of a token that is known to be issued by this cluster. Decodes them into

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use authrai::oauth::{CLIENT_ASSERTION, thumbprint};
+use authrai::{oauth::CLIENT_ASSERTION, token::thumbprint};
 use base64::{
     Engine,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},

@@ -19,8 +19,8 @@ const COMMON: &[&str] = &["json", "limits", "rfc3339", "spelling"];
 /// Each module of `src/` with the modules that it can import in addition to [`COMMON`]. `cluster`
 /// stands for the crate `authrai_cluster`.
 const MODULES: &[(&str, &[&str])] = &[
-    // The module `token` defines its own limits, which this module re-exports.
-    ("limits", &["token"]),
+    // The formats define their own limits, which this module re-exports.
+    ("limits", &["signature", "token"]),
     ("json", &[]),
     ("rfc3339", &[]),
     ("spelling", &[]),
@@ -34,7 +34,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("fair", &[]),
     ("handover", &["cluster", "secrets"]),
     ("host", &["config"]),
-    ("token", &[]),
+    ("token", &["codec"]),
     ("secrets", &["codec"]),
     ("domain", &["token", "codec"]),
     ("verify", &["domain", "token"]),

@@ -7,8 +7,7 @@ use crate::{
         fields::{Checked, Faults, a_kind},
         rules,
     },
-    domain::NamedKey,
-    oauth::{KeySet, check_public, to_jwk},
+    token::{KeySet, NamedKey, check_public},
 };
 
 /// The rule for a JWK Set with 1 to `most` public keys, of which at least one is usable. The others are
@@ -37,5 +36,5 @@ pub fn jwks(most: usize) -> impl Fn(Value) -> Checked<Vec<NamedKey>> {
 
 /// Returns the JWK Set of public keys.
 pub fn to_jwks(keys: &[NamedKey]) -> Value {
-    json!({"keys": keys.iter().map(to_jwk).collect::<Vec<_>>()})
+    json!({"keys": keys.iter().map(NamedKey::to_jwk).collect::<Vec<_>>()})
 }

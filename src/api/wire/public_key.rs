@@ -2,18 +2,19 @@
 //! 8037).
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use ed25519_dalek::VerifyingKey;
 use serde_json::Value;
 
-use crate::api::{fields::Checked, rules, schema};
+use crate::{
+    api::{fields::Checked, rules, schema},
+    token::strong_ed25519,
+};
 
 /// Returns a key in the format of the API.
 pub(super) fn text(key: &[u8; 32]) -> schema::PublicKey {
     schema::PublicKey(URL_SAFE_NO_PAD.encode(key))
 }
 
-/// The rule for a public key that can check signatures safely: a point on the curve, in its
-/// canonical encoding, of large order (RFC 8032, section 5.1.3).
+/// The rule for a public key that can check signatures safely.
 pub(super) fn strong(value: Value) -> Checked<[u8; 32]> {
     let text = rules::string(value)?;
     let bytes: [u8; 32] = URL_SAFE_NO_PAD
@@ -21,11 +22,7 @@ pub(super) fn strong(value: Value) -> Checked<[u8; 32]> {
         .ok()
         .and_then(|bytes| bytes.try_into().ok())
         .ok_or("must be 32 bytes in base64url without padding")?;
-    let point = VerifyingKey::from_bytes(&bytes).map_err(|_| "is not a point on Ed25519")?;
-    if point.is_weak() {
-        return Err("is a weak key, for which anyone can create signatures".into());
-    }
-    Ok(bytes)
+    Ok(strong_ed25519(bytes)?)
 }
 
 #[cfg(test)]

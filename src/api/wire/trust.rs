@@ -15,7 +15,7 @@ use crate::{
     },
     domain::{self, Algorithm, IssuerKind, TrustedIssuerId, UpdateTrustedIssuer},
     limits,
-    oauth::KeySet,
+    token::KeySet,
 };
 
 fn kind(value: Value) -> Checked<IssuerKind> {

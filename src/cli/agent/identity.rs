@@ -10,8 +10,9 @@ use sha2::{Digest, Sha256};
 use crate::{
     cli::{Exit, Failure, http, output::unreadable},
     clock,
-    oauth::{CLIENT_ASSERTION, thumbprint},
+    oauth::CLIENT_ASSERTION,
     secrets::{self, KeyKind},
+    token::thumbprint,
 };
 
 /// Seconds for which an assertion is valid.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Algorithm, IssuerKind, TrustEvent, TrustedIssuer};
+use super::{IssuerKind, TrustEvent, TrustedIssuer};
 use crate::{
     domain::{
-        Decide, Decided, Decision, Deleted, Millis, NamedKey, Refusal, ResourceKind, Seconds,
-        SkippedKey, State, TrustedIssuerId,
+        Algorithm, Decide, Decided, Decision, Deleted, Millis, NamedKey, Refusal, ResourceKind,
+        Seconds, SkippedKey, State, TrustedIssuerId,
         audited::set,
         caller::Caller,
         jwk,

@@ -17,6 +17,4 @@ pub use commands::*;
 pub use events::TrustEvent;
 pub use identity::{AddIdentity, RemoveIdentity};
 pub use proof::ForeignProof;
-pub use records::{
-    Algorithm, ClaimValue, Identities, Identity, IssuerKind, TrustedIssuer, TrustedIssuers,
-};
+pub use records::{ClaimValue, Identities, Identity, IssuerKind, TrustedIssuer, TrustedIssuers};

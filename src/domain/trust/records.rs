@@ -13,6 +13,7 @@ use crate::{
         collections::{Counts, Record, Table},
     },
     limits,
+    token::Algorithm,
 };
 
 stored_tags! {
@@ -24,30 +25,6 @@ stored_tags! {
         2 => Spiffe = "spiffe",
         /// They identify the person on whose behalf an agent acts.
         3 => IdentityProvider = "identity_provider",
-    }
-}
-
-stored_tags! {
-    /// An algorithm of signatures (RFC 7518, section 3.1; RFC 8037).
-    pub enum Algorithm {
-        /// RSA with PKCS #1 v1.5.
-        1 => Rs256 = "RS256",
-        /// ECDSA with P-256.
-        2 => Es256 = "ES256",
-        /// RSA with PSS.
-        3 => Ps256 = "PS256",
-        /// Ed25519.
-        4 => EdDsa = "EdDSA",
-        /// RSA with PKCS #1 v1.5 and SHA-384.
-        5 => Rs384 = "RS384",
-        /// RSA with PKCS #1 v1.5 and SHA-512.
-        6 => Rs512 = "RS512",
-        /// RSA with PSS and SHA-384.
-        7 => Ps384 = "PS384",
-        /// RSA with PSS and SHA-512.
-        8 => Ps512 = "PS512",
-        /// ECDSA with P-384.
-        9 => Es384 = "ES384",
     }
 }
 

@@ -1,26 +1,56 @@
-//! Signed JWTs of other parties (RFC 7515, RFC 7519), in their compact form.
+//! The one reader of signed JWTs (RFC 7515, RFC 7519) in their compact form: our own tokens, and
+//! those of other parties.
 //!
-//! Reading one checks its form. The caller checks the claims, chooses the key, and then checks the
-//! signature with [`Jws::is_signed_by`]. Must not know the purpose of a token.
+//! The reader is strict: each part has exactly one valid encoding, and no JSON member occurs twice.
+//! The caller checks the claims, chooses the key, and then checks the signature with
+//! [`Jws::is_signed_by`]. This module must not know the purpose of a token.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, VerifyingKey};
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
-use serde::Deserialize;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
-use crate::{
-    domain::{Algorithm, Point, PublicKey, RsaKey},
-    json, limits,
-};
+use super::key::{Algorithm, Point, PublicKey, RSA_BYTES, RsaKey};
+use crate::json::{self, JSON_INTEGER_MAX};
+
+/// The limits on the header, and on the claims, of an assertion or of a token of a trusted issuer.
+const FOREIGN_PART: json::Limits = json::Limits { values: 1_024, depth: 16 };
+
+/// Why a text is not a token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Malformed {
+    /// The token is too long.
+    #[error("the token is too long")]
+    TooLong,
+    /// The prefix is missing.
+    #[error("the token does not start with rai_live_ or rai_test_")]
+    Prefix,
+    /// The token does not consist of the three parts of a compact JWS.
+    #[error("the token does not consist of three parts separated by dots (RFC 7515)")]
+    Parts,
+    /// The named part is not canonical base64url.
+    #[error("the {0} of the token is not canonical base64url without padding")]
+    Base64(&'static str),
+    /// The header is invalid.
+    #[error(
+        "the token's header is not a JSON object with the expected alg, typ and kid, and no crit"
+    )]
+    Header,
+    /// The claims are invalid.
+    #[error("the token's claims are not a JSON object with the expected claims")]
+    Claims,
+    /// The signature is not 64 bytes.
+    #[error("the token's signature is not 64 bytes")]
+    Signature,
+}
 
 /// A JWT whose signature is not checked yet.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Jws<'a> {
     /// The `alg` of the header.
     pub algorithm: String,
-    /// The `typ` of the header in lower case, without `application/`.
+    /// The `typ` of the header in lower case, without `application/` (RFC 7515, section 4.1.9).
     pub typ: Option<String>,
     /// The `kid` of the header.
     pub key_id: Option<String>,
@@ -29,44 +59,47 @@ pub struct Jws<'a> {
     /// The whole JWT, from which another thread can read it again.
     pub compact: &'a str,
     signed: &'a str,
-    signature: Vec<u8>,
-}
-
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
-    typ: Option<String>,
-    kid: Option<String>,
-    /// Names members that the reader must understand, and this program supports none.
-    crit: Option<Value>,
+    pub(super) signature: Vec<u8>,
 }
 
 impl<'a> Jws<'a> {
-    /// Reads a JWT of at most `most` bytes. Returns `None` for any other text.
+    /// Reads a JWT of another party, of at most `most` bytes. Returns `None` for any other text.
     pub fn read(text: &'a str, most: usize) -> Option<Self> {
-        if text.len() > most {
-            return None;
-        }
-        let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
-        let (signed, signature) = text.rsplit_once('.')?;
-        let (header, claims) = signed.split_once('.')?;
-        let header: Header = json::object(&decode(header)?, limits::ASSERTION_JSON)?;
-        let typ = header.typ.map(|typ| {
-            let typ = typ.to_ascii_lowercase();
-            typ.strip_prefix("application/").map_or_else(|| typ.clone(), str::to_owned)
-        });
-        let Ok(Value::Object(claims)) = json::parse(&decode(claims)?, limits::ASSERTION_JSON)
-        else {
-            return None;
+        if text.len() > most { None } else { Self::parse(text, FOREIGN_PART).ok() }
+    }
+
+    /// Reads a JWT whose header and claims are each within `limits`.
+    pub(super) fn parse(compact: &'a str, limits: json::Limits) -> Result<Self, Malformed> {
+        let (signed, signature) = compact.rsplit_once('.').ok_or(Malformed::Parts)?;
+        let parts = signed.split_once('.').filter(|(_, claims)| !claims.contains('.'));
+        let (header, claims) = parts.ok_or(Malformed::Parts)?;
+        let decode = |part, name| URL_SAFE_NO_PAD.decode(part).map_err(|_| Malformed::Base64(name));
+        let object = |part, name, error| match json::parse(&decode(part, name)?, limits) {
+            Ok(Value::Object(members)) => Ok(members),
+            _ => Err(error),
         };
-        header.crit.is_none().then_some(Self {
-            algorithm: header.alg,
-            typ,
-            key_id: header.kid,
-            claims,
-            compact: text,
+        let mut header = object(header, "header", Malformed::Header)?;
+        // Unknown members are ignored (RFC 7515, section 4). `crit` lists members that a reader must
+        // understand, and this program supports none.
+        if header.contains_key("crit") {
+            return Err(Malformed::Header);
+        }
+        let mut text = |name: &str| match header.remove(name) {
+            Some(Value::String(text)) => Ok(Some(text)),
+            Some(Value::Null) | None => Ok(None),
+            Some(_) => Err(Malformed::Header),
+        };
+        Ok(Self {
+            algorithm: text("alg")?.ok_or(Malformed::Header)?,
+            typ: text("typ")?.map(|typ| {
+                let typ = typ.to_ascii_lowercase();
+                typ.strip_prefix("application/").unwrap_or(&typ).to_owned()
+            }),
+            key_id: text("kid")?,
+            claims: object(claims, "claims", Malformed::Claims)?,
+            compact,
             signed,
-            signature: decode(signature)?,
+            signature: decode(signature, "signature")?,
         })
     }
 
@@ -84,7 +117,7 @@ impl<'a> Jws<'a> {
     /// Returns a claim that is a time (RFC 7519, section 2), in seconds, rounded up.
     pub fn time(&self, name: &str) -> Option<u64> {
         let seconds = self.claims.get(name)?.as_f64()?.ceil();
-        (0.0..=limits::JSON_INTEGER_MAX as f64).contains(&seconds).then_some(seconds as u64)
+        (0.0..=JSON_INTEGER_MAX as f64).contains(&seconds).then_some(seconds as u64)
     }
 
     /// Returns the name of an optional time that the token has in another form. Ignoring it would remove a
@@ -144,12 +177,13 @@ impl<'a> Jws<'a> {
             (Rs256 | Rs384 | Rs512 | Ps256 | Ps384 | Ps512, _) => {
                 let bits = bytes * 8;
                 let wrong = || format!("its RSA key has {bits} bits, and must have 2048 to 4096");
-                limits::RSA_BYTES.contains(&bytes).then_some(()).ok_or_else(wrong)
+                RSA_BYTES.contains(&bytes).then_some(()).ok_or_else(wrong)
             }
         }
     }
 
     /// Returns whether the private half of `key` signed the token, with an algorithm for such keys.
+    /// Refuses non-canonical Ed25519 signatures, and points of small order in the key or the signature.
     pub fn is_signed_by(&self, key: &PublicKey) -> bool {
         let (message, given) = (self.signed.as_bytes(), self.signature.as_slice());
         let rsa = |parameters: &signature::RsaParameters| {
