@@ -19,6 +19,7 @@ COPY cluster cluster
 COPY src src
 COPY tests tests
 COPY benches benches
+COPY --from=dashboard /src/dashboard/openapi.json dashboard/openapi.json
 COPY --from=dashboard /src/dashboard/dist dashboard/dist
 ENV RUSTFLAGS="--remap-path-prefix=/src=/authrai --remap-path-prefix=/usr/local/cargo=/cargo"
 RUN cargo build --locked --profile dist --bin authrai

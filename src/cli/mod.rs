@@ -149,9 +149,10 @@ pub fn run() -> ExitCode {
     // Ends the process if a shell asks for completions.
     CompleteEnv::with_factory(command).complete();
     let first = std::env::args().nth(1);
-    // A node starts without the commands that are made from the OpenAPI document.
-    let is_node = first.is_some_and(|word| matches!(word.as_str(), "dev" | "serve"));
-    let program = if is_node { Cli::command() } else { command() };
+    // A node needs no commands that are made from dashboard/openapi.json, and `openapi` must work
+    // while that file is out of date.
+    let is_local = first.is_some_and(|word| matches!(word.as_str(), "dev" | "serve" | "openapi"));
+    let program = if is_local { Cli::command() } else { command() };
     let matches = match program.clone().try_get_matches() {
         Ok(matches) => matches,
         Err(error) => {

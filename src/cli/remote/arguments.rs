@@ -1,6 +1,8 @@
 //! Makes the flags of a command from an operation of the OpenAPI document, and reads them into a
 //! request.
 
+use std::sync::LazyLock;
+
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
@@ -12,6 +14,11 @@ use super::{
     request::Request,
 };
 use crate::cli::{Exit, Failure};
+
+/// The OpenAPI document. A test compares the file with the document of the server.
+static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("../../../dashboard/openapi.json")).expect("the file is JSON")
+});
 
 /// The kind of a value, and so the form of its flag.
 enum Kind {
@@ -29,8 +36,8 @@ enum Kind {
 }
 
 impl Kind {
-    fn of(document: &Value, schema: &Value) -> Self {
-        let schema = resolved(document, schema);
+    fn of(schema: &Value) -> Self {
+        let schema = resolved(schema);
         let kinds = schema["type"].as_array();
         let kind = kinds.and_then(|kinds| kinds.iter().find(|kind| **kind != "null"));
         let words = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -41,7 +48,7 @@ impl Kind {
             Some("integer") => Self::Number,
             Some("boolean") => Self::Flag,
             Some("object") if schema["properties"].is_null() => Self::Pairs,
-            Some("array") => match Self::of(document, &schema["items"]) {
+            Some("array") => match Self::of(&schema["items"]) {
                 Self::Text | Self::Word(_) => Self::List,
                 _ => Self::Json,
             },
@@ -138,15 +145,15 @@ fn entry(key: &str, value: &str) -> (String, Value) {
 }
 
 /// Follows references, and returns the schema of a value that is not null.
-fn resolved<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
+fn resolved(schema: &Value) -> &Value {
     if let Some(reference) = schema["$ref"].as_str() {
-        let found = document.pointer(reference.trim_start_matches('#'));
-        return found.map_or(schema, |found| resolved(document, found));
+        let found = DOCUMENT.pointer(reference.trim_start_matches('#'));
+        return found.map_or(schema, resolved);
     }
     let choices = schema["oneOf"].as_array().into_iter().flatten();
     let choices: Vec<_> = choices.filter(|choice| choice["type"] != "null").collect();
     match choices[..] {
-        [choice] => resolved(document, choice),
+        [choice] => resolved(choice),
         _ => schema,
     }
 }
@@ -163,8 +170,8 @@ struct Described<'a> {
 
 impl<'a> Described<'a> {
     /// Finds an operation by its id.
-    fn find(document: &'a Value, id: &str) -> Option<Self> {
-        let paths = document["paths"].as_object()?.iter();
+    fn find(id: &str) -> Option<Self> {
+        let paths = DOCUMENT["paths"].as_object()?.iter();
         let mut all = paths.flat_map(|(path, item)| {
             let methods = item.as_object().into_iter().flatten();
             methods.map(move |(method, operation)| (path, method, operation))
@@ -176,16 +183,16 @@ impl<'a> Described<'a> {
             let input = |it: &'a Value| Input {
                 name: it["name"].as_str().unwrap_or_default(),
                 help: it["description"].as_str().unwrap_or_default(),
-                kind: Kind::of(document, &it["schema"]),
+                kind: Kind::of(&it["schema"]),
                 is_required: it["required"] == true,
             };
             all.map(input).collect()
         };
         let body = &operation["requestBody"]["content"]["application/json"]["schema"];
-        let body = resolved(document, body);
+        let body = resolved(body);
         // A field that only some forms of the body need is not required.
         let forms = body["oneOf"].as_array().map_or_else(|| vec![body], |all| all.iter().collect());
-        let forms: Vec<_> = forms.into_iter().map(|form| resolved(document, form)).collect();
+        let forms: Vec<_> = forms.into_iter().map(resolved).collect();
         let needs = |form: &Value, name: &str| {
             form["required"].as_array().is_some_and(|required| required.contains(&json!(name)))
         };
@@ -197,7 +204,7 @@ impl<'a> Described<'a> {
                 .as_str()
                 .or_else(|| schema["oneOf"][0]["description"].as_str())
                 .unwrap_or_default(),
-            kind: Kind::of(document, schema),
+            kind: Kind::of(schema),
             is_required: forms.iter().all(|form| needs(form, name)),
         });
         let (in_path, in_query) = (parameters("path"), parameters("query"));
@@ -206,8 +213,8 @@ impl<'a> Described<'a> {
 }
 
 /// Returns the command for an operation.
-pub fn command(document: &Value, operation: &Operation) -> Command {
-    let Some(described) = Described::find(document, operation.id) else {
+pub fn command(operation: &Operation) -> Command {
+    let Some(described) = Described::find(operation.id) else {
         return Command::new(operation.verb).hide(true);
     };
     let text = |name: &str| described.operation[name].as_str().unwrap_or_default().to_owned();
@@ -241,12 +248,8 @@ pub fn command(document: &Value, operation: &Operation) -> Command {
 ///
 /// # Errors
 /// If a value has the wrong form, or the file cannot be read.
-pub fn read(
-    document: &Value,
-    operation: &Operation,
-    flags: &ArgMatches,
-) -> Result<Request, Failure> {
-    let described = Described::find(document, operation.id).ok_or_else(|| {
+pub fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, Failure> {
+    let described = Described::find(operation.id).ok_or_else(|| {
         Failure::new(Exit::Internal, format!("the API has no operation {}", operation.id))
     })?;
     let given = |input: &Input<'_>| -> Option<Vec<&String>> {
@@ -309,19 +312,17 @@ mod tests {
     use crate::cli::remote::operations::OPERATIONS;
 
     fn request(noun: &str, verb: &str, words: &[&str]) -> Request {
-        let document = crate::api::document();
         let operation = OPERATIONS.iter().find(|it| (it.noun, it.verb) == (noun, verb)).unwrap();
         let words = [&[verb], words].concat();
-        let flags = command(&document, operation).try_get_matches_from(words).unwrap();
-        read(&document, operation, &flags).unwrap()
+        let flags = command(operation).try_get_matches_from(words).unwrap();
+        read(operation, &flags).unwrap()
     }
 
     #[test]
     fn every_command_has_its_operation() {
-        let document = crate::api::document();
         for operation in OPERATIONS {
-            assert!(Described::find(&document, operation.id).is_some(), "{}", operation.id);
-            command(&document, operation).debug_assert();
+            assert!(Described::find(operation.id).is_some(), "{}", operation.id);
+            command(operation).debug_assert();
         }
     }
 

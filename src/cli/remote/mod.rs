@@ -1,6 +1,6 @@
 //! The commands that call the API of a running node: `authrai agent list`, `authrai token issue`.
 //!
-//! Most of them are made from the OpenAPI document: [`operations`] names the command of each
+//! Most of them are made from `dashboard/openapi.json`: [`operations`] names the command of each
 //! operation, and [`arguments`] makes its flags from the parameters and the body. So the command
 //! line and the API always agree. The other commands combine several requests. Must not know the
 //! code that serves the API.
@@ -51,12 +51,11 @@ const COMBINED: [Combined; 6] = [
 
 /// Adds the commands of this module to those of `program`.
 pub fn extend(program: Command) -> Command {
-    let document = crate::api::document();
     let mut program = program
         .subcommand(login::command())
         .subcommand(contexts::context_command())
         .subcommand(doctor::command());
-    let single = OPERATIONS.iter().map(|it| (it.noun, arguments::command(&document, it)));
+    let single = OPERATIONS.iter().map(|it| (it.noun, arguments::command(it)));
     let combined = COMBINED.iter().map(|(noun, command)| (*noun, flags::with_flags(command())));
     for (noun, command) in single.chain(combined) {
         program = match program.find_subcommand(noun) {
@@ -120,8 +119,7 @@ fn adapted(operation: &Operation, request: Request) -> Result<Request, Failure> 
 }
 
 async fn call(operation: &Operation, flags: &ArgMatches) -> Result<(), Failure> {
-    let document = crate::api::document();
-    let request = arguments::read(&document, operation, flags)?;
+    let request = arguments::read(operation, flags)?;
     let request = adapted(operation, request)?;
     let client = Client::new(flags, request.by_operator)?;
     let answer = match !operation.columns.is_empty() && flags.get_flag("all") {
