@@ -54,5 +54,6 @@ GROUPS = {
     "growth": Group("tokens issued with 1.2 M events in the store", issue.with_many_events),
     "start": Group("time until a node serves", store.start),
     "five": Group("the last two with 5 M events (needs --full)", five_million, "full"),
+    "short": Group("disk and memory after 5 M tokens (needs --full)", store.short_lived, "full"),
     "core": Group("verifying in memory, as `cargo bench` measures it", core.in_process),
 }

@@ -6,11 +6,12 @@ import signal
 import time
 
 import wrk
-from disk import settled_bytes
+from disk import occupied_bytes, settled_bytes
 from figures import Row, Spread, Unit, limited
 from node import Node
 from progress import say
 from session import Session
+from tenant import SHORT_TTL_S, Tenant
 
 MILLION = 1_000_000
 #: The number of tokens and events at which a node starts and issues.
@@ -18,6 +19,11 @@ FULL = 1_200_000
 #: Seconds until a node has returned the memory that it needed only for the load.
 CALM_S = 5
 STARTS = 3
+#: Seconds for which a node keeps the record of an expired token.
+RECORD_KEPT_S = 60
+#: The memory of a node under full load while its log was in files: 398 MB with a small cache, and
+#: 201 MB more while the default cache of that time filled (docs/decisions/sled.md).
+MEMORY_MOST_MB = 398 + 201
 
 
 def memory(session: Session) -> list[Row]:
@@ -49,6 +55,35 @@ def disk(session: Session) -> list[Row]:
         "and the indexes."
     ]
     return [limited("Disk for each audit event", Spread([size / events], Unit.BYTES), 300, notes)]
+
+
+def short_lived(session: Session, count: int = 5 * MILLION) -> list[Row]:
+    """Measures the disk and the memory of a node after `count` tokens with a short life."""
+    node = session.node("short")
+    node.start()
+    tenant = Tenant(node, session.client)
+    tenant.add_events(count)
+    events, size = tenant.events(), settled_bytes(node.data)
+    store = occupied_bytes(node.data / "store")
+    say("waiting until the tokens have expired")
+    time.sleep(SHORT_TTL_S + RECORD_KEPT_S + CALM_S)
+    megabytes = node.running_on(None).resident_bytes() / 1e6
+    node.stop()
+    after = f"after {count:,} short-lived tokens"
+    return [
+        limited(
+            f"Disk for each event {after}",
+            Spread([size / events], Unit.BYTES),
+            600,
+            [f"The whole data directory at the end of the load; sled has {store / 1e6:,.0f} MB."],
+        ),
+        limited(
+            f"Memory {after}",
+            Spread([megabytes], Unit.MEGABYTES),
+            MEMORY_MOST_MB,
+            ["Resident memory once the tokens have expired, so that the rate does not count."],
+        ),
+    ]
 
 
 def start(session: Session) -> list[Row]:

@@ -21,7 +21,7 @@ use crate::peer::wire::raft::{
 use crate::peer::wire::{Propose, ProposeAnswer, ReadIndex, ReadIndexAnswer};
 use crate::store::frame::expand;
 use crate::store::journal_rows::{decode_record, encode_record};
-use crate::store::log_migration::decode_row;
+use crate::store::log_rows;
 use crate::store::snapshot::meta_of;
 use crate::store::snapshot_file::{Header, Reader};
 use crate::store::stored::{decode_entry, decode_index, decode_log_id, decode_vote, encode_entry};
@@ -101,8 +101,8 @@ const STORED: [Decoder; 9] = [
     |bytes| decode_index(bytes).is_ok(),
     |bytes| decode_log_id(bytes).is_ok(),
     |bytes| {
-        let Some((key, row)) = bytes.split_at_checked(9) else { return false };
-        decode_row(key, row).is_ok()
+        let Some((first, row)) = bytes.split_first_chunk() else { return false };
+        log_rows::decode(u64::from_be_bytes(*first), row).is_ok()
     },
     |bytes| Reader::new(bytes).is_ok_and(|reader| reader.finish().is_ok()),
     |bytes| Header::decode(bytes).is_ok_and(|header| meta_of(header).is_ok()),

@@ -77,7 +77,7 @@ fn stored_values_decode_or_are_rejected() {
 
 #[test]
 fn a_log_row_at_the_last_possible_index_is_rejected() {
-    let key = [[5, b'e'].as_slice(), &[u8::MAX; 8]].concat();
+    let key = [[5].as_slice(), &[u8::MAX; 8], &[0; 4]].concat();
     for row in [vec![], vec![1, 1, 0, 0, 0], vec![1, 2, 0, 0, 0], vec![1, 1, 0, 0, 0, 0, 0]] {
         assert!(!stored(&[key.as_slice(), row.as_slice()].concat()), "{row:?}");
     }

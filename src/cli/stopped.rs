@@ -62,7 +62,7 @@ impl Stopped {
         );
         if *corrected_bits > 0 {
             text +=
-                &format!("Flipped bits that the log's checksums corrected: {corrected_bits}.\n");
+                &format!("Flipped bits that the store's checksums corrected: {corrected_bits}.\n");
         }
         if let Some(damage) = damage {
             text += &format!("The node's later entries are lost: {damage}.\n");

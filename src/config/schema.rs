@@ -203,7 +203,7 @@ settings! {
             log_keep_entries: u64, in (100..=100_000_000) = "10000";
 
             /// The size of the store's cache in MiB.
-            cache_mib: u64, in (16..=1_048_576) = "256";
+            cache_mib: u64, in (16..=1_048_576) = "16";
         }
 
         /// The server.

@@ -140,7 +140,7 @@ async fn damaged_data_is_reported_and_prevents_the_start() {
     let data_dir = folder.path().join("data");
     let mut node = Node::dev(&data_dir, &[]).ready().await;
     node.stop();
-    let log = largest_file(&data_dir.join("log"));
+    let log = data_dir.join("store/db");
     let mut bytes = std::fs::read(&log).expect("readable");
     let filled = bytes.iter().rposition(|byte| *byte != 0).expect("not empty");
     for at in (filled / 4..filled).step_by(64) {
@@ -151,23 +151,6 @@ async fn damaged_data_is_reported_and_prevents_the_start() {
     assert_eq!(node.ended().code(), Some(DATA), "{}", node.log());
     assert!(node.log().contains("damaged"), "{}", node.log());
     assert!(!node.log().contains("panic"), "{}", node.log());
-}
-
-fn largest_file(folder: &Path) -> std::path::PathBuf {
-    let mut folders = vec![folder.to_owned()];
-    let mut largest = (0, folder.to_owned());
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).expect("a directory") {
-            let path = entry.expect("an entry").path();
-            let metadata = path.metadata().expect("there");
-            if metadata.is_dir() {
-                folders.push(path);
-            } else if metadata.len() > largest.0 {
-                largest = (metadata.len(), path);
-            }
-        }
-    }
-    largest.1
 }
 
 #[tokio::test]

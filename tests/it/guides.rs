@@ -148,8 +148,9 @@ fn a_cluster_is_saved_after_a_flipped_bit_in_the_log_of_each_follower() {
     let failure = r#"
         last_words 3
         for n in 2 3; do
-          log=$(ls -S node-$n/log/* | head -n 1)
-          at=$(( $(stat -c %s $log) * n / 5 ))
+          log=node-$n/store/db
+          # The file ends with zeros.
+          at=$(( $(tr -d '\0' < $log | wc -c) * n / 5 ))
           printf "\\$(printf %o $(( $(od -An -tu1 -j$at -N1 $log) ^ 4 )))" |
             dd of=$log bs=1 seek=$at conv=notrunc status=none
           authrai serve --config node-$n.toml >> served.log 2>&1 &
@@ -173,8 +174,7 @@ fn a_node_continues_after_its_disk_was_full() {
 #[test]
 fn a_damaged_store_is_filled_by_the_other_nodes() {
     let failure = "stop 3 -KILL
-        log=$(ls -S node-3/log/* | head -n 1)
-        printf damaged | dd of=$log bs=1 seek=200 conv=notrunc status=none";
+        printf damaged | dd of=node-3/store/db bs=1 seek=2000 conv=notrunc status=none";
     let then = "grep -q 'this node has been rebuilt' served.log";
     follow(include_str!("../../docs/runbooks/damaged-store.md"), failure, then);
 }

@@ -141,9 +141,14 @@ async fn lost_entries_need_consent_and_their_audit_events_are_kept() {
     }
     let before = events(&api).await;
     node.stop();
-    let (log, mut bytes) = files(place.path("data/log").as_ref()).pop_last().expect("a file");
-    let at = bytes.windows(9).position(|text| text == b"destroyed").expect("the entry");
-    bytes[at..at + 9].fill(b'x');
+    let log = place.path("data/store/db");
+    let mut bytes = fs::read(&log).expect("read");
+    // The entry comes before its audit event, and sled can have copied it to later places.
+    let name = bytes.windows(9).position(|text| text == b"destroyed").expect("the entry");
+    let entry = bytes[name - 32..name + 9].to_vec();
+    while let Some(at) = bytes.windows(entry.len()).position(|text| text == entry) {
+        bytes[at + 32..at + entry.len()].fill(b'x');
+    }
     fs::write(log, bytes).expect("written");
 
     let refusal = place.read(BACKUP, "backup", &[], DATA);

@@ -33,14 +33,13 @@ use crate::store::journal::JournalShared;
 use crate::store::segments::Segments;
 use crate::store::snapshot::Snapshots;
 use crate::store::stored::StoredLogId;
-use crate::store::{log_files, rebuild, removed, skips, vote_file};
+use crate::store::{rebuild, removed, skips, vote_file};
 
 /// The files of a node in its data directory: see [`crate::store`].
-const NODE_FILES: [&str; 14] = [
+const NODE_FILES: [&str; 13] = [
     "identity",
     "mark",
     "store",
-    log_files::DIR,
     "journal",
     "snapshots",
     RUN_FILE,

@@ -5,6 +5,10 @@
 //! request with an unknown outcome, which can take effect. An election of this node would commit the
 //! same entries.
 //!
+//! A running node refuses a damaged log, because the other members have a copy. The last survivor of
+//! a cluster has none. So this reader corrects flipped bits, passes over damage that costs no entry,
+//! and otherwise keeps the entries before the damage.
+//!
 //! The data directory can be the last copy, so nothing in it changes: the work happens in a scratch
 //! directory, with copies of the files that change and links to the others. Must not know the meaning
 //! of the state or the records.
@@ -13,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::symlink;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
@@ -22,6 +27,7 @@ use crate::base::environment::files::if_exists;
 use crate::base::environment::tasks::Tasks;
 use crate::base::error::Fatal;
 use crate::base::fatal::FatalCell;
+use crate::base::limits::{JOURNAL_FETCH_MAX_BYTES, JOURNAL_READ_MAX_RECORDS};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
 use crate::node::config::Config;
@@ -32,11 +38,11 @@ use crate::store::database::Store;
 use crate::store::identity::{self, Identity};
 use crate::store::journal::{Journal, JournalShared};
 use crate::store::journal_rows::damaged;
-use crate::store::log_files::{self, LogFiles};
+use crate::store::log_tree::LogTree;
 use crate::store::rebuild;
-use crate::store::salvage::Salvage;
 use crate::store::segments::Segments;
 use crate::store::skips::{self, Skips};
+use crate::store::sled_damage::Flaws;
 use crate::store::snapshot::Snapshots;
 use crate::store::sync_mark::SyncMark;
 use crate::store::writer::WriterHandle;
@@ -88,7 +94,7 @@ impl From<StartError> for StoppedError {
 /// The irregularities in the data of a stopped node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
-    /// The number of flipped bits in the log that were corrected while it was read.
+    /// The number of flipped bits in the store that were corrected while it was read.
     pub corrected_bits: u64,
     /// The damage because of which the state lacks commands that the node once had.
     pub damage: Option<String>,
@@ -104,6 +110,17 @@ pub struct StoppedNode<M: Machine> {
     findings: Findings,
     _store: ClosedOnDrop,
     _lock: Option<Lock>,
+}
+
+/// How far a reader follows a store with damage that cannot be corrected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reading {
+    /// The store ends at the damage.
+    UpToGap,
+    /// The log continues after the damage, and restores the rest of the journal.
+    LogPastGaps,
+    /// The journal continues too, so that it keeps the records of lost entries.
+    AllPastGaps,
 }
 
 /// Ends the background work of the store, so that its directory can be removed.
@@ -132,13 +149,17 @@ impl<M: Machine> StoppedNode<M> {
         let identity = identity::read_file(&dir)?;
         let identity = identity.ok_or_else(|| StoppedError::NoData(dir.to_path_buf()))?;
         let read = |from: &Path, name: &str| {
-            let copy = DataDir::system(&scratch.join(name));
-            working_copy(&dir, from, &copy)
-                .map_err(|source| StoppedError::Copy { dir: from.to_owned(), source })?;
-            let node = StoppedNode::read(config, &copy, identity, machine())?;
+            let failed = |source| StoppedError::Copy { dir: from.to_owned(), source };
+            let flaws = Flaws::find(&DataDir::system(from)).map_err(failed)?;
+            let mut node = most_complete(&flaws, |reading| {
+                let to = scratch.join(format!("{name}-{reading:?}"));
+                let (copy, log) = working_copy(&dir, from, &to, &flaws, reading).map_err(failed)?;
+                StoppedNode::read(config, &copy, log.as_ref(), identity, machine())
+            })?;
             if node.index() == 0 && node.findings == Findings::default() {
                 return Err(StoppedError::NoData(from.to_owned()));
             }
+            node.findings.corrected_bits = flaws.flipped_bits();
             Ok(node)
         };
         let mut node = read(&dir, "node");
@@ -148,14 +169,17 @@ impl<M: Machine> StoppedNode<M> {
         node.map(|node| StoppedNode { _lock: lock, ..node })
     }
 
+    /// Reads the working copy `dir`, with the log of the store in `log_dir` if there is one.
     fn read(
         config: &Config,
         dir: &DataDir,
+        log_dir: Option<&DataDir>,
         identity: Identity,
         machine: M,
     ) -> Result<StoppedNode<M>, StoppedError> {
         let io = |e: io::Error| StartError::io(dir, dir, "opening", &e);
-        let store = ClosedOnDrop(Arc::new(Store::open(dir, config.cache_bytes)?));
+        let open = |dir| Store::open(dir, config.cache_bytes).map(|s| ClosedOnDrop(Arc::new(s)));
+        let (store, log_store) = (open(dir)?, log_dir.map(open).transpose()?);
         let segments = Segments::open(dir).map_err(io)?;
         let journal = Arc::new(JournalShared::open(store.0.clone(), segments)?);
         let snapshots = Arc::new(Snapshots::open(dir, identity.cluster)?);
@@ -167,16 +191,22 @@ impl<M: Machine> StoppedNode<M> {
         let mut apply = Apply::new(machine, stores, Arc::default(), members, fatal, tasks)
             .with_skips(Skips::open(dir, &store.0, &config.skip_entries)?);
         apply.restore_newest()?;
-        let (log, synced) = (LogFiles::open(dir).map_err(io)?, SyncMark::open(dir)?.next());
-        let from = covered.map_or(0, |id| id.index() + 1);
-        let pass = Salvage::read(&log, &dir.files, from, synced, |mut entries| {
-            // A snapshot from a later leader has replaced the entries of earlier terms.
-            entries.retain(|entry| Some(entry.log_id) > covered);
-            apply.apply_entries(entries)
+        let (from, synced) =
+            (covered.map_or(0, |id| id.index() + 1), SyncMark::open(dir)?.position());
+        let mut applied = Ok(());
+        let checked = log_store.as_ref().unwrap_or(&store).0.with(|trees| {
+            Ok(LogTree(&trees.log).check(from, synced, |mut entries| {
+                // A snapshot from a later leader has replaced the entries of earlier terms.
+                entries.retain(|entry| Some(entry.log_id) > covered);
+                if applied.is_ok() {
+                    applied = apply.apply_entries(entries);
+                }
+            }))
         })?;
+        applied?;
         let findings = Findings {
-            corrected_bits: pass.corrected_bits,
-            damage: pass.damage.map(|damage| damage.to_string()),
+            corrected_bits: 0,
+            damage: checked.err().map(|damage| damage.to_string()),
             records_without_commands: adopt_later_records(&mut apply.machine, &journal)?,
         };
         Ok(StoppedNode { identity, apply, journal, findings, _store: store, _lock: None })
@@ -228,6 +258,26 @@ fn lock(dir: &DataDir) -> Result<Option<Lock>, StoppedError> {
     }
 }
 
+/// Returns the best result of the readings that `flaws` call for.
+fn most_complete<M: Machine>(
+    flaws: &Flaws,
+    read: impl Fn(Reading) -> Result<StoppedNode<M>, StoppedError>,
+) -> Result<StoppedNode<M>, StoppedError> {
+    let rank = |node: &StoppedNode<M>| (node.findings.damage.is_none(), node.reach());
+    let mut best = read(Reading::UpToGap);
+    if flaws.has_gaps() {
+        for reading in [Reading::LogPastGaps, Reading::AllPastGaps] {
+            // sled can panic if a gap has taken a part of its own structure.
+            if let Ok(Ok(other)) = catch_unwind(AssertUnwindSafe(|| read(reading)))
+                && best.as_ref().ok().is_none_or(|best| rank(&other) > rank(best))
+            {
+                best = Ok(other);
+            }
+        }
+    }
+    best
+}
+
 /// Chooses between the two copies of a node that was being rebuilt: the data that it has received
 /// since, and the files that it had moved aside.
 fn further<M: Machine>(
@@ -246,45 +296,62 @@ fn further<M: Machine>(
     }
 }
 
-/// Fills `to` with the data in `from`, which is the data directory `dir` or a folder in it.
-fn working_copy(dir: &Path, from: &Path, to: &Path) -> io::Result<()> {
-    let from = path::absolute(from)?;
-    fs::create_dir(to)?;
-    mirror(&from.join("store"), &to.join("store"), |from, to| fs::copy(from, to).map(drop))?;
-    for name in [log_files::DIR, "journal", "snapshots"] {
-        mirror(&from.join(name), &to.join(name), |from, to| symlink(from, to))?;
+/// Fills `to` with the data in `from`, which is the data directory `dir` or a folder in it. Returns
+/// the copy, and the directory of a second store if `reading` takes the log from one.
+fn working_copy(
+    dir: &Path,
+    from: &Path,
+    to: &Path,
+    flaws: &Flaws,
+    reading: Reading,
+) -> io::Result<(DataDir, Option<DataDir>)> {
+    let (from, to) = (DataDir::system(&path::absolute(from)?), DataDir::system(to));
+    flaws.copy_repaired(&from, &to, reading == Reading::AllPastGaps)?;
+    let log = (reading == Reading::LogPastGaps).then(|| DataDir::system(&to.join("log")));
+    log.iter().try_for_each(|log| flaws.copy_repaired(&from, log, true))?;
+    for name in ["journal", "snapshots"] {
+        link_files(&from.join(name), &to.join(name))?;
     }
     if_exists(fs::copy(from.join("mark"), to.join("mark")))?;
     if_exists(fs::copy(dir.join(skips::FILE), to.join(skips::FILE)))?;
-    Ok(())
+    Ok((to, log))
 }
 
-/// Creates the directories of `from` in `to`, and calls `file` for every file. `from` can be missing.
-fn mirror(from: &Path, to: &Path, file: fn(&Path, &Path) -> io::Result<()>) -> io::Result<()> {
+/// Creates the directories of `from` in `to`, and a link to every file. `from` can be missing.
+fn link_files(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir(to)?;
     for found in if_exists(fs::read_dir(from))?.into_iter().flatten() {
         let name = found?.file_name();
         let (from, to) = (from.join(&name), to.join(&name));
-        if from.is_dir() { mirror(&from, &to, file) } else { file(&from, &to) }?;
+        if from.is_dir() { link_files(&from, &to) } else { symlink(&from, &to) }?;
     }
     Ok(())
 }
 
 /// Ends each chain of the state where the journal ends it. The journal is ahead after damage in the
 /// log, and after a crash between applying an entry and storing it. Returns the number of records by
-/// which it was.
+/// which it was, and fails if one of them is damaged.
 fn adopt_later_records<M: Machine>(machine: &mut M, journal: &JournalShared) -> Result<u64, Fatal> {
     let heads: BTreeMap<Vec<u8>, u64> = machine.heads().into_iter().collect();
     let mut later = 0;
     for (chain, head) in journal.heads_after(&[], usize::MAX) {
         let known = heads.get(&chain).copied().unwrap_or(0);
-        if head > known {
-            let last = journal.read_records(&chain, head, 1, usize::MAX);
-            for record in last.map_err(|e| damaged(&chain, head, &e.to_string()))? {
-                machine.adopt(&chain, head, &record.bytes);
+        let mut next = known + 1;
+        while next <= head {
+            let read = journal.read_records(
+                &chain,
+                next,
+                JOURNAL_READ_MAX_RECORDS,
+                JOURNAL_FETCH_MAX_BYTES,
+            );
+            let last = read.map_err(|e| damaged(&chain, next, &e.to_string()))?.pop();
+            let last = last.ok_or_else(|| damaged(&chain, next, "the record is missing"))?;
+            if last.seq == head {
+                machine.adopt(&chain, head, &last.bytes);
             }
-            later += head - known;
+            next = last.seq + 1;
         }
+        later += head.saturating_sub(known);
     }
     Ok(later)
 }

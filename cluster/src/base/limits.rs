@@ -58,8 +58,9 @@ pub(crate) const DESCRIPTORS_WAIT_MAX: Duration = Duration::from_secs(60);
 pub(crate) const LOG_ROW_MAX_ENTRIES: usize = 256;
 /// Bytes of entries in one row of the log, unless a single entry is larger.
 pub(crate) const LOG_ROW_MAX_BYTES: usize = 56 * 1024;
-/// The size from which on a file of the log gets no further entries.
-pub(crate) const LOG_FILE_FULL_BYTES: u64 = 8 * 1024 * 1024;
+/// Parts of purged rows that the writer removes between two writes, in addition to as many as it has
+/// just written. A larger number delays the next write.
+pub(crate) const LOG_PURGE_STEP_PARTS: usize = 16;
 /// Bytes of the newest entries that stay in memory for replication and application.
 pub(crate) const LOG_CACHE_MAX_BYTES: usize = 64 * 1024 * 1024;
 /// Entries that one limited read of the log returns. A follower gets one such read in each round
@@ -301,6 +302,8 @@ const _: () = assert!(
     RECORD_MAX_BYTES + RECORD_TAGS_MAX * TAG_MAX_BYTES + CHAIN_KEY_MAX_BYTES + FRAME_MAX_BYTES
         < CODEC_MAX_BYTES
 );
+// A row of the log with several entries has one part, so that one insert truncates it.
+const _: () = assert!(LOG_ROW_MAX_BYTES + 64 < ROW_PART_MAX_BYTES);
 // A message fits every encoded value.
 const _: () = assert!(PEER_MESSAGE_MAX_BYTES >= CODEC_MAX_BYTES);
 // A message to a follower contains the entries of one read, or a single entry of any size.

@@ -31,7 +31,7 @@ use crate::store::skips::Skips;
 use crate::store::snapshot::Snapshots;
 use crate::store::tail::Tail;
 use crate::store::writer::{self, Job, WriterHandle};
-use crate::store::{rebuild, version};
+use crate::store::{rebuild, sled_damage, version};
 
 /// The open store and the thread that writes to it.
 pub(crate) struct Opened {
@@ -113,6 +113,7 @@ pub(crate) fn open<M: Machine>(
         rebuild::begin(&dir, &why).map_err(io)?;
     }
     let read_parts = || {
+        sled_damage::guard(&dir)?;
         let store = Arc::new(Store::open(&dir, config.cache_bytes)?);
         let newest_version = machine.newest_version();
         StoredParts::read(config, &dir, tasks, &store, newest_version, new_directory)
@@ -228,7 +229,11 @@ fn assemble<M: Machine>(
         tasks.clone(),
     )
     .with_skips(skips);
-    if let Err(e) = apply.restore_newest().and_then(|()| apply.replay(&shared)) {
+    let restored = apply.restore_newest().and_then(|()| apply.replay(&shared)).and_then(|()| {
+        let discarded = sled_damage::discard_original(path);
+        discarded.map_err(|e| Fatal::disk("deleting the original of the store", &e))
+    });
+    if let Err(e) = restored {
         // The writer is idle. The caller needs the error of the restore.
         writer.send(Job::Stop);
         return Err(StartError::fatal(path, e));
@@ -294,9 +299,6 @@ fn check_completeness(log: &LogShared, snapshot: Option<&LogId>) -> Result<(), F
     if committed > end {
         let detail = format!("this is the last entry, although index {committed} is committed");
         return Err(Fatal::damaged(DamagedPart::Log, format!("index {end}"), detail));
-    }
-    if log.purged().is_none() && log.first_index_at_open().is_some_and(|first| first > 0) {
-        return Err(Fatal::damaged(DamagedPart::Log, "index 0", "an entry is missing"));
     }
     if purged > index(snapshot) {
         let place = snapshot.map_or("no file".into(), |id| format!("index {}", id.index()));

@@ -30,7 +30,7 @@ use crate::base::environment::files::File;
 use crate::base::environment::tasks::Tasks;
 use crate::base::error::{Fatal, panic_message};
 use crate::base::fatal::FatalCell;
-use crate::base::limits::{APPLY_BATCH_MAX_ENTRIES, LOG_READ_MAX_ENTRIES};
+use crate::base::limits::{APPLY_BATCH_MAX_ENTRIES, LOG_READ_MAX_BYTES};
 use crate::base::log_event::LogEvent;
 use crate::base::machine::{Applied, LogPosition, Machine, Record};
 use crate::base::skip::{SkipEntry, Unappliable};
@@ -164,7 +164,7 @@ impl<M: Machine> Apply<M> {
         let end = next_index(log.committed().as_ref());
         loop {
             let next = next_index(self.last_applied.as_ref());
-            let entries = log.read(next, end.min(next + LOG_READ_MAX_ENTRIES))?;
+            let entries = log.read_limited(next..end, LOG_READ_MAX_BYTES)?;
             if entries.is_empty() {
                 return Ok(());
             }

@@ -125,6 +125,19 @@ pub(crate) fn read_value<T>(
     value.map_err(|e| Fatal::codec(DamagedPart::Mark, place, e))
 }
 
+/// Returns the error for a store that cannot be opened: damage if the disk cannot read a part of
+/// it, and `error` otherwise.
+pub(crate) fn open_error(data_dir: &DataDir, error: &std::io::Error) -> StartError {
+    let dir = data_dir.join("store");
+    match sled_files::log_read_error(&*data_dir.files, &dir) {
+        Some(e) => {
+            let place = dir.display().to_string();
+            StartError::fatal(data_dir, Fatal::reading(DamagedPart::Store, place, &e))
+        }
+        None => StartError::io(data_dir, &dir, "opening", error),
+    }
+}
+
 /// Opens sled. Some kinds of damage make sled panic; the panic is returned as an error.
 fn open_sled(data_dir: &DataDir, config: &sled::Config) -> Result<Box<dyn Db>, StartError> {
     let dir = data_dir.join("store");
@@ -145,12 +158,7 @@ fn open_sled(data_dir: &DataDir, config: &sled::Config) -> Result<Box<dyn Db>, S
             {
                 std::thread::sleep(RETRY_PAUSE);
             }
-            Err(sled::Error::Io(e)) => {
-                return Err(match sled_files::log_read_error(&*data_dir.files, &dir) {
-                    Some(e) => StartError::fatal(data_dir, Fatal::reading(what, &place, &e)),
-                    None => StartError::io(data_dir, &dir, "opening", &e),
-                });
-            }
+            Err(sled::Error::Io(e)) => return Err(open_error(data_dir, &e)),
             Err(e) => return Err(damaged(e.to_string())),
         }
     }

@@ -12,7 +12,7 @@
 
 use std::borrow::Cow;
 
-use super::checked::{checksum, flipped_bit};
+use super::checked::checksum;
 use crate::base::codec::CodecError;
 use crate::base::limits::CODEC_MAX_BYTES;
 
@@ -157,23 +157,6 @@ pub(crate) fn records<'a>(
         }
         Some(result)
     })
-}
-
-/// Returns the bits of a damaged row without compression that can be the only wrong one: those of
-/// the row's header, those of the header of the first damaged frame, and the bit of its payload to
-/// which the checksum points.
-pub(crate) fn suspect_bits(prefix: &[u8], first: u64, row: &[u8]) -> Vec<usize> {
-    let (mut number, mut rest) = (first, row.get(ROW_HEADER_BYTES..).unwrap_or_default());
-    while take(prefix, number, &mut rest).is_ok() {
-        number += 1;
-    }
-    let frame = row.len() - rest.len();
-    let payload = frame + FRAME_HEADER_BYTES;
-    let in_payload = split(rest).and_then(|(found, bytes, _)| {
-        flipped_bit(found ^ checksum(&[prefix, &number.to_le_bytes(), bytes]), bytes.len())
-    });
-    let in_headers = (0..ROW_HEADER_BYTES * 8).chain(frame * 8..payload * 8);
-    in_headers.chain(in_payload.map(|bit| payload * 8 + bit)).collect()
 }
 
 /// Returns the checksum and the payload of the frame at the start of `bytes`, and the bytes after it.

@@ -1,12 +1,12 @@
 //! The keys of the rows in the store.
 //!
-//! [`super::row_parts`] adds the number of a part to the key of each row, as its last two bytes.
+//! [`super::row_parts`] adds the number of a part to the key of each row of the journal.
 //! Numbers are big-endian so that keys sort by them. A prefix that was ever used never gets another
 //! meaning.
 
 use crate::base::limits::{CHAIN_KEY_MAX_BYTES, TAG_MAX_BYTES};
 
-/// In tree `log`: rows of entries, in the stores of earlier versions.
+/// In tree `log`: the parts of the rows of entries.
 const LOG_ROW: u8 = b'e';
 /// In tree `log`: the last purged log id.
 pub(crate) const PURGED: &[u8] = b"p";
@@ -29,14 +29,15 @@ const JOURNAL_ROW: u8 = b'r';
 /// In tree `journal`: posting lists.
 const POSTINGS: u8 = b'i';
 
-/// Returns the key of the log row that begins with entry `first`.
-pub(crate) fn log_row(first: u64) -> Vec<u8> {
-    [&[LOG_ROW], first.to_be_bytes().as_slice()].concat()
+/// Returns the key of part `number` of the log row that begins with entry `first`.
+pub(crate) fn log_part(first: u64, number: u16) -> Vec<u8> {
+    [&[LOG_ROW], first.to_be_bytes().as_slice(), &number.to_be_bytes()].concat()
 }
 
-/// Returns the index in a key that [`log_row`] made.
-pub(crate) fn log_row_first(key: &[u8]) -> Option<u64> {
-    (*key.first()? == LOG_ROW).then(|| tail_u64(&key[1..])).flatten()
+/// Returns the index and the number in a key that [`log_part`] made.
+pub(crate) fn parse_log_part(key: &[u8]) -> Option<(u64, u16)> {
+    let [LOG_ROW, first @ .., high, low] = key else { return None };
+    Some((u64::from_be_bytes(first.try_into().ok()?), u16::from_be_bytes([*high, *low])))
 }
 
 /// Returns the prefix of the keys of all journal rows of `chain`.
@@ -109,9 +110,9 @@ mod tests {
 
     #[test]
     fn keys_sort_by_number_and_can_be_parsed() {
-        assert!(log_row(255) < log_row(256));
-        assert_eq!(log_row_first(&log_row(256)), Some(256));
-        assert_eq!(log_row_first(PURGED), None);
+        assert!(log_part(255, 9) < log_part(256, 0));
+        assert_eq!(parse_log_part(&log_part(256, 3)), Some((256, 3)));
+        assert_eq!(parse_log_part(PURGED), None);
         assert!(journal_row(b"a", 9) < journal_row(b"a", 10));
         assert_eq!(parse_journal_row(&journal_row(b"a", 9)), Some((b"a".as_slice(), 9)));
         assert!(!journal_row(b"ab", 1).starts_with(&chain_prefix(b"a")));
@@ -120,7 +121,7 @@ mod tests {
 
     #[test]
     fn stored_keys_do_not_change() {
-        assert_eq!(log_row(1), [b'e', 0, 0, 0, 0, 0, 0, 0, 1]);
+        assert_eq!(log_part(1, 2), [b'e', 0, 0, 0, 0, 0, 0, 0, 1, 0, 2]);
         assert_eq!(journal_row(b"c", 2), [b'r', 1, b'c', 0, 0, 0, 0, 0, 0, 0, 2]);
         assert_eq!(postings(b"c", b"t", 3), [b'i', 1, b'c', 1, b't', 0, 0, 0, 0, 0, 0, 0, 3]);
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
-use super::log_state::{LogShared, entry_bytes, next_index};
+use super::log_state::{LogShared, next_index};
 use super::writer::{Job, WriterHandle};
 use crate::base::limits::{LOG_READ_MAX_BYTES, LOG_READ_MAX_ENTRIES};
 use crate::base::types::{Entry, LogId, TypeConfig, Vote};
@@ -47,17 +47,9 @@ impl RaftLogReader<TypeConfig> for Log {
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
         let end = end.min(start.saturating_add(LOG_READ_MAX_ENTRIES));
-        let mut entries = self.try_get_log_entries(start..end).await?;
         // Replication needs at least one entry to continue. One entry always fits in a message,
         // because the size of a command is limited.
-        let mut bytes = 0;
-        let fits = entries.iter().take_while(|entry| {
-            bytes += entry_bytes(entry);
-            bytes <= LOG_READ_MAX_BYTES
-        });
-        let fits = fits.count().max(1);
-        entries.truncate(fits);
-        Ok(entries)
+        Ok(self.shared.fatal.check(self.shared.read_limited(start..end, LOG_READ_MAX_BYTES))?)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
@@ -126,7 +118,7 @@ impl RaftLogStorage<TypeConfig> for Log {
             state.truncate(from);
             self.shared.set_last(&mut state, last);
         }
-        Ok(self.writer.execute(|done| Job::Truncate { from, done }).await?)
+        Ok(self.writer.execute(|done| Job::Truncate { last, done }).await?)
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {

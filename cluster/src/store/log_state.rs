@@ -1,8 +1,9 @@
 //! The state that the log, its readers and its writer share: positions, and the newest entries.
 //!
-//! The newest entries stay in memory; older ones are read from the files of the log.
+//! The newest entries stay in memory; older ones are read from the store.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -11,15 +12,14 @@ use openraft::EntryPayload;
 
 use super::data_dir::DataDir;
 use super::database::{Store, Trees, read_value};
-use super::log_files::{DIR, LogEnd, LogFiles};
-use super::log_migration::move_from_store;
-use super::log_rows::missing;
+use super::log_rows::{Position, missing};
+use super::log_tree::LogTree;
 use super::removed::Removed;
 use super::sync_mark::SyncMark;
 use super::vote_file::VoteFile;
 use super::{keys, stored};
 use crate::base::environment::rows::Tree;
-use crate::base::error::{DamagedPart, Fatal};
+use crate::base::error::Fatal;
 use crate::base::fatal::FatalCell;
 use crate::base::limits::{DISK_ANSWERS_WITHIN, LOG_CACHE_MAX_BYTES};
 use crate::base::start_error::StartError;
@@ -31,7 +31,6 @@ const ENTRY_OVERHEAD_BYTES: usize = 64;
 /// The state that the log, its readers and its writer share.
 pub(crate) struct LogShared {
     pub store: Arc<Store>,
-    pub(super) files: Arc<LogFiles>,
     pub fatal: FatalCell,
     /// Whether the writer is waiting for the disk.
     pub writing: WriterActivity,
@@ -41,7 +40,6 @@ pub(crate) struct LogShared {
 
 /// The parts of the log that only its writer changes.
 pub(crate) struct LogMetadata {
-    pub end: LogEnd,
     pub mark: SyncMark,
     pub vote_file: VoteFile,
     pub removed: Removed,
@@ -56,12 +54,12 @@ pub(super) struct State {
     pub committed: Option<LogId>,
     pub purged: Option<LogId>,
     pub last: Option<LogId>,
-    /// The index of the first entry when the log was opened.
-    first_index_at_open: Option<u64>,
+    /// The number of truncations and purges, each of which removes rows.
+    removals: u64,
     /// The newest entries, without gaps, up to `last`.
     cache: VecDeque<Entry>,
     cache_bytes: usize,
-    /// The files contain all entries below this index.
+    /// The store contains all entries below this index.
     persisted: u64,
 }
 
@@ -94,16 +92,18 @@ impl State {
             }
         }
         self.persisted = self.persisted.min(from);
+        self.removals += 1;
     }
 
     /// Drops the entries up to index `upto`.
     pub(super) fn purge(&mut self, upto: u64) {
+        self.removals += 1;
         while self.cache_first() <= upto && !self.cache.is_empty() {
             self.pop_front();
         }
     }
 
-    /// Drops the oldest entries that are in files, until the cache is within its limit.
+    /// Drops the oldest entries that are in the store, until the cache is within its limit.
     fn evict(&mut self) {
         while self.cache_bytes > LOG_CACHE_MAX_BYTES && self.cache_first() < self.persisted {
             self.pop_front();
@@ -119,13 +119,9 @@ impl LogShared {
         fatal: FatalCell,
     ) -> Result<(LogShared, LogMetadata), StartError> {
         let start_error = |e| StartError::fatal(data_dir, e);
-        let files = LogFiles::open(data_dir)
-            .map_err(|e| StartError::io(data_dir, &data_dir.join(DIR), "opening", &e))?;
-        let files = Arc::new(files);
-        move_from_store(&store, &files).map_err(start_error)?;
         let mut mark = SyncMark::open(data_dir)?;
-        let mut state = store.with(read_state).map_err(start_error)?;
-        let end = read_entries(&files, &mut state, mark.next()).map_err(start_error)?;
+        let state = store.with(|trees| read_state(trees, mark.position()));
+        let mut state = state.map_err(start_error)?;
         let (vote_file, vote) = VoteFile::open(data_dir, state.vote)?;
         // If the store is empty and there is no rebuild, a vote in the file comes from a first
         // start that was interrupted between the two copies. The node never sent that vote, so the
@@ -148,8 +144,8 @@ impl LogShared {
         let (writing, state) = (WriterActivity::default(), Mutex::new(state));
         let removed = Removed::open(data_dir);
         Ok((
-            LogShared { store, files, fatal, writing, state, last_index },
-            LogMetadata { end, mark, vote_file, removed, mark_min, mark_error },
+            LogShared { store, fatal, writing, state, last_index },
+            LogMetadata { mark, vote_file, removed, mark_min, mark_error },
         ))
     }
 
@@ -157,10 +153,10 @@ impl LogShared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records that the files contain all entries below `next`.
+    /// Records that the store contains all entries below `next`.
     pub(crate) fn set_persisted(&self, next: u64) {
         let mut state = self.state();
-        state.persisted = state.persisted.max(next);
+        state.persisted = next;
         state.evict();
     }
 
@@ -176,10 +172,6 @@ impl LogShared {
         self.state().purged
     }
 
-    pub(crate) fn first_index_at_open(&self) -> Option<u64> {
-        self.state().first_index_at_open
-    }
-
     pub(super) fn set_last(&self, state: &mut State, last: Option<LogId>) {
         state.last = last;
         self.last_index.store(last.map_or(0, |id| id.index()), Ordering::Release);
@@ -187,30 +179,82 @@ impl LogShared {
 
     /// Returns the entries of `start..end` that the log contains.
     pub(crate) fn read(&self, start: u64, end: u64) -> Result<Vec<Entry>, Fatal> {
-        let (start, stored_end, newest) = {
-            let state = self.state();
-            let start = start.max(next_index(state.purged.as_ref()));
-            let end = end.min(next_index(state.last.as_ref()));
-            let first = state.cache_first();
-            let newest = state.cache.iter().skip(start.saturating_sub(first) as usize);
-            let newest = newest.take_while(|e| e.log_id.index() < end).cloned();
-            (start, end.min(first), newest.collect::<Vec<_>>())
-        };
-        if start >= stored_end {
-            return Ok(newest);
-        }
-        let mut entries = self.files.read(start, stored_end)?;
-        let end = start + entries.len() as u64;
-        let purged = self.state().purged;
-        // A log without purged entries can begin at any index.
-        let begins_later =
-            purged.is_none() && entries.first().is_none_or(|e| e.log_id.index() > start);
-        if end < stored_end && next_index(purged.as_ref()) <= start && !begins_later {
-            return Err(missing(end));
-        }
-        entries.extend(newest);
-        Ok(entries)
+        self.read_limited(start..end, usize::MAX)
     }
+
+    /// Returns the first entries of `range` that have at most `max_bytes` together, or the first
+    /// one if it is larger.
+    pub(crate) fn read_limited(
+        &self,
+        range: Range<u64>,
+        max_bytes: usize,
+    ) -> Result<Vec<Entry>, Fatal> {
+        loop {
+            let (stored, newest, removals) = {
+                let state = self.state();
+                let start = range.start.max(next_index(state.purged.as_ref()));
+                let end = range.end.min(next_index(state.last.as_ref()));
+                let first = state.cache_first();
+                let newest = state.cache.iter().skip(start.saturating_sub(first) as usize);
+                let newest = newest.take_while(|e| e.log_id.index() < end).cloned();
+                (start..end.min(first), limit(newest, max_bytes), state.removals)
+            };
+            if stored.is_empty() {
+                return Ok(newest);
+            }
+            let read =
+                self.store.with(|trees| read_stored(LogTree(&trees.log), &stored, max_bytes));
+            let state = self.state();
+            // Otherwise the writer can have removed rows while they were read.
+            if state.removals == removals {
+                let entries = read?;
+                // A log without purged entries can begin at any index.
+                let first = entries.first().map_or(stored.end, |entry| entry.log_id.index());
+                if first > stored.start && state.purged.is_some() {
+                    return Err(missing(stored.start));
+                }
+                drop(state);
+                return Ok(limit(entries.into_iter().chain(newest), max_bytes));
+            }
+        }
+    }
+}
+
+/// Returns the first entries that have at most `max_bytes` together, and at least one.
+fn limit(entries: impl Iterator<Item = Entry>, max_bytes: usize) -> Vec<Entry> {
+    let mut bytes = 0;
+    let fits = |entry: &Entry| {
+        let is_first = bytes == 0;
+        bytes += entry_bytes(entry);
+        is_first || bytes <= max_bytes
+    };
+    entries.take_while(fits).collect()
+}
+
+/// Returns the entries of `range` from the first that `tree` has, until they exceed `max_bytes`.
+fn read_stored(
+    tree: LogTree<'_>,
+    range: &Range<u64>,
+    max_bytes: usize,
+) -> Result<Vec<Entry>, Fatal> {
+    let (mut entries, mut bytes, mut next) = (Vec::new(), 0, None);
+    for row in tree.rows(range.start)? {
+        for entry in row?.entries.into_iter().filter(|e| e.log_id.index() >= range.start) {
+            let index = entry.log_id.index();
+            if let Some(next) = next.filter(|next| *next != index) {
+                return Err(missing(next));
+            }
+            if index >= range.end {
+                return Ok(entries);
+            }
+            (bytes, next) = (bytes + entry_bytes(&entry), Some(index + 1));
+            entries.push(entry);
+            if next == Some(range.end) || bytes > max_bytes {
+                return Ok(entries);
+            }
+        }
+    }
+    next.map_or(Ok(entries), |next| Err(missing(next)))
 }
 
 /// Returns the index after `id`.
@@ -227,48 +271,30 @@ pub(crate) fn entry_bytes(entry: &Entry) -> usize {
     ENTRY_OVERHEAD_BYTES + command_bytes
 }
 
-/// Reads the state of the log without its entries.
-fn read_state(trees: &Trees) -> Result<State, Fatal> {
+/// Reads the state of the log, and checks all its entries. It must reach the position `synced`.
+fn read_state(trees: &Trees, synced: Position) -> Result<State, Fatal> {
     let doing = "reading the vote or a log id";
     let log_id = |tree: &Tree, key: &[u8]| {
         read_value(tree, key, "the store", doing, stored::decode_log_id).map(Option::flatten)
     };
     let purged = log_id(&trees.log, keys::PURGED)?;
-    Ok(State {
+    let mut state = State {
         vote: read_value(&trees.meta, keys::VOTE, "the store", doing, stored::decode_vote)?,
         committed: log_id(&trees.meta, keys::COMMITTED)?,
         purged,
         last: purged,
-        first_index_at_open: None,
+        removals: 0,
         cache: VecDeque::new(),
         cache_bytes: 0,
-        // Every entry that is read at the start comes from a file.
+        // Every entry that is read at the start comes from the store.
         persisted: u64::MAX,
-    })
-}
-
-/// Reads and checks all entries. `synced` is the index after the last entry that is known to be
-/// synced.
-fn read_entries(files: &Arc<LogFiles>, state: &mut State, synced: u64) -> Result<LogEnd, Fatal> {
-    let first = next_index(state.purged.as_ref());
-    let end = files.load(first, synced, |entry| {
-        let index = entry.log_id.index();
-        if state.first_index_at_open.is_none() && state.purged.is_some() && index > first {
-            return Err(missing(first));
-        }
-        state.first_index_at_open.get_or_insert(index);
-        state.push(entry);
+    };
+    LogTree(&trees.log).check(next_index(purged.as_ref()), synced, |entries| {
+        entries.into_iter().for_each(|entry| state.push(entry));
         state.evict();
-        Ok(())
     })?;
     state.persisted = next_index(state.last.as_ref());
-    if state.persisted < synced {
-        let synced = synced - 1;
-        let detail = format!("the log ends there, although index {synced} was synced");
-        let place = format!("index {}", state.persisted);
-        return Err(Fatal::damaged(DamagedPart::Log, place, detail));
-    }
-    Ok(end)
+    Ok(state)
 }
 
 /// The start of the current write to the disk, if there is one.

@@ -1,6 +1,6 @@
 //! Tests of the log with truncation, purge, restart and damage.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use openraft::EntryPayload;
@@ -8,18 +8,19 @@ use openraft::storage::RaftLogStorageExt;
 use openraft::vote::RaftLeaderId;
 
 use super::*;
-use crate::base::environment::rows::Batch;
 use crate::base::error::{DamagedPart, Fatal};
 use crate::base::fatal::FatalCell;
-use crate::base::limits::{COMMAND_MAX_BYTES, LOG_FILE_FULL_BYTES, LOG_ROW_MAX_ENTRIES};
+use crate::base::limits::{
+    COMMAND_MAX_BYTES, LOG_PURGE_STEP_PARTS, LOG_ROW_MAX_ENTRIES, ROW_PART_MAX_BYTES,
+};
 use crate::base::start_error::StartError;
 use crate::base::trace::AppendSpan;
 use crate::base::types::{Command, Proposed};
 use crate::store::data_dir::DataDir;
 use crate::store::database::Store;
-use crate::store::log_files::DIR;
+use crate::store::log_tree::HEAD;
 use crate::store::sync_mark::SyncMark;
-use crate::store::{frame, keys, log_rows, row_parts, stored, suite};
+use crate::store::{keys, suite};
 
 fn id(term: u64, index: u64) -> LogId {
     LogId::new(RaftLeaderId::new(term, 1), index)
@@ -73,31 +74,26 @@ impl Open {
     fn forget_cache(&self) {
         self.log.shared.state().purge(u64::MAX);
     }
-}
 
-/// Returns the path of each file of the log in `dir`, and the index of its first entry.
-fn files(dir: &Path) -> Vec<(PathBuf, u64)> {
-    let files = std::fs::read_dir(dir.join(DIR)).expect("a directory");
-    let mut files: Vec<_> = files.map(|file| file.expect("reads").path()).collect();
-    files.sort();
-    let first = |path: &Path| path.file_name()?.to_str()?.parse().ok();
-    files.into_iter().map(|path| (path.clone(), first(&path).expect("an index"))).collect()
-}
-
-fn firsts(dir: &Path) -> Vec<u64> {
-    files(dir).into_iter().map(|(_, first)| first).collect()
-}
-
-/// Returns the offset of each row in the only file of the log, and the end of the last one.
-fn row_offsets(dir: &Path) -> (PathBuf, Vec<usize>) {
-    let (path, mut next) = files(dir).remove(0);
-    let bytes = std::fs::read(&path).expect("reads");
-    let (mut rest, mut offsets) = (bytes.as_slice(), vec![0]);
-    while !rest.is_empty() {
-        next = log_rows::take(next, &mut rest).expect("a row").next();
-        offsets.push(bytes.len() - rest.len());
+    fn tree<R>(&self, work: impl FnOnce(&sled::Tree) -> R) -> R {
+        self.store.with(|trees| Ok(work(suite::sled(&trees.log)))).expect("is open")
     }
-    (path, offsets)
+
+    /// Returns the keys and values of all parts of rows.
+    fn parts(&self) -> Vec<(sled::IVec, sled::IVec)> {
+        self.tree(|tree| tree.scan_prefix(b"e").collect::<Result<_, _>>().expect("reads"))
+    }
+
+    /// Returns the first index of each row.
+    fn firsts(&self) -> Vec<u64> {
+        let parts = self.parts().into_iter().filter_map(|(key, _)| keys::parse_log_part(&key));
+        parts.filter(|(_, part)| *part == HEAD).map(|(first, _)| first).collect()
+    }
+
+    /// Waits until the writer has made another pass, after which it removes purged rows.
+    async fn pass(&self) {
+        self.log.writer.execute(Job::Barrier).await.expect("syncs");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -108,7 +104,7 @@ async fn truncation_inside_a_row_keeps_the_entries_before_it() {
         open.append(1, 0..10, 5).await;
         open.append(1, 10..20, 5).await;
         open.log.truncate_after(Some(id(1, 6))).await.expect("truncates");
-        assert_eq!(firsts(dir.path()), [0, 7]);
+        assert_eq!(open.firsts(), [0]);
         assert_eq!(open.terms().await, (0, vec![1; 7]));
         open.append(2, 7..9, 5).await;
     }
@@ -120,43 +116,60 @@ async fn truncation_inside_a_row_keeps_the_entries_before_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn truncation_removes_later_files() {
+async fn truncation_removes_later_rows() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut open = open(dir.path());
     open.append(1, 0..10, 5).await;
     for from in [8, 6, 6] {
         open.log.truncate_after(Some(id(1, from - 1))).await.expect("truncates");
-        assert_eq!(firsts(dir.path()), [0, from]);
+        assert_eq!(open.firsts(), [0]);
         open.append(1, from..12, 5).await;
     }
     open.log.truncate_after(None).await.expect("truncates");
-    assert_eq!(firsts(dir.path()), [0; 0]);
+    assert_eq!(open.firsts(), [0; 0]);
     assert_eq!(open.log.shared.last_index(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_purge_removes_the_files_that_contain_only_purged_entries() {
+async fn a_purge_removes_the_rows_that_contain_only_purged_entries_in_steps() {
     let dir = tempfile::tempdir().expect("a directory");
-    let in_file = LOG_FILE_FULL_BYTES / COMMAND_MAX_BYTES as u64;
+    let rows = 3 * LOG_PURGE_STEP_PARTS as u64;
     {
         let mut open = open(dir.path());
-        for index in 0..2 * in_file + 1 {
-            open.append(1, index..index + 1, COMMAND_MAX_BYTES).await;
+        for row in 0..rows {
+            open.append(1, 2 * row..2 * row + 2, 5).await;
         }
-        assert_eq!(firsts(dir.path()), [0, in_file, 2 * in_file]);
-        open.log.purge(id(1, 2 * in_file - 2)).await.expect("purges");
-        assert_eq!(firsts(dir.path()), [in_file, 2 * in_file]);
-        open.log.purge(id(1, 2 * in_file)).await.expect("purges");
-        assert_eq!(firsts(dir.path()), [0; 0]);
+        open.log.purge(id(1, 2 * rows - 2)).await.expect("purges");
+        for _ in 0..3 {
+            open.pass().await;
+        }
+        assert_eq!(open.firsts(), [2 * rows - 2]);
+        open.log.purge(id(1, 2 * rows + 5)).await.expect("purges");
+        open.pass().await;
+        assert_eq!(open.firsts(), [0; 0]);
     }
     let mut open = open(dir.path());
-    open.append(1, 2 * in_file + 1..2 * in_file + 3, 5).await;
-    assert_eq!(firsts(dir.path()), [2 * in_file + 1]);
-    assert_eq!(open.terms().await, (2 * in_file + 1, vec![1; 2]));
+    open.append(1, 2 * rows + 6..2 * rows + 8, 5).await;
+    open.forget_cache();
+    assert_eq!(open.terms().await, (2 * rows + 6, vec![1; 2]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn purged_entries_in_a_remaining_file_stay_hidden() {
+async fn a_large_entry_is_stored_in_small_parts_and_reads_are_limited() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut open = open(dir.path());
+    open.append(1, 0..4, COMMAND_MAX_BYTES).await;
+    assert!(open.parts().iter().all(|(_, value)| value.len() <= ROW_PART_MAX_BYTES));
+    open.forget_cache();
+    let read = open.log.limited_get_log_entries(1, 4).await.expect("reads");
+    assert_eq!(read.iter().map(|entry| entry.log_id).collect::<Vec<_>>(), [id(1, 1)]);
+    open.log.truncate_after(Some(id(1, 0))).await.expect("truncates");
+    assert_eq!(open.parts().len(), COMMAND_MAX_BYTES.div_ceil(ROW_PART_MAX_BYTES));
+    assert_eq!(open.terms().await, (0, vec![1]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn purged_entries_in_a_remaining_row_stay_hidden() {
     let dir = tempfile::tempdir().expect("a directory");
     {
         let mut open = open(dir.path());
@@ -175,7 +188,7 @@ async fn purged_entries_in_a_remaining_file_stay_hidden() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn truncation_works_in_a_partly_purged_file() {
+async fn truncation_works_in_a_partly_purged_row() {
     let dir = tempfile::tempdir().expect("a directory");
     {
         let mut open = open(dir.path());
@@ -189,11 +202,11 @@ async fn truncation_works_in_a_partly_purged_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn entries_outside_the_cache_are_read_from_files() {
+async fn entries_outside_the_cache_are_read_from_the_store() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut open = open(dir.path());
     open.append(1, 0..1000, 50).await;
-    assert!(row_offsets(dir.path()).1.len() > 1000 / LOG_ROW_MAX_ENTRIES);
+    assert!(open.firsts().len() > 1000 / LOG_ROW_MAX_ENTRIES);
     open.forget_cache();
     open.append(2, 1000..1010, 5).await;
     assert_eq!(open.log.shared.state().cache_first(), 1000);
@@ -225,14 +238,14 @@ async fn no_write_is_acknowledged_after_a_failed_sync() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut open = open(dir.path());
     open.append(1, 0..1, 5).await;
-    open.log.shared.files.fail_sync.store(true, Ordering::SeqCst);
+    open.store.fail_sync.store(true, Ordering::SeqCst);
     assert!(open.log.blocking_append([entry(1, 1, 5)]).await.is_err());
     assert!(matches!(open.log.shared.fatal.get(), Some(Fatal::Disk { .. })));
-    open.log.shared.files.fail_sync.store(false, Ordering::SeqCst);
+    open.store.fail_sync.store(false, Ordering::SeqCst);
     assert!(open.log.blocking_append([entry(1, 2, 5)]).await.is_err());
     assert!(open.log.save_vote(&Vote::new(9, 1)).await.is_err());
     assert!(open.log.writer.execute(Job::Barrier).await.is_err());
-    assert_eq!(SyncMark::open(&DataDir::system(dir.path())).expect("opens").next(), 1);
+    assert_eq!(SyncMark::open(&DataDir::system(dir.path())).expect("opens").position().next, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -252,17 +265,40 @@ fn reopen(dir: &Path) -> Result<(), StartError> {
     read
 }
 
+/// Changes the head of the row that begins with entry `first`.
+fn change(tree: &sled::Tree, first: u64, change: impl FnOnce(&mut Vec<u8>)) {
+    let key = keys::log_part(first, HEAD);
+    let mut value = tree.get(&key).expect("reads").expect("a row").to_vec();
+    change(&mut value);
+    tree.insert(key, value).expect("writes");
+}
+
+fn remove(tree: &sled::Tree, first: u64, part: u16) {
+    tree.remove(keys::log_part(first, part)).expect("writes").expect("a part");
+}
+
+fn assert_damaged_at(dir: &Path, want: &str) {
+    let got = reopen(dir);
+    let Err(StartError::Damaged { what: DamagedPart::Log, place, .. }) = &got else {
+        panic!("{want}: {got:?}")
+    };
+    assert_eq!(place, want, "{got:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_in_the_log_is_reported_with_its_index() {
-    type Corrupt = fn(&mut Vec<u8>, &[usize]);
-    let cases: [(&str, Corrupt); 6] = [
-        ("index 10", |file, rows| file[rows[1]] ^= 1),
-        ("index 10", |file, rows| file[rows[1] + 8 + 20] ^= 1),
-        ("index 13", |file, rows| file[rows[1] + 8 + 5 + 3 * (8 + 12) + 15] ^= 1),
+    type Corrupt = fn(&sled::Tree);
+    let cases: [(&str, Corrupt); 9] = [
+        ("index 10", |tree| change(tree, 10, |row| row[0] ^= 1)),
+        ("index 10", |tree| change(tree, 10, |row| row[2] ^= 1)),
+        ("index 10", |tree| change(tree, 10, |row| row[6 + 20] ^= 1)),
+        ("index 13", |tree| change(tree, 10, |row| row[6 + 5 + 3 * (8 + 12) + 15] ^= 1)),
         // The header of the row counts 266 records.
-        ("index 20", |file, rows| file[rows[1] + 8 + 2] ^= 1),
-        ("index 10", |file, rows| drop(file.drain(rows[1]..rows[2]))),
-        ("index 20", |file, rows| file.truncate(rows[2])),
+        ("index 20", |tree| change(tree, 10, |row| row[6 + 2] ^= 1)),
+        ("index 0", |tree| remove(tree, 0, HEAD)),
+        ("index 10", |tree| remove(tree, 10, HEAD)),
+        ("index 30", |tree| remove(tree, 30, HEAD)),
+        ("index 30", |tree| remove(tree, 30, 1)),
     ];
     for (want, corrupt) in cases {
         let dir = tempfile::tempdir().expect("a directory");
@@ -271,73 +307,67 @@ async fn damage_in_the_log_is_reported_with_its_index() {
             for first in [0, 10, 20] {
                 open.append(1, first..first + 10, 5).await;
             }
+            open.append(1, 30..31, 3 * ROW_PART_MAX_BYTES).await;
+            open.tree(corrupt);
         }
-        let (path, rows) = row_offsets(dir.path());
-        let mut bytes = std::fs::read(&path).expect("reads");
-        corrupt(&mut bytes, &rows);
-        std::fs::write(&path, bytes).expect("writes");
-        let got = reopen(dir.path());
-        let Err(StartError::Damaged { what: DamagedPart::Log, place, .. }) = &got else {
-            panic!("{want}: {got:?}")
-        };
-        assert_eq!(place, want, "{got:?}");
+        assert_damaged_at(dir.path(), want);
+    }
+}
+
+/// sled loses a truncation and the next write, and either keeps the later writes or loses them too.
+#[tokio::test(flavor = "multi_thread")]
+async fn truncated_entries_that_return_in_the_place_of_acknowledged_ones_are_damage() {
+    for has_later_row in [false, true] {
+        let dir = tempfile::tempdir().expect("a directory");
+        {
+            let mut open = open(dir.path());
+            open.append(1, 0..5, 5).await;
+            open.append(1, 5..10, 5).await;
+            let (key, truncated) = open.parts().remove(1);
+            open.log.truncate_after(Some(id(1, 4))).await.expect("truncates");
+            open.append(2, 5..10, 5).await;
+            if has_later_row {
+                open.append(2, 10..15, 5).await;
+            }
+            open.tree(|tree| tree.insert(key, truncated).expect("writes"));
+        }
+        assert_damaged_at(dir.path(), "index 9");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_of_an_unknown_version_is_refused() {
     let dir = tempfile::tempdir().expect("a directory");
-    open(dir.path()).append(1, 0..3, 5).await;
-    let (path, _) = files(dir.path()).remove(0);
-    let mut bytes = std::fs::read(&path).expect("reads");
-    bytes[8] = 9;
-    std::fs::write(&path, bytes).expect("writes");
+    {
+        let mut open = open(dir.path());
+        open.append(1, 0..3, 5).await;
+        open.tree(|tree| change(tree, 0, |row| row[6] = 9));
+    }
     let got = reopen(dir.path());
     assert!(matches!(got, Err(StartError::Version { found: 9, .. })), "{got:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_write_is_ignored_and_never_read_later() {
-    let dir = tempfile::tempdir().expect("a directory");
-    open(dir.path()).append(1, 0..3, 5).await;
-    let (path, _) = files(dir.path()).remove(0);
-    let mut bytes = std::fs::read(&path).expect("reads");
-    let end = bytes.len();
-    log_rows::encode(&[&entry(1, 3, 5), &entry(1, 4, 5)], &mut bytes).expect("encodes");
-    bytes.truncate(end + 30);
-    std::fs::write(&path, bytes).expect("writes");
-    for next in [3, 5] {
-        let mut open = open(dir.path());
-        assert_eq!(open.terms().await, (0, vec![1; next]));
-        open.append(1, next as u64..next as u64 + 2, 5).await;
-    }
-    assert_eq!(open(dir.path()).terms().await, (0, vec![1; 7]));
-    assert_eq!(firsts(dir.path()), [0, 3]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_log_of_an_earlier_version_moves_from_the_store_into_files() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let store = Store::open(&DataDir::system(dir.path()), 64 << 20).expect("opens");
-    let mut batch = Batch::default();
-    for first in [0, 4] {
-        let mut row = frame::RowBuilder::new(b"log", first);
-        for index in first..first + 4 {
-            row.push(&stored::encode_entry(&entry(1, index, 5)).expect("encodes"));
+async fn an_entry_whose_write_was_interrupted_after_any_part_is_ignored_and_never_read_later() {
+    let other = tempfile::tempdir().expect("a directory");
+    let mut other = open(other.path());
+    other.append(1, 3..4, 3 * ROW_PART_MAX_BYTES).await;
+    // The writer inserts the parts in the order of their keys.
+    let parts = other.parts();
+    for written in 1..parts.len() {
+        let dir = tempfile::tempdir().expect("a directory");
+        {
+            let mut open = open(dir.path());
+            open.append(1, 0..3, 5).await;
+            for (key, value) in &parts[..written] {
+                open.tree(|tree| tree.insert(key, value).expect("writes"));
+            }
         }
-        row_parts::put(&mut batch, &keys::log_row(first), &row.finish());
-    }
-    let written = store.with(|trees| Ok(trees.log.apply_batch(batch).is_ok()));
-    assert_eq!(written, Ok(true));
-    store.close();
-    // An interrupted move has left a file.
-    std::fs::create_dir(dir.path().join(DIR)).expect("creates");
-    std::fs::write(dir.path().join(DIR).join("00000000000000000002"), b"half").expect("writes");
-    for _ in 0..2 {
-        let mut open = open(dir.path());
-        assert_eq!(open.terms().await, (0, vec![1; 8]));
-        assert_eq!(firsts(dir.path()), [0]);
-        let rows = open.store.with(|trees| Ok(trees.log.range(b"e", b"f").count()));
-        assert_eq!(rows, Ok(0));
+        {
+            let mut open = open(dir.path());
+            assert_eq!(open.terms().await, (0, vec![1; 3]));
+            open.append(2, 3..5, ROW_PART_MAX_BYTES).await;
+        }
+        assert_eq!(open(dir.path()).terms().await, (0, vec![1, 1, 1, 2, 2]));
     }
 }

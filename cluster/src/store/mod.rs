@@ -1,5 +1,5 @@
-//! The persistent data of a node: the log, the journal and the snapshots in files, and everything
-//! else in one store.
+//! The persistent data of a node: snapshots and complete blocks of the journal in files, and
+//! everything else in one store.
 //!
 //! ```text
 //! data dir/  lock        locked while a process uses the directory
@@ -9,8 +9,7 @@
 //!            removed     the ids of removed nodes, if there are any
 //!            skipped     a second copy of the list of skipped entries, if there are any
 //!            clock       the last readings of the node's clocks
-//!            log/        the entries of the log
-//!            store/      sled: the trees `log` (its start), `journal`, `meta`
+//!            store/      sled: the trees `log`, `journal`, `meta`
 //!            journal/    complete blocks of the journal, one file each
 //!            snapshots/  complete states, one file each
 //! ```
@@ -34,20 +33,20 @@ pub(crate) mod journal;
 pub(crate) mod journal_rows;
 pub(crate) mod keys;
 pub(crate) mod log;
-pub(crate) mod log_files;
-pub(crate) mod log_migration;
 pub(crate) mod log_rows;
 pub(crate) mod log_state;
+pub(crate) mod log_tree;
 pub(crate) mod postings;
 pub(crate) mod progress;
 pub(crate) mod rebuild;
 pub(crate) mod record_limits;
 pub(crate) mod removed;
 pub(crate) mod row_parts;
-pub(crate) mod salvage;
 pub(crate) mod scrub;
 pub(crate) mod segments;
 pub(crate) mod skips;
+pub(crate) mod sled_damage;
+pub(crate) mod sled_format;
 pub(crate) mod snapshot;
 pub(crate) mod snapshot_file;
 pub(crate) mod stored;

@@ -17,7 +17,7 @@
 use std::{fs, io};
 
 use super::data_dir::DataDir;
-use super::{identity, log_files, vote_file};
+use super::{identity, vote_file};
 use crate::base::environment::files::if_exists;
 use crate::base::environment::sled_files;
 use crate::base::error::Fatal;
@@ -107,7 +107,7 @@ pub(crate) fn begin(data_dir: &DataDir, why: &str) -> io::Result<bool> {
     write_marker(MOVING)?;
     let aside = data_dir.join(ASIDE);
     fs::create_dir_all(&aside)?;
-    for name in ["store", log_files::DIR, "journal", "snapshots", "mark"] {
+    for name in ["store", "journal", "snapshots", "mark"] {
         let (from, to) = (data_dir.join(name), aside.join(name));
         if !from.exists() {
             continue;

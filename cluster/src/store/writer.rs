@@ -5,11 +5,14 @@
 //! into one row, or into as few rows as the limits allow. After a failure the writer never writes
 //! or syncs again, because the content of the disk is then unknown and the node must stop.
 //!
-//! Appending to the log does not touch the store. After a crash the store recovers a prefix of
-//! everything that was written to it. So when a [`Job::Barrier`] is done, all data written before
-//! it is durable, including the rows of the journal.
+//! After a crash the store recovers a prefix of everything that was written to it. So when a job is
+//! done, all data written before it is durable, including the rows of the journal.
+//!
+//! A purge only stores its log id. The writer removes the purged rows in small steps between its
+//! passes, so that no write waits for all of them.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -19,8 +22,10 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tracing::Span;
 
-use super::log_files::LogEnd;
-use super::log_state::{LogMetadata, LogShared, entry_bytes};
+use super::database::Trees;
+use super::log_rows::Position;
+use super::log_state::{LogMetadata, LogShared, entry_bytes, next_index};
+use super::log_tree::LogTree;
 use super::removed::Removed;
 use super::sync_mark::SyncMark;
 use super::vote_file::VoteFile;
@@ -29,7 +34,7 @@ use crate::base::codec::CodecError;
 use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal, panic_message};
 use crate::base::limits::{
-    COMMITTED_RECORDED_EVERY, WRITER_DRAIN_MAX_BYTES, WRITER_DRAIN_MAX_JOBS,
+    COMMITTED_RECORDED_EVERY, LOG_PURGE_STEP_PARTS, WRITER_DRAIN_MAX_BYTES, WRITER_DRAIN_MAX_JOBS,
 };
 use crate::base::types::{Entry, LogId, Proposed, TypeConfig, Vote};
 
@@ -44,9 +49,9 @@ pub(crate) enum Job {
         vote: Vote,
         done: Done,
     },
-    /// Removes the entries from this index on.
+    /// Removes the entries after `last`.
     Truncate {
-        from: u64,
+        last: Option<LogId>,
         done: Done,
     },
     /// Stores the ids and addresses of the other voters.
@@ -95,17 +100,34 @@ pub(crate) fn spawn(
     metadata: LogMetadata,
 ) -> (WriterHandle, Worker) {
     let (sender, queue) = unbounded_channel();
-    let LogMetadata { end, mark, vote_file, removed, mark_min, .. } = metadata;
+    let LogMetadata { mark, vote_file, removed, mark_min, .. } = metadata;
     let committed = log.committed();
-    let (recorded, failure) = (false, None);
-    let writer =
-        Writer { log, end, mark, vote_file, removed, mark_min, recorded, committed, failure };
+    let end = Position::after(log.state().last.as_ref());
+    let writer = Writer {
+        log,
+        end,
+        purged: 0..0,
+        parts_written: 0,
+        mark,
+        vote_file,
+        removed,
+        mark_min,
+        recorded: false,
+        committed,
+        failure: None,
+    };
     (WriterHandle(sender), tasks.worker(writer.run(queue)))
 }
 
 struct Writer {
     log: Arc<LogShared>,
-    end: LogEnd,
+    /// The position after the last written entry.
+    end: Position,
+    /// The rows that begin at these indexes are purged, but still in the store. After a restart,
+    /// the next purge removes them.
+    purged: Range<u64>,
+    /// The parts of rows that were written since the last step of a purge.
+    parts_written: usize,
     mark: SyncMark,
     vote_file: VoteFile,
     removed: Removed,
@@ -123,46 +145,53 @@ impl Writer {
         while let Some(first) = queue.recv().await {
             let jobs = drain(&mut queue, first);
             let stop = matches!(jobs.last(), Some(Job::Stop));
-            self.log.writing.begin();
             let syncs = sync_spans(&jobs);
-            let result = match &self.failure {
-                Some(fatal) => Err(fatal.clone()),
-                None => self.write_guarded(&jobs),
-            };
+            let result = self.guarded(|writer| writer.write(&jobs));
             drop(syncs);
-            self.log.writing.end();
-            if let Err(fatal) = &result {
-                self.log.fatal.fail(fatal.clone());
-                self.failure = Some(fatal.clone());
-            }
             for job in jobs {
                 complete(job, &result);
             }
             if stop {
                 return;
             }
+            while !self.purged.is_empty() && self.guarded(Writer::remove_purged).is_ok() {
+                if !queue.is_empty() {
+                    break;
+                }
+            }
+            self.parts_written = 0;
         }
     }
 
-    /// Writes `jobs`. Catches panics, because sled panics on some disk errors.
-    fn write_guarded(&mut self, jobs: &[Job]) -> Result<(), Fatal> {
-        catch_unwind(AssertUnwindSafe(|| self.write(jobs))).unwrap_or_else(|panic| {
+    /// Runs `write` unless the writer has failed, and stops the node if it fails. Catches panics,
+    /// because sled panics on some disk errors.
+    fn guarded(
+        &mut self,
+        write: impl FnOnce(&mut Writer) -> Result<(), Fatal>,
+    ) -> Result<(), Fatal> {
+        if let Some(fatal) = &self.failure {
+            return Err(fatal.clone());
+        }
+        self.log.writing.begin();
+        let result = catch_unwind(AssertUnwindSafe(|| write(self))).unwrap_or_else(|panic| {
             Err(Fatal::disk("writing to the store", &std::io::Error::other(panic_message(&*panic))))
+        });
+        self.log.writing.end();
+        result.inspect_err(|fatal| {
+            self.log.fatal.fail(fatal.clone());
+            self.failure = Some(fatal.clone());
         })
     }
 
     fn write(&mut self, jobs: &[Job]) -> Result<(), Fatal> {
         let mut appended: Vec<&Entry> = Vec::new();
-        let mut next = None;
-        let mut changes_store = false;
         for job in jobs {
             if let Job::Append { entries, .. } = job {
                 appended.extend(entries);
                 continue;
             }
             // All other jobs keep their place among the entries.
-            next = self.append(&mut appended)?.or(next);
-            changes_store = true;
+            self.append(&mut appended)?;
             match job {
                 Job::Vote { vote, .. } => {
                     self.vote_file.save_vote(vote)?;
@@ -170,39 +199,35 @@ impl Writer {
                 }
                 Job::Others(others) => self.vote_file.save_others(others.clone())?,
                 Job::Removed(removed) => self.removed.add(removed)?,
-                Job::Truncate { from, .. } => {
-                    self.truncate(*from)?;
-                    next = None;
-                }
+                Job::Truncate { last, .. } => self.truncate(Position::after(last.as_ref()))?,
                 Job::Purge { upto, .. } => self.purge(upto)?,
                 Job::Append { .. } | Job::Barrier(_) | Job::Stop => {}
             }
         }
-        next = self.append(&mut appended)?.or(next);
-        self.end.sync()?;
-        if let Some(next) = next {
-            self.mark.advance(next)?;
-            self.log.set_persisted(next);
-        }
+        self.append(&mut appended)?;
+        self.record_committed(jobs.iter().any(|job| !matches!(job, Job::Append { .. })))?;
+        self.log.store.sync()?;
+        self.mark.advance(self.end)?;
+        self.log.set_persisted(self.end.next);
         // The mark of a new store is 0, because no entry has been synced.
-        if !self.recorded && self.mark.next() > 0 {
+        if !self.recorded && self.end.next > 0 {
             self.record_mark()?;
-            (self.recorded, changes_store) = (true, true);
+            self.recorded = true;
+            self.log.store.sync()?;
         }
-        self.record_committed(changes_store)?;
-        if changes_store { self.log.store.sync() } else { Ok(()) }
+        Ok(())
     }
 
     /// Records the last committed entry in the store: always if `exactly`, and now and then
-    /// otherwise. The value is only a lower bound, so it needs no sync of its own. It is never
-    /// written before the entries that it covers are durable.
+    /// otherwise, because the value is only a lower bound. It is never written before the entries
+    /// that it covers.
     fn record_committed(&mut self, exactly: bool) -> Result<(), Fatal> {
         let index = |id: Option<&LogId>| id.map_or(0, LogId::index);
         let committed = self.log.committed();
         let new = index(committed.as_ref()).saturating_sub(index(self.committed.as_ref()));
         let is_due =
             if exactly { committed != self.committed } else { new >= COMMITTED_RECORDED_EVERY };
-        if is_due && index(committed.as_ref()) < self.mark.next() {
+        if is_due && index(committed.as_ref()) < self.end.next {
             self.put_meta(keys::COMMITTED, stored::encode_log_id(committed.as_ref()))?;
             self.committed = committed;
         }
@@ -219,16 +244,19 @@ impl Writer {
         Ok(())
     }
 
-    /// Appends `entries` to the log and clears them. Returns the index after the last entry.
-    fn append(&mut self, entries: &mut Vec<&Entry>) -> Result<Option<u64>, Fatal> {
-        self.end.append(entries)?;
-        let next = entries.last().map(|last| last.log_id.index() + 1);
+    /// Appends `entries` to the log and clears them.
+    fn append(&mut self, entries: &mut Vec<&Entry>) -> Result<(), Fatal> {
+        let Some(last) = entries.last() else { return Ok(()) };
+        let append = |trees: &Trees| LogTree(&trees.log).append(self.end.fingerprint, entries);
+        self.parts_written += self.log.store.with(append)?;
+        self.end = Position::after(Some(&last.log_id));
         entries.clear();
-        Ok(next)
+        Ok(())
     }
 
-    /// Removes the entries from `from` on.
-    fn truncate(&mut self, from: u64) -> Result<(), Fatal> {
+    /// Removes the entries after `end`.
+    fn truncate(&mut self, end: Position) -> Result<(), Fatal> {
+        let from = end.next;
         if from < self.mark_min {
             // The bound is lowered before the mark. Otherwise a crash in between would make the
             // mark look outdated.
@@ -236,24 +264,29 @@ impl Writer {
             self.log.store.sync()?;
             self.mark_min = from;
         }
-        self.mark.lower(from)?;
-        self.end.truncate(from)
+        self.mark.lower(end)?;
+        self.end = end;
+        self.log.store.with(|trees| LogTree(&trees.log).truncate(from))
     }
 
-    /// Stores `upto`, and then removes the files whose last entry is at or below `upto`. If a
-    /// remaining file begins at or below `upto`, reads ignore its entries up to there.
+    /// Stores `upto`, and notes the rows whose entries are all at or below it. If a remaining row
+    /// begins at or below `upto`, reads ignore its entries up to there.
     fn purge(&mut self, upto: &LogId) -> Result<(), Fatal> {
         self.record_mark()?;
         let purged = stored::encode_log_id(Some(upto))
             .map_err(|e| Fatal::codec(DamagedPart::Mark, "the purged log id", e))?;
-        self.log.store.with(|trees| {
+        self.purged.end = self.log.store.with(|trees| {
             let written = trees.log.insert(keys::PURGED, &purged);
-            written.map_err(|e| Fatal::sled(DamagedPart::Log, "purging the log", e))
+            written.map_err(|e| Fatal::sled(DamagedPart::Log, "purging the log", e))?;
+            LogTree(&trees.log).row_start(next_index(Some(upto)))
         })?;
-        // After the purge, the log can no longer restore the rows of the journal, so they must be
-        // durable.
-        self.log.store.sync()?;
-        self.end.purge(upto.index())
+        Ok(())
+    }
+
+    /// Removes some purged rows: more than were written, so that the store does not grow.
+    fn remove_purged(&mut self) -> Result<(), Fatal> {
+        let max_parts = LOG_PURGE_STEP_PARTS + std::mem::take(&mut self.parts_written);
+        self.log.store.with(|trees| LogTree(&trees.log).purge(&mut self.purged, max_parts))
     }
 
     fn put_meta(&self, key: &[u8], value: Result<Vec<u8>, CodecError>) -> Result<(), Fatal> {

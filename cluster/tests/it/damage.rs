@@ -1,11 +1,10 @@
 //! Damage on disk is reported by a start, a reader or the background check.
 
-use std::ops::Range;
 use std::path::Path;
 
 use crate::support::{
-    DEADLINE, copy_dir, flip_last_byte, log_rows, nth_key, propose, snapshot_files, start, tamper,
-    try_start, until,
+    DEADLINE, copy_dir, flip_last_byte, nth_key, propose, snapshot_files, start, tamper, try_start,
+    until,
 };
 use authrai_cluster::{Config, DamagedPart, Fatal, JournalError, ProposeError, Remedy, StartError};
 use futures_util::future::join_all;
@@ -95,31 +94,29 @@ async fn a_damaged_byte_never_loses_an_acknowledged_write_silently() {
     node.shutdown().await.expect("stops");
     let pristine = tempfile::tempdir().expect("a directory");
     copy_dir(dir.path(), pristine.path());
-    let log = log_rows(dir.path()).0;
     let mut refused = 0;
-    for (file, strikes) in [(dir.path().join("store/db"), 24), (log, 8)] {
-        let bytes = std::fs::read(&file).expect("reads");
-        // The file of the store is mostly empty: damage only the part in use.
-        let used = bytes.iter().rposition(|b| *b != 0).expect("not empty");
-        for strike in 0..strikes {
-            let at = used * strike / strikes + 11;
-            std::fs::remove_dir_all(dir.path()).expect("removes");
-            copy_dir(pristine.path(), dir.path());
-            let mut bad = bytes.clone();
-            bad[at] ^= 0x55;
-            std::fs::write(&file, &bad).expect("writes");
-            match try_start(Config::new(dir.path()), 0).await {
-                Err(error) => {
-                    println!("{} at {at}: {error}", file.display());
-                    refused += 1;
-                }
-                Ok(node) => {
-                    let handle = node.handle();
-                    handle.ready().await;
-                    assert_eq!(handle.journal().head(b"\x01"), 40, "byte {at}");
-                    assert_eq!(propose(&handle, 1, 100).await, 41, "byte {at}");
-                    node.shutdown().await.expect("stops");
-                }
+    let (file, strikes) = (dir.path().join("store/db"), 32);
+    let bytes = std::fs::read(&file).expect("reads");
+    // The file of the store is mostly empty: damage only the part in use.
+    let used = bytes.iter().rposition(|b| *b != 0).expect("not empty");
+    for strike in 0..strikes {
+        let at = used * strike / strikes + 11;
+        std::fs::remove_dir_all(dir.path()).expect("removes");
+        copy_dir(pristine.path(), dir.path());
+        let mut bad = bytes.clone();
+        bad[at] ^= 0x55;
+        std::fs::write(&file, &bad).expect("writes");
+        match try_start(Config::new(dir.path()), 0).await {
+            Err(error) => {
+                println!("{} at {at}: {error}", file.display());
+                refused += 1;
+            }
+            Ok(node) => {
+                let handle = node.handle();
+                handle.ready().await;
+                assert_eq!(handle.journal().head(b"\x01"), 40, "byte {at}");
+                assert_eq!(propose(&handle, 1, 100).await, 41, "byte {at}");
+                node.shutdown().await.expect("stops");
             }
         }
     }
@@ -128,10 +125,9 @@ async fn a_damaged_byte_never_loses_an_acknowledged_write_silently() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_log_is_reported_at_the_start() {
-    type Change = fn(&mut Vec<u8>, Range<usize>);
-    let remove: Change = |file, row| drop(file.drain(row));
-    let cases: [(usize, Change); 3] =
-        [(5, |file, row| file[row.end - 1] ^= 1), (0, remove), (5, remove)];
+    type Change = fn(&sled::Tree, &[u8]);
+    let remove: Change = |tree, key| drop(tree.remove(key).expect("writes"));
+    let cases: [(isize, Change); 3] = [(5, flip_last_byte), (0, remove), (5, remove)];
     for (nth, change) in cases {
         let dir = tempfile::tempdir().expect("a directory");
         let node = start(dir.path()).await;
@@ -139,16 +135,17 @@ async fn a_damaged_log_is_reported_at_the_start() {
             propose(&node.handle(), 1, id).await;
         }
         node.shutdown().await.expect("stops");
-        let (path, mut rows) = log_rows(dir.path());
-        let row = rows.remove(nth);
-        let mut bytes = std::fs::read(&path).expect("reads");
-        change(&mut bytes, row.bytes);
-        std::fs::write(&path, bytes).expect("writes");
+        let mut first = 0;
+        tamper(dir.path(), "log", |tree| {
+            let key = nth_key(tree, b'e', nth);
+            first = u64::from_be_bytes(*key[1..].first_chunk().expect("an index"));
+            change(tree, &key);
+        });
         let got = try_start(Config::new(dir.path()), 0).await.map(|_| ());
         let Err(StartError::Damaged { what: DamagedPart::Log, place, .. }) = &got else {
             panic!("{got:?}")
         };
-        assert_eq!(*place, format!("index {}", row.first), "{got:?}");
+        assert_eq!(*place, format!("index {first}"), "{got:?}");
         // A start neither repairs nor forgets the damage.
         assert_eq!(try_start(Config::new(dir.path()), 0).await.map(|_| ()), got);
     }

@@ -10,5 +10,6 @@ mod kill;
 mod node;
 mod skipping;
 mod start;
+mod stopped;
 mod support;
 mod toy;

@@ -50,8 +50,10 @@ async fn concurrent_proposals_are_applied_in_one_order() {
     let replies = answers.iter().map(|a| a.reply).collect::<Vec<_>>();
     assert_eq!(replies, (1..=500).collect::<Vec<_>>());
     node.shutdown().await.expect("stops");
-    let rows = crate::support::log_rows(dir.path()).1.len();
-    assert!(rows < 250, "the proposals do not share rows and syncs: {rows}");
+    crate::support::tamper(dir.path(), "log", |tree| {
+        let rows = tree.scan_prefix(b"e").count();
+        assert!(rows < 250, "the proposals do not share rows and syncs: {rows}");
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

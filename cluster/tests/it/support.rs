@@ -122,33 +122,6 @@ pub fn tamper(dir: &Path, tree: &str, change: impl FnOnce(&sled::Tree)) {
     db.flush().expect("flushes");
 }
 
-/// A row in a file of the log.
-pub struct LogRow {
-    /// The index of the first entry.
-    pub first: u64,
-    /// The place of the row in the file.
-    pub bytes: std::ops::Range<usize>,
-}
-
-/// Returns the path of the oldest file of the log in `dir`, and its rows.
-pub fn log_rows(dir: &Path) -> (std::path::PathBuf, Vec<LogRow>) {
-    let files = std::fs::read_dir(dir.join("log")).expect("a directory");
-    let path = files.map(|file| file.expect("reads").path()).min().expect("a file");
-    let file = std::fs::read(&path).expect("reads");
-    let number = |at: usize| u32::from_le_bytes(*file[at..].first_chunk().expect("a number"));
-    let mut first =
-        path.file_name().and_then(|name| name.to_str()?.parse().ok()).expect("an index");
-    let (mut rows, mut at) = (Vec::new(), 0);
-    while at < file.len() {
-        // The length of the row, its checksum, its version, and the number of entries.
-        let end = at + 8 + number(at) as usize;
-        rows.push(LogRow { first, bytes: at..end });
-        first += u64::from(number(at + 9));
-        at = end;
-    }
-    (path, rows)
-}
-
 /// Returns the `nth` key of `tree` that begins with `prefix`, counted from the end if negative.
 pub fn nth_key(tree: &sled::Tree, prefix: u8, nth: isize) -> sled::IVec {
     let keys = tree.scan_prefix([prefix]).keys().map(|k| k.expect("reads")).collect::<Vec<_>>();

@@ -15,7 +15,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use super::dice::Dice;
 use super::executor::current;
 use crate::base::environment::rows::Batch;
-use crate::store::{log_files, log_rows};
+use crate::store::log_tree::HEAD;
+use crate::store::{keys, stored};
 
 /// The parent directory of all simulated disks.
 pub const ROOT: &str = "/simulated";
@@ -125,7 +126,7 @@ fn change(trees: &mut Trees, tree: &str, batch: &Batch) {
 /// Counts the batches that purge the log.
 fn count_purge(batch: &Batch) {
     let Some(simulation) = current() else { return };
-    if batch.0.iter().any(|(key, _)| key == crate::store::keys::PURGED) {
+    if batch.0.iter().any(|(key, _)| key == keys::PURGED) {
         simulation.world.count("logs purged");
     }
 }
@@ -138,15 +139,11 @@ fn lowers_mark(before: &[u8], offset: usize, bytes: &[u8]) -> bool {
     offset == 0 && next(bytes) < next(before)
 }
 
-/// Returns the length of the complete rows in a file of the log.
-fn rows_bytes(path: &Path, file: &[u8]) -> usize {
-    let name = path.file_name().and_then(|name| name.to_str());
-    let mut next = name.and_then(|name| name.parse().ok()).expect("an index");
-    let mut rest = file;
-    while let Ok(row) = log_rows::take(next, &mut rest) {
-        next = row.next();
-    }
-    file.len() - rest.len()
+/// Returns the keys of the heads of the rows that a start reads: those after the last purged entry.
+fn live_rows(log: &BTreeMap<Vec<u8>, Vec<u8>>) -> Vec<Vec<u8>> {
+    let purged = log.get(keys::PURGED).and_then(|id| stored::decode_log_id(id).expect("a log id"));
+    let is_live = |(first, part)| part == HEAD && purged.is_none_or(|id| first > id.index());
+    log.keys().filter(|key| keys::parse_log_part(key).is_some_and(is_live)).cloned().collect()
 }
 
 pub fn data_dir(node: u64) -> PathBuf {
@@ -387,23 +384,13 @@ impl Disk {
             inode.durable.clone_from(&inode.data);
             return Some(path.display().to_string());
         }
-        // The newest file of the log. Its name sorts last.
-        let mut logs = state
-            .names
-            .iter()
-            .filter(|(path, _)| path.parent().is_some_and(|dir| dir.ends_with(log_files::DIR)));
-        let (path, inode) = logs.next_back()?;
-        let inode = state.inodes.get_mut(inode)?;
-        // After the last row, there can only be the rest of an interrupted write.
-        let used = rows_bytes(path, &inode.data);
-        if used == 0 {
-            return None;
-        }
-        let at = dice.below(used);
-        inode.data[at] ^= 1 << dice.below(8);
-        inode.durable.clone_from(&inode.data);
+        let log = state.trees.get_mut("log")?;
+        let rows = live_rows(log);
+        let key = rows.get(dice.below(rows.len().max(1)))?;
+        flip(log.get_mut(key)?, dice);
+        state.durable.clone_from(&state.trees);
         state.before_damage = None;
-        Some(format!("{} at {at}", path.display()))
+        Some(format!("log row {}", key.escape_ascii()))
     }
 
     /// Returns whether the file that was damaged last has its original contents again.

@@ -40,6 +40,12 @@ impl OpenTree for NamedTree {
         self.apply_batch(batch)
     }
 
+    fn remove(&self, key: &[u8]) -> sled::Result<()> {
+        let mut batch = Batch::default();
+        batch.remove(key);
+        self.apply_batch(batch)
+    }
+
     fn apply_batch(&self, batch: Batch) -> sled::Result<()> {
         Ok(self.disk.apply(&self.name, batch)?)
     }

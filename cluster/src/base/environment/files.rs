@@ -32,10 +32,11 @@ pub(crate) trait FileSystem: Send + Sync {
     /// truncate it.
     fn open_to_change(&self, path: &Path) -> io::Result<File>;
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
-    /// Reads the content of `path` that the disk has, and not data in a cache that the disk can
-    /// lack after a failed write.
-    fn read_from_disk(&self, path: &Path) -> io::Result<Vec<u8>> {
-        self.read(path)
+    /// Makes the next reads of `path` return what the disk has. After a failed write, the system can
+    /// return cached data that never reached the disk, and a later sync does not report the error
+    /// (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
+    fn drop_cached_pages(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
     }
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;

@@ -35,6 +35,7 @@ pub(crate) trait Db: Send + Sync {
 pub(crate) trait OpenTree: Any + Send + Sync {
     fn get(&self, key: &[u8]) -> sled::Result<Option<IVec>>;
     fn insert(&self, key: &[u8], value: &[u8]) -> sled::Result<()>;
+    fn remove(&self, key: &[u8]) -> sled::Result<()>;
     fn apply_batch(&self, batch: Batch) -> sled::Result<()>;
     /// Returns the rows with keys from `low` (inclusive) to `high` (exclusive).
     fn range(&self, low: &[u8], high: &[u8]) -> Range;
@@ -57,6 +58,10 @@ impl OpenTree for sled::Tree {
 
     fn insert(&self, key: &[u8], value: &[u8]) -> sled::Result<()> {
         sled::Tree::insert(self, key, value).map(|_| ())
+    }
+
+    fn remove(&self, key: &[u8]) -> sled::Result<()> {
+        sled::Tree::remove(self, key).map(drop)
     }
 
     fn apply_batch(&self, mut batch: Batch) -> sled::Result<()> {

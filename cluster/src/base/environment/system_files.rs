@@ -73,9 +73,11 @@ impl FileSystem for System {
         open_with_reserve(|| fs::read(path))
     }
 
-    fn read_from_disk(&self, path: &Path) -> io::Result<Vec<u8>> {
-        drop_cached_pages(path)?;
-        self.read(path)
+    fn drop_cached_pages(&self, path: &Path) -> io::Result<()> {
+        let file = if_exists(open_with_reserve(|| OsFile::open(path)))?;
+        let Some(file) = file else { return Ok(()) };
+        file.sync_all()?;
+        Ok(rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -104,18 +106,8 @@ impl FileSystem for System {
 
     fn open_db(&self, dir: &Path, config: &sled::Config) -> sled::Result<Box<dyn Db>> {
         sled_files::remove_damaged(self, dir)?;
-        drop_cached_pages(&dir.join("db"))?;
         let db = descriptors::with_free_descriptors(|| config.open())??;
         sled_files::sync_settings(self, dir)?;
         Ok(Box::new(db))
     }
-}
-
-/// Drops the cached pages of the file, so that the next read goes to the disk. After a failed
-/// write, the system can return cached data that never reached the disk, and a later sync does not
-/// report the error (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
-fn drop_cached_pages(path: &Path) -> io::Result<()> {
-    let Some(file) = if_exists(open_with_reserve(|| OsFile::open(path)))? else { return Ok(()) };
-    file.sync_all()?;
-    Ok(rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?)
 }

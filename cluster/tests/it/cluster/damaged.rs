@@ -124,16 +124,8 @@ async fn a_flipped_bit_in_any_file_of_a_stopped_node_is_repaired_without_an_oper
         .find(|id| cluster.handle(**id).status().role != Role::Leader)
         .expect("one");
     let of_db = [1, 3, 5, 8].map(|part| format!("store/db {part}"));
-    let kinds = [
-        "identity",
-        "ballot",
-        "mark",
-        "store/conf",
-        "store/snap.",
-        "snapshots/",
-        "journal/01-",
-        "log/",
-    ];
+    let kinds =
+        ["identity", "ballot", "mark", "store/conf", "store/snap.", "snapshots/", "journal/01-"];
     for kind in kinds.iter().map(|kind| (*kind).to_owned()).chain(of_db) {
         cluster.stop(victim).await;
         let dir = cluster.data_dir(victim);
@@ -278,7 +270,7 @@ async fn the_founder_is_rebuilt_and_does_not_lead_meanwhile() {
     }
     cluster.stop(1).await;
     // Simulate a crash after which only the start of the rebuild is left.
-    for part in ["store", "log", "journal", "snapshots"] {
+    for part in ["store", "journal", "snapshots"] {
         std::fs::remove_dir_all(dir.join(part)).expect("removes");
         crate::support::copy_dir(&early.join(part), &dir.join(part));
     }
