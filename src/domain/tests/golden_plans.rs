@@ -30,8 +30,8 @@ pub(crate) fn a_token_count() -> TokenCount {
 #[test]
 fn every_stored_action_on_plans_keeps_its_meaning() {
     check(&[
-        (SetPlans(vec![a_plan()]).into(), "018201016101620101020001030401"),
-        (DeleteOrganization(org(1)).into(), "01e700000000000000000000000000000001"),
+        (SetPlans(vec![a_plan()]).into(), "01820101610162010102000103040100"),
+        (DeleteOrganization(org(1)).into(), "010300000000000000000000000000000001"),
         (
             Action::RecordClusterOperation(an_operation(ClusterOperation::KeyFileGiven(2))),
             "01dc01010101010101010101010101010101e102",

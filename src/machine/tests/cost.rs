@@ -65,12 +65,17 @@ fn small() -> World {
         world.run_as(actor, action).expect("accepted");
     }
     clients::add_chain(&mut world);
-    let agent_digest = world.state.approval_digest(&world.state.agents[&agent(1)]);
-    let approval = Approval { agent_digest, ..Approval::clone(&pending(1, agent(1))) };
-    world.state.approvals.insert(Arc::new(approval));
+    add_current_approval(&mut world);
     let outbox = world.state.webhooks.outboxes.get_mut(&wh(1)).expect("created");
     Arc::make_mut(outbox).log.push_back(delivery(1));
     world
+}
+
+/// Adds a pending approval for agent 1 as it is now.
+fn add_current_approval(world: &mut World) {
+    let agent_digest = world.state.approval_digest(&world.state.agents[&agent(1)]);
+    let approval = Approval { agent_digest, ..Approval::clone(&pending(1, agent(1))) };
+    world.state.approvals.insert(Arc::new(approval));
 }
 
 fn pending(n: u128, of: AgentId) -> Arc<Approval> {

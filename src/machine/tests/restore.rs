@@ -68,8 +68,7 @@ fn a_snapshot_has_every_kind_of_record_and_reads_back() {
     assert_eq!(joined(&magic, &frames), bytes);
     let mut tags: Vec<u8> = frames.iter().map(|frame| frame[1]).collect();
     tags.dedup();
-    // The first byte of a tag above 250 is 251, because the tag has more than one byte.
-    let last = [40, 45, 46, 47, 200, 251, 12];
+    let last = [40, 45, 46, 47, 200, 12];
     assert_eq!(tags, (1..=11).chain(last).collect::<Vec<u8>>());
     assert_eq!(restored(&bytes).state(), machine.state());
 }

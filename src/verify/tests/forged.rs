@@ -181,7 +181,6 @@ fn another_encoding_of_an_issued_token_is_refused() {
         format!("{token}=="),
         format!("{token}."),
         format!("{token}\0"),
-        token.replace("rai_live_", ""),
         token.replace("rai_live_", "rai_live_rai_live_"),
         token.replace("rai_live_", "Rai_live_"),
         format!("rai_live_{header}={body}.{signature}"),
@@ -194,6 +193,9 @@ fn another_encoding_of_an_issued_token_is_refused() {
     }
     let other_environment = token.replace("rai_live_", "rai_test_");
     assert_eq!(reason(&state, &other_environment), Reason::Malformed);
+    // OAuth tokens have no prefix, so this is another token, which was never issued.
+    let bare = token.replace("rai_live_", "");
+    assert_eq!(verdict(&state, &plain(&bare)), Verdict::Unseen);
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn a_test_key_can_create_see_and_change_only_test_keys() {
     };
     assert_eq!(ids(Tenant { environment: Environment::Test, ..ALICE_TENANT }), [key(10), key(2)]);
     assert_eq!(ids(ALICE_TENANT), [key(10), key(4), key(2), key(1)]);
-    world.events(ALICE, rotate(10, 0));
+    world.events(ALICE, rename(10));
 }
 
 #[test]

@@ -31,6 +31,7 @@ pub(super) fn with_large_items() -> World {
     let entries = (0..limits::METADATA_ENTRIES_MAX).map(entry);
     let metadata = Some(Some(entries.chain([("team".to_owned(), None)]).collect()));
     world.events(ALICE, Action::UpdateAgent(UpdateAgent { metadata, ..update_agent(1) }));
+    add_current_approval(&mut world);
     let mut webhook = Webhook::clone(&world.state.webhooks[&wh(1)]);
     let names = || event_names().iter().map(|name| (*name).to_owned()).collect();
     webhook.events = Arc::new(names());
