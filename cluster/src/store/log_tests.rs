@@ -12,6 +12,7 @@ use crate::base::error::{DamagedPart, Fatal};
 use crate::base::fatal::FatalCell;
 use crate::base::limits::{
     COMMAND_MAX_BYTES, LOG_PURGE_STEP_PARTS, LOG_ROW_MAX_ENTRIES, ROW_PART_MAX_BYTES,
+    STORE_SEGMENT_BYTES,
 };
 use crate::base::start_error::StartError;
 use crate::base::trace::AppendSpan;
@@ -19,6 +20,7 @@ use crate::base::types::{Command, Proposed};
 use crate::store::data_dir::DataDir;
 use crate::store::database::Store;
 use crate::store::log_tree::HEAD;
+use crate::store::sled_damage::Flaws;
 use crate::store::sync_mark::SyncMark;
 use crate::store::{keys, suite};
 
@@ -370,4 +372,22 @@ async fn an_entry_whose_write_was_interrupted_after_any_part_is_ignored_and_neve
         }
         assert_eq!(open(dir.path()).terms().await, (0, vec![1, 1, 1, 2, 2]));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_of_many_segments_has_no_flaws_and_no_files_that_nothing_syncs() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let rounds = 12;
+    {
+        let mut open = open(dir.path());
+        for round in 1..=rounds {
+            open.append(1, 20 * (round - 1)..20 * round, ROW_PART_MAX_BYTES - 100).await;
+            open.log.purge(id(1, 20 * round - 10)).await.expect("purges");
+        }
+        assert!(open.store.size_bytes() > STORE_SEGMENT_BYTES as u64);
+    }
+    let flaws = Flaws::find(&DataDir::system(dir.path())).expect("reads");
+    assert_eq!((flaws.flipped_bits(), flaws.has_gaps()), (0, false));
+    assert_eq!(std::fs::read_dir(dir.path().join("store/blobs")).expect("reads").count(), 0);
+    assert_eq!(open(dir.path()).terms().await, (20 * rounds - 9, vec![1; 9]));
 }
