@@ -16,6 +16,7 @@ FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY cluster cluster
+COPY crates crates
 COPY src src
 COPY tests tests
 COPY benches benches

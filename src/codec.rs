@@ -1,16 +1,15 @@
-//! The encoding of all items in the log and in snapshots: the codec of the cluster crate, with
-//! limits for AuthRAI.
+//! The encoding of all items in the log and in snapshots: `authrai_codec` with the limits of the
+//! state.
 //!
 //! Encoding has no limit. So each command is decoded again before it is proposed, with a far
 //! stricter limit than that for stored items. Must not know the stored types.
 
-use authrai_cluster::codec::Codec;
+use authrai_codec::Codec;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES};
 
-pub use authrai_cluster::codec::CodecError;
-pub use authrai_cluster::{stored_enum, stored_tags};
+pub use authrai_codec::{CodecError, stored_enum, stored_tags};
 
 /// The version of the encoding, which is the first byte of every item.
 const VERSION: u8 = 1;

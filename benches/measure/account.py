@@ -20,7 +20,7 @@ PARTS = {
     "hashes (SHA-256)": r"sha2|sha256|digest",
     "policies": r"authrai::policy|authrai::actors::polic|cel::|regex",
     "JSON": r"serde_json|serde_path|authrai::json|json_canonicalizer|ryu|itoa",
-    "log and store": r"authrai_cluster|openraft|sled|crossbeam|bincode|crc32|fxhash",
+    "log and store": r"authrai_cluster|authrai_codec|openraft|sled|crossbeam|bincode|crc32|fxhash",
     "decision, events, audit chain": r"authrai::(domain|machine|audit|verify|codec|token)|imbl",
     "HTTP/1.1": r"hyper|httparse|http::|http_body|authrai::server",
     "routing, layers, handlers": r"axum|tower|matchit|authrai",

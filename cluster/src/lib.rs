@@ -55,7 +55,6 @@ mod sim;
 mod toy;
 
 pub use base::clock::{ClockFault, WallClock};
-pub use base::codec;
 pub use base::error::{DamagedPart, Fatal, JournalError, ProposeError, Unavailable};
 pub use base::ids::ClusterId;
 pub use base::limits;

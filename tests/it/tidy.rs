@@ -25,8 +25,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("rfc3339", &[]),
     ("spelling", &[]),
     ("clock", &[]),
-    // Uses the codec of the cluster crate, with different limits.
-    ("codec", &["cluster"]),
+    ("codec", &[]),
     ("descriptors", &[]),
     ("mint", &["domain"]),
     ("config", &["dns"]),
@@ -34,7 +33,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("fair", &[]),
     ("handover", &["cluster", "secrets"]),
     ("host", &["config"]),
-    ("token", &["codec"]),
+    ("token", &[]),
     ("secrets", &["codec"]),
     ("domain", &["token", "codec"]),
     ("verify", &["domain", "token"]),
@@ -400,7 +399,7 @@ fn every_file_has_a_module_doc_a_limited_length_and_no_unfinished_code() {
         concat!("db", "g!("),
     ];
     let mut violations = Vec::new();
-    for file in sources(&["src", "cluster", "tests", "benches"]) {
+    for file in sources(&["src", "cluster", "crates", "tests", "benches"]) {
         let (path, lines) = (file.path.display(), file.text.lines().count());
         if !file.text.starts_with("//!") {
             violations.push(format!("{path}: must start with a `//!` module doc"));
@@ -420,7 +419,7 @@ fn every_file_has_a_module_doc_a_limited_length_and_no_unfinished_code() {
 #[test]
 fn every_lint_exemption_has_a_reason() {
     let mut violations = Vec::new();
-    for file in sources(&["src", "cluster", "tests", "benches"]) {
+    for file in sources(&["src", "cluster", "crates", "tests", "benches"]) {
         let lines: Vec<&str> = file.text.lines().collect();
         for (at, line) in lines.iter().enumerate() {
             let attribute = line.trim_start();

@@ -3,7 +3,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod cluster_state;
-pub mod codec;
+pub(crate) mod codec;
 pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod fatal;

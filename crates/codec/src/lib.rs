@@ -11,10 +11,6 @@ mod enums;
 use bincode::enc::write::SizeWriter;
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::limits::{CODEC_COUNTED_MAX_BYTES, CODEC_MAX_BYTES};
-
-pub use crate::{stored_enum, stored_record, stored_tags};
-
 /// Why a value cannot be decoded or encoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
@@ -91,7 +87,7 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     ///
     /// # Panics
     ///
-    /// If `value` cannot be serialized. Plain structs and the enums of this module can.
+    /// If `value` cannot be serialized. Plain structs and the enums of this crate can.
     pub fn encode_unlimited<T: Serialize>(&self, value: &T) -> Vec<u8> {
         self.serialized(value).expect("plain values serialize into memory")
     }
@@ -142,59 +138,6 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     }
 }
 
-const fn crate_codec(version: u8) -> Codec<CODEC_COUNTED_MAX_BYTES> {
-    Codec::new(version, CODEC_MAX_BYTES)
-}
-
-/// Encodes `value` within the limits of this crate.
-pub(crate) fn encode<T: Serialize>(version: u8, value: &T) -> Result<Vec<u8>, CodecError> {
-    crate_codec(version).encode(value)
-}
-
-/// Decodes a value within the limits of this crate.
-pub(crate) fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, CodecError> {
-    crate_codec(version).decode(bytes)
-}
-
-/// A message between nodes.
-pub(crate) trait Message: Sized {
-    fn to_wire(&self) -> Result<Vec<u8>, CodecError>;
-    fn from_wire(bytes: &[u8]) -> Result<Self, CodecError>;
-}
-
-/// An empty answer.
-impl Message for () {
-    fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
-        Ok(Vec::new())
-    }
-
-    fn from_wire(bytes: &[u8]) -> Result<(), CodecError> {
-        if bytes.is_empty() { Ok(()) } else { Err(CodecError::Leftover { bytes: bytes.len() }) }
-    }
-}
-
-/// The codec of the messages between nodes.
-pub(crate) const WIRE: Codec<CODEC_COUNTED_MAX_BYTES> = crate_codec(1);
-
-/// Implements [`Message`] for serializable types, with [`WIRE`] or with the codec before the colon.
-macro_rules! messages {
-    ($codec:path: $($message:ty),+ $(,)?) => { $(
-        impl $crate::base::codec::Message for $message {
-            fn to_wire(&self) -> Result<Vec<u8>, $crate::base::codec::CodecError> {
-                $codec.encode(self)
-            }
-
-            fn from_wire(bytes: &[u8]) -> Result<Self, $crate::base::codec::CodecError> {
-                $codec.decode(bytes)
-            }
-        }
-    )+ };
-    ($($message:ty),+ $(,)?) => {
-        $crate::base::codec::messages!($crate::base::codec::WIRE: $($message),+);
-    };
-}
-pub(crate) use messages;
-
 /// Converts a field of a [`stored_record`] to the type `T` that a variant declares for it.
 #[doc(hidden)]
 pub trait Field<T> {
@@ -215,17 +158,19 @@ impl<T> Field<T> for Option<T> {
 }
 
 /// Serde functions for an optional tag of [`stored_tags`]. `None` is stored as 0.
-pub(crate) mod tag_or_zero {
+pub mod tag_or_zero {
     use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
-    pub(crate) fn serialize<T: Copy + Into<u8>, S: Serializer>(
+    /// Writes the tag, or 0.
+    pub fn serialize<T: Copy + Into<u8>, S: Serializer>(
         tag: &Option<T>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
         tag.map_or(0, Into::into).serialize(to)
     }
 
-    pub(crate) fn deserialize<'de, T: TryFrom<u8, Error = String>, D: Deserializer<'de>>(
+    /// Reads the tag. An unknown tag is an error.
+    pub fn deserialize<'de, T: TryFrom<u8, Error = String>, D: Deserializer<'de>>(
         from: D,
     ) -> Result<Option<T>, D::Error> {
         match u8::deserialize(from)? {
@@ -237,18 +182,19 @@ pub(crate) mod tag_or_zero {
 
 /// Serde functions for byte strings. They copy the bytes at once instead of visiting each byte, and
 /// allocate no memory before the bytes have arrived.
-pub(crate) mod bytes {
+pub mod bytes {
     use std::fmt;
     use std::marker::PhantomData;
 
     use serde::{Deserializer, Serializer, de::Error, de::Visitor};
 
-    pub(crate) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
+    /// Writes the length, and then the bytes.
+    pub fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
         to.serialize_bytes(bytes)
     }
 
     /// Returns the bytes as a `Vec<u8>` or an `Arc<[u8]>`.
-    pub(crate) fn deserialize<'de, D, B>(from: D) -> Result<B, D::Error>
+    pub fn deserialize<'de, D, B>(from: D) -> Result<B, D::Error>
     where
         D: Deserializer<'de>,
         B: for<'a> From<&'a [u8]>,

@@ -199,7 +199,7 @@ macro_rules! stored_record {
             impl<'de> serde::Deserialize<'de> for $name {
                 fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
                     use serde::de::Error;
-                    use $crate::codec::Field;
+                    use $crate::Field;
                     let record = Record::deserialize(from)?;
                     match record.tag {
                         $( $tag => Ok(Self::$variant

@@ -1,0 +1,114 @@
+//! The codec with the limits of this crate, and the encoding of the messages between nodes.
+
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::limits::{CODEC_COUNTED_MAX_BYTES, CODEC_MAX_BYTES};
+
+pub(crate) use authrai_codec::{Codec, CodecError, bytes, stored_record, stored_tags, tag_or_zero};
+
+const fn crate_codec(version: u8) -> Codec<CODEC_COUNTED_MAX_BYTES> {
+    Codec::new(version, CODEC_MAX_BYTES)
+}
+
+/// Encodes `value` within the limits of this crate.
+pub(crate) fn encode<T: Serialize>(version: u8, value: &T) -> Result<Vec<u8>, CodecError> {
+    crate_codec(version).encode(value)
+}
+
+/// Decodes a value within the limits of this crate.
+pub(crate) fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, CodecError> {
+    crate_codec(version).decode(bytes)
+}
+
+/// A message between nodes.
+pub(crate) trait Message: Sized {
+    fn to_wire(&self) -> Result<Vec<u8>, CodecError>;
+    fn from_wire(bytes: &[u8]) -> Result<Self, CodecError>;
+}
+
+/// An empty answer.
+impl Message for () {
+    fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
+        Ok(Vec::new())
+    }
+
+    fn from_wire(bytes: &[u8]) -> Result<(), CodecError> {
+        if bytes.is_empty() { Ok(()) } else { Err(CodecError::Leftover { bytes: bytes.len() }) }
+    }
+}
+
+/// The codec of the messages between nodes.
+pub(crate) const WIRE: Codec<CODEC_COUNTED_MAX_BYTES> = crate_codec(1);
+
+/// Implements [`Message`] for serializable types, with [`WIRE`] or with the codec before the colon.
+macro_rules! messages {
+    ($codec:path: $($message:ty),+ $(,)?) => { $(
+        impl $crate::base::codec::Message for $message {
+            fn to_wire(&self) -> Result<Vec<u8>, $crate::base::codec::CodecError> {
+                $codec.encode(self)
+            }
+
+            fn from_wire(bytes: &[u8]) -> Result<Self, $crate::base::codec::CodecError> {
+                $codec.decode(bytes)
+            }
+        }
+    )+ };
+    ($($message:ty),+ $(,)?) => {
+        $crate::base::codec::messages!($crate::base::codec::WIRE: $($message),+);
+    };
+}
+pub(crate) use messages;
+
+#[cfg(test)]
+mod tests {
+    use serde::Deserialize;
+
+    use super::*;
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Sample {
+        n: u64,
+        #[serde(with = "super::bytes")]
+        b: Vec<u8>,
+    }
+
+    /// Values that bincode counts as many more bytes than their encoding has.
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Compact {
+        texts: Vec<String>,
+        numbers: Vec<u64>,
+        wide: Vec<u128>,
+    }
+
+    #[test]
+    fn every_value_that_encodes_also_decodes() {
+        // bincode counts these values as 8 or 16 times their length, which is far above the limit.
+        let count = CODEC_MAX_BYTES / 8 + 64;
+        for value in [
+            Compact { texts: vec![String::new(); count], numbers: vec![], wide: vec![] },
+            Compact { texts: vec![], numbers: vec![1; count], wide: vec![] },
+            Compact { texts: vec![], numbers: vec![], wide: vec![1; count] },
+        ] {
+            let bytes = encode(7, &value).expect("encodes");
+            assert!(decode::<Compact>(7, &bytes).as_ref() == Ok(&value));
+        }
+        // Just below and just above the limit, encoding and decoding agree.
+        for length in CODEC_MAX_BYTES - 9..CODEC_MAX_BYTES + 2 {
+            let sample = Sample { n: 0, b: vec![0; length] };
+            match encode(7, &sample) {
+                Ok(bytes) => assert!(decode::<Sample>(7, &bytes).as_ref() == Ok(&sample)),
+                Err(error) => assert!(matches!(error, CodecError::TooLong { .. }), "{error:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn values_over_the_limit_neither_encode_nor_decode() {
+        let big = Sample { n: 0, b: vec![0; CODEC_MAX_BYTES] };
+        assert!(encode(7, &big).is_err());
+        assert!(matches!(
+            decode::<Sample>(7, &vec![7; CODEC_MAX_BYTES + 1]),
+            Err(CodecError::TooLong { .. })
+        ));
+    }
+}
