@@ -30,7 +30,7 @@ pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
         *parent = *hash;
         let issued = state.tokens.issued(hash);
         let may_act = issued.and_then(|token| token.origin.as_ref()?.may_act);
-        new.agent = may_act.filter(|_| new.id.0[15] % 2 == 0).unwrap_or(live.agent);
+        new.agent = may_act.filter(|_| new.id.0[15].is_multiple_of(2)).unwrap_or(live.agent);
         if let Some(grant) = issued.and_then(|token| token.grant.as_ref()) {
             new.scope = grant.scope.to_vec();
             new.target_service = grant.target_service.to_string();
