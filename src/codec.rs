@@ -2,7 +2,7 @@
 //! state.
 //!
 //! Encoding has no limit. So each command is decoded again before it is proposed, with a far
-//! stricter limit than that for stored items. Must not know the stored types.
+//! stricter limit than that for stored items. This module must not know the stored types.
 
 use authrai_codec::Codec;
 use serde::{Serialize, de::DeserializeOwned};

@@ -4,7 +4,7 @@
 //! A short text can become a large value: `{"":` has four bytes, and the object needs more than 600.
 //! So the reader counts values and levels while it reads, and stops at the first one too many.
 //!
-//! Must not know the meaning of any member.
+//! This module must not know the meaning of any member.
 
 use std::{cell::Cell, fmt};
 

@@ -3,7 +3,7 @@
 //! For each command in the log, [`crate::domain`] returns events or a refusal. The machine applies
 //! the events to the state, links them to the audit chain of their tenant ([`crate::audit::chain`])
 //! and publishes the result to readers ([`crate::verify::Views`]). A refused command changes
-//! nothing. Must not know the log or the disk.
+//! nothing. This module must not know the log or the disk.
 
 mod contents;
 mod log_events;

@@ -1,5 +1,5 @@
 //! A running node: [`Server`] starts the replicated store, the actors and the HTTP listeners in
-//! this order, and stops them in reverse. Must not know the command line.
+//! this order, and stops them in reverse. This module must not know the command line.
 
 mod admission;
 pub mod backup;

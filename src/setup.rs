@@ -3,7 +3,7 @@
 //!
 //! No caller can authenticate before the first key exists, so the node itself proposes these
 //! commands. The core accepts the first keys only while the cluster contains nothing that they could
-//! take over. Must not know HTTP, or how keys are displayed.
+//! take over. This module must not know HTTP, or how keys are displayed.
 
 use std::time::Duration;
 
@@ -26,7 +26,6 @@ const READY_WITHIN: Duration = Duration::from_secs(30);
 pub struct DevKeys {
     /// An API key with all permissions.
     pub api_key: Option<Secret>,
-    /// An operator key.
     pub operator_key: Option<Secret>,
 }
 

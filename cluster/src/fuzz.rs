@@ -3,8 +3,8 @@
 //!
 //! The first byte of an input selects the decoder. A decoder either rejects the rest of the input,
 //! or returns a value that encodes and decodes again without loss. No decoder panics. This module
-//! exists only in tests and with the feature `fuzzing`, which no released build enables. Must not
-//! know which fuzzer calls it.
+//! exists only in tests and with the feature `fuzzing`, which no released build enables. This
+//! module must not know which fuzzer calls it.
 
 use crate::base::codec::Message;
 use crate::lease::{Answer, Report, Request};

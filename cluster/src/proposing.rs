@@ -1,7 +1,7 @@
 //! Proposals of commands, which wait until this node, or every node, has applied the command.
 //!
 //! Some failures show that the command was not appended. After any other failure, the outcome is
-//! unknown. Must not know how the log is stored.
+//! unknown. This module must not know how the log is stored.
 
 use std::sync::Arc;
 use std::time::Duration;

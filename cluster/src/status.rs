@@ -74,7 +74,6 @@ impl Status {
 /// member does not answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// The id of the member.
     pub id: u64,
     /// `host:port` at which peers reach the member; empty in a cluster of one node.
     pub address: String,

@@ -7,7 +7,7 @@
 //! the node only after its commit. Each request is a task of its
 //! own, so a slow commit delays no other request, and the request completes even if its client
 //! disconnects. The actor does not batch requests, because the log already stores all waiting
-//! commands with one sync (`cluster/benches/proposals.rs`). Must not know the state.
+//! commands with one sync (`cluster/benches/proposals.rs`). This module must not know the state.
 
 use std::sync::Arc;
 
@@ -33,7 +33,6 @@ use crate::{
 
 /// The reply to a token request.
 pub enum TokenAnswer {
-    /// The token is issued.
     Issued(IssuedToken),
     /// The token needs this approval.
     Pending(Arc<Approval>),
@@ -43,11 +42,8 @@ pub enum TokenAnswer {
     Throttled(Throttled),
 }
 
-/// An issued token.
 pub struct IssuedToken {
-    /// The token.
     pub token: Zeroizing<String>,
-    /// Its details.
     pub details: Arc<TokenDetails>,
 }
 

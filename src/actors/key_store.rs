@@ -8,7 +8,7 @@
 //! A checksum beside each file separates damage from a wrong `secrets.key_file`. A file that does
 //! not match its checksum is damaged and counts as missing, because the node can generate a new
 //! key. A file that matches but cannot be decrypted belongs to another `secrets.key_file`, which is
-//! an error that an operator must resolve. Must not know which key is current.
+//! an error that an operator must resolve. This module must not know which key is current.
 
 use std::{
     fs,

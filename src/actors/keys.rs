@@ -3,7 +3,8 @@
 //! One actor runs all rotations, so that no two of them overlap. A rotation generates a key, stores
 //! it on disk, registers its public key with a command, and only then signs tokens with it. A key
 //! is replaced when it reaches a certain age, when an operator requests it, and when the key is
-//! revoked. The private key is then deleted at once. Must not know the content of tokens.
+//! revoked. The private key is then deleted at once. This module must not know the content of
+//! tokens.
 
 use std::{sync::Arc, time::Duration};
 

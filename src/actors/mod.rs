@@ -13,7 +13,7 @@
 //! Callers use typed handles such as [`Agents`] and [`Keys`], which stay valid when an actor is
 //! restarted. The mailboxes of ractor are unbounded, so a client's request needs a permit before it
 //! enters one. Every actor can rebuild its state from the replicated state and the disk, so a crash
-//! loses no acknowledged write. Must not know HTTP.
+//! loses no acknowledged write. This module must not know HTTP.
 
 mod agents;
 mod command;

@@ -17,7 +17,6 @@ use super::TokenRequest;
 pub struct NewToken {
     /// The tenant of the agent.
     pub tenant: Tenant,
-    /// The agent.
     pub agent: AgentId,
     /// The requested scopes.
     pub scope: Vec<String>,
@@ -33,14 +32,12 @@ pub struct NewToken {
     pub approval: Option<ApprovalId>,
     /// Whether the token has the prefix `rai_live_` or `rai_test_`. OAuth clients expect none.
     pub has_prefix: bool,
-    /// The source of the token.
     pub source: Box<NewSource>,
 }
 
 /// The source of a new token, and the facts about it that a node has looked up.
 #[derive(Debug, Clone)]
 pub struct NewSource {
-    /// The source.
     pub source: TokenSource,
     /// The parties of the new token.
     pub lineage: Lineage,

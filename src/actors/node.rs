@@ -17,7 +17,6 @@ use crate::{
 
 /// The parts of a node that its actors share, and their configuration.
 pub struct NodeContext {
-    /// The id of this node.
     pub id: u64,
     /// Whether the node is configured as a voter. Other nodes neither sign tokens nor write.
     pub voter: bool,

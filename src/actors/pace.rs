@@ -9,7 +9,7 @@
 //!
 //! By Little's law, a request waits for as long as the node needs for all that are in front of it.
 //! So the node also measures how many requests it completes, and admits only as many as it can
-//! complete in [`limits::TOKEN_WAIT_MAX_MS`]. Must not know what a request contains.
+//! complete in [`limits::TOKEN_WAIT_MAX_MS`]. This module must not know what a request contains.
 
 use std::time::{Duration, Instant};
 

@@ -47,7 +47,6 @@ use crate::{
 pub struct TokenRequest {
     /// The tenant of the agent.
     pub tenant: Tenant,
-    /// The agent.
     pub agent: AgentId,
     /// The requested scopes.
     pub scope: Vec<String>,

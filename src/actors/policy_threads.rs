@@ -2,7 +2,8 @@
 //!
 //! Conditions can take milliseconds, so no thread that serves requests evaluates expensive ones. One
 //! organisation uses at most half of the processors, but always at least one, so on two or more
-//! processors another organisation finds a free one. Must not know the content of policies.
+//! processors another organisation finds a free one. This module must not know the content of
+//! policies.
 
 use std::{io, num::NonZeroUsize, thread::available_parallelism};
 

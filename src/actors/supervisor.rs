@@ -1,7 +1,7 @@
 //! The supervisor starts the actors, and restarts those that fail.
 //!
 //! The first few restarts of an actor happen at once, and later ones after a pause, so that a
-//! permanent fault does not occupy a processor. Must not know the work of the actors.
+//! permanent fault does not occupy a processor. This module must not know the work of the actors.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

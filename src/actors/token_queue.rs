@@ -2,8 +2,8 @@
 //!
 //! A request first needs a permit, or is refused at once. Then it waits in a fair queue for its
 //! turn to be signed and written. [`super::pace`] adapts both limits to this node's capacity. Other
-//! commands have a queue of their own, so a revocation never waits behind token requests. Must not
-//! know what a request contains.
+//! commands have a queue of their own, so a revocation never waits behind token requests. This
+//! module must not know what a request contains.
 
 use std::{
     num::NonZeroUsize,

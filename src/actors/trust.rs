@@ -2,8 +2,8 @@
 //!
 //! A request whose keys are missing waits for one fetch, which all such requests share. If a fetch fails,
 //! the old keys stay in use for up to a day after they have become stale. The replicated state relies on
-//! nothing here: it has the record of each issuer, and a node that has no keys refuses the request. Must
-//! not know the tokens that the keys have signed.
+//! nothing here: it has the record of each issuer, and a node that has no keys refuses the request.
+//! This module must not know the tokens that the keys have signed.
 
 use std::{
     cmp::Reverse,

@@ -2,7 +2,8 @@
 //!
 //! Authority is a type. A handler with a [`Caller`] runs only for a valid API key that has the
 //! permissions, and one with an [`Operator`] only for a valid operator key. Both look the key up in
-//! a [`super::views::Serving`] view, as a verification does with a token. Must not know the work of a handler.
+//! a [`super::views::Serving`] view, as a verification does with a token. This module must not know
+//! the work of a handler.
 
 use std::{marker::PhantomData, sync::Arc};
 
@@ -86,7 +87,6 @@ permissions! {
 pub struct Caller<P, K = ApiKey> {
     /// The node that serves the request.
     pub app: App,
-    /// The key.
     pub key: Arc<K>,
     context: RequestContext,
     idempotency: Option<IdempotencyKey>,
@@ -367,7 +367,6 @@ impl<'a> Credential<'a> {
     }
 }
 
-/// A valid key.
 #[derive(Debug)]
 enum ValidKey {
     ApiKey(Arc<ApiKey>),

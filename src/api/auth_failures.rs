@@ -3,7 +3,7 @@
 //! Failures count for each [`Payer`], so those at one authorization server do not affect another.
 //! Successful authentications do not count, so a busy client behind the same address as an attacker can
 //! still be refused for a second, and no longer. A revocation is refused only after it has failed itself.
-//! Must not know credentials.
+//! This module must not know credentials.
 
 use std::{
     collections::HashMap,

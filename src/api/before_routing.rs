@@ -1,7 +1,7 @@
 //! Answers to requests that never reach a route: the node is full or still starting, or the request
 //! has too many header fields.
 //!
-//! Must not know how the server detects these cases.
+//! This module must not know how the server detects these cases.
 
 use std::time::Duration;
 

@@ -2,7 +2,8 @@
 //!
 //! Malformed or too deeply nested JSON, a wrong content type and an incomplete body are a 400, a large
 //! body is a 413, a slow one a 408, and JSON with too many values or invalid fields a 422 that names
-//! each of them. Receiving and reading a large body is long work. Must not know any route.
+//! each of them. Receiving and reading a large body is long work. This module must not know any
+//! route.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The limits on the JSON of each route's body, which follow from its schema in the OpenAPI document.
 //!
 //! The document limits every list and every object, so a new route needs no limits of its own, and no
-//! valid body exceeds them. Must not know any route.
+//! valid body exceeds them. This module must not know any route.
 
 use std::{collections::HashMap, sync::Arc};
 

@@ -3,7 +3,7 @@
 //!
 //! Each bound holds for the node and for each [`Client`]. As with a [`crate::fair::Limiter`], no
 //! client holds more than what is free, so that there is room for the next one. Small bodies do not
-//! count. Must not know the contents of a body.
+//! count. This module must not know the contents of a body.
 
 use std::{
     collections::HashMap,

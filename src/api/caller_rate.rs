@@ -2,8 +2,8 @@
 //! group. The plan sets both.
 //!
 //! The keys of a tenant are one group, and its agents are another. Each purpose has rates of its own, so
-//! that other requests cannot prevent a revocation. Must not know how the caller has proved its
-//! identity.
+//! that other requests cannot prevent a revocation. This module must not know how the caller has
+//! proved its identity.
 
 use axum::http::Extensions;
 

@@ -1,8 +1,8 @@
 //! Reads that need more than this node has applied: the node first catches up with the leader.
 //!
 //! A token with a good signature that this node does not know, an unknown id, and the header
-//! `AuthRAI-Min-Index` cause a read-index round ([`super::rounds`]). Must not know the purpose of a
-//! read.
+//! `AuthRAI-Min-Index` cause a read-index round ([`super::rounds`]). This module must not know the
+//! purpose of a read.
 
 use std::time::Duration;
 

@@ -23,7 +23,6 @@ pub enum Client {
 /// of another, and no other request takes anything from a revocation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Payer {
-    /// The client.
     pub client: Client,
     /// The tenant of the authorization server, for a request to one.
     pub server: Option<Tenant>,

@@ -2,7 +2,7 @@
 //!
 //! The files use nothing but the public API. A strict content security policy (CSP) permits only
 //! scripts and styles of this node. Components that add a style at run time need the nonce of the
-//! response. Must not know the pages of the dashboard.
+//! response. This module must not know the pages of the dashboard.
 
 use std::borrow::Cow;
 

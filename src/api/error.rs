@@ -1,7 +1,7 @@
 //! The problem, and so the HTTP status, for each refusal and each failed command.
 //!
-//! Every detail contains the event, its cause and a remedy. Must not know secrets; refusals contain
-//! none.
+//! Every detail contains the event, its cause and a remedy. This module must not know secrets;
+//! refusals contain none.
 
 use super::problem::{Code, Extension, FieldError, PlanLimit, Problem};
 use crate::{

@@ -1,7 +1,7 @@
 //! The format of a request's errors: problems (RFC 9457), or the errors of OAuth (RFC 6749, section 5.2).
 //!
 //! The path decides, and not the handler, because a node that starts, is full or cannot reach a voter
-//! refuses a request before any handler runs. Must not know the cause of an error.
+//! refuses a request before any handler runs. This module must not know the cause of an error.
 
 use axum::{
     http::{HeaderValue, Request, header},

@@ -2,7 +2,7 @@
 //!
 //! A reader can send each example unchanged without harm: no example contains a published key, and
 //! after a rotation the old secret ends at once. A test sends all of them to a node, with the
-//! ids of real resources. Must not know the schemas of the bodies.
+//! ids of real resources. This module must not know the schemas of the bodies.
 
 use serde_json::{Value, json};
 

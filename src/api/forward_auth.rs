@@ -3,7 +3,7 @@
 //! The proxy sends each request of a client here first, without its body. A 200 lets the request
 //! pass, with headers that name the agent. Any other answer is for the client, and its challenge
 //! (RFC 6750) says which scopes the call needs. The route takes any method and any path below it,
-//! because proxies repeat those of the client. Must not know a proxy.
+//! because proxies repeat those of the client. This module must not know a proxy.
 
 use std::sync::Arc;
 

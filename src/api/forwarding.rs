@@ -1,8 +1,8 @@
 //! Forwarding of requests from a node without a vote (a learner) to a voter.
 //!
 //! A learner answers reads and verifications, and forwards writes as they are. The voter checks the
-//! key as for its own clients, so a learner can do no more than its clients can. Must not know the
-//! work of a route.
+//! key as for its own clients, so a learner can do no more than its clients can. This module must
+//! not know the work of a route.
 
 use std::{sync::Arc, time::Duration};
 

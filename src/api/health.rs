@@ -171,14 +171,14 @@ struct Jwk {
     /// Key type: an octet key pair.
     #[schema(examples("OKP"))]
     kty: &'static str,
-    /// The curve.
+    /// Always `Ed25519`.
     #[schema(examples("Ed25519"))]
     crv: &'static str,
     /// The use of the key: signatures.
     #[serde(rename = "use")]
     #[schema(examples("sig"))]
     usage: &'static str,
-    /// The algorithm.
+    /// Always `EdDSA`.
     #[schema(examples("EdDSA"))]
     alg: &'static str,
     /// The id of the key, which a token has as `kid`.

@@ -2,8 +2,8 @@
 //!
 //! The caller, the route and the header identify a request. The state machine compares the bodies.
 //! The secret part of an answer is encrypted under the caller's own secret, so that only the same
-//! key can read it again. A handler opts in with `idempotent_context`. Must not know the work of a
-//! route.
+//! key can read it again. A handler opts in with `idempotent_context`. This module must not know
+//! the work of a route.
 
 use std::sync::Arc;
 

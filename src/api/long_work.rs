@@ -3,7 +3,7 @@
 //! Anyone can ask for such work, so it never runs on the threads that serve leases and verifications,
 //! and it is paid for in time. A payer has one turn. The work needs the turn, and keeps it for a
 //! multiple of the processor time that it took, whether or not the client waits for the result. So no
-//! estimate of its cost can be wrong. Must not know the work.
+//! estimate of its cost can be wrong. This module must not know the work.
 
 use std::{io, num::NonZeroUsize, thread::available_parallelism, time::Duration};
 

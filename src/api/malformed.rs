@@ -1,6 +1,6 @@
 //! The check for requests that a proxy and this node could read differently.
 //!
-//! Must not know any route.
+//! This module must not know any route.
 
 use axum::{
     body::HttpBody,

@@ -1,8 +1,8 @@
 //! Metrics of this node, in the Prometheus text format.
 //!
 //! The process has one recorder. The label of a route is its pattern, never the path of a request,
-//! so that clients cannot create series. Gauges are measured when a scrape arrives. Must not know
-//! any route.
+//! so that clients cannot create series. Gauges are measured when a scrape arrives. This module
+//! must not know any route.
 
 use std::{
     sync::{LazyLock, OnceLock},

@@ -1,7 +1,8 @@
 //! The OpenAPI 3.1 document of the API, and the table of routes with their permissions.
 //!
 //! utoipa collects the fields, successful answers and permissions of each route. This module adds
-//! the errors and the headers that many routes share. Must not know the work of a route.
+//! the errors and the headers that many routes share. This module must not know the work of a
+//! route.
 
 use axum::{Router, body::Bytes, http::header, middleware, response::Response, routing::get};
 use serde_json::{Map, Value, json};

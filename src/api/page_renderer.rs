@@ -1,8 +1,8 @@
 //! Rendering of list pages, on threads that serve no other request.
 //!
 //! A large page costs processor time, and memory until it is sent. Therefore a request first waits
-//! for the turn of its organisation and reserves the bytes of the largest possible page. Must not
-//! know the items of a list.
+//! for the turn of its organisation and reserves the bytes of the largest possible page. This
+//! module must not know the items of a list.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! Pagination of lists by `limit`, `starting_after` and `offset`.
 //!
 //! A page is bounded in bytes too. If it ends early, its `limit` is the number of its results, so
-//! that the next page always begins at `offset + limit`. Must not know the items of a list.
+//! that the next page always begins at `offset + limit`. This module must not know the items of a
+//! list.
 
 use std::{fmt::Display, io, str::FromStr, sync::Arc};
 

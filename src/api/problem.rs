@@ -2,8 +2,8 @@
 //!
 //! A [`Problem`] travels through axum in the extensions of an empty response. The request layer
 //! writes the body, because only that layer knows the id of the request. The types are our own
-//! because the OpenAPI document derives its schemas from them. Must not know the commands, and is
-//! never given a secret.
+//! because the OpenAPI document derives its schemas from them. This module must not know the
+//! commands, and is never given a secret.
 
 mod code;
 
@@ -115,7 +115,7 @@ pub struct PlanLimit {
     /// The limited resource: `agents`, `tokens_per_month`, `webhooks` or `state_bytes`.
     #[schema(examples("agents"))]
     pub quota: &'static str,
-    /// The limit of the plan.
+    /// The largest amount of `quota` that the plan allows.
     #[schema(examples(25))]
     pub limit: u64,
     /// The current usage.

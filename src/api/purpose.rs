@@ -2,7 +2,8 @@
 //!
 //! The table of commands says which commands are urgent. But a request is counted before its command
 //! exists, and a learner forwards it without building one. So this module recognises urgent requests by
-//! their route and body, and a test compares it with the table. Must not know the caller.
+//! their route and body, and a test compares it with the table. This module must not know the
+//! caller.
 
 use axum::{
     body::{Body, HttpBody},

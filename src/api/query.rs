@@ -2,7 +2,7 @@
 //! bodies.
 //!
 //! Malformed percent-encoding and malformed numbers are a 400. Unknown words, unknown or repeated
-//! parameters and numbers out of range are a 422. Must not know any route.
+//! parameters and numbers out of range are a 422. This module must not know any route.
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 

@@ -5,7 +5,7 @@
 //! applies the checks of the general way that can fail, and looks the token up. Every other request
 //! continues on the general way, as if this module did not exist: one with a key or a cookie, with a
 //! body that is incomplete or wrong, or with a token that the node does not know. Both ways give the
-//! same answer, which a test compares. Must not know the rules of a verdict.
+//! same answer, which a test compares. This module must not know the rules of a verdict.
 
 use std::{
     ops::ControlFlow::{self, Break, Continue},

@@ -3,7 +3,7 @@
 //!
 //! Each limit is a bucket with the requests of one second that fills evenly (GCRA). The headers
 //! follow draft-ietf-httpapi-ratelimit-headers-11. Nodes count separately; quotas and policy
-//! throttles are exact in the whole cluster. Must not know plans.
+//! throttles are exact in the whole cluster. This module must not know plans.
 
 use std::{
     collections::BTreeMap,
@@ -127,9 +127,7 @@ pub enum RateKey {
     Caller(Purpose, [u8; 16]),
     /// Those with one purpose of all keys, or of all agents, of a tenant.
     Group {
-        /// The purpose.
         purpose: Purpose,
-        /// The tenant.
         tenant: Tenant,
         /// Whether the callers are agents.
         are_agents: bool,

@@ -1,8 +1,8 @@
 //! Delays the refusals of a network that gets very many.
 //!
 //! A refusal costs little, but a client that repeats its request at once can fill the threads of a node
-//! with refusals. While the client waits for one, it costs nothing. Must not know the reason of a
-//! refusal.
+//! with refusals. While the client waits for one, it costs nothing. This module must not know the
+//! reason of a refusal.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 

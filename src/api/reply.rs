@@ -1,6 +1,6 @@
 //! Ids in paths, and the answer to a write.
 //!
-//! Must not know any noun.
+//! This module must not know any noun.
 
 use std::{fmt, str::FromStr};
 

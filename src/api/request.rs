@@ -1,7 +1,7 @@
 //! The layer around all routes: it gives a request its id, limits its time, catches a panic, writes
 //! the body of every error, sets the headers that every answer has, and counts the request.
 //!
-//! Must not know any route.
+//! This module must not know any route.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -39,7 +39,6 @@ use super::{
 };
 use crate::limits;
 
-/// The layer.
 pub async fn layer(
     State((app, parameterless, body_limits)): State<(App, Parameterless, BodyLimits)>,
     mut request: Request,

@@ -11,7 +11,6 @@ use crate::{limits, mint};
 
 static X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
-/// The id of a request.
 #[derive(Debug, Clone)]
 pub struct RequestId(Arc<str>);
 

@@ -2,7 +2,8 @@
 //!
 //! A round answers only the requests that arrived before the round began, so one round is in flight
 //! and at most one is queued. Organisations and clients without a key wait in separate queues with
-//! a share for each, so that no client can displace another. Must not know the purpose of a round.
+//! a share for each, so that no client can displace another. This module must not know the purpose
+//! of a round.
 
 use std::{
     future::Future,

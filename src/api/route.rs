@@ -1,5 +1,5 @@
-//! The facts about a route that layers and tests read from the OpenAPI document. Must not know how
-//! the document is made.
+//! The facts about a route that layers and tests read from the OpenAPI document. This module must
+//! not know how the document is made.
 
 use serde_json::Value;
 

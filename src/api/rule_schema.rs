@@ -1,7 +1,7 @@
 //! The schema of a policy's rule: one object for each effect, with the fields that it allows.
 //!
-//! utoipa describes a rule as one object with the fields of all effects. Must not know the meaning
-//! of a field.
+//! utoipa describes a rule as one object with the fields of all effects. This module must not know
+//! the meaning of a field.
 
 use serde_json::{Map, Value, json};
 

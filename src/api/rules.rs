@@ -1,7 +1,7 @@
 //! Validation rules for the fields of a request, see [`super::fields`].
 //!
 //! An error message describes the allowed and the received value, but never quotes text, which can
-//! be a secret. Must not know the name of a field.
+//! be a secret. This module must not know the name of a field.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

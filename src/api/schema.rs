@@ -31,7 +31,6 @@ pub const SUSPENDED_KINDS: [&str; 7] =
     ["api_key", "agent", "trusted_issuer", "identity", "resource", "domain", "webhook"];
 /// The kinds of keys that give access to the API.
 pub const IDENTITY_KINDS: [&str; 2] = ["api_key", "operator_key"];
-/// The statuses of a signing key.
 pub const SIGNING_KEY_STATUSES: [&str; 3] = ["active", "retired", "revoked"];
 /// The statuses of an agent that a client can set.
 pub const SETTABLE_STATUSES: [domain::AgentStatus; 2] =
@@ -113,7 +112,6 @@ fn id(prefix: &str) -> ObjectBuilder {
         .examples([json!(format!("{prefix}_01j1qz4zk8e6m2v7x9c3b5n0ah"))])
 }
 
-/// A URL.
 fn url(chars_max: usize, example: &str) -> ObjectBuilder {
     not_blank(chars_max, example).format(Some(SchemaFormat::Custom("uri".to_owned())))
 }
@@ -184,7 +182,6 @@ schemas! {
         .pattern(Some(LINES));
     /// A model, its provider or a framework.
     Model = text(limits::DESCRIPTION_MAX_CHARS, "langchain");
-    /// A token.
     TokenText = string()
         .max_length(Some(limits::TOKEN_MAX_BYTES))
         .examples([json!("rai_live_…")]);
@@ -254,13 +251,11 @@ schemas! {
         .examples([json!(["agents:read", "tokens:issue"])]);
     /// One of two separate environments of an organisation.
     Environment(Word) = words(domain::Environment::ALL.map(domain::Environment::as_str));
-    /// The status of an agent.
     AgentStatus(Word) = words(domain::AgentStatus::ALL.map(domain::AgentStatus::as_str));
     /// A status that a client can set. Only a revocation can set the other one.
     SettableStatus = words(SETTABLE_STATUSES.map(domain::AgentStatus::as_str));
     /// The decision on a token request that no policy matches.
     DefaultEffect(Word) = words(domain::DefaultEffect::ALL.map(domain::DefaultEffect::as_str));
-    /// The status of an organisation.
     OrganizationStatus(Word) =
         words(domain::OrganizationStatus::ALL.map(domain::OrganizationStatus::as_str));
     /// A status that a client can set. Only a deletion can set the other one.
@@ -272,7 +267,6 @@ schemas! {
     True = ObjectBuilder::new().schema_type(Type::Boolean).enum_values(Some([true]));
     /// Always false.
     False = ObjectBuilder::new().schema_type(Type::Boolean).enum_values(Some([false]));
-    /// A node's id.
     NodeId(u64) = integer(1, limits::NODE_ID_MAX).examples([json!(2)]);
     /// The current Raft role of a node.
     NodeRole(Word) = words(Role::ALL.map(Role::as_str));
@@ -297,23 +291,15 @@ schemas! {
     SuspendedKind(Word) = words(SUSPENDED_KINDS);
     /// The id of a trusted issuer, an identity, a resource, a domain or a webhook.
     TrustAnchorId = id("tis").pattern(Some("^(tis|idn|res|dom|wh)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
-    /// The status of a signing key.
     SigningKeyStatus(Word) = words(SIGNING_KEY_STATUSES);
-    /// An agent's id.
     AgentId(String) = id("agent");
-    /// A token's id.
     TokenId(String) = id("tok");
-    /// An API key's id.
     ApiKeyId(String) = id("key");
-    /// An operator key's id.
     OperatorKeyId(String) = id("op");
     /// A signing key's id, which a token has as `kid`.
     SigningKeyId(String) = id("sig");
-    /// A policy's id.
     PolicyId(String) = id("pol");
-    /// An approval's id.
     ApprovalId(String) = id("apr");
-    /// The status of an approval.
     ApprovalStatus(Word) = words(domain::ApprovalStatus::ALL.map(domain::ApprovalStatus::as_str));
     /// The effect of a rule.
     Effect(Word) = words(domain::Effect::NAMES);
@@ -359,15 +345,12 @@ schemas! {
         .max_length(Some(64))
         .pattern(Some("^[0-9a-f]{64}$"))
         .examples([json!("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")]);
-    /// The format of an export.
     ExportFormatName = words(Format::ALL.map(Format::as_str));
     /// The order of audit events.
     OrderName = words(Order::ALL.map(Order::as_str));
-    /// An organisation's id.
     OrganizationId(String) = id("org");
     /// A webhook endpoint's id.
     WebhookId(String) = id("wh");
-    /// A delivery's id.
     DeliveryId(String) = id("dlv");
     /// The target of a webhook: an https URL on the public internet.
     WebhookUrl(String) = string()
@@ -387,7 +370,6 @@ schemas! {
     WebhookStatus(Word) = words([true, false].map(webhook_status));
     /// The reason why an endpoint is disabled.
     DisabledReason(Word) = words(domain::DisabledReason::ALL.map(domain::DisabledReason::as_str));
-    /// The status of a delivery.
     DeliveryStatus(Word) = words(domain::DeliveryStatus::ALL.map(domain::DeliveryStatus::as_str));
     /// The reason why an attempt failed.
     DeliveryFault(Word) = words(domain::DeliveryFault::ALL.map(domain::DeliveryFault::as_str));
@@ -397,11 +379,8 @@ schemas! {
         .examples([json!("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSwMfKQ9r8GKYo=")]);
     /// A protected resource's id.
     ResourceId(String) = id("res");
-    /// A trusted issuer's id.
     TrustedIssuerId(String) = id("tis");
-    /// An identity's id.
     IdentityId(String) = id("idn");
-    /// A person's id.
     PersonId(String) = string()
         .max_length(Some(30))
         .pattern(Some("^usr_[a-z2-7]{26}$"))
@@ -420,7 +399,6 @@ schemas! {
         .examples([json!({"sub": "agent_01j1qz4zk8e6m2v7x9c3b5n0ah"})]);
     /// The URL of a protected resource.
     ResourceUrl(String) = url(limits::TARGET_SERVICE_MAX_CHARS, "https://mcp.example.com/mcp");
-    /// The URL of a page.
     PageUrl(String) = url(limits::DOCUMENTATION_URL_MAX_CHARS, "https://docs.example.com/mcp");
     /// The URL of an issuer, of its keys, or an audience.
     IssuerUrl(String) = url(limits::ISSUER_MAX_CHARS, "https://platform.example.com");
@@ -464,16 +442,12 @@ schemas! {
                 .into(),
         ))))
         .examples([json!({"sub": "system:serviceaccount:prod:crawler"})]);
-    /// A domain's id.
     DomainId(String) = id("dom");
-    /// The name of a domain.
     DomainName(String) = string()
         .max_length(Some(limits::DOMAIN_NAME_MAX_BYTES))
         .pattern(Some(DOMAIN))
         .examples([json!("acme.example")]);
-    /// The status of a domain.
     DomainStatus(Word) = words(domain::DomainStatus::ALL.map(domain::DomainStatus::as_str));
-    /// The name of a plan.
     PlanName(String) = string()
         .min_length(Some(1))
         .max_length(Some(limits::PLAN_NAME_MAX_BYTES))

@@ -3,7 +3,7 @@
 //! A verification finds an issued token by its hash. Any other token costs a signature check, and
 //! clients can send such tokens without a key. The same threads also serve the log and the leases.
 //! Therefore only a few checks run at the same time, clients take turns, and each check yields to
-//! other tasks. Must not know the result of a check.
+//! other tasks. This module must not know the result of a check.
 
 use super::{client::Payer, problem::Problem};
 use crate::{

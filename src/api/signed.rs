@@ -1,7 +1,7 @@
 //! The extractor for a body that an agent can sign (RFC 9421), in addition to the API key.
 //!
 //! The signature covers the method, the path as sent, the digest of the body, and any other part of
-//! the request that the agent chooses. Must not know which agent must sign.
+//! the request that the agent chooses. This module must not know which agent must sign.
 
 use axum::{
     extract::{FromRequest, OriginalUri, Request},

@@ -3,7 +3,8 @@
 //!
 //! A route with parameters or a body reads them with an extractor, which refuses unknown names. The
 //! others ignore both, so a misspelt or misplaced input would have no effect. The OpenAPI document
-//! lists the routes, so no handler needs a check of its own. Must not know the names of parameters.
+//! lists the routes, so no handler needs a check of its own. This module must not know the names of
+//! parameters.
 
 use std::{collections::HashMap, sync::Arc};
 

@@ -6,8 +6,8 @@
 //! cluster's time waits for that time, about a tenth of a second, because no node can call a token
 //! valid after another node has called it expired. Then the node looks the token up again.
 //!
-//! A node without a lease answers only a request with `max_staleness`, and never waits for it. Must not
-//! know the rules of a verdict.
+//! A node without a lease answers only a request with `max_staleness`, and never waits for it. This
+//! module must not know the rules of a verdict.
 
 use std::time::Duration;
 

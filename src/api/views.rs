@@ -2,7 +2,7 @@
 //! states whether its answer needs a lease.
 //!
 //! Exact revocation needs the order clock, lease, view (`docs/guarantee.md`, rule 5), which only
-//! [`PublishedViews`] spells out. Must not know the answer.
+//! [`PublishedViews`] spells out. This module must not know the answer.
 
 use std::sync::Arc;
 
@@ -82,7 +82,6 @@ impl Serving {
         self.stale_s
     }
 
-    /// Returns the view.
     pub fn view(&self) -> &View {
         &self.view
     }

@@ -2,7 +2,7 @@
 //!
 //! The text of an event is the RFC 8785 (JCS) form of the event without its two hashes. The hash of
 //! an event is the SHA-256 of the previous hash (32 bytes) and the text. A journal record contains
-//! hash and text. Must not know the reason for a change, or the storage of records.
+//! hash and text. This module must not know the reason for a change, or the storage of records.
 
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};

@@ -158,7 +158,6 @@ impl EventReader {
         Self { chain, ahead: VecDeque::new(), next: 1, previous: [0; 32], batch, records_read: 0 }
     }
 
-    /// The chain of this reader.
     pub fn chain(&self) -> &Chain {
         &self.chain
     }

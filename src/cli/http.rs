@@ -1,7 +1,7 @@
 //! HTTP for all commands: the client, the way to a server, and the message for a failed request.
 //!
 //! A command uses the proxy that `HTTPS_PROXY` or `HTTP_PROXY` names, unless `NO_PROXY` excepts the
-//! server or the server is this machine. Must not know the API.
+//! server or the server is this machine. This module must not know the API.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},

@@ -1,7 +1,7 @@
 //! The command line: one file for each command. Reads flags and configuration, runs the command,
 //! and turns its result into a message and an exit code.
 //!
-//! Must not know what a node does between its start and its stop.
+//! This module must not know what a node does between its start and its stop.
 
 mod agent;
 mod audit;

@@ -1,7 +1,7 @@
 //! `authrai cluster status`, `admit`, `remove`, `transfer-leader`, `raise-version` and
 //! `confirm-clock`, which call the API of a running node.
 //!
-//! Must not know more of the answers than it prints.
+//! This module must not know more of the answers than it prints.
 
 use std::path::PathBuf;
 

@@ -2,8 +2,8 @@
 //!
 //! Such text must not move the cursor, reverse or hide other text, or pass for a line of the program.
 //! All output passes [`harmless`]. A value in a line also passes [`word`] or [`quoted`], which keep it in
-//! that line and mark where it ends. Escapes are those of JSON, so that JSON keeps its meaning. Must
-//! not know what a text means.
+//! that line and mark where it ends. Escapes are those of JSON, so that JSON keeps its meaning.
+//! This module must not know what a text means.
 
 use serde_json::Value;
 

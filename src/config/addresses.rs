@@ -38,7 +38,6 @@ fn is_host_name(text: &str) -> bool {
 pub struct PublicUrl(String);
 
 impl PublicUrl {
-    /// Returns the URL.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -51,7 +51,6 @@ pub enum Problem {
     /// An invalid value.
     #[error("{origin}: `{key}` is {found}, but it must be {expected}")]
     BadValue {
-        /// The key.
         key: &'static str,
         /// The position of the value.
         origin: Origin,
@@ -63,7 +62,6 @@ pub enum Problem {
     /// A key that only `authrai dev` accepts.
     #[error("{origin}: `{key}` is for `authrai dev` only; remove it")]
     DevOnly {
-        /// The key.
         key: &'static str,
         /// The position.
         origin: Origin,

@@ -54,7 +54,6 @@ impl Key {
 /// The origin of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
-    /// The default.
     Default,
     /// The default of `authrai dev`.
     DevDefault,
@@ -64,7 +63,6 @@ pub enum Origin {
     File(PathBuf, usize),
     /// An environment variable.
     Env(String),
-    /// A flag.
     Flag(String),
 }
 

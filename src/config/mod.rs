@@ -3,7 +3,7 @@
 //! A flag takes precedence over the environment, the environment over the TOML file, and the file
 //! over the default. `docs/configuration.md` is generated from `schema`. The code is our own
 //! because figment and config stop at the first invalid value, and do not know its line in the
-//! file. Must not know the use of a key.
+//! file. This module must not know the use of a key.
 
 mod addresses;
 mod error;

@@ -86,12 +86,10 @@ fn plan(text: &str) -> Option<OfferedPlan> {
     (is_priced && is_rated).then_some(plan)
 }
 
-/// The name of a plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanName(String);
 
 impl PlanName {
-    /// Returns the name.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -17,7 +17,6 @@ stored_enum! {
     pub enum Actor {
         /// A service of a tenant, with an API key.
         1 => ApiKey(ApiKeyId),
-        /// An operator.
         2 => Operator(OperatorKeyId),
         /// A node by itself.
         3 => Node(u64),

@@ -65,19 +65,13 @@ pub enum Repeat {
 /// A resource that a command deletes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Resource {
-    /// An API key.
     ApiKey(ApiKeyId),
-    /// An operator key.
     OperatorKey(OperatorKeyId),
-    /// A policy.
     Policy(PolicyId),
     /// A webhook endpoint.
     Webhook(WebhookId),
-    /// A domain.
     Domain(DomainId),
-    /// A protected resource.
     ProtectedResource(ResourceId),
-    /// A trusted issuer.
     TrustedIssuer(TrustedIssuerId),
     /// An identity of an agent.
     Identity(IdentityId),
@@ -109,7 +103,6 @@ pub(super) enum Limited {
     /// At twice the quota: a caller can repeat the command at will, and can need it in an
     /// emergency.
     AtDouble,
-    /// At the quota.
     AtQuota,
 }
 

@@ -1,8 +1,8 @@
 //! The credential with which a caller has proved its identity to a node.
 //!
 //! The node checked an older state, and a request can wait for seconds before its command reaches the log. So
-//! the command names the credential, and the core refuses it if the credential has ended since. Must not know
-//! how a node checks a secret or a signature.
+//! the command names the credential, and the core refuses it if the credential has ended since.
+//! This module must not know how a node checks a secret or a signature.
 
 use super::{
     Agent, ApiKey, ForeignProof, Hash, Millis, Refusal, RotateApiKey, State, caller::Caller,

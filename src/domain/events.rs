@@ -13,7 +13,6 @@ use super::{
 /// An event, and the audit chain to which it belongs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// The chain.
     pub chain: Tenant,
     /// The change.
     pub fact: Fact,

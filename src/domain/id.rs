@@ -135,7 +135,6 @@ stored_tags! {
     pub enum Environment {
         /// Production.
         1 => Live = "live",
-        /// Tests.
         2 => Test = "test",
     }
 }
@@ -149,9 +148,7 @@ impl fmt::Display for Environment {
 /// One environment of one organisation. API keys, agents and audit chains belong to a tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Tenant {
-    /// The organisation.
     pub org: OrgId,
-    /// The environment.
     pub environment: Environment,
 }
 

@@ -6,8 +6,8 @@
 //! time, ids and randomness arrive in the command, and maps are ordered.
 //!
 //! Each kind of resource has a folder with its records, commands, events and tests. `commands` is
-//! the table of all commands, `events` the table of all events. Must not know clocks, randomness,
-//! floats, the order of hash maps, I/O, locks, `async`, HTTP or the log.
+//! the table of all commands, `events` the table of all events. This module must not know clocks,
+//! randomness, floats, the order of hash maps, I/O, locks, `async`, HTTP or the log.
 
 mod agent;
 mod api_key;

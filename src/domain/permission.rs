@@ -7,21 +7,17 @@ use crate::codec::stored_tags;
 stored_tags! {
     /// A permission. The API spells it `noun:verb`.
     pub enum Permission {
-        /// Read agents.
         0 => AgentsRead = "agents:read",
         /// Create, change and revoke agents.
         1 => AgentsWrite = "agents:write",
-        /// Issue tokens.
         2 => TokensIssue = "tokens:issue",
         /// Read live tokens.
         3 => TokensRead = "tokens:read",
-        /// Revoke tokens.
         4 => TokensRevoke = "tokens:revoke",
         /// Read policies, and simulate decisions.
         5 => PoliciesRead = "policies:read",
         /// Change policies.
         6 => PoliciesWrite = "policies:write",
-        /// Read approvals.
         7 => ApprovalsRead = "approvals:read",
         /// Approve and deny token requests.
         8 => ApprovalsWrite = "approvals:write",
@@ -31,11 +27,9 @@ stored_tags! {
         10 => ApiKeysRead = "api_keys:read",
         /// Create, rotate and delete API keys.
         11 => ApiKeysWrite = "api_keys:write",
-        /// Read webhooks.
         12 => WebhooksRead = "webhooks:read",
         /// Change webhooks.
         13 => WebhooksWrite = "webhooks:write",
-        /// Read domains.
         14 => DomainsRead = "domains:read",
         /// Add, verify and delete domains.
         15 => DomainsWrite = "domains:write",
@@ -47,7 +41,6 @@ stored_tags! {
         18 => ResourcesRead = "resources:read",
         /// Change protected resources.
         19 => ResourcesWrite = "resources:write",
-        /// Read trusted issuers.
         20 => TrustedIssuersRead = "trusted_issuers:read",
         /// Change trusted issuers.
         21 => TrustedIssuersWrite = "trusted_issuers:write",

@@ -8,34 +8,22 @@ use super::{
 use crate::codec::stored_enum;
 
 stored_enum! {
-    /// The kinds of resources.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum ResourceKind {
-        /// An organisation.
         1 => Organization(()),
-        /// An API key.
         2 => ApiKey(()),
-        /// An operator key.
         3 => OperatorKey(()),
-        /// An agent.
         4 => Agent(()),
-        /// A token.
         5 => Token(()),
-        /// A signing key.
         6 => SigningKey(()),
-        /// A policy.
         7 => Policy(()),
-        /// An approval.
         8 => Approval(()),
         /// A webhook endpoint.
         9 => Webhook(()),
         /// A delivery to a webhook endpoint.
         12 => Delivery(()),
-        /// A domain.
         10 => Domain(()),
-        /// A protected resource.
         13 => ProtectedResource(()),
-        /// A trusted issuer.
         14 => TrustedIssuer(()),
         /// An identity of an agent.
         15 => Identity(()),
@@ -47,7 +35,6 @@ stored_enum! {
 pub struct LimitReached {
     /// The limited records, for example `live tokens in this environment`.
     pub what: String,
-    /// The limit.
     pub limit: u64,
 }
 

@@ -29,9 +29,7 @@ stored_enum! {
         4 => Agent(Arc<Agent>),
         /// An agent's tokens are revoked, with or without the agent.
         5 => AgentTokensRevoked(AgentTokensRevoked),
-        /// The issued token.
         6 => TokenIssued(Arc<TokenDetails>),
-        /// The revoked token.
         7 => TokenRevoked(TokenRevoked),
         /// The signing key after the command.
         8 => SigningKey(Arc<SigningKey>),
@@ -65,7 +63,6 @@ stored_enum! {
         60 => Resource(Arc<ProtectedResource>),
         /// The trusted issuer after the command.
         61 => TrustedIssuer(Arc<TrustedIssuer>),
-        /// The new identity.
         62 => Identity(Arc<Identity>),
         /// The tokens on behalf of a person are revoked.
         63 => PersonRevoked(PersonRevoked),
@@ -171,7 +168,6 @@ pub struct Deleted;
 /// The reply to the revocation of an agent or of its tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentTokensRevoked {
-    /// The agent.
     pub agent: AgentId,
     /// The time of the revocation. For an agent that was revoked earlier, that time.
     pub at: Millis,
@@ -182,7 +178,6 @@ pub struct AgentTokensRevoked {
 /// The reply to the revocation of a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenRevoked {
-    /// The token.
     pub id: TokenId,
     /// The time of the revocation.
     pub at: Millis,
@@ -191,7 +186,6 @@ pub struct TokenRevoked {
 /// The reply to the revocation of all tokens on behalf of a person.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PersonRevoked {
-    /// The person.
     pub id: PersonId,
     /// The time of the revocation.
     pub at: Millis,
@@ -233,7 +227,6 @@ pub struct SuspensionsLifted {
 /// The reply to a token request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TokenReply {
-    /// The token is issued.
     Issued(Arc<TokenDetails>),
     /// The token needs this approval.
     Pending(Arc<Approval>),

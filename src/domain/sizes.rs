@@ -2,8 +2,8 @@
 //!
 //! The check follows every decision, so that applying a log entry never exceeds a limit, which
 //! would stop every node. Inputs are limited one by one, so only a change of those limits can make
-//! a command fail here; a test compares the largest form of each command with the limits. Must not
-//! know journals or snapshots.
+//! a command fail here; a test compares the largest form of each command with the limits. This
+//! module must not know journals or snapshots.
 
 use super::{Event, Refusal, State, stored::Size, text::invalid};
 use crate::limits;

@@ -1,8 +1,8 @@
 //! The whole replicated state, in persistent ordered maps. A clone is cheap and shares everything,
 //! so a snapshot and the view that verification reads are clones.
 //!
-//! Each kind of resource has its own part, with all indexes. Must not know the meaning of commands
-//! and events.
+//! Each kind of resource has its own part, with all indexes. This module must not know the meaning
+//! of commands and events.
 
 use std::sync::Arc;
 
@@ -39,39 +39,29 @@ pub struct State {
     pub clock: Millis,
     /// The end of every audit chain.
     pub chains: OrdMap<Tenant, Head>,
-    /// Organisations.
     pub organizations: Organizations,
-    /// Plans.
     pub plans: Plans,
     /// Usage that follows from no record.
     pub usage: UsageCounts,
-    /// API keys.
     pub api_keys: ApiKeys,
-    /// Operator keys.
     pub operator_keys: OperatorKeys,
     /// Secrets that stopped working recently.
     pub retired_secrets: RetiredSecrets,
-    /// Agents.
     pub agents: Agents,
     /// Policies and the windows of their throttles.
     pub policies: Policies,
-    /// Approvals.
     pub approvals: Approvals,
-    /// Tokens.
     pub tokens: Tokens,
     /// Token requests that were denied recently.
     pub denials: Denials,
     /// Nonces of signed requests.
     pub nonces: Nonces,
-    /// Signing keys.
     pub signing_keys: SigningKeys,
     /// Webhook endpoints and their outboxes.
     pub webhooks: Webhooks,
-    /// Domains.
     pub domains: Domains,
     /// Protected resources.
     pub resources: ProtectedResources,
-    /// Trusted issuers.
     pub trusted_issuers: TrustedIssuers,
     /// The identities of agents at trusted issuers.
     pub identities: Identities,

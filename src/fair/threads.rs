@@ -1,7 +1,7 @@
 //! Threads for work that takes milliseconds, which a fair queue divides between keys.
 //!
 //! The threads have a lower priority than all others, so that leases and verifications do not wait
-//! for them. Must not know the work.
+//! for them. This module must not know the work.
 
 use std::{io, sync::Arc};
 

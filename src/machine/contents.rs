@@ -1,8 +1,8 @@
 //! The table of all records in a snapshot, from which the code to write, restore and check a
 //! snapshot is generated.
 //!
-//! A snapshot contains no indexes, because they follow from the records. Must not know the framing
-//! of records.
+//! A snapshot contains no indexes, because they follow from the records. This module must not know
+//! the framing of records.
 
 use std::sync::Arc;
 

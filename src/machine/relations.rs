@@ -2,8 +2,8 @@
 //!
 //! An item that one limit accepts must also fit every later limit. Two limits of the same size
 //! would conflict: an event contains its command and more, a reply contains the resource, and
-//! escaped text is longer. The `limits` module of the cluster crate checks its own relations. Must
-//! not know the meaning of items.
+//! escaped text is longer. The `limits` module of the cluster crate checks its own relations. This
+//! module must not know the meaning of items.
 
 use authrai_cluster::limits::{
     COMMAND_MAX_BYTES, QUESTION_MAX_BYTES, RECORD_MAX_BYTES, REPLY_MAX_BYTES,

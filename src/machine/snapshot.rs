@@ -3,8 +3,8 @@
 //! At most one record is in memory in addition to the state. The order of the records is fixed, so
 //! equal states have equal snapshots. A snapshot starts with a magic number and ends with the
 //! number of its records. [`read`] refuses every snapshot that [`write()`] would not produce, and
-//! [`check`] compares a new snapshot with its state record by record. Must not know the meaning of
-//! records.
+//! [`check`] compares a new snapshot with its state record by record. This module must not know the
+//! meaning of records.
 
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
 

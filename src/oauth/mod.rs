@@ -1,7 +1,7 @@
 //! OAuth 2.0 for machines: form bodies, signed JWTs of other parties, and resource indicators.
 //!
-//! Everything here is pure. Must not know HTTP, the state of the cluster, or how a request is
-//! answered.
+//! Everything here is pure. This module must not know HTTP, the state of the cluster, or how a
+//! request is answered.
 
 mod assertion;
 mod foreign;

@@ -1,4 +1,5 @@
-//! The value of a `scope` parameter or claim (RFC 6749, section 3.3). Must not know the syntax of one scope.
+//! The value of a `scope` parameter or claim (RFC 6749, section 3.3). This module must not know the
+//! syntax of one scope.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! The issuers that all customers of a platform share, with the claims that name a customer.
 //!
 //! Everybody can run a job at GitHub and get a token of its issuer. Other platforms give each customer an
-//! issuer of its own, and are not listed. Must not know identities.
+//! issuer of its own, and are not listed. This module must not know identities.
 
 use url::Url;
 

@@ -79,7 +79,6 @@ fn shown(headers: &HeaderMap, name: &header::HeaderName) -> Option<String> {
 /// A document.
 #[derive(Debug)]
 pub struct Fetched {
-    /// The document.
     pub document: Value,
     /// The seconds for which the server allows to keep it, if it says so (RFC 9111, section 5.2.2.1).
     pub max_age_s: Option<u64>,

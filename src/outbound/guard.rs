@@ -4,7 +4,7 @@
 //! network. The guard refuses addresses that are not on the public internet, according to the IANA
 //! special-purpose registries (RFC 6890 and its updates). It resolves names for the connection
 //! itself, so a name cannot change between check and use. A name with one refused address is
-//! refused. Must not know the purpose of a request.
+//! refused. This module must not know the purpose of a request.
 
 use std::{
     error::Error,

@@ -1,7 +1,8 @@
 //! Requests to URLs that tenants choose: webhooks, and the keys of trusted issuers.
 //!
 //! All of them use the same address guard, the same proxy and the same CAs, and have limits on time and
-//! size. The command line shares the diagnosis of a failure. Must not know the purpose of a request.
+//! size. The command line shares the diagnosis of a failure. This module must not know the purpose
+//! of a request.
 
 mod client;
 pub mod fault;

@@ -12,12 +12,10 @@ use crate::{
     secrets::{self, KeyKind, Secret},
 };
 
-/// A new agent.
 #[derive(Debug, Clone)]
 pub struct NewAgent {
     /// The tenant of the caller.
     pub tenant: Tenant,
-    /// The name.
     pub name: String,
     /// The person or team that is responsible for the agent.
     pub owner: String,

@@ -10,16 +10,11 @@ use crate::{
     secrets::{KeyKind, Secret},
 };
 
-/// A new API key.
 #[derive(Debug, Clone)]
 pub struct NewApiKey {
-    /// The organisation.
     pub org: OrgId,
-    /// The environment.
     pub environment: Environment,
-    /// The name.
     pub name: String,
-    /// The permissions.
     pub permissions: Permissions,
     /// The time from which the key no longer authenticates.
     pub expires_at: Option<Millis>,

@@ -2,7 +2,7 @@
 //!
 //! Each function generates the ids and secrets, proposes the command and returns its reply. A
 //! command that needs neither is passed to [`Requests::propose`]. The API, the setup and the
-//! command line use this module. Must not know HTTP.
+//! command line use this module. This module must not know HTTP.
 
 mod agents;
 mod api_keys;

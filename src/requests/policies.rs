@@ -32,11 +32,8 @@ pub struct PolicyDraft {
 /// clears it.
 #[derive(Debug)]
 pub struct PolicyPatch {
-    /// A new name.
     pub name: Option<String>,
-    /// A new description.
     pub description: Option<Option<String>>,
-    /// A new priority.
     pub priority: Option<u16>,
     /// New rules instead of all old ones.
     pub rules: Option<Vec<RuleDraft>>,

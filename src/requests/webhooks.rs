@@ -1,5 +1,5 @@
-//! Requests that create and test webhook endpoints, or replace their signing secrets. Must not know
-//! how events are delivered.
+//! Requests that create and test webhook endpoints, or replace their signing secrets. This module
+//! must not know how events are delivered.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -15,7 +15,6 @@ const BODY_CHARS: usize = 43;
 const CHECK_CHARS: usize = 6;
 const BASE62: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/// The kind of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyKind {
     /// `rai_pk_live_…`: an API key for the live environment of an organisation.
@@ -31,7 +30,6 @@ pub enum KeyKind {
 }
 
 impl KeyKind {
-    /// All kinds.
     pub const ALL: [Self; 5] =
         [Self::ApiLive, Self::ApiTest, Self::AgentLive, Self::AgentTest, Self::Operator];
 

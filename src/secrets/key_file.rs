@@ -62,7 +62,6 @@ pub enum KeyFileError {
     /// The file could not be read.
     #[error("the key file {path} could not be read: {source}")]
     Unreadable {
-        /// Path of the file.
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,
@@ -70,7 +69,6 @@ pub enum KeyFileError {
     /// The file could not be written.
     #[error("the key file {path} could not be written: {source}")]
     Unwritable {
-        /// Path of the file.
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,

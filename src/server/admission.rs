@@ -1,5 +1,5 @@
-//! Logs the command with which an operator admits a new node. Must not know how the cluster admits
-//! nodes.
+//! Logs the command with which an operator admits a new node. This module must not know how the
+//! cluster admits nodes.
 
 use authrai_cluster::WaitingNode;
 use tracing::warn;

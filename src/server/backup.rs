@@ -1,7 +1,7 @@
 //! Reads a stopped node, checks backups, and creates a new cluster from one, without a running node.
 //!
-//! The cluster crate reads the files; this module interprets their state. Must not know the command
-//! line.
+//! The cluster crate reads the files; this module interprets their state. This module must not know
+//! the command line.
 
 use std::{cell::Cell, io::Read, path::Path};
 
@@ -28,7 +28,6 @@ use crate::{
 pub struct Inventory {
     /// Origin, size and checksum.
     pub contents: Contents,
-    /// The state.
     pub state: State,
 }
 

@@ -1,6 +1,6 @@
 //! One connection: serves HTTP/1.1 or HTTP/2 on it, enforces its limits, and closes it.
 //!
-//! Must not know the routes, nor which clients can connect.
+//! This module must not know the routes, nor which clients can connect.
 
 use std::{
     net::SocketAddr,

@@ -5,8 +5,8 @@
 //! replaced connection belongs to the new connection's address if that address is at its limit,
 //! otherwise to the address with the most connections among those that can spare one. If all
 //! connections are busy, the address with the most gives one up to an address with less than half as
-//! many. So a flood from other addresses cannot keep out a revocation. Must not know the content of
-//! connections.
+//! many. So a flood from other addresses cannot keep out a revocation. This module must not know
+//! the content of connections.
 
 use std::{
     cmp::Reverse,

@@ -2,7 +2,7 @@
 //! the responses.
 //!
 //! [`ConnectionState::liveness`] derives from it whether the connection stays open. Uses the clock
-//! of the runtime. Must not know HTTP.
+//! of the runtime. This module must not know HTTP.
 
 use std::{
     net::IpAddr,

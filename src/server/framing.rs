@@ -5,8 +5,8 @@
 //! `Transfer-Encoding`, drops the other header and closes the connection, so only the raw bytes
 //! show the conflict. This module reads just enough of them to find the next header section. A
 //! chunk or trailer that it cannot parse with certainty, such as one with a line that ends in a
-//! bare LF, also makes the request ambiguous, because it can hide the next request. Must not know
-//! the meaning of requests.
+//! bare LF, also makes the request ambiguous, because it can hide the next request. This module
+//! must not know the meaning of requests.
 
 /// The part of a line that is kept. No valid header that matters is longer.
 const LINE_KEPT_BYTES: usize = 256;

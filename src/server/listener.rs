@@ -4,7 +4,7 @@
 //! response that the node is starting. A listener stops in two steps, so that no request is lost.
 //! First it drains: it still accepts connections, but closes each one after its next response, so
 //! that clients reconnect. Then it closes: idle connections end at once, and others after their
-//! last response. Must not know the routes.
+//! last response. This module must not know the routes.
 
 use std::{
     io,

@@ -2,8 +2,8 @@
 //! only.
 //!
 //! At the start, a directory that others can access is restricted with all its contents. The start
-//! fails if that is impossible, or if every user can write to the directory. Must not know the
-//! purpose of the files.
+//! fails if that is impossible, or if every user can write to the directory. This module must not
+//! know the purpose of the files.
 
 use std::{
     fs::{self, DirBuilder, Permissions},

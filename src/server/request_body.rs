@@ -1,7 +1,7 @@
 //! The body of a request, which records in the state of its connection whether it has arrived, and
 //! whether it was read.
 //!
-//! Must not know the content.
+//! This module must not know the content.
 
 use std::{
     pin::Pin,

@@ -3,8 +3,8 @@
 //! An HTTP/2 connection carries many requests, so a limit on connections does not limit requests.
 //! Each connection has permits for a few requests of its own. Any other request needs a shared
 //! permit, and is refused without one before it costs any work. A refusal waits for the client like
-//! any response, so the refusals are limited too; beyond that limit, no refusal is written. Must
-//! not know the content of requests.
+//! any response, so the refusals are limited too; beyond that limit, no refusal is written. This
+//! module must not know the content of requests.
 
 use std::net::IpAddr;
 

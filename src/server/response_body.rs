@@ -2,7 +2,7 @@
 //!
 //! A client can hold a response back in two ways: it does not read from its socket, or it gives an
 //! HTTP/2 stream no window. The pieces show both, because each one exists until its last byte has
-//! been passed to the operating system. Must not know the content.
+//! been passed to the operating system. This module must not know the content.
 
 use std::{
     pin::Pin,

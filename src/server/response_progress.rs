@@ -1,6 +1,6 @@
 //! The progress of one response: how much of it waits for the client to read.
 //!
-//! Uses the clock of the runtime. Must not know HTTP.
+//! Uses the clock of the runtime. This module must not know HTTP.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},

@@ -3,7 +3,8 @@
 //!
 //! A socket that is closed with unread bytes sends a reset, which can overtake the response. So
 //! this side first ends its own direction, and then reads for a limited time until the client has
-//! ended the other. Must not know HTTP, except where requests begin ([`super::framing`]).
+//! ended the other. This module must not know HTTP, except where requests begin
+//! ([`super::framing`]).
 
 use std::{
     future::Future,

@@ -1,4 +1,4 @@
-//! The reasons why a node cannot start. Must not know how the process ends.
+//! The reasons why a node cannot start. This module must not know how the process ends.
 
 use std::{io, net::SocketAddr, path::PathBuf};
 

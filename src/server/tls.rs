@@ -2,7 +2,7 @@
 //!
 //! The node reads its certificate again when a file changes, so that renewing it needs no restart.
 //! Open connections keep the old one. If the new files cannot be used, the node logs the reason and
-//! keeps the old certificate. Must not know HTTP requests.
+//! keeps the old certificate. This module must not know HTTP requests.
 
 use std::{io, path::Path, sync::Arc, time::Duration};
 

@@ -1,4 +1,5 @@
-//! The settings of a listener that apply to every connection. Must not know how connections work.
+//! The settings of a listener that apply to every connection. This module must not know how
+//! connections work.
 
 use std::sync::Arc;
 

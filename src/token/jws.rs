@@ -54,7 +54,6 @@ pub struct Jws<'a> {
     pub typ: Option<String>,
     /// The `kid` of the header.
     pub key_id: Option<String>,
-    /// The claims.
     pub claims: Map<String, Value>,
     /// The whole JWT, from which another thread can read it again.
     pub compact: &'a str,

@@ -33,14 +33,12 @@ stored_tags! {
 }
 
 stored_enum! {
-    /// A public key.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum PublicKey {
         /// An Ed25519 key (RFC 8032).
         1 => Ed25519([u8; 32]),
         /// A point of the curve P-256.
         2 => P256(Point),
-        /// An RSA key.
         3 => Rsa(RsaKey),
         /// A point of the curve P-384.
         4 => P384(Point<Vec<u8>>),
@@ -94,7 +92,6 @@ pub struct RsaKey {
 pub struct NamedKey {
     /// The `kid`, if the JWK has one.
     pub id: Option<String>,
-    /// The key.
     pub key: PublicKey,
 }
 

@@ -21,11 +21,9 @@ const PART: json::Limits = json::Limits { values: 512, depth: 16 };
 /// The parts of a token. Untrusted until the signature is checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParsedToken<'a> {
-    /// The prefix.
     pub prefix: Prefix,
     /// The id of the signing key, as claimed: 1 to 64 letters, digits, `_` and `-`.
     pub kid: String,
-    /// The claims.
     pub claims: Claims<'static>,
     jws: Jws<'a>,
 }

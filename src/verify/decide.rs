@@ -10,7 +10,8 @@
 //! [`decide_settled`], which returns `not_issued`. Claims that this cluster never creates are
 //! `not_issued` at once.
 //!
-//! The caller passes the time. Must not know clocks or leases, or how a view is published.
+//! The caller passes the time. This module must not know clocks or leases, or how a view is
+//! published.
 
 use std::sync::Arc;
 
@@ -56,7 +57,6 @@ impl<'a> VerifyRequest<'a> {
 /// The data of a valid token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Valid {
-    /// The id of the token.
     pub token_id: TokenId,
     /// The current data of the agent that the token was issued to.
     pub agent: Arc<Agent>,

@@ -1,8 +1,8 @@
 //! Decides whether a token is valid, from memory alone.
 //!
 //! After each log entry, the state machine publishes an immutable [`View`] with one atomic swap.
-//! Verification is a pure function of the token, the view and the time. Must not know actors,
-//! locks, disks, peers or HTTP.
+//! Verification is a pure function of the token, the view and the time. This module must not know
+//! actors, locks, disks, peers or HTTP.
 
 mod decide;
 mod reason;

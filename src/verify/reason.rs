@@ -42,7 +42,6 @@ reasons! {
     /// The signature is valid, but this cluster did not issue the token: someone else has a signing
     /// key.
     NotIssued = "not_issued",
-    /// The agent is paused.
     AgentPaused = "agent_paused",
     /// An agent from whose token this one derives is paused.
     OriginPaused = "origin_paused",

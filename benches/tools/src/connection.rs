@@ -14,7 +14,6 @@ pub struct Response<'a> {
     pub status: u16,
     /// Whether the response has the header `Retry-After`.
     pub has_retry_after: bool,
-    /// The body.
     pub body: &'a [u8],
 }
 

@@ -2,8 +2,8 @@
 //! is reported.
 //!
 //! The state machine restores the state. The journal must then match it: each record must follow
-//! the one before it, and each chain must end with the record that the state names. Must not know
-//! the meaning of the state or the records.
+//! the one before it, and each chain must end with the record that the state names. This module
+//! must not know the meaning of the state or the records.
 
 use std::collections::BTreeMap;
 use std::io::{self, Cursor, Read};

@@ -4,7 +4,7 @@
 //! that was acknowledged before the request. Then it freezes the state between two batches of
 //! commands, and records the length of each journal chain at that index. Journal records never
 //! change, so the node can read them while writes continue. A separate thread produces the frames,
-//! and waits when the receiver is too slow. Must not know the receiver of the frames.
+//! and waits when the receiver is too slow. This module must not know the receiver of the frames.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -41,7 +41,6 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// Returns the origin of the backup.
     pub fn origin(&self) -> &Origin {
         &self.origin
     }

@@ -10,8 +10,8 @@
 //!
 //! Numbers are little-endian. The codec encodes the header and the records. The checksum of a frame
 //! also covers its position in the file, its kind and its length, so that moved frames are detected
-//! as well. Reading and writing need the memory of one frame. Must not know the meaning of the
-//! state.
+//! as well. Reading and writing need the memory of one frame. This module must not know the meaning
+//! of the state.
 
 use std::io::{self, Read, Write};
 
@@ -178,7 +178,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// Returns the next frame. Must not be called after the last one.
+    /// Returns the next frame. It must not be called after the last one.
     pub(super) fn next(&mut self) -> Result<Frame, BackupError> {
         self.frames += 1;
         self.began = self.offset;

@@ -4,7 +4,7 @@
 //! A running node creates a backup as a stream ([`crate::Handle::backup`]), and [`StoppedNode`]
 //! creates one from a data directory. [`check()`] verifies a backup without a node, and
 //! [`restore()`] creates a new cluster from one. Both check all data, and report the first damaged
-//! place. Must not know the meaning of the state or the records.
+//! place. This module must not know the meaning of the state or the records.
 
 mod check;
 mod create;

@@ -6,8 +6,8 @@
 //!
 //! While the restore writes the journal, the state and the effect of that command, a marker file
 //! prevents every node from starting in the directory. The marker is removed last. An interrupted
-//! restore therefore has no effect, and can simply be run again. Must not know the effect of the
-//! command.
+//! restore therefore has no effect, and can simply be run again. This module must not know the
+//! effect of the command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -10,8 +10,8 @@
 //! and otherwise keeps the entries before the damage.
 //!
 //! The data directory can be the last copy, so nothing in it changes: the work happens in a scratch
-//! directory, with copies of the files that change and links to the others. Must not know the meaning
-//! of the state or the records.
+//! directory, with copies of the files that change and links to the others. This module must not
+//! know the meaning of the state or the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, TryLockError};

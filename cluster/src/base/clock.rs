@@ -57,7 +57,7 @@ impl Reading {
 
 /// A source of readings.
 pub trait LeaseClock: Send + Sync {
-    /// Reads both clocks. Must not return a value from before the call.
+    /// Reads both clocks. It must not return a value from before the call.
     fn read(&self) -> Reading;
 }
 

@@ -2,7 +2,7 @@
 //! its place and the remedy.
 //!
 //! [`Fatal`] is also the error type inside the crate, for errors after which a node cannot
-//! continue. Must not contain a type of openraft or sled.
+//! continue. This module must not contain a type of openraft or sled.
 
 use std::io;
 

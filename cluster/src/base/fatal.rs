@@ -1,6 +1,7 @@
 //! The first fatal error of a node, shared by all its parts.
 //!
-//! Later errors are ignored. Must not react to the error: the code that waits for it does.
+//! Later errors are ignored. This module must not react to the error: the code that waits for it
+//! does.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Changes to the cluster itself, for the history that the state machine writes.
 //!
 //! Every event results from a log entry, so every node records the same events at the same entries.
-//! Must not know how the state machine records them.
+//! This module must not know how the state machine records them.
 
 use super::cluster_state::ClusterState;
 use super::ids::Fingerprint;

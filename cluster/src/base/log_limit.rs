@@ -1,5 +1,6 @@
 //! A rate limit for log messages that a peer can cause at will. Each message is logged at most once
-//! a minute for each node, so that no peer can fill the log. Must not know the messages.
+//! a minute for each node, so that no peer can fill the log. This module must not know the
+//! messages.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

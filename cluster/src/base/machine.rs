@@ -90,8 +90,8 @@ pub trait Machine: Send + Sync + 'static {
     /// Decodes a reply from the leader.
     fn decode_reply(bytes: &[u8]) -> Result<Self::Reply, Undecodable>;
 
-    /// Applies one command. Must not panic on any command that decodes, because every replica would
-    /// stop at the same entry.
+    /// Applies one command. It must not panic on any command that decodes, because every replica
+    /// would stop at the same entry.
     fn apply(&mut self, position: LogPosition, command: Self::Command) -> Applied<Self::Reply>;
 
     /// Returns the type of `command` for error messages, without its content.
@@ -138,7 +138,7 @@ pub trait Machine: Send + Sync + 'static {
     fn write_snapshot(frozen: &Self::Frozen, out: &mut dyn io::Write) -> io::Result<()>;
     /// Checks that a snapshot written by [`Machine::write_snapshot`] can be restored by
     /// [`Machine::restore`], and to the same state as `frozen`. Every snapshot is checked before it
-    /// replaces the previous one. Must not need the memory of a second state.
+    /// replaces the previous one. It must not need the memory of a second state.
     fn check_snapshot(frozen: &Self::Frozen, from: &mut dyn io::Read) -> Result<(), Undecodable>;
     /// Checks that a snapshot from a peer can be restored by [`Machine::restore`], without keeping
     /// any of it. Called before the snapshot is installed.

@@ -1,6 +1,7 @@
 //! The metrics of this crate, and their names.
 //!
-//! Nothing is counted until a recorder is installed. Must not know how the metrics are exported.
+//! Nothing is counted until a recorder is installed. This module must not know how the metrics are
+//! exported.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
 //! Log entries that nodes skip on an operator's request, because no node can apply them.
 //!
 //! An entry is identified by its index and the SHA-256 of its command, so that no other entry is
-//! skipped by mistake. Must not know where skipped entries are stored or how they are recorded.
+//! skipped by mistake. This module must not know where skipped entries are stored or how they are
+//! recorded.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,7 +1,7 @@
 //! The reasons why a node does not start. Each message states the problem and the remedy for the
 //! operator.
 //!
-//! Must not know the steps of a start.
+//! This module must not know the steps of a start.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -13,7 +13,7 @@
 //! After the last lease has ended, its end still limits the age of the view: the view has every
 //! revoke that was acknowledged before that moment ([`Gate::staleness`]).
 //!
-//! Must not know the source of leases, or the content of a view.
+//! This module must not know the source of leases, or the content of a view.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 

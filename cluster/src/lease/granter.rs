@@ -10,7 +10,8 @@
 //! The granter is a pure state machine: its driver performs the returned actions in order and
 //! reports their results.
 //!
-//! Must not know how read-index rounds work, how messages are sent, or which items are revoked.
+//! This module must not know how read-index rounds work, how messages are sent, or which items are
+//! revoked.
 
 use std::collections::{BTreeSet, VecDeque};
 

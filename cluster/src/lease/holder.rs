@@ -6,8 +6,8 @@
 //! The state machine is pure: its inputs are clock readings, grants and published indexes, and its
 //! outputs are messages.
 //!
-//! Must not know how messages are sent, which data a view contains, or which node grants the
-//! leases.
+//! This module must not know how messages are sent, which data a view contains, or which node
+//! grants the leases.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

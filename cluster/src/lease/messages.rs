@@ -2,7 +2,7 @@
 //!
 //! Each message is a plain record after a version byte. Variants have explicit tags, and a message
 //! with an unknown tag is rejected. No message contains a reading of the lease clocks, because
-//! other nodes cannot interpret it. Must not know the effect of a message.
+//! other nodes cannot interpret it. This module must not know the effect of a message.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -5,8 +5,8 @@
 //! every grant that can still be in use. It allows the acknowledgement of a revoke once each holder
 //! has reported a view that contains the revoke, or its lease has certainly expired. The comments
 //! cite the rules of `docs/guarantee.md` by number. Holder and granter are pure state machines:
-//! their inputs are clock readings and events, and their outputs are actions. Must not know
-//! openraft, the network, or the revoked items.
+//! their inputs are clock readings and events, and their outputs are actions. This module must not
+//! know openraft, the network, or the revoked items.
 //!
 //! # How a node drives them
 //!

@@ -1,6 +1,7 @@
 //! The length of leases, and the limits on the memory that they use.
 //!
-//! All values are integers, and rounding is always on the safe side. Must not know a clock.
+//! All values are integers, and rounding is always on the safe side. This module must not know a
+//! clock.
 
 use super::rules::Rules;
 

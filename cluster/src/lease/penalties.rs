@@ -5,7 +5,7 @@
 //! to a whole lease. A wait of more than half a lease is a **delay**, and its penalty is a time
 //! without new leases: for a learner after the first delay, for a voter after the second within a
 //! minute. Every further penalty lasts twice as long, unless the member has had none for a long
-//! time. Refusing a lease breaks no guarantee. Must not know grants or messages.
+//! time. Refusing a lease breaks no guarantee. This module must not know grants or messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! The rules of the guarantee, by name, so that the lease model can switch them off.
 //!
 //! Outside tests, [`Rules`] has no state and every rule is active. The model switches off single
-//! rules to show that it detects the resulting violation. Must not know how the code follows a rule.
+//! rules to show that it detects the resulting violation. This module must not know how the code
+//! follows a rule.
 
 /// A rule that the lease code follows. The numbers are those of the rules in `docs/guarantee.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +48,6 @@ pub enum Rule {
 
 #[cfg(test)]
 impl Rule {
-    /// All rules.
     pub const ALL: [Rule; 18] = [
         Rule::EpochStartWait,
         Rule::Barrier,

@@ -2,8 +2,8 @@
 //!
 //! The table contains every unexpired grant, not only the newest of a holder. A newer lease can be
 //! lost on its way, or wait for the holder's view, while the holder still uses the older one. A
-//! report of one process does not count for another. Must not know leader epochs, rounds or
-//! messages.
+//! report of one process does not count for another. This module must not know leader epochs,
+//! rounds or messages.
 
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 //!
 //! Requests for leases contain the wall clock of the requesting node, so a leader can compute how
 //! far its own clock deviates. A leader whose clock is far from the median assigns no more
-//! timestamps and transfers leadership. No lease depends on this comparison. Must not know the use
-//! of the timestamps.
+//! timestamps and transfers leadership. No lease depends on this comparison. This module must not
+//! know the use of the timestamps.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 //!
 //! The table in `peer::rights` decides which peer can make which request. This file checks that the
 //! claims of a message agree with the certificate of its sender, and passes no implausible term to
-//! the engine. Must not know how messages are transported.
+//! the engine. This module must not know how messages are transported.
 
 use std::sync::{Arc, PoisonError};
 

@@ -6,7 +6,7 @@
 //! far behind, the time stands still until the clock has caught up; a wall clock that has jumped is
 //! not followed. A difference within the allowed skew is corrected slowly, so that the bounds that
 //! came with a lease stay correct for the duration of the lease. A new leader continues from the
-//! time that it saw of its predecessor. Must not know whether a wall clock is right.
+//! time that it saw of its predecessor. This module must not know whether a wall clock is right.
 
 use crate::lease::WALL_SKEW_MAX_MS;
 

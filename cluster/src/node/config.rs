@@ -1,6 +1,6 @@
 //! The settings of a node, and the settings of the consensus engine that follow from them.
 //!
-//! Must not know the code that uses the settings.
+//! This module must not know the code that uses the settings.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -7,7 +7,7 @@
 //!
 //! The engine trusts every answer, and some answers stop it. Therefore only an answer that a
 //! correct follower can give to the sent message is passed on; after any other answer the peer
-//! counts as unreachable. Must not know the meaning of the entries.
+//! counts as unreachable. This module must not know the meaning of the entries.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

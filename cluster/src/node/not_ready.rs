@@ -1,6 +1,6 @@
 //! The reasons why a node is not ready, with stable names for programs and advice for operators.
 //!
-//! Must not know how the reasons are found.
+//! This module must not know how the reasons are found.
 
 use std::fmt;
 
@@ -50,7 +50,6 @@ pub enum NotReady {
     CatchingUp,
     /// The node verifies, but the leader reports that it rejects writes.
     LeaderRefuses {
-        /// The leader.
         leader: u64,
         /// The name of the leader's reason.
         reason: &'static str,

@@ -1,4 +1,5 @@
-//! The measured round trips from this node to the voters. Must not know how they are measured.
+//! The measured round trips from this node to the voters. This module must not know how they are
+//! measured.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError};

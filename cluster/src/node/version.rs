@@ -4,8 +4,8 @@
 //! During an upgrade, nodes of two builds apply the same entries. New behaviour therefore belongs
 //! to a new version, and is inactive until the cluster activates that version. The activation is an
 //! entry of the log. The leader proposes it on request, and only if every member supports the
-//! version. From then on, a node that does not support the version can neither start nor join. Must
-//! not know the behaviour of any version.
+//! version. From then on, a node that does not support the version can neither start nor join. This
+//! module must not know the behaviour of any version.
 
 use std::sync::Arc;
 

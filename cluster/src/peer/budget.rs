@@ -4,7 +4,7 @@
 //! A request counts until its answer is sent, and each node has its own budget. So a node that
 //! sends too many requests, or reads no answers, delays no other node. Each budget has three quotas
 //! that do not delay each other: for the engine and the leases, for client requests that the node
-//! forwards, and for all other requests. Must not know the meaning of requests.
+//! forwards, and for all other requests. This module must not know the meaning of requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -2,8 +2,8 @@
 //!
 //! Every error states whether the request can have reached the peer: a request that was not sent
 //! can be sent elsewhere, and the outcome of one that can have been sent is unknown. Requests of
-//! different urgency use separate connections, so that a snapshot never delays a heartbeat. Must
-//! not know the meaning of requests.
+//! different urgency use separate connections, so that a snapshot never delays a heartbeat. This
+//! module must not know the meaning of requests.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -41,7 +41,6 @@ pub(crate) enum ConnectionKind {
     Log,
     /// Heartbeats, votes and leases: small messages that are useless when they are late.
     Heartbeat,
-    /// Snapshots.
     Snapshot,
     /// All other requests.
     Request,

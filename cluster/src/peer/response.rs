@@ -3,7 +3,7 @@
 //! Each piece is created only when there is room for the previous one, and the answer counts
 //! against the receiver's budget until the last piece is taken. If an answer makes no progress for
 //! too long, its connection is closed. So a node that reads no answers occupies memory here only
-//! for a limited time. Must not know the content of answers.
+//! for a limited time. This module must not know the content of answers.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -5,7 +5,7 @@
 //! sender's rights. Consensus messages are accepted only from voters, because the engine trusts any
 //! sender that claims to lead a higher term. A member without a vote can make the requests that it
 //! needs to replicate the log and to answer clients. A node that is not a member can only request
-//! to join. Must not know how a role is determined: see `node::membership::peer_roles`.
+//! to join. This module must not know how a role is determined: see `node::membership::peer_roles`.
 
 use std::sync::Arc;
 

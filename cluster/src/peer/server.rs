@@ -5,7 +5,8 @@
 //! right to make a request, its stream is reset without an answer. A removed node is the exception:
 //! the answer states the removal, because a node that was disconnected at that time cannot find out
 //! otherwise. Everything that one node can occupy here is limited, from the first byte of a request
-//! to the last byte of its answer. Must not know the content of answers: see [`Service`].
+//! to the last byte of its answer. This module must not know the content of answers: see
+//! [`Service`].
 
 use std::collections::BTreeMap;
 use std::io;

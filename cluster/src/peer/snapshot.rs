@@ -5,8 +5,8 @@
 //! ```
 //!
 //! The receiver writes the body to an unnamed file, so that the next transfer cannot change a
-//! snapshot that is still being installed. The installation checks the contents. Must not know the
-//! contents of a snapshot.
+//! snapshot that is still being installed. The installation checks the contents. This module must
+//! not know the contents of a snapshot.
 
 use std::io::{self, Read, Seek, Write};
 use std::path::Path;

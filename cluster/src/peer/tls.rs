@@ -1,7 +1,7 @@
 //! Identifies peers by the names in their certificates.
 //!
 //! TLS 1.3 only, with an explicit crypto provider and without session resumption, so every
-//! connection proves the identity of both ends. Must not know the messages.
+//! connection proves the identity of both ends. This module must not know the messages.
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -3,7 +3,7 @@
 //!
 //! Each batch is processed in this order: decode the commands, apply them, append the records to
 //! the journal, publish, and only then reply to the proposers. A command that cannot be decoded
-//! stops the node. Must not know the meaning of commands.
+//! stops the node. This module must not know the meaning of commands.
 
 use std::io::{self, BufReader};
 use std::panic::{AssertUnwindSafe, catch_unwind};

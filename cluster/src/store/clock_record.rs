@@ -3,7 +3,7 @@
 //! Without this record, a new process would trust any wall clock, and would not know up to which
 //! time the node had already treated tokens as expired. The record is overwritten in place and not
 //! synced. It survives the end of the process. After a loss of power it can be missing or old,
-//! which has the same effect as no record. Must not know how the readings are used.
+//! which has the same effect as no record. This module must not know how the readings are used.
 
 use std::io;
 use std::path::Path;

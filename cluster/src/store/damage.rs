@@ -1,8 +1,8 @@
 //! Damage that a running node has found, and its remedy.
 //!
 //! A node with damage answers reads, but acknowledges no writes of clients. The first damage is
-//! kept until it is repaired. Must not repair anything, and must not know the readers of the
-//! damage.
+//! kept until it is repaired. This module must not repair anything, and must not know the readers
+//! of the damage.
 
 use std::sync::Arc;
 
@@ -20,7 +20,6 @@ pub struct Damage {
     pub place: String,
     /// A description of the damage.
     pub detail: String,
-    /// The remedy.
     pub remedy: Remedy,
 }
 

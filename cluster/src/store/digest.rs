@@ -3,7 +3,7 @@
 //!
 //! Every change writes a record. So after two state machines have made different decisions, their
 //! digests at the same log index always differ. Snapshots contain the digest, so a restored node
-//! continues the history of the sender. Must not know the meaning of records.
+//! continues the history of the sender. This module must not know the meaning of records.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -8,7 +8,7 @@
 //!
 //! The checksum covers the payload, the number of the record, and a prefix that differs between
 //! chains. A record in a wrong place is therefore as damaged as one with a flipped bit. Numbers are
-//! little-endian. Must not know the content of the records.
+//! little-endian. This module must not know the content of the records.
 
 use std::borrow::Cow;
 

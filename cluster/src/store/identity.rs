@@ -1,8 +1,8 @@
 //! The identity of a data directory: its node and its cluster.
 //!
 //! The first start writes the identity to the store, and then to a file beside the store. If one of
-//! them is replaced by that of another node, the two copies differ. Must not know the other
-//! members.
+//! them is replaced by that of another node, the two copies differ. This module must not know the
+//! other members.
 
 use std::io;
 use std::path::Path;

@@ -6,7 +6,7 @@
 //! never crosses a block of 4,096 positions, so that a start scans little more than the last block
 //! of each chain. When a block is complete, [`archiver`](super::archiver) writes its posting lists
 //! and moves it from the store into [`segments`](super::segments). Applying never waits for that.
-//! Must not know the meaning of records.
+//! This module must not know the meaning of records.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow, Range};

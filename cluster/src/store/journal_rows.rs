@@ -1,7 +1,7 @@
 //! The rows of the journal: writing, reading and checking records.
 //!
 //! A row holds consecutive records of one chain, under the key of the chain and the position of the
-//! first record. Must not know the heads of the chains or the meaning of records.
+//! first record. This module must not know the heads of the chains or the meaning of records.
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;

@@ -1,7 +1,7 @@
 //! The replicated log, as the consensus engine uses it.
 //!
 //! An entry can be read as soon as it is appended; [`writer`](super::writer) makes it durable
-//! later. Must not know the commands in the log.
+//! later. This module must not know the commands in the log.
 
 use std::fmt::Debug;
 use std::io;

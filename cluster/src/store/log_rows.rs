@@ -6,7 +6,7 @@
 //!
 //! The fingerprint links each row to the one before. After damage, sled can lose the writes of one
 //! period and keep later ones. Truncated entries then return, and only the link shows that they do
-//! not belong there. Must not know where rows are stored.
+//! not belong there. This module must not know where rows are stored.
 
 use super::checked::checksum;
 use super::frame::{self, RowBuilder};

@@ -10,7 +10,7 @@
 //!
 //! The head has the highest key of its row, so it is written last and truncated first. A crash
 //! leaves a prefix of all changes to the store. Therefore a head proves that its row is complete,
-//! and readers ignore parts without one. Must not know which entries are committed.
+//! and readers ignore parts without one. This module must not know which entries are committed.
 
 use std::ops::Range;
 

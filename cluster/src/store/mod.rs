@@ -15,8 +15,8 @@
 //! ```
 //!
 //! During a rebuild there are more files: see [`rebuild`]. All parts share the store, which can be
-//! closed for all of them at once. While a node runs, only [`writer`] syncs the store. Must not
-//! know the meaning of commands and records.
+//! closed for all of them at once. While a node runs, only [`writer`] syncs the store. This module
+//! must not know the meaning of commands and records.
 
 pub(crate) mod apply;
 pub(crate) mod archive;

@@ -3,8 +3,8 @@
 //! A chain is divided into blocks of 4,096 positions. When a block is complete, each tag in it gets
 //! one row: the offsets of its records, and the number of its records in all earlier blocks. With
 //! this sum, a count is one lookup, and a skip of any length is a binary search. The postings of
-//! the incomplete block, and of blocks whose rows are not written yet, are only in memory. Must not
-//! know the meaning of tags.
+//! the incomplete block, and of blocks whose rows are not written yet, are only in memory. This
+//! module must not know the meaning of tags.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -12,7 +12,7 @@
 //!            damaged/   the damaged files
 //! ```
 //!
-//! Must not know how the node receives its data.
+//! This module must not know how the node receives its data.
 
 use std::{fs, io};
 

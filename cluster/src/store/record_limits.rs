@@ -1,6 +1,6 @@
 //! The limits of journal records, and the number of records that fit in a message.
 //!
-//! Must not know where records are stored.
+//! This module must not know where records are stored.
 
 use crate::base::error::Fatal;
 use crate::base::limits::{CHAIN_KEY_MAX_BYTES, RECORD_MAX_BYTES, RECORD_TAGS_MAX, TAG_MAX_BYTES};

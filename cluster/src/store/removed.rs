@@ -3,7 +3,7 @@
 //! The log contains these ids too. But a node that is being rebuilt reads the log from its
 //! beginning, where the removed nodes still vote. Without this file, a stolen node that was removed
 //! could lead this node until then. A damaged or missing file is written again after the log has
-//! been read. Must not know how members are removed.
+//! been read. This module must not know how members are removed.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -3,8 +3,8 @@
 //! If a value is larger than a quarter of a segment, sled moves it to a separate file, together
 //! with its page, and nothing syncs that file. Therefore each value is divided into parts of
 //! limited size, under keys that end with the number of the part. Each part begins with the number
-//! of parts. All parts of a value are written in one batch. Must not know the content of the
-//! values.
+//! of parts. All parts of a value are written in one batch. This module must not know the content
+//! of the values.
 
 use crate::base::environment::rows::{Batch, Change, Range, Tree};
 use crate::base::error::{DamagedPart, Fatal};

@@ -1,7 +1,8 @@
 //! The background check of the journal, for everything that a start does not check.
 //!
 //! One thread checks all segments, record rows and posting lists again and again, at a limited
-//! rate. The first damage stays in the report, and the check continues. Must not repair anything.
+//! rate. The first damage stays in the report, and the check continues. This module must not repair
+//! anything.
 
 use std::ops::Bound;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};

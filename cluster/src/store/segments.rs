@@ -10,8 +10,8 @@
 //! With the index, a read finds its row without reading the others. The checksum of the index
 //! covers the chain and the block, as the checksums of the records do. A segment under a wrong name
 //! is therefore as damaged as one with a flipped bit. A segment gets its name only when it is
-//! complete and synced, and is never written to again. Must not know which blocks must be moved, or
-//! the meaning of records.
+//! complete and synced, and is never written to again. This module must not know which blocks must
+//! be moved, or the meaning of records.
 
 use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};

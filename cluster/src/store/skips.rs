@@ -3,8 +3,8 @@
 //! Skipped entries are recorded in the store, so that later starts replay the log in the same way
 //! without a new request. A file beside the store has a copy, for a node whose store is rebuilt.
 //! The store also records the last applied command: a command that this node could apply is never
-//! skipped. Both are written after the journal has the records of the commands. Must not know why
-//! an entry is skipped.
+//! skipped. Both are written after the journal has the records of the commands. This module must
+//! not know why an entry is skipped.
 
 use std::collections::BTreeMap;
 

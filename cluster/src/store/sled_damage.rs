@@ -4,7 +4,7 @@
 //! everything after it with zeros. The [sync mark](super::sync_mark) reveals the loss, but this
 //! node can have had the last copy of the data. So a start examines the file first. If there is a
 //! flaw, it copies the file, and keeps that original until all checks have passed. A backup of a
-//! stopped node reads the original, and repairs a working copy. Must not know the rows.
+//! stopped node reads the original, and repairs a working copy. This module must not know the rows.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! The three numbers of a message have variable lengths. A reused segment ends with old messages,
-//! which have another number. Must not know the bodies of the messages, and must not touch a file.
+//! which have another number. This module must not know the bodies of the messages, and must not
+//! touch a file.
 
 use super::checked::{checksum, flipped_bit};
 use crate::base::limits::STORE_SEGMENT_BYTES;

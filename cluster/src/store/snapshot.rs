@@ -3,8 +3,8 @@
 //! A snapshot is written under a temporary name, synced, and read back by the state machine. The
 //! file gets its name only when every journal row that belongs to the state is durable. Then the
 //! previous snapshot is deleted. So every file with the name of a snapshot is complete and can be
-//! restored. If a snapshot cannot be restored, the previous one and the log stay as they are. Must
-//! not know the content of a state.
+//! restored. If a snapshot cannot be restored, the previous one and the log stay as they are. This
+//! module must not know the content of a state.
 
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};

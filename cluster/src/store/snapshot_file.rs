@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The codec encodes the header; numbers are little-endian. A reader returns only data from checked
-//! chunks, and ends only at a correct trailer. Must not know the meaning of the data.
+//! chunks, and ends only at a correct trailer. This module must not know the meaning of the data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Cursor, Read, Write};

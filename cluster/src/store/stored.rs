@@ -1,8 +1,8 @@
 //! The stored forms of the engine's data: log entries, votes, log ids and memberships.
 //!
 //! These are plain structs with explicit tags, separate from the types of the engine, so that a new
-//! version of the engine cannot change the meaning of stored bytes. Must not know where they are
-//! stored.
+//! version of the engine cannot change the meaning of stored bytes. This module must not know where
+//! they are stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

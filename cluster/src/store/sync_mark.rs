@@ -12,7 +12,7 @@
 //!
 //! Each sync of the mark also syncs a second copy in the same file. The store then records the
 //! value of this copy as a lower bound. A file with a lower value was lost or replaced by an older
-//! copy. Must not know the content of the entries.
+//! copy. This module must not know the content of the entries.
 
 use std::io;
 

@@ -2,7 +2,7 @@
 //!
 //! A start replays the tail, so a short tail makes starts fast. But each snapshot costs as much as
 //! the whole state. Therefore a large state gets a longer tail: the work for snapshots stays a
-//! small part of the work for writes. Must not know how a snapshot is written.
+//! small part of the work for writes. This module must not know how a snapshot is written.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -2,7 +2,7 @@
 //! entry.
 //!
 //! The log and the snapshots are authoritative. This copy lets a program that is too old stop with
-//! an error before it changes anything. Must not know the differences between versions.
+//! an error before it changes anything. This module must not know the differences between versions.
 
 use super::database::{Store, read_value};
 use super::keys;

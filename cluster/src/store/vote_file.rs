@@ -4,8 +4,8 @@
 //! A node whose store is damaged can fetch everything in the store from its peers, except its vote.
 //! A node that forgot its vote could vote twice in one term, and so help to elect two leaders in
 //! that term. Therefore the vote is stored twice. The file is synced before the store is written,
-//! so the file is never older than a vote that the node has sent. Must not know the purpose of a
-//! vote.
+//! so the file is never older than a vote that the node has sent. This module must not know the
+//! purpose of a vote.
 
 use std::io;
 

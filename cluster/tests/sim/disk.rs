@@ -3,8 +3,8 @@
 //!
 //! A prefix of the unsynced batches of rows survives. Each unsynced write to a file survives, is
 //! lost or is torn. Changes of file names survive as a prefix too, unless their directory was
-//! synced. Any operation can fail with EIO or ENOSPC, or be the last one before the node dies. Must
-//! not know the meaning of the bytes.
+//! synced. Any operation can fail with EIO or ENOSPC, or be the last one before the node dies. This
+//! module must not know the meaning of the bytes.
 
 use std::collections::BTreeMap;
 use std::io;

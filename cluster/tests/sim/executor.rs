@@ -4,7 +4,7 @@
 //! The simulation runs in one tokio runtime with paused time: time advances to the next timer only
 //! when no task can run. The order in which tokio wakes tasks has no influence, because the
 //! executor collects the runnable tasks in a set and draws one. The tasks of a paused node do not
-//! run; the tasks of a killed node are dropped. Must not know the purpose of the tasks.
+//! run; the tasks of a killed node are dropped. This module must not know the purpose of the tasks.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,5 @@
-//! The tasks of simulated nodes, behind the interface of the production code. Must not know the
-//! purpose of the tasks.
+//! The tasks of simulated nodes, behind the interface of the production code. This module must not
+//! know the purpose of the tasks.
 
 use std::future::{Future, poll_fn};
 use std::sync::Arc;

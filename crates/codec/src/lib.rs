@@ -30,15 +30,11 @@ pub enum CodecError {
     TooLong {
         /// The length of the encoded value.
         bytes: usize,
-        /// The limit of the codec.
         limit: usize,
     },
     /// Decoding could need more memory than the codec allows: see [`Codec`].
     #[error("decoding it could take more than {limit} bytes of memory")]
-    DecodedTooLarge {
-        /// The limit of the codec.
-        limit: usize,
-    },
+    DecodedTooLarge { limit: usize },
     /// Bytes remained after the value.
     #[error("{bytes} bytes are left over after its end")]
     Leftover {

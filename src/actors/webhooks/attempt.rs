@@ -1,8 +1,8 @@
 //! One delivery attempt: waits for a slot, reads the event, signs and sends the message, and
 //! schedules a retry if that fails.
 //!
-//! Right before the message is sent, the attempt checks that this node can still deliver. Must not
-//! know the other events of the endpoint.
+//! Right before the message is sent, the attempt checks that this node can still deliver. This
+//! module must not know the other events of the endpoint.
 
 use std::{mem, sync::Arc};
 

@@ -3,7 +3,7 @@
 //! The actor reads the tenant's events in order, starts the attempts that its [`DeliveryQueue`]
 //! selects, and reports their results to the recorder. Each endpoint has an actor of its own, so a
 //! slow or failing endpoint delays no other. The state contains the endpoint's progress, from which
-//! a restarted actor continues. Must not know HTTP.
+//! a restarted actor continues. This module must not know HTTP.
 
 use std::{sync::Arc, time::Duration};
 

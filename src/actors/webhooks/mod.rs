@@ -4,7 +4,7 @@
 //! webhooks actor starts an actor for each enabled endpoint in the state, notifies it of changes,
 //! and stops it when the endpoint is gone or disabled, or when this node can no longer deliver. The
 //! state contains the progress of each endpoint, so any node can continue the deliveries of
-//! another. Must not know the content of messages.
+//! another. This module must not know the content of messages.
 
 mod attempt;
 mod context;

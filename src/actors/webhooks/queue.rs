@@ -2,7 +2,8 @@
 //!
 //! The queue contains the sequence numbers of events that wait, of attempts in progress, and of
 //! results that are not recorded yet. The state contains everything else, so the loss of a queue
-//! causes at most a second delivery of some events. Must not know how messages are sent.
+//! causes at most a second delivery of some events. This module must not know how messages are
+//! sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

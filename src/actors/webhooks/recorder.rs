@@ -3,8 +3,8 @@
 //!
 //! With a command for each delivery, webhooks would cost as much as tokens. The number of waiting
 //! results is limited, and a fair queue admits no more of one organisation than one command can
-//! contain. A failed command is proposed again, because the core counts each result only once. Must
-//! not know the content of results.
+//! contain. A failed command is proposed again, because the core counts each result only once. This
+//! module must not know the content of results.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -2,7 +2,7 @@
 //!
 //! OAuth clients request more than they need, because many request every scope that a server names. So
 //! scopes beyond those of the agent or of the service are left out, and the answer lists the granted
-//! ones. Must not know how the client has proved its identity.
+//! ones. This module must not know how the client has proved its identity.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -19,7 +19,6 @@ use crate::{
 pub struct Access {
     /// The service.
     pub target: Target,
-    /// The scopes.
     pub scope: Vec<String>,
 }
 

@@ -3,7 +3,7 @@
 //!
 //! The proof is checked against a view with a lease, so a rotated key or a revoked agent fails at every
 //! node at once. The check costs a signature, and anyone can ask for one, so clients take turns, and an
-//! address with many failures is refused first. Must not know grants.
+//! address with many failures is refused first. This module must not know grants.
 
 use std::sync::Arc;
 
@@ -43,7 +43,6 @@ const SPIFFE_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-
 
 /// An agent that has proved its identity.
 pub struct AgentClient {
-    /// The agent.
     pub agent: Arc<Agent>,
     /// The way in which it did.
     pub auth: ClientAuth,

@@ -1,7 +1,7 @@
 //! The description of the OAuth endpoints in the OpenAPI document.
 //!
 //! They take forms, and answer with the errors of RFC 6749, so they share little with the routes below `/v1`.
-//! Must not know how they work.
+//! This module must not know how they work.
 
 use serde_json::{Value, json};
 

@@ -2,8 +2,8 @@
 //!
 //! Each environment of an organisation is an authorization server of its own, with the issuer
 //! `{tokens.issuer}/o/{organisation}/{environment}`, except that one can have `tokens.issuer` itself. Its
-//! routes are not below `/v1`: they take forms and answer with the errors of RFC 6749, section 5.2. Must
-//! not know how a token is issued.
+//! routes are not below `/v1`: they take forms and answer with the errors of RFC 6749, section 5.2.
+//! This module must not know how a token is issued.
 
 mod access;
 mod client_auth;

@@ -1,7 +1,8 @@
 //! The expensive parts of checking a JWT: trying keys, and comparing identities.
 //!
 //! A tenant chooses how many there are, and anyone can send the JWT. A little of this work takes its turn
-//! on the threads that serve requests, and more is long work. Must not know whom a JWT identifies.
+//! on the threads that serve requests, and more is long work. This module must not know whom a JWT
+//! identifies.
 
 use std::sync::Arc;
 

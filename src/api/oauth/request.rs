@@ -22,7 +22,6 @@ pub struct Request<'a> {
     pub app: &'a App,
     /// The authorization server.
     pub server: &'a Server,
-    /// The headers.
     pub headers: &'a HeaderMap,
     /// The extensions, from which the address of the client follows.
     pub extensions: &'a Extensions,

@@ -1,7 +1,7 @@
 //! Tries a token of a trusted issuer, for the people who configure the trust.
 //!
-//! A client learns only the first thing that is wrong with its token. This shows all of them. Must not
-//! write anything.
+//! A client learns only the first thing that is wrong with its token. This shows all of them. This
+//! module must not write anything.
 
 use std::sync::Arc;
 

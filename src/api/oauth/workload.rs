@@ -1,7 +1,7 @@
 //! Tokens of trusted issuers: which agent runs as this workload, and which person an agent acts for.
 //!
 //! The node finds the issuer, fetches its keys if it must, and checks the token. The core then checks
-//! that the issuer and the identity are still the same. Must not know grants.
+//! that the issuer and the identity are still the same. This module must not know grants.
 
 use std::sync::Arc;
 
@@ -29,9 +29,7 @@ use crate::{
 
 /// An agent for which a trusted issuer vouches.
 pub struct Vouched {
-    /// The agent.
     pub agent: Arc<Agent>,
-    /// The issuer.
     pub issuer: Arc<TrustedIssuer>,
     /// The result, which the core checks again.
     pub proof: ForeignProof,

@@ -27,7 +27,7 @@ use crate::{
 };
 
 request_body! {
-    /// A new agent.
+    /// The fields with which an agent is registered.
     pub struct CreateAgent {
         /// The name of the agent. Policies can refer to it.
         required name: String as schema::Name = name,
@@ -43,20 +43,21 @@ request_body! {
         optional framework: String as schema::Model = model,
         /// Additional key-value pairs of your choice.
         optional metadata: BTreeMap<String, String> as schema::Metadata = metadata(metadata_value),
-        /// The public part of your own Ed25519 key. If you send it, AuthRAI does not create a secret
-        /// key, and the agent authenticates at the OAuth endpoints with signed assertions.
+        /// The public part of your own Ed25519 key. If you send it, AuthRAI does not create a
+        /// secret key, and the agent authenticates at the OAuth endpoints with signed assertions.
         optional public_key: [u8; 32] as schema::PublicKey = public_key::strong,
         /// Whether the agent must sign its token requests with its secret key. Defaults to false.
         optional require_signature: bool,
-        /// Further public keys with which the agent can sign assertions: a JWK Set (RFC 7517) with up to 4
-        /// keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need one.
+        /// Further public keys with which the agent can sign assertions: a JWK Set (RFC 7517) with
+        /// up to 4 keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need
+        /// one.
         optional jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
         /// The scopes that the agent's tokens can have. By default, only policies limit them.
         optional allowed_scope: Vec<String> as schema::Scopes = scopes(1),
         /// The scopes of the agent's OAuth requests that name none.
         optional default_scope: Vec<String> as schema::Scopes = scopes(1),
-        /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0 means
-        /// that no other agent can exchange it.
+        /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0
+        /// means that no other agent can exchange it.
         optional max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
     }
 }
@@ -119,8 +120,8 @@ request_body! {
             metadata(metadata_change),
         /// Whether the agent must sign its token requests with its secret key.
         changeable require_signature: bool,
-        /// Further public keys with which the agent can sign assertions, instead of the old ones: a JWK Set
-        /// (RFC 7517) with up to 4 keys, Ed25519, P-256, P-384 or RSA.
+        /// Further public keys with which the agent can sign assertions, instead of the old ones: a
+        /// JWK Set (RFC 7517) with up to 4 keys, Ed25519, P-256, P-384 or RSA.
         clearable jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
         /// The scopes that the agent's tokens can have.
         clearable allowed_scope: Vec<String> as schema::Scopes = scopes(1),
@@ -181,12 +182,12 @@ fn metadata_change(value: Value) -> Checked<Option<String>> {
     }
 }
 
-/// An agent.
+/// The identity of a program that gets tokens, in one environment of an organisation.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Agent {
     /// The unique identifier of the agent.
     pub id: schema::AgentId,
-    /// The name of the agent.
+    /// A label that policies can refer to. It need not be unique.
     pub name: String,
     /// The team or service that owns the agent.
     pub owner: String,
@@ -264,7 +265,7 @@ impl Agent {
 /// An agent with its new secret key.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct AgentWithSecret {
-    /// The agent.
+    /// The same fields as in every other answer with an agent.
     #[serde(flatten)]
     pub agent: Agent,
     /// The secret key, `sk_live_…` or `sk_test_…`, which contains the seed of the agent's Ed25519
@@ -281,10 +282,10 @@ impl AgentWithSecret {
     }
 }
 
-/// A revoked agent.
+/// The result of revoking an agent, which also ends all its tokens.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct AgentRevoked {
-    /// The id of the agent.
+    /// The agent that can no longer get or use tokens.
     pub id: schema::AgentId,
     /// Always `revoked`.
     pub status: schema::AgentStatus,

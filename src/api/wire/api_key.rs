@@ -17,19 +17,19 @@ use crate::{
 };
 
 request_body! {
-    /// A new API key.
+    /// The fields with which an API key is created.
     #[derive(PartialEq, Eq)]
     pub struct CreateApiKey {
         /// A name that describes the purpose of the key.
         required name: String as schema::Name = name,
         /// The environment to which the key gives access.
         required environment: Environment as schema::Environment = environment,
-        /// The permissions of the key. Defaults to all permissions of the key that creates it, which
-        /// cannot grant any others. A key that an operator creates defaults to all except
+        /// The permissions of the key. Defaults to all permissions of the key that creates it,
+        /// which cannot grant any others. A key that an operator creates defaults to all except
         /// `billing:write`.
         optional permissions: Permissions as schema::Permissions = permissions,
-        /// The time from which the key is no longer valid. It cannot be later than the expiry of the
-        /// key that creates this one, which is also the default.
+        /// The time from which the key is no longer valid. It cannot be later than the expiry of
+        /// the key that creates this one, which is also the default.
         optional expires_at: Millis as schema::FutureTimestamp = timestamp,
     }
 }
@@ -81,12 +81,12 @@ request_body! {
     }
 }
 
-/// An API key.
+/// A credential for the API, which belongs to one environment of one organisation.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ApiKey {
     /// The unique identifier of the API key.
     pub id: schema::ApiKeyId,
-    /// The name of the key.
+    /// A label for people. It need not be unique.
     pub name: String,
     /// The key itself in the response that creates or rotates it; in all other responses, only its
     /// prefix and its last four characters.

@@ -86,14 +86,14 @@ impl ApprovalRequest {
 /// The current data of the agent that would get the token.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ApprovalAgent {
-    /// The name of the agent.
+    /// The label under which the agent is registered.
     pub name: String,
     /// The team or service that owns the agent.
     pub owner: String,
-    /// The provider of the model.
+    /// The provider of the model, such as `openai` or `anthropic`.
     #[schema(required)]
     pub model_provider: Option<String>,
-    /// The name of the model.
+    /// The name of the model, such as `gpt-4` or `claude-3`.
     #[schema(required)]
     pub model_name: Option<String>,
 }
@@ -109,7 +109,7 @@ impl From<&Agent> for ApprovalAgent {
     }
 }
 
-/// An approval.
+/// A token request that a policy has held back for an approver, and the decision on it.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Approval {
     /// The unique identifier of the approval.

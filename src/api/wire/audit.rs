@@ -63,7 +63,7 @@ pub struct AuditEvent {
 #[cfg_attr(test, derive(serde::Deserialize), serde(deny_unknown_fields))]
 #[allow(dead_code, reason = "describes events, which are returned as text")]
 pub struct AuditActor {
-    /// The kind of actor.
+    /// What caused the event, and so what `id` refers to.
     #[serde(rename = "type")]
     #[schema(value_type = schema::ActorType)]
     pub kind: String,
@@ -291,7 +291,7 @@ impl FromQuery for ChainQuery {
     }
 }
 
-/// The format of an export.
+/// The query parameter that chooses between JSON and CSV.
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[allow(dead_code, reason = "describes Format")]

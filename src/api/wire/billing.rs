@@ -20,7 +20,7 @@ pub(super) fn plan_name(value: Value) -> Checked<String> {
 }
 
 request_body! {
-    /// A change of plan.
+    /// The plan to which the organisation moves.
     #[derive(PartialEq, Eq)]
     pub struct ChangePlan {
         /// The name of an available plan.
@@ -64,7 +64,7 @@ impl From<&domain::PlanLimits> for PlanLimits {
     }
 }
 
-/// A plan.
+/// A named set of limits that an organisation can have.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Plan {
     /// The unique name of the plan.
@@ -72,7 +72,7 @@ pub struct Plan {
     /// The price in words.
     #[schema(examples("49 USD a month"))]
     pub price: String,
-    /// The limits of the plan.
+    /// What an organisation with this plan can use at most.
     pub limits: PlanLimits,
     /// Whether an organisation can choose the plan itself. Otherwise only an operator can assign
     /// it.
@@ -132,7 +132,7 @@ impl From<Period> for PeriodBody {
 /// The plan of an organisation, with its limits and the current usage.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Billing {
-    /// The id of the organisation.
+    /// The organisation whose plan and usage these are.
     pub organization_id: schema::OrganizationId,
     /// The name of the plan.
     pub plan: schema::PlanName,

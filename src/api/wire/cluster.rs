@@ -197,7 +197,7 @@ request_body! {
     /// The choice of a new leader.
     #[derive(PartialEq, Eq)]
     pub struct TransferLeader {
-        /// The id of the new leader.
+        /// The voter that is to become the leader.
         required node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
     }
 }
@@ -210,7 +210,7 @@ pub struct ClusterVersion {
     pub version: u32,
 }
 
-/// A confirmed clock.
+/// The result of confirming that a clock is right.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ConfirmedClock {
     /// The time of the clock when it was confirmed.
@@ -227,14 +227,14 @@ impl ConfirmedClock {
 /// A node that was admitted or removed, or that became the leader.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ChangedMember {
-    /// The id of the node.
+    /// The number that identifies the node in the cluster.
     pub node_id: schema::NodeId,
 }
 
 /// The status of the node that sent the response.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ClusterNode {
-    /// The id of the node.
+    /// The number that identifies the node in the cluster.
     pub id: u64,
     /// The current Raft role.
     pub role: schema::NodeRole,
@@ -282,7 +282,7 @@ pub struct ClusterNode {
     pub set_back: Vec<u64>,
 }
 
-/// A certificate of a node.
+/// The use and the expiry of a TLS certificate that a node presents.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct NodeCertificate {
     /// Whether clients of the API or the other nodes see this certificate.
@@ -398,7 +398,7 @@ impl From<&domain::SigningKey> for SigningKey {
 }
 
 request_body! {
-    /// A new operator key.
+    /// The fields with which an operator key is created.
     #[derive(PartialEq, Eq)]
     pub struct CreateOperatorKey {
         /// A name that describes the purpose of the key.
@@ -406,12 +406,12 @@ request_body! {
     }
 }
 
-/// An operator key.
+/// A credential with which an operator manages the cluster and its organisations.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct OperatorKey {
     /// The unique identifier of the operator key.
     pub id: schema::OperatorKeyId,
-    /// The name of the key.
+    /// A label for people. It need not be unique.
     pub name: String,
     /// The key itself in the response that creates it; in all other responses, only its prefix and
     /// its last four characters.
@@ -427,7 +427,6 @@ impl OperatorKey {
         Self::new(key, format!("{}…{}", KeyKind::Operator.prefix(), key.last_four))
     }
 
-    /// Returns a new key with its secret.
     pub fn with_secret(key: &WithSecret<domain::OperatorKey>) -> Self {
         Self::new(&key.value, key.secret.expose().to_owned())
     }

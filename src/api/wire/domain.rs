@@ -14,11 +14,11 @@ use crate::{
 };
 
 request_body! {
-    /// A new domain.
+    /// A domain whose control you want to prove with a DNS record.
     #[derive(PartialEq, Eq)]
     pub struct CreateDomain {
-        /// The name of the domain, with at least two labels. An international name is converted to its
-        /// `xn--…` form.
+        /// The name of the domain, with at least two labels. An international name is converted to
+        /// its `xn--…` form.
         required domain: String as schema::DomainName = name,
     }
 }
@@ -30,14 +30,14 @@ fn name(value: serde_json::Value) -> Checked<String> {
 /// The DNS record that proves control of a domain.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct TxtRecord {
-    /// The name of the record.
+    /// The full DNS name at which you publish the record.
     #[schema(examples("_authrai-challenge.acme.example"))]
     pub name: String,
     /// Always `TXT`.
     #[serde(rename = "type")]
     #[schema(examples("TXT"))]
     pub kind: &'static str,
-    /// The value of the record.
+    /// The text that the record must contain.
     #[schema(examples("authrai-verification=QzCiGnN40AJvIMdutuw0Nsv_90TC0WlZJr7zAoO3tPw"))]
     pub value: String,
 }

@@ -19,12 +19,12 @@ use crate::{
 request_body! {
     /// A new identity of an agent.
     pub struct AddIdentity {
-        /// The id of the trusted issuer.
+        /// The trusted issuer that signs the workload's tokens.
         required trusted_issuer_id: TrustedIssuerId as schema::TrustedIssuerId =
             rules::parsed("the id of a trusted issuer, tis_ and 26 characters"),
-        /// The claims that a token must have, all of them. A name that begins with `/` is a JSON pointer (RFC
-        /// 6901). A `*` in a value matches any characters. A claim that is an array matches if one of its items
-        /// does.
+        /// The claims that a token must have, all of them. A name that begins with `/` is a JSON
+        /// pointer (RFC 6901). A `*` in a value matches any characters. A claim that is an array
+        /// matches if one of its items does.
         required claims: BTreeMap<String, ClaimValue> as schema::IdentityClaims = claims,
     }
 }
@@ -59,9 +59,9 @@ fn claim(value: Value) -> Checked<ClaimValue> {
 pub struct AgentIdentity {
     /// The unique identifier of the identity.
     pub id: schema::IdentityId,
-    /// The id of the agent.
+    /// The agent as which the workload authenticates.
     pub agent_id: schema::AgentId,
-    /// The id of the trusted issuer.
+    /// The trusted issuer that signs the workload's tokens.
     pub trusted_issuer_id: schema::TrustedIssuerId,
     /// The claims that a token must have.
     pub claims: schema::IdentityClaims,

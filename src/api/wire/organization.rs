@@ -20,10 +20,10 @@ fn status(value: Value) -> Checked<bool> {
 }
 
 request_body! {
-    /// A new organisation.
+    /// The fields with which an organisation is created.
     #[derive(PartialEq, Eq)]
     pub struct CreateOrganization {
-        /// The name of the organisation.
+        /// A label for people. It need not be unique.
         required name: String as schema::Name = name,
         /// The name of an available plan. Defaults to the plan in the node's configuration.
         optional plan: String as schema::PlanName = plan_name,
@@ -34,7 +34,7 @@ request_body! {
 #[derive(Debug, PartialEq, Eq, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchOrganization {
-    /// The name of the organisation.
+    /// A label for people. It need not be unique.
     #[schema(value_type = schema::Name, required = false)]
     pub name: Option<String>,
     /// Whether the organisation can use the cluster. While it is `suspended`, its API keys get a 403
@@ -56,12 +56,12 @@ impl FromFields for PatchOrganization {
     }
 }
 
-/// An organisation.
+/// A customer of the cluster, with its own plan, keys, agents and policies.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Organization {
     /// The unique identifier of the organisation.
     pub id: schema::OrganizationId,
-    /// The name of the organisation.
+    /// A label for people. It need not be unique.
     pub name: String,
     /// The name of the plan.
     pub plan: schema::PlanName,

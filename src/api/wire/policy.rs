@@ -144,17 +144,17 @@ fn priority(value: Value) -> Checked<u16> {
 }
 
 request_body! {
-    /// A new policy.
+    /// The fields with which a policy is created.
     #[derive(PartialEq, Eq)]
     pub struct CreatePolicy {
-        /// The name of the policy.
+        /// A label that identifies the policy to people.
         required name: String as schema::Name = name,
         /// The purpose of the policy.
         optional description: String as schema::Description = description,
-        /// The priority of the rules. The matching rule with the highest priority decides. Defaults to
-        /// 100.
+        /// The priority of the rules. The matching rule with the highest priority decides. Defaults
+        /// to 100.
         optional priority: u16 as schema::Priority = priority,
-        /// The rules of the policy.
+        /// The rules that token requests are compared with. All have the `priority` of the policy.
         #[schema(min_items = 1, max_items = 100)]
         required rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
         /// Whether the policy applies to token requests. Defaults to true.
@@ -175,7 +175,7 @@ request_body! {
     /// null removes a value.
     #[derive(PartialEq, Eq)]
     pub struct PatchPolicy {
-        /// The name of the policy.
+        /// A label that identifies the policy to people.
         changeable name: String as schema::Name = name,
         /// The purpose of the policy.
         clearable description: String as schema::Description = description,
@@ -196,12 +196,12 @@ impl From<PatchPolicy> for PolicyPatch {
     }
 }
 
-/// A policy.
+/// A named list of rules that allow, deny, throttle or hold back token requests.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Policy {
     /// The unique identifier of the policy.
     pub id: schema::PolicyId,
-    /// The name of the policy.
+    /// A label that identifies the policy to people.
     pub name: String,
     /// The purpose of the policy.
     #[schema(required)]
@@ -209,7 +209,7 @@ pub struct Policy {
     /// The priority of the rules. The matching rule with the highest priority decides. If
     /// priorities are equal, `deny` comes first, then `require_approval`, `throttle` and `allow`.
     pub priority: schema::Priority,
-    /// The rules of the policy.
+    /// The rules that token requests are compared with. All have the `priority` of the policy.
     pub rules: Vec<Rule>,
     /// Whether the policy applies to token requests.
     pub is_active: bool,

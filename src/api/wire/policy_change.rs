@@ -23,14 +23,14 @@ use crate::{
 #[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
 #[expect(dead_code, reason = "describes the object that ChangeDraft reads")]
 pub enum PolicyChange {
-    /// Creates a policy.
+    /// Adds a policy, whose id is in the answer.
     Create {
-        /// The new policy.
+        /// The same fields as in `POST /v1/policies`.
         policy: CreatePolicy,
     },
     /// Changes the fields of a policy.
     Update {
-        /// The id of the policy.
+        /// The existing policy to which the action applies.
         id: schema::PolicyId,
         /// The `revision` of the policy when you read it. If it has another one now, the request
         /// fails.
@@ -38,9 +38,9 @@ pub enum PolicyChange {
         /// The fields to change.
         policy: PatchPolicy,
     },
-    /// Deletes a policy.
+    /// Removes a policy with all its rules.
     Delete {
-        /// The id of the policy.
+        /// The existing policy to which the action applies.
         id: schema::PolicyId,
         /// The `revision` of the policy when you read it. If it has another one now, the request
         /// fails.

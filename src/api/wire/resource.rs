@@ -17,7 +17,7 @@ use crate::{
 };
 
 request_body! {
-    /// A scope of a resource.
+    /// A scope that tokens for the resource can have, and its meaning.
     #[derive(Clone, PartialEq, Eq, Serialize)]
     pub struct ResourceScope {
         /// The scope, such as `files.read`, without `*`.
@@ -68,7 +68,7 @@ fn page_url(value: Value) -> Checked<String> {
 }
 
 request_body! {
-    /// A new resource.
+    /// The fields with which a service that accepts tokens is registered.
     pub struct CreateResource {
         /// The URL of the service, which is the `aud` of its tokens. It cannot change.
         required identifier: String as schema::ResourceUrl = identifier,
@@ -79,10 +79,11 @@ request_body! {
         required scopes: Vec<domain::ResourceScope> as Vec<ResourceScope> = resource_scopes,
         /// The scopes of a request that names none.
         optional default_scope: Vec<String> as schema::Scopes = scopes(1),
-        /// The form of its tokens: `jwt`, the default, or `prefixed` with `rai_live_` or `rai_test_`.
+        /// The form of its tokens: `jwt`, the default, or `prefixed` with `rai_live_` or
+        /// `rai_test_`.
         optional token_format: TokenFormat as schema::TokenFormat = token_format,
-        /// The id of the service's own agent, which can inspect and exchange the tokens that the service
-        /// receives.
+        /// The id of the service's own agent, which can inspect and exchange the tokens that the
+        /// service receives.
         optional agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
         /// The URL of a page for developers.
         optional documentation: String as schema::PageUrl = page_url,
@@ -90,8 +91,8 @@ request_body! {
 }
 
 request_body! {
-    /// Changes to a resource, as a JSON merge patch (RFC 7396): omitted fields keep their values, and null
-    /// removes a value.
+    /// Changes to a resource, as a JSON merge patch (RFC 7396): omitted fields keep their values,
+    /// and null removes a value.
     pub struct PatchResource {
         /// The name of the service.
         changeable name: String as schema::Name = name,

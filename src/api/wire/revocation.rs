@@ -49,7 +49,6 @@ pub struct ById {
 pub enum TokenName {
     /// A text that stands for the token.
     Text(String),
-    /// The id of the token.
     Id(TokenId),
 }
 
@@ -94,10 +93,10 @@ impl FromFields for TokenName {
     }
 }
 
-/// A revoked token.
+/// The result of revoking a token.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct RevokedToken {
-    /// The id of the token.
+    /// The `jti` of the token that is no longer valid.
     pub token_id: schema::TokenId,
     /// Always true.
     #[schema(examples(true))]

@@ -19,7 +19,7 @@ pub struct Identity {
     /// The organisation of an API key, or null for an operator key.
     #[schema(required)]
     pub organization_id: Option<schema::OrganizationId>,
-    /// The name of that organisation.
+    /// The name of the organisation, or null for an operator key.
     #[schema(required)]
     pub organization_name: Option<String>,
     /// The environment of an API key, or null for an operator key.

@@ -13,12 +13,12 @@ request_body! {
     /// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.
     #[derive(PartialEq, Eq)]
     pub struct PatchSettings {
-        /// The decision on token requests that no policy matches. An agent that asks for itself also
-        /// needs an `allowed_scope`.
+        /// The decision on token requests that no policy matches. An agent that asks for itself
+        /// also needs an `allowed_scope`.
         changeable default_effect: DefaultEffect as schema::DefaultEffect =
             rules::one_of(DefaultEffect::ALL, DefaultEffect::as_str),
-        /// Whether a verification must name its `target_service` to accept a token that was issued for
-        /// one service.
+        /// Whether a verification must name its `target_service` to accept a token that was issued
+        /// for one service.
         changeable verify_requires_target: bool,
         /// Whether agents get OAuth tokens only for registered resources.
         changeable registered_resources_only: bool,

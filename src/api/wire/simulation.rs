@@ -99,14 +99,14 @@ impl SimulatedRequest {
 pub struct MatchedRule {
     /// The id of the policy that contains the rule.
     pub policy_id: schema::PolicyId,
-    /// The name of the policy.
+    /// The name of the policy that contains the rule.
     pub policy_name: String,
     /// The priority of the policy.
     pub priority: schema::Priority,
     /// The index of the rule in the policy, starting at 0.
     #[schema(maximum = 99)]
     pub rule: u16,
-    /// The effect of the rule.
+    /// What the rule does with a request that it matches.
     pub effect: schema::Effect,
     /// The error of the condition, if it failed. A rule whose condition fails counts as matching,
     /// unless its effect is `allow`.

@@ -59,12 +59,12 @@ impl Restored {
 pub struct Suspended {
     /// The kind of resource.
     pub kind: schema::SuspendedKind,
-    /// Its id.
+    /// The id with which you lift this suspension.
     #[schema(examples("key_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
     pub id: String,
     /// Its name, URL or host. For an identity, the ids of its agent and its issuer.
     pub name: String,
-    /// The id of its organisation.
+    /// The organisation that owns the suspended resource.
     pub organization_id: schema::OrganizationId,
     /// The environment to which it belongs.
     pub environment: schema::Environment,
@@ -73,9 +73,7 @@ pub struct Suspended {
 /// The id of an item in the list of suspensions.
 #[derive(Debug, Clone, Copy)]
 pub enum SuspendedId {
-    /// The id of an API key.
     ApiKey(ApiKeyId),
-    /// The id of an agent.
     Agent(AgentId),
     /// The id of a trust anchor.
     Anchor(TrustAnchor),

@@ -34,15 +34,16 @@ request_body! {
         required scope: Vec<String> as schema::Scopes = scopes(1),
         /// The lifetime of the token, in seconds. Defaults to 300.
         optional ttl: u64 as schema::TtlSeconds = rules::integer(1..=limits::TTL_MAX_S, "seconds"),
-        /// The service for which the token is intended. Defaults to `any`, which means every service.
+        /// The service for which the token is intended. Defaults to `any`, which means every
+        /// service.
         optional target_service: String as schema::TargetService = target_service,
         /// The purpose of the token, in words.
         optional intent: String as schema::Intent = rules::lines(0..=limits::INTENT_MAX_CHARS),
-        /// The id of an agent that can exchange the token for one of its own. Without it, only the agent
-        /// itself and the service can.
+        /// The id of an agent that can exchange the token for one of its own. Without it, only the
+        /// agent itself and the service can.
         optional may_act: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
-        /// The id of the approval for this request. All other fields must be the same as in the request
-        /// that was approved.
+        /// The id of the approval for this request. All other fields must be the same as in the
+        /// request that was approved.
         optional approval_id: ApprovalId as schema::ApprovalId =
             rules::parsed("an approval's id, apr_ and 26 characters"),
     }
@@ -114,7 +115,7 @@ pub struct Token {
     pub token_id: schema::TokenId,
     /// The id of the agent to which the token was issued.
     pub agent_id: schema::AgentId,
-    /// The scopes of the token.
+    /// The actions that the token allows, such as `db.read`, or `db.*` for all below `db`.
     #[schema(examples(json!(["secrets.read", "db.write"])))]
     pub scope: Vec<String>,
     /// The service for which the token is intended; `any` means every service.
@@ -174,7 +175,7 @@ impl Token {
     }
 }
 
-/// A new token.
+/// The answer to a granted token request, with the token itself.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct IssuedToken {
     /// The token: `rai_live_` or `rai_test_`, followed by a JWT.

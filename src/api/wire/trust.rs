@@ -41,33 +41,36 @@ fn age(value: Value) -> Checked<u64> {
 }
 
 request_body! {
-    /// A new trusted issuer.
+    /// The fields with which you trust a platform or an identity provider.
     pub struct CreateTrustedIssuer {
         /// A name that describes the issuer.
         required name: String as schema::Name = name,
-        /// The purpose of its tokens: `workload` and `spiffe` for agents that run on a platform, and
-        /// `identity_provider` for the people on whose behalf agents act.
+        /// The purpose of its tokens: `workload` and `spiffe` for agents that run on a platform,
+        /// and `identity_provider` for the people on whose behalf agents act.
         required kind: IssuerKind as schema::IssuerKind = kind,
-        /// The `iss` of its tokens, which is an https URL; for `spiffe`, `spiffe://` and the trust domain.
+        /// The `iss` of its tokens, which is an https URL; for `spiffe`, `spiffe://` and the trust
+        /// domain.
         required issuer: String as schema::IssuerUrl = url,
         /// The accepted values of `aud`. Defaults to the issuer of your own tokens.
         optional audiences: Vec<String> as schema::Audiences = audiences,
-        /// The public keys of the issuer (RFC 7517). By default, each node fetches them. Keys that are not usable
-        /// are skipped.
+        /// The public keys of the issuer (RFC 7517). By default, each node fetches them. Keys that
+        /// are not usable are skipped.
         optional jwks: KeySet as schema::TrustedJwks = key_set(limits::TRUSTED_KEYS_MAX),
-        /// The URL of the keys, instead of `jwks`. By default, the OpenID configuration of the issuer names it.
+        /// The URL of the keys, instead of `jwks`. By default, the OpenID configuration of the
+        /// issuer names it.
         optional jwks_uri: String as schema::IssuerUrl = url,
         /// The accepted algorithms. Defaults to all.
         optional algorithms: Vec<Algorithm> as schema::Algorithms = algorithms,
         /// The highest age of a token, in seconds. Defaults to 3600.
         optional max_age_seconds: u64 as schema::ForeignTokenAge = age,
-        /// Whether each token of the issuer works once. Defaults to false, because platforms give a workload
-        /// the same token several times. Assertions about people always work once.
+        /// Whether each token of the issuer works once. Defaults to false, because platforms give a
+        /// workload the same token several times. Assertions about people always work once.
         optional single_use: bool,
         /// Whether tokens of the issuer are accepted. Defaults to true.
         optional enabled: bool,
-        /// Whether only your own workloads get tokens of the issuer. Defaults to false: each identity then needs a
-        /// `sub` with no `*` except at its end, or the owner at an issuer that is known to be shared.
+        /// Whether only your own workloads get tokens of the issuer. Defaults to false: each
+        /// identity then needs a `sub` with no `*` except at its end, or the owner at an issuer
+        /// that is known to be shared.
         optional dedicated: bool,
     }
 }
@@ -99,14 +102,15 @@ impl CreateTrustedIssuer {
 }
 
 request_body! {
-    /// Changes to a trusted issuer, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
-    /// null removes a value.
+    /// Changes to a trusted issuer, as a JSON merge patch (RFC 7396): omitted fields keep their
+    /// values, and null removes a value.
     pub struct PatchTrustedIssuer {
         /// A name that describes the issuer.
         changeable name: String as schema::Name = name,
         /// The accepted values of `aud`.
         changeable audiences: Vec<String> as schema::Audiences = audiences,
-        /// The public keys of the issuer, which replace `jwks_uri`. With null, each node fetches them.
+        /// The public keys of the issuer, which replace `jwks_uri`. With null, each node fetches
+        /// them.
         clearable jwks: KeySet as schema::TrustedJwks = key_set(limits::TRUSTED_KEYS_MAX),
         /// The URL of the keys, which replaces `jwks`.
         clearable jwks_uri: String as schema::IssuerUrl = url,
@@ -118,8 +122,8 @@ request_body! {
         changeable single_use: bool,
         /// Whether tokens of the issuer are accepted.
         changeable enabled: bool,
-        /// Whether only your own workloads get tokens of the issuer. With false, the identities that rely on this
-        /// no longer work.
+        /// Whether only your own workloads get tokens of the issuer. With false, the identities
+        /// that rely on this no longer work.
         changeable dedicated: bool,
     }
 }
@@ -230,7 +234,7 @@ impl From<&domain::TrustedIssuer> for TrustedIssuer {
 request_body! {
     /// A token of a trusted issuer to try.
     pub struct CheckToken {
-        /// The token.
+        /// A JWT of the issuer, in its compact form.
         required token: String as schema::ForeignToken = rules::string,
     }
 }

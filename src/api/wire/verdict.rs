@@ -27,8 +27,9 @@ request_body! {
         required token: String as schema::TokenText = rules::string,
         /// Scopes that the token must cover, all of them.
         optional required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
-        /// The name of the service that has received the token. Always send it: without it, tokens for
-        /// other services are valid too, unless `verify_requires_target` of the organisation is true.
+        /// The name of the service that has received the token. Always send it: without it, tokens
+        /// for other services are valid too, unless `verify_requires_target` of the organisation is
+        /// true.
         optional target_service: String as schema::TargetService = target_service,
         /// The required environment. In production, always send `live`, because tokens of the test
         /// environment are valid otherwise.
@@ -37,8 +38,8 @@ request_body! {
         optional organization_id: OrgId as schema::OrganizationId =
             rules::parsed(AN_ORGANIZATION_ID),
         /// The seconds for which a node that has lost its lease can still answer from its last
-        /// state. Such a result has `stale_seconds`, and can miss a revocation. By default, the node
-        /// answers 503 instead.
+        /// state. Such a result has `stale_seconds`, and can miss a revocation. By default, the
+        /// node answers 503 instead.
         optional max_staleness: u64 as schema::StalenessSeconds = staleness,
     }
 }
@@ -127,7 +128,7 @@ pub struct ValidToken {
     /// Always true.
     #[schema(value_type = schema::True)]
     pub valid: bool,
-    /// The id of the token.
+    /// The `jti` of the token, with which you can look it up or revoke it.
     pub token_id: schema::TokenId,
     /// The id of the agent to which the token was issued.
     pub agent_id: schema::AgentId,
@@ -138,7 +139,7 @@ pub struct ValidToken {
     pub environment: schema::Environment,
     /// The team or service that owns the agent.
     pub owner: String,
-    /// The scopes of the token.
+    /// The actions that the token allows, such as `db.read`, or `db.*` for all below `db`.
     pub scope: Vec<String>,
     /// The service for which the token is intended; `any` means every service.
     pub target_service: String,

@@ -21,7 +21,7 @@ use crate::{
 };
 
 request_body! {
-    /// A new webhook.
+    /// An endpoint that is to receive events.
     #[derive(PartialEq, Eq)]
     pub struct CreateWebhook {
         /// The URL that receives the events: https, on the public internet.
@@ -51,8 +51,8 @@ fn event_name(value: Value) -> Checked<String> {
 }
 
 request_body! {
-    /// Changes to a webhook, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
-    /// null removes the description.
+    /// Changes to a webhook, as a JSON merge patch (RFC 7396): omitted fields keep their values,
+    /// and null removes the description.
     #[derive(PartialEq, Eq)]
     pub struct PatchWebhook {
         /// The URL that receives the events: https, on the public internet.
@@ -61,7 +61,8 @@ request_body! {
         changeable events: BTreeSet<String> as schema::WebhookEvents = events,
         /// The purpose of the webhook.
         clearable description: String as schema::Description = description,
-        /// Whether the webhook receives events. Events that happen while it is disabled are never sent.
+        /// Whether the webhook receives events. Events that happen while it is disabled are never
+        /// sent.
         changeable enabled: bool,
     }
 }
@@ -70,8 +71,8 @@ request_body! {
     /// The parameters of the rotation of a signing secret.
     #[derive(PartialEq, Eq)]
     pub struct RotateSecret {
-        /// The time for which messages are also signed with the old secret, in seconds. Defaults to one
-        /// day; 0 ends the old secret at once.
+        /// The time for which messages are also signed with the old secret, in seconds. Defaults to
+        /// one day; 0 ends the old secret at once.
         optional grace_seconds: u64 as schema::GraceSeconds =
             rules::integer(0..=limits::ROTATION_GRACE_MAX_S, "seconds"),
     }

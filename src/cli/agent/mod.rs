@@ -1,7 +1,7 @@
 //! The commands for an agent itself: `authrai token` gets a token, and `authrai delegate` exchanges one.
 //!
 //! They need no API key: the agent proves its identity to the authorization server of its organisation. The
-//! environment says which one, and which agent. Must not know the API below `/v1`.
+//! environment says which one, and which agent. This module must not know the API below `/v1`.
 
 mod cache;
 mod identity;

@@ -2,8 +2,8 @@
 //!
 //! Most of them are made from `dashboard/openapi.json`: [`operations`] names the command of each
 //! operation, and [`arguments`] makes its flags from the parameters and the body. So the command
-//! line and the API always agree. The other commands combine several requests. Must not know the
-//! code that serves the API.
+//! line and the API always agree. The other commands combine several requests. This module must not
+//! know the code that serves the API.
 
 mod arguments;
 mod client;

@@ -1,4 +1,4 @@
-//! A request to the API. Must not know how it is sent.
+//! A request to the API. This module must not know how it is sent.
 
 use reqwest::Method;
 use serde_json::Value;

@@ -16,10 +16,8 @@ use crate::{
 
 const KIND: ResourceKind = ResourceKind::Agent(());
 
-/// Creates an agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateAgent {
-    /// A new id.
     pub id: AgentId,
     /// 1 to 100 characters.
     pub name: String,
@@ -134,19 +132,12 @@ fn find_unrevoked<'a>(
 /// Changes, pauses or activates an agent. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateAgent {
-    /// The agent.
     pub id: AgentId,
-    /// A new name.
     pub name: Option<String>,
-    /// A new owner.
     pub owner: Option<String>,
-    /// A new description.
     pub description: Option<Option<String>>,
-    /// A new model provider.
     pub model_provider: Option<Option<String>>,
-    /// A new model name.
     pub model_name: Option<Option<String>>,
-    /// A new framework.
     pub framework: Option<Option<String>>,
     /// Metadata entries to set, or to remove if `None` (RFC 7396); `Some(None)` clears all entries.
     pub metadata: Option<Option<BTreeMap<String, Option<String>>>>,
@@ -288,7 +279,6 @@ fn check_credentials(caller: Caller<'_>, agent: &Agent) -> Result<(), Refusal> {
 /// Replaces an agent's key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RotateAgentKey {
-    /// The agent.
     pub id: AgentId,
     /// The public half of the new key.
     pub public_key: [u8; 32],

@@ -27,10 +27,8 @@ stored_tags! {
     }
 }
 
-/// An agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Agent {
-    /// The id.
     pub id: AgentId,
     /// The tenant to which the agent belongs.
     pub tenant: Tenant,
@@ -134,9 +132,7 @@ impl Default for ClientSettings {
 /// Conditions on agents. All of them must hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AgentConditions {
-    /// The status.
     pub status: Option<AgentStatus>,
-    /// The owner.
     pub owner: Option<String>,
     /// The beginning of the name.
     pub name: Option<String>,
@@ -165,7 +161,6 @@ pub(in crate::domain) struct RevokedBytes {
     pub(in crate::domain) of_org: Counts<OrgId>,
 }
 
-/// All agents.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Agents {
     table: Table<Agent>,
@@ -187,7 +182,6 @@ impl Deref for Agents {
 }
 
 impl Agents {
-    /// Returns the tenant of an agent.
     pub fn tenant_of(&self, id: AgentId) -> Option<Tenant> {
         self.get(&id).map(|agent| agent.tenant)
     }
@@ -226,7 +220,6 @@ impl Agents {
         Sha256::digest(codec::encode(&(self.policy_digest_of(agent), credentials))).into()
     }
 
-    /// Removes an agent.
     pub(crate) fn remove(&mut self, id: AgentId) {
         self.table.remove(&id);
         self.digests.remove(&id);

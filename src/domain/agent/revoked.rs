@@ -2,7 +2,7 @@
 //!
 //! A revoked agent stays on record for [`limits::REVOKED_AGENT_RETENTION_S`], with its
 //! identities. Meanwhile their bytes are counted apart, so that a revocation makes room for another
-//! agent at once. The counts follow from the records. Must not know plans.
+//! agent at once. The counts follow from the records. This module must not know plans.
 
 use crate::{
     domain::{AgentId, AgentStatus, Millis, State, TrustAnchor, collections::Record},

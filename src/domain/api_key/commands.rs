@@ -18,10 +18,8 @@ use crate::{
 
 const KIND: ResourceKind = ResourceKind::ApiKey(());
 
-/// Creates an API key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateApiKey {
-    /// A new id.
     pub id: ApiKeyId,
     /// The organisation. An API key creates keys of its own organisation only.
     pub org: OrgId,
@@ -165,9 +163,7 @@ fn find<'a>(
 /// Renames, enables or disables an API key. `None` leaves a field as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateApiKey {
-    /// The key.
     pub id: ApiKeyId,
-    /// A new name.
     pub name: Option<String>,
     /// Whether the key authenticates.
     pub enabled: Option<bool>,
@@ -208,7 +204,6 @@ impl Decide for UpdateApiKey {
 /// Gives an API key a new secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RotateApiKey {
-    /// The key.
     pub id: ApiKeyId,
     /// SHA-256 of the new secret.
     pub secret_hash: Hash,
@@ -258,7 +253,6 @@ fn check_takeover(state: &State, caller: Caller<'_>, id: ApiKeyId) -> Result<(),
     ))
 }
 
-/// Deletes an API key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteApiKey(pub ApiKeyId);
 

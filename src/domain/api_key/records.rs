@@ -26,10 +26,8 @@ pub struct PreviousSecret {
     pub works_until: Millis,
 }
 
-/// An API key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiKey {
-    /// The id.
     pub id: ApiKeyId,
     /// The organisation and environment to which the key gives access.
     pub tenant: Tenant,
@@ -99,7 +97,6 @@ impl Record for ApiKey {
     }
 }
 
-/// All API keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ApiKeys {
     table: Table<ApiKey>,

@@ -3,7 +3,7 @@
 //! A node proposes a command again if its outcome is unknown. If a key was deleted or rotated in
 //! between, the command must not bring the secret back, so the state remembers the secret's hash
 //! (for an agent its public key) longer than any proposal lives. An organisation can always retire
-//! a secret; at the limit it gets no new one. Must not know the resource of a secret.
+//! a secret; at the limit it gets no new one. This module must not know the resource of a secret.
 
 use crate::domain::{
     Hash, Millis, OrgId,

@@ -33,7 +33,6 @@ impl Decide for Approve {
 /// Denies a token request, or withdraws an approval whose token was not collected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenyApproval {
-    /// The approval.
     pub id: ApprovalId,
     /// Up to 1,000 characters. A repeated denial keeps the first reason.
     pub reason: Option<String>,

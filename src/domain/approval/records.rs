@@ -20,7 +20,6 @@ use crate::{
 };
 
 stored_tags! {
-    /// The status of an approval.
     pub enum ApprovalStatus {
         /// The approval waits for an answer.
         1 => Pending = "pending",
@@ -53,10 +52,8 @@ pub struct ApprovalSource {
     pub may_act: Option<AgentId>,
 }
 
-/// An approval.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Approval {
-    /// The id.
     pub id: ApprovalId,
     /// The tenant to which the approval belongs.
     pub tenant: Tenant,
@@ -151,7 +148,6 @@ impl Record for Approval {
     }
 }
 
-/// All approvals.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Approvals {
     pub(in crate::domain) table: Table<Approval>,

@@ -3,7 +3,8 @@
 //! An operator configures the plans. Two nodes can have different configurations, so the state
 //! holds the plans that apply: a node proposes its plans when it starts. The state counts usage in
 //! the step that changes it, which makes each limit exact for any number of concurrent requests.
-//! Both environments of an organisation share its limits. Must not know prices or request rates.
+//! Both environments of an organisation share its limits. This module must not know prices or
+//! request rates.
 
 mod commands;
 mod counts;

@@ -69,16 +69,13 @@ impl PlanLimits {
     }
 }
 
-/// A plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// The name.
     pub name: String,
     /// The price in words.
     pub price: String,
     /// Orders the plans: a higher rank is an upgrade.
     pub rank: u16,
-    /// The limits.
     pub limits: PlanLimits,
     /// Whether organisations can change to the plan.
     pub is_offered: bool,
@@ -86,7 +83,6 @@ pub struct Plan {
     pub self_service: bool,
 }
 
-/// All plans.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plans {
     pub(crate) by_name: OrdMap<String, Arc<Plan>>,
@@ -118,14 +114,11 @@ impl Plans {
     }
 }
 
-/// A limit of a plan that is reached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanLimitReached {
     /// The quantity.
     pub quota: Quota,
-    /// The limit.
     pub limit: u64,
-    /// The usage.
     pub usage: u64,
     /// The name of the plan.
     pub plan: String,
@@ -149,8 +142,6 @@ pub struct PlanTooSmall {
 pub struct Excess {
     /// The quantity.
     pub quota: Quota,
-    /// The limit.
     pub limit: u64,
-    /// The usage.
     pub usage: u64,
 }

@@ -18,7 +18,6 @@ use crate::{
 type OperationId = [u8; 16];
 
 events! {
-    /// An event of the cluster.
     pub enum ClusterEvent {
         /// An operator admitted a node: the id, the SHA-256 of its certificate, the number of its
         /// data directory, and whether it gets a vote.

@@ -47,7 +47,6 @@ impl ClusterOperation {
 pub struct RecordClusterOperation {
     /// A new id. An operation that is recorded twice has one event.
     pub id: [u8; 16],
-    /// The operation.
     pub operation: ClusterOperation,
 }
 

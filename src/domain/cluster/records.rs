@@ -22,12 +22,10 @@ pub struct BackupOrigin {
     pub sha256: Hash,
 }
 
-/// A restoration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restoration {
     /// The id of the new cluster.
     pub cluster: [u8; 16],
-    /// The backup.
     pub backup: BackupOrigin,
     /// The time of the restoration.
     pub at: Millis,

@@ -2,7 +2,7 @@
 //!
 //! The backup lacks every revocation that happened after it was made. So the first command of the
 //! new cluster takes away every right, as [`super::CredentialKind`] lists them. An operator lifts the
-//! suspensions among these. Must not know the format of a backup.
+//! suspensions among these. This module must not know the format of a backup.
 
 use std::sync::Arc;
 
@@ -24,7 +24,6 @@ use crate::{
 pub struct Restore {
     /// The id of the new cluster.
     pub cluster: [u8; 16],
-    /// The backup.
     pub backup: BackupOrigin,
     /// The only operator key of the new cluster.
     pub operator_key: CreateOperatorKey,
@@ -68,7 +67,6 @@ stored_enum! {
     /// The suspensions to lift.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Suspension {
-        /// All suspensions.
         1 => All(()),
         /// The suspension of one API key.
         2 => ApiKey(ApiKeyId),

@@ -2,7 +2,8 @@
 //!
 //! A span begins after an id, and not after an item. So its place in the list does not depend on
 //! other items, nor on whether the item with this id is still there: a reader who walks a list from
-//! id to id sees every item that stays in it exactly once. Must not know the items of a list.
+//! id to id sees every item that stays in it exactly once. This module must not know the items of a
+//! list.
 
 /// The part of a list that a reader wants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -16,7 +16,6 @@ pub trait Record {
     /// status.
     type List: Ord + Copy + Debug;
 
-    /// Returns the id.
     fn id(&self) -> Self::Id;
 
     /// Returns the list that contains the record.

@@ -5,7 +5,7 @@
 //! counts a reference to each of its children. Unlike those of [`imbl::OrdMap`], the nodes have no
 //! unused room, and each inner node has the number of entries below it. So the map takes little
 //! more memory than its entries, also if there are many small maps, and a page of a long list
-//! costs the same at every offset. Must not know the meaning of keys.
+//! costs the same at every offset. This module must not know the meaning of keys.
 
 use std::{fmt, iter, ops::RangeFrom, sync::Arc};
 

@@ -17,7 +17,6 @@ const KIND: ResourceKind = ResourceKind::Domain(());
 /// Adds a domain to the caller's organisation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateDomain {
-    /// A new id.
     pub id: DomainId,
     /// The name in lowercase ASCII, with at least two labels and without a final dot.
     pub name: String,
@@ -89,7 +88,6 @@ fn find<'a>(
     domain.ok_or(Refusal::NotFound(KIND))
 }
 
-/// Deletes a domain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteDomain(pub DomainId);
 
@@ -107,7 +105,6 @@ impl Decide for DeleteDomain {
 pub struct RecordDomainCheck {
     /// A new id of the lookup.
     pub id: [u8; 16],
-    /// The domain.
     pub domain: DomainId,
     /// The challenge that the node looked for.
     pub challenge: [u8; 32],

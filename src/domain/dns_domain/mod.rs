@@ -3,7 +3,7 @@
 //! The organisation publishes a TXT record with a challenge that only it received. A node looks the
 //! record up and reports the result, together with the domain's epoch before the lookup; the core
 //! ignores a result that a later lookup has overtaken. One organisation at a time holds a name.
-//! Must not know how to query the DNS.
+//! This module must not know how to query the DNS.
 
 mod commands;
 mod events;

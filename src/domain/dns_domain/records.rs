@@ -16,7 +16,6 @@ use crate::{
 };
 
 stored_tags! {
-    /// The status of a domain.
     pub enum DomainStatus {
         /// No node has looked the record up yet.
         1 => Pending = "pending",
@@ -74,7 +73,6 @@ impl TxtLookup {
 /// A domain of an organisation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsDomain {
-    /// The id.
     pub id: DomainId,
     /// The organisation that claims the domain.
     pub org: OrgId,
@@ -82,7 +80,6 @@ pub struct DnsDomain {
     pub name: Arc<str>,
     /// The challenge, which [`DnsDomain::txt_value`] spells.
     pub challenge: [u8; 32],
-    /// The status.
     pub status: DomainStatus,
     /// The result of the latest lookup.
     pub seen: Option<TxtLookup>,
@@ -143,7 +140,6 @@ impl Record for DnsDomain {
     }
 }
 
-/// All domains.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Domains {
     table: Table<DnsDomain>,

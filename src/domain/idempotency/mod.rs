@@ -7,7 +7,7 @@
 //! only successes: a refused request is decided again.
 //!
 //! The state keeps a secret in a reply sealed, under a key that only the owner of the API key can
-//! derive. Must not know that key.
+//! derive. This module must not know that key.
 
 mod claim;
 mod events;

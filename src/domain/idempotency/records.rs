@@ -38,14 +38,12 @@ impl StoredReply {
     }
 }
 
-/// An idempotency record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdempotencyRecord {
     /// The caller's organisation; [`OrgId::SYSTEM`] for operators.
     pub org: OrgId,
     /// [`IdempotencyClaim::request`] of the command.
     pub request: Hash,
-    /// The reply.
     pub reply: StoredReply,
     /// The time at which the state forgets the record.
     pub expires_at: Millis,

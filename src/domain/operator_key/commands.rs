@@ -17,7 +17,6 @@ const KIND: ResourceKind = ResourceKind::OperatorKey(());
 /// Creates an operator key. The setup can create only the first one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateOperatorKey {
-    /// A new id.
     pub id: OperatorKeyId,
     /// 1 to 100 characters.
     pub name: String,

@@ -11,7 +11,6 @@ use crate::domain::{
 };
 
 events! {
-    /// An event of an operator key.
     pub enum OperatorKeyEvent {
         /// The key was created.
         Created(key: Arc<OperatorKey>) = "operator_key.created", data(key);

@@ -7,10 +7,8 @@ use crate::domain::{
     collections::{Record, Table},
 };
 
-/// An operator key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorKey {
-    /// The id.
     pub id: OperatorKeyId,
     /// A name for people.
     pub name: String,
@@ -37,5 +35,4 @@ impl Record for OperatorKey {
     }
 }
 
-/// All operator keys.
 pub type OperatorKeys = Table<OperatorKey>;

@@ -15,10 +15,8 @@ use crate::{
 
 const KIND: ResourceKind = ResourceKind::Organization(());
 
-/// Creates an organisation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateOrganization {
-    /// A new id.
     pub id: OrgId,
     /// 1 to 100 characters.
     pub name: String,
@@ -58,9 +56,7 @@ impl Decide for CreateOrganization {
 /// Changes an organisation. `None` leaves a field as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateOrganization {
-    /// The organisation.
     pub id: OrgId,
-    /// A new name.
     pub name: Option<String>,
     /// Whether the organisation's API keys and tokens are refused.
     pub suspended: Option<bool>,

@@ -48,7 +48,6 @@ impl OrganizationStatus {
 /// An organisation. Each of its environments is a tenant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Organization {
-    /// The id.
     pub id: OrgId,
     /// A name for people.
     pub name: String,
@@ -84,7 +83,6 @@ impl Record for Organization {
     fn list(&self) {}
 }
 
-/// All organisations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Organizations {
     table: Table<Organization>,
@@ -127,7 +125,6 @@ impl Organizations {
         self.open(id).is_ok()
     }
 
-    /// Returns the status of an organisation.
     pub fn status(&self, id: OrgId) -> OrganizationStatus {
         self.inactive.get(&id).copied().unwrap_or_default()
     }

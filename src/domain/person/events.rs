@@ -10,7 +10,6 @@ use crate::domain::{
 };
 
 events! {
-    /// An event of a person.
     pub enum PersonEvent {
         /// All tokens on behalf of the person were revoked.
         Revoked(tenant: Tenant, id: PersonId, known: KnownPerson) = "subject.revoked",

@@ -2,8 +2,8 @@
 //!
 //! An identity provider vouches for a person, and the state knows the person while such a token can
 //! live. One command invalidates all tokens on behalf of a person at once: each token has the time at
-//! which it was granted, and the record of the person has the time of the last revocation. Must not
-//! know how a person is identified.
+//! which it was granted, and the record of the person has the time of the last revocation. This
+//! module must not know how a person is identified.
 
 mod commands;
 mod events;

@@ -60,7 +60,6 @@ impl FromStr for PersonId {
 /// A person, as an identity provider names them (RFC 9493, section 3.2.4).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
-    /// The id.
     pub id: PersonId,
     /// The URL of the identity provider.
     pub issuer: String,

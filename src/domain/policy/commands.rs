@@ -18,10 +18,8 @@ use crate::{
 
 const KIND: ResourceKind = ResourceKind::Policy(());
 
-/// Creates a policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreatePolicy {
-    /// A new id.
     pub id: PolicyId,
     /// 1 to 100 characters.
     pub name: String,
@@ -29,7 +27,6 @@ pub struct CreatePolicy {
     pub description: Option<String>,
     /// 0 to 10,000.
     pub priority: u16,
-    /// The rules.
     pub rules: CheckedRules,
     /// Whether the rules apply.
     pub is_active: bool,
@@ -170,13 +167,9 @@ pub(super) fn check_all_steps(steps: u64) -> Result<(), Refusal> {
 /// Changes a policy. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdatePolicy {
-    /// The policy.
     pub id: PolicyId,
-    /// A new name.
     pub name: Option<String>,
-    /// A new description.
     pub description: Option<Option<String>>,
-    /// A new priority.
     pub priority: Option<u16>,
     /// New rules instead of all old ones.
     pub rules: Option<CheckedRules>,
@@ -258,7 +251,6 @@ impl UpdatePolicy {
     }
 }
 
-/// Deletes a policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletePolicy(pub PolicyId);
 

@@ -9,7 +9,6 @@ use crate::{
 };
 
 stored_enum! {
-    /// The decision of the policies.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum PolicyDecision {
         /// This rule grants the token; without a rule, the default effect.
@@ -33,7 +32,6 @@ pub struct PolicyResult {
 /// A result, and the state from which a node computed it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evaluation {
-    /// The result.
     pub result: PolicyResult,
     /// The epoch of the tenant's policies.
     pub policy_epoch: u64,

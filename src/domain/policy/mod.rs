@@ -4,8 +4,8 @@
 //! the result: the throttles that apply to the request, in order, and the decision behind them. It
 //! counts the throttles exactly and carries out the decision. The result names rules by their
 //! place. Each change of a tenant's policies advances their epoch, and the core accepts only a
-//! result of the current epoch, so a place always means the same rule. Must not know patterns or
-//! conditions.
+//! result of the current epoch, so a place always means the same rule. This module must not know
+//! patterns or conditions.
 
 mod changes;
 mod commands;

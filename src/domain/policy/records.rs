@@ -15,10 +15,8 @@ use crate::{
     limits,
 };
 
-/// A policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// The id.
     pub id: PolicyId,
     /// The tenant to which the policy belongs.
     pub tenant: Tenant,
@@ -28,7 +26,6 @@ pub struct Policy {
     pub description: Option<String>,
     /// Of two matching rules, the one whose policy has the higher priority decides.
     pub priority: u16,
-    /// The rules.
     pub rules: Rules,
     /// The highest cost of an evaluation, in steps.
     pub steps: u64,

@@ -94,7 +94,6 @@ impl Effect {
 /// matches any characters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// The effect.
     pub effect: Effect,
     /// Requested scopes.
     pub scopes: Option<Vec<String>>,
@@ -173,7 +172,6 @@ impl<'de> Deserialize<'de> for Rules {
 /// Rules that the `policy` module has checked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckedRules {
-    /// The rules.
     pub rules: Rules,
     /// The highest cost of an evaluation, in steps.
     pub steps: u64,
@@ -203,7 +201,6 @@ impl Rule {
 /// The place of a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RuleRef {
-    /// The policy.
     pub policy: PolicyId,
     /// The index in the policy, from 0.
     pub rule: u16,

@@ -30,7 +30,6 @@ stored_enum! {
 /// Identifies a window.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ThrottleKey {
-    /// The policy of the throttle.
     pub policy: PolicyId,
     /// [`super::Rule::digest`] of the throttle.
     pub rule: Hash,
@@ -53,7 +52,6 @@ impl ThrottleKey {
 /// An open window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// The end of the window.
     pub ends_at: Millis,
     /// The number of tokens issued in the window.
     pub count: u64,

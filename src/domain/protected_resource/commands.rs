@@ -22,7 +22,6 @@ const KIND: ResourceKind = ResourceKind::ProtectedResource(());
 /// Registers a protected resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateResource {
-    /// A new id.
     pub id: ResourceId,
     /// The URL, as its owner spells it.
     pub identifier: String,
@@ -133,9 +132,7 @@ fn find<'a>(
 /// Changes a protected resource. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateResource {
-    /// The resource.
     pub id: ResourceId,
-    /// A new name.
     pub name: Option<String>,
     /// New scopes instead of all old ones.
     pub scopes: Option<Vec<ResourceScope>>,

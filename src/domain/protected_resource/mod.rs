@@ -2,7 +2,7 @@
 //!
 //! A resource has an identifier, a URL, which is the `aud` of its tokens. It declares its scopes, and
 //! the agent of the service itself, which can inspect and exchange the tokens that the service
-//! receives. Must not know how two spellings of a URL are compared.
+//! receives. This module must not know how two spellings of a URL are compared.
 
 mod commands;
 mod events;

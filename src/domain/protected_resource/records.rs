@@ -24,7 +24,6 @@ stored_tags! {
     }
 }
 
-/// A scope of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourceScope {
     /// The scope, without a wildcard.
@@ -33,10 +32,8 @@ pub struct ResourceScope {
     pub description: Option<String>,
 }
 
-/// A protected resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProtectedResource {
-    /// The id.
     pub id: ResourceId,
     /// The tenant to which the resource belongs.
     pub tenant: Tenant,
@@ -46,7 +43,6 @@ pub struct ProtectedResource {
     pub key: Arc<str>,
     /// A name for people.
     pub name: String,
-    /// The scopes.
     pub scopes: Vec<ResourceScope>,
     /// The scopes of a request that names none.
     pub default_scope: Option<Vec<String>>,
@@ -79,7 +75,6 @@ impl Record for ProtectedResource {
     }
 }
 
-/// All protected resources.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProtectedResources {
     table: Table<ProtectedResource>,

@@ -32,7 +32,6 @@ pub struct IssueToken {
     pub id: TokenId,
     /// SHA-256 of the whole signed token, its prefix included.
     pub hash: Hash,
-    /// The agent.
     pub agent: AgentId,
     /// The signing key, the `kid`.
     pub signing_key: SigningKeyId,

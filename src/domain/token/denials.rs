@@ -30,7 +30,6 @@ pub struct Denial {
     pub intent: Option<String>,
     /// The reason for the denial.
     pub reason: DenialReason,
-    /// The request.
     pub request: RequestId,
     /// The end of the state's memory of the denial.
     pub remembered_until: Millis,

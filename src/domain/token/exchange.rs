@@ -3,7 +3,7 @@
 //! An agent can narrow its own token. It can exchange the token of another party if the token says so,
 //! or if it is the service for which the token is intended. The new token never gives more than the old
 //! one, except that a service can name the next service. The core decides this, and nodes use the same
-//! rules to answer early. Must not know how a request arrives.
+//! rules to answer early. This module must not know how a request arrives.
 
 use super::{ANY_TARGET, Grant, IssuedToken, Lineage, OriginStatus};
 use crate::{

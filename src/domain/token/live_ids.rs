@@ -2,7 +2,8 @@
 //!
 //! Revoking an agent ends many tokens in one step, which must not cost more with more tokens. So
 //! the ids of a revoked agent stay in the set of its tenant for a while, and are subtracted from
-//! every position. Each later change removes a few of them. Must not know agents or tenants.
+//! every position. Each later change removes a few of them. This module must not know agents or
+//! tenants.
 
 use crate::domain::{TokenId, collections::Tree};
 

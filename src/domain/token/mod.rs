@@ -2,8 +2,8 @@
 //!
 //! Verification finds the record of a token by the SHA-256 of its bytes. A record outlives its token by a margin, so that a
 //! revocation is never forgotten early. Policies are evaluated outside the core, which checks that
-//! the evaluation is still current and counts throttles and nonces exactly. Must not know the token
-//! itself, signatures or clocks.
+//! the evaluation is still current and counts throttles and nonces exactly. This module must not
+//! know the token itself, signatures or clocks.
 
 #[cfg(test)]
 mod chain_tests;

@@ -2,8 +2,8 @@
 //!
 //! A token that derives from another one names it, and a check walks from token to token up to the
 //! root. So a revocation invalidates all descendants at once, although it changes one record. A token
-//! never outlives the one from which it derives, so every record on the way is present. Must not know
-//! the rules by which a token can derive from another.
+//! never outlives the one from which it derives, so every record on the way is present. This module
+//! must not know the rules by which a token can derive from another.
 
 use std::{iter, sync::Arc};
 

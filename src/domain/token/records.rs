@@ -12,7 +12,6 @@ pub const ANY_TARGET: &str = "any";
 /// The data that decides whether an issued token is still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveToken {
-    /// The id.
     pub id: TokenId,
     /// The agent to which the token was issued.
     pub agent: AgentId,
@@ -67,7 +66,6 @@ pub struct Origin {
 /// The data that the API shows of a live token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenDetails {
-    /// The id.
     pub id: TokenId,
     /// The agent to which the token was issued.
     pub agent: AgentId,

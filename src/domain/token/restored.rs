@@ -2,8 +2,8 @@
 //!
 //! A node with a million tokens must start within seconds. To insert the records one by one, each
 //! into several trees, takes many times as long as to sort their positions once for each tree. So
-//! this module works on whole lists, in memory order where possible. Must not know the framing of a
-//! snapshot.
+//! this module works on whole lists, in memory order where possible. This module must not know the
+//! framing of a snapshot.
 
 use std::{collections::BTreeMap, sync::Arc};
 

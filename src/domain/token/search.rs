@@ -14,9 +14,7 @@ use crate::{
 /// The party on whose behalf a token acts: the `sub` of the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TokenSubject {
-    /// An agent.
     Agent(AgentId),
-    /// A person.
     Person(PersonId),
 }
 

@@ -1,7 +1,7 @@
 //! Admission of signed token requests.
 //!
 //! The log's time decides whether a signature is current. A refused request uses up its nonce too,
-//! unless the node itself has to try again. Must not know how signatures are verified.
+//! unless the node itself has to try again. This module must not know how signatures are verified.
 
 use super::{SignedRequest, TokenEvent};
 use crate::{

@@ -1,7 +1,8 @@
 //! The source of a token: how an agent requested it, and from what it derives.
 //!
 //! The core checks everything that can change between the request and its log entry: the token to
-//! exchange, the agent that can act, and the issuers of foreign tokens. Must not know forms or HTTP.
+//! exchange, the agent that can act, and the issuers of foreign tokens. This module must not know
+//! forms or HTTP.
 
 use std::sync::Arc;
 
@@ -46,7 +47,6 @@ stored_tags! {
     }
 }
 
-/// The source of a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenSource {
     /// The kind of the request.

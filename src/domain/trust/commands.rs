@@ -22,7 +22,6 @@ const KIND: ResourceKind = ResourceKind::TrustedIssuer(());
 /// Trusts an issuer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateTrustedIssuer {
-    /// A new id.
     pub id: TrustedIssuerId,
     /// 1 to 100 characters.
     pub name: String,
@@ -135,9 +134,7 @@ fn find<'a>(
 /// Changes a trusted issuer. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTrustedIssuer {
-    /// The issuer.
     pub id: TrustedIssuerId,
-    /// A new name.
     pub name: Option<String>,
     /// Other accepted values of `aud`.
     pub audiences: Option<Vec<String>>,

@@ -20,11 +20,8 @@ const KIND: ResourceKind = ResourceKind::Identity(());
 /// Adds an identity to an agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddIdentity {
-    /// A new id.
     pub id: IdentityId,
-    /// The agent.
     pub agent: AgentId,
-    /// The issuer.
     pub issuer: TrustedIssuerId,
     /// 1 to 10 claims that a token must have.
     pub claims: BTreeMap<String, ClaimValue>,
@@ -89,9 +86,7 @@ fn check(claims: &BTreeMap<String, ClaimValue>) -> Result<(), Refusal> {
 /// Removes an identity of an agent. Tokens that the agent got with it remain valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoveIdentity {
-    /// The agent.
     pub agent: AgentId,
-    /// The identity.
     pub id: IdentityId,
 }
 

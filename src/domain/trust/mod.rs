@@ -3,7 +3,7 @@
 //! An agent can have identities at a trusted issuer. A workload with a token that matches one is that
 //! agent, and needs no secret. An identity provider vouches for the people on whose behalf an agent
 //! acts. A node checks foreign tokens, and names the epoch of the issuer that it used; the core
-//! refuses the result if the issuer or the identity has changed. Must not know JWTs.
+//! refuses the result if the issuer or the identity has changed. This module must not know JWTs.
 
 mod commands;
 mod events;

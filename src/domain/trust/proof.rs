@@ -15,7 +15,6 @@ use crate::{
 /// A valid token of a trusted issuer. A node has checked it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForeignProof {
-    /// The issuer.
     pub issuer: TrustedIssuerId,
     /// The issuer's epoch at the time of the check.
     pub epoch: u32,

@@ -28,10 +28,8 @@ stored_tags! {
     }
 }
 
-/// A trusted issuer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrustedIssuer {
-    /// The id.
     pub id: TrustedIssuerId,
     /// The tenant that trusts the issuer.
     pub tenant: Tenant,
@@ -112,7 +110,6 @@ impl Record for TrustedIssuer {
     }
 }
 
-/// All trusted issuers.
 pub type TrustedIssuers = Table<TrustedIssuer>;
 
 stored_enum! {
@@ -142,13 +139,10 @@ impl ClaimValue {
 /// An identity of an agent at a trusted issuer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The id.
     pub id: IdentityId,
     /// The tenant of the agent.
     pub tenant: Tenant,
-    /// The agent.
     pub agent: AgentId,
-    /// The issuer.
     pub issuer: TrustedIssuerId,
     /// The claims that a token must have, by name or JSON pointer (RFC 6901).
     pub claims: BTreeMap<String, ClaimValue>,
@@ -173,7 +167,6 @@ impl Record for Identity {
     }
 }
 
-/// All identities.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Identities {
     table: Table<Identity>,

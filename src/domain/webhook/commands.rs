@@ -28,7 +28,6 @@ const KIND: ResourceKind = ResourceKind::Webhook(());
 /// Creates an endpoint, which receives the events after its creation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateWebhook {
-    /// A new id.
     pub id: WebhookId,
     /// The URL, which a node has checked.
     pub url: String,
@@ -137,11 +136,9 @@ pub(super) fn find<'a>(
 pub struct UpdateWebhook {
     /// The endpoint.
     pub id: WebhookId,
-    /// A new URL.
     pub url: Option<String>,
     /// Names of events, or only [`EVERY_EVENT`].
     pub events: Option<BTreeSet<String>>,
-    /// A new description.
     pub description: Option<Option<String>>,
     /// Whether the endpoint receives events.
     pub enabled: Option<bool>,

@@ -29,7 +29,6 @@ pub struct RecordDeliveries {
 /// Attempts at one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointProgress {
-    /// The endpoint.
     pub webhook: WebhookId,
     /// Every event up to this sequence number is dealt with.
     pub position: u64,
@@ -42,9 +41,7 @@ pub struct EndpointProgress {
 pub struct DeliveryAttempt {
     /// The event's sequence number in its chain.
     pub seq: u64,
-    /// The event.
     pub event: EventId,
-    /// The event's name.
     pub event_name: String,
     /// Counts the attempts to deliver this event, from 1.
     pub number: u32,
@@ -52,19 +49,16 @@ pub struct DeliveryAttempt {
     pub at: Millis,
     /// The duration.
     pub latency_ms: u32,
-    /// The result.
     pub result: AttemptResult,
     /// The time of the next attempt, if this one failed.
     pub retry_at: Option<Millis>,
 }
 
 stored_enum! {
-    /// The result of an attempt.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum AttemptResult {
         /// The endpoint accepted the event with this HTTP status.
         1 => Delivered(u16),
-        /// The attempt failed.
         2 => Failed(FailedAttempt),
     }
 }
@@ -213,7 +207,6 @@ fn disable(webhook: &Webhook, outbox: &Outbox, at: Millis, chain_end: u64) -> Op
 pub struct RetryDelivery {
     /// The endpoint.
     pub webhook: WebhookId,
-    /// The delivery.
     pub delivery: DeliveryId,
 }
 

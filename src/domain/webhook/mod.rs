@@ -2,8 +2,8 @@
 //!
 //! An endpoint chooses events by name and has a secret that signs its messages, which the state
 //! keeps sealed. The audit chain of the tenant is the queue: an [`Outbox`] holds an endpoint's
-//! position in the chain, and the few deliveries that have to be retried. Must not know HTTP,
-//! addresses, when to retry, or how to open a secret.
+//! position in the chain, and the few deliveries that have to be retried. This module must not know
+//! HTTP, addresses, when to retry, or how to open a secret.
 
 mod commands;
 mod deliveries;

@@ -15,7 +15,6 @@ use crate::{
 };
 
 stored_tags! {
-    /// The status of a delivery.
     pub enum DeliveryStatus {
         /// Every attempt failed so far, and another one will follow.
         1 => Pending = "pending",
@@ -85,11 +84,8 @@ pub struct Delivery {
     pub id: DeliveryId,
     /// The event's sequence number in its chain.
     pub seq: u64,
-    /// The event.
     pub event: EventId,
-    /// The event's name.
     pub event_name: String,
-    /// The status.
     pub status: DeliveryStatus,
     /// The number of attempts.
     pub attempts: u32,
@@ -128,10 +124,8 @@ pub struct Progress {
     pub failing_since: Option<Millis>,
 }
 
-/// An outbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outbox {
-    /// The progress.
     pub progress: Progress,
     /// Open retries by the event's sequence number.
     pub open: OrdMap<u64, OpenRetry>,

@@ -42,7 +42,6 @@ pub struct SealedSecret {
 /// The secret before the last rotation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PreviousSigningSecret {
-    /// The secret.
     pub secret: SealedSecret,
     /// The end of the grace period, in which messages are signed with both secrets.
     pub works_until: Millis,
@@ -60,11 +59,9 @@ pub struct PastChoice {
 /// An endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Webhook {
-    /// The id.
     pub id: WebhookId,
     /// The tenant whose events the endpoint receives.
     pub tenant: Tenant,
-    /// The URL.
     pub url: String,
     /// Names of events, or only [`EVERY_EVENT`].
     pub events: Arc<BTreeSet<String>>,

@@ -6,7 +6,7 @@
 //! answers are correct. However, once a node has called a credential revoked or expired ("dead" in
 //! this crate), that node must never call it valid again, nor must any other node after all earlier
 //! leases have expired. The checker passes once over the revokes and twice over the verifications.
-//! Must not know how a history was recorded.
+//! This module must not know how a history was recorded.
 
 mod chains;
 mod final_state;

@@ -1,5 +1,5 @@
 //! The API client of the harness, which also determines the outcome of each answer for the history.
-//! Must not know which requests are sent when.
+//! This module must not know which requests are sent when.
 
 use std::{net::SocketAddr, time::Duration};
 

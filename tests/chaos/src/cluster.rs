@@ -1,5 +1,5 @@
-//! A cluster of processes: creates it, monitors it and changes its members. Must not know the kinds
-//! of faults.
+//! A cluster of processes: creates it, monitors it and changes its members. This module must not
+//! know the kinds of faults.
 
 use std::{io, time::Duration};
 

@@ -1,7 +1,7 @@
 //! The kinds of faults, and how to inject them.
 //!
-//! Each fault is injected, lasts for a time that the seed draws, and is undone. Must not know its
-//! effects on clients.
+//! Each fault is injected, lasts for a time that the seed draws, and is undone. This module must
+//! not know its effects on clients.
 
 use std::{io, process::ExitStatus, time::Duration};
 

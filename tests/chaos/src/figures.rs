@@ -1,5 +1,5 @@
 //! Measures the cost of exact revocation, and the duration of failures, in one run on one machine.
-//! Must not check the answers, as the checker does.
+//! This module must not check the answers, as the checker does.
 
 use std::{
     io,

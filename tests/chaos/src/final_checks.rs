@@ -1,5 +1,5 @@
 //! The end of a run: queries every node for everything that was created, and checks the audit
-//! chains. Must not know the right answers.
+//! chains. This module must not know the right answers.
 
 use std::{
     collections::{BTreeMap, HashSet},

@@ -1,7 +1,7 @@
 //! The history: the requests and answers of all clients, one event for each line, as JSON.
 //!
 //! Times are nanoseconds on one monotonic clock of the harness: `from` was read before the request
-//! was sent, `to` after the answer had arrived. Must not know the rules for a history.
+//! was sent, `to` after the answer had arrived. This module must not know the rules for a history.
 
 use std::{
     fs::File,

@@ -2,7 +2,7 @@
 //! answers.
 //!
 //! Immediately after an acknowledged revoke, they verify at every node, to detect answers from an
-//! old view. Must not know the current faults.
+//! old view. This module must not know the current faults.
 
 mod attacks;
 mod deriving;

@@ -4,7 +4,7 @@
 //! from it, so the single proxy in front of each node identifies the link of a connection by its
 //! source address. A cut delays bytes until it ends, as in a network that recovers. Meanwhile no
 //! new bytes pass, nor the end of a connection. The distance between the nodes delays all bytes
-//! besides, without limiting their rate. Must not know the meaning of the bytes.
+//! besides, without limiting their rate. This module must not know the meaning of the bytes.
 
 use std::{
     collections::HashMap,

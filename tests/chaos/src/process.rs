@@ -1,5 +1,5 @@
 //! The nodes as processes: configures, starts, signals and ends them, each with its own directory,
-//! clock rate and disk. Must not know the reasons.
+//! clock rate and disk. This module must not know the reasons.
 
 use std::{
     fs::{self, File, OpenOptions},

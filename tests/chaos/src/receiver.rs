@@ -1,5 +1,5 @@
-//! A receiver of webhooks, which accepts most requests and refuses some. Must not know the expected
-//! events.
+//! A receiver of webhooks, which accepts most requests and refuses some. This module must not know
+//! the expected events.
 
 use std::{
     collections::HashSet,

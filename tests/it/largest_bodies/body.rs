@@ -1,7 +1,7 @@
 //! Generates the largest value that a schema of the OpenAPI document permits.
 //!
-//! The generation fails unless the document limits every text, list and object. Must not know any
-//! route.
+//! The generation fails unless the document limits every text, list and object. This module must
+//! not know any route.
 
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 //!
 //! Open every file of the store through this module. When the system has no free descriptor, the
 //! module closes one of the reserve. If another part of the process takes that descriptor first,
-//! the module waits and tries again. Must not know which files are opened.
+//! the module waits and tries again. This module must not know which files are opened.
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};

@@ -10,7 +10,7 @@
 //!   truncated one.
 //!
 //! Therefore a damaged file of these kinds is removed before sled is opened, and sled writes it
-//! again. Must not know the content of sled's log.
+//! again. This module must not know the content of sled's log.
 
 use std::io;
 use std::path::{Path, PathBuf};

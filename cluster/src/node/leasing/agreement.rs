@@ -3,7 +3,7 @@
 //! A lease request contains the index up to which the node has applied the log, and the digest of
 //! its state there. If the leader has another digest at that index, one of the two state machines
 //! is wrong, and the node gets no lease. A leader whose state differs from that of most voters
-//! takes no lease itself. Must not know how leases work.
+//! takes no lease itself. This module must not know how leases work.
 
 use std::collections::BTreeSet;
 

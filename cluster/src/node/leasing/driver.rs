@@ -2,8 +2,8 @@
 //! that they return, in order.
 //!
 //! Timers only wake the task; the lease clocks decide. Every step is short: read-index rounds,
-//! messages and proposals run in other tasks and return as events. Must not know the meaning of
-//! commands.
+//! messages and proposals run in other tasks and return as events. This module must not know the
+//! meaning of commands.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};

@@ -4,7 +4,7 @@
 //! until an operator admits it. It joins as a learner, and repeats the request until it has caught
 //! up and gets the vote that the operator granted. An admission is an entry of the log, so a new
 //! leader continues where its predecessor stopped. This file retries nothing: each answer states
-//! whether the sender should retry. Must not know how requests arrive.
+//! whether the sender should retry. This module must not know how requests arrive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

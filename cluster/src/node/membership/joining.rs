@@ -3,7 +3,7 @@
 //! The node repeats its request to the current leader until the applied membership matches. The
 //! request has no effect until an operator admits the node. The join targets that an operator named
 //! are asked until the node has had a lease, and the node follows the one that leads. Therefore a
-//! join target must be a voter. Must not know how the leader changes the membership.
+//! join target must be a voter. This module must not know how the leader changes the membership.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Detects members that run on an older copy of their data directory.
 //!
 //! Such a member lacks log entries that it had acknowledged. A member whose store was damaged lacks
-//! them too while the other members rebuild it, but its status shows the rebuild. Must not know how
-//! operators are informed.
+//! them too while the other members rebuild it, but its status shows the rebuild. This module must
+//! not know how operators are informed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! voters and a majority of the new ones (joint consensus, Raft paper, section 6). Normally the
 //! leader that starts a change writes both entries. If that leader fails in between, or the change
 //! is cancelled, the second entry is missing, and the cluster tolerates fewer failures. So the
-//! current leader writes the missing entry. Must not know why a change was started.
+//! current leader writes the missing entry. This module must not know why a change was started.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //!
 //! The leader keeps this list only in memory. The nodes repeat their requests, so a new leader soon
 //! has the same list. A request alone changes nothing: an operator admits a node by its certificate
-//! and its data directory. Must not know how the membership changes.
+//! and its data directory. This module must not know how the membership changes.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

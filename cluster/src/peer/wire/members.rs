@@ -1,7 +1,7 @@
 //! The messages about the membership: joining, leaving, leadership transfer, and the status of a
 //! node.
 //!
-//! Must not know how the membership changes.
+//! This module must not know how the membership changes.
 
 use std::collections::BTreeMap;
 

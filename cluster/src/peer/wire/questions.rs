@@ -1,6 +1,6 @@
 //! Questions that this crate transports between nodes without interpreting them.
 //!
-//! Must not know the content of a question.
+//! This module must not know the content of a question.
 
 use serde::{Deserialize, Serialize};
 

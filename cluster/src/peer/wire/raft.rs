@@ -1,8 +1,8 @@
 //! The wire format of the consensus engine's messages.
 //!
 //! The format has its own records instead of the engine's types, so that a new version of the
-//! engine cannot change the bytes that two versions of this program exchange. Must not know who
-//! sends the messages.
+//! engine cannot change the bytes that two versions of this program exchange. This module must not
+//! know who sends the messages.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,

@@ -1,5 +1,5 @@
 //! Clients that exchange tokens, so that chains of up to eight grow: an agent narrows its own token, or acts
-//! with that of another one. Must not know the revokes.
+//! with that of another one. This module must not know the revokes.
 
 use std::time::Duration;
 

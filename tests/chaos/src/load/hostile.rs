@@ -1,6 +1,6 @@
 //! A hostile tenant: an organisation on the plan `free`, and the same client without a key,
 //! constantly send expensive or malformed requests, so that faults occur during them. The answers
-//! to other clients show whether this does harm. Must not know the current faults.
+//! to other clients show whether this does harm. This module must not know the current faults.
 
 use std::{
     collections::VecDeque,

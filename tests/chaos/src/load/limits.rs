@@ -1,6 +1,6 @@
 //! Clients that request more than a throttle or a plan allows: several at once, at all nodes, for
-//! one resource until its limit is reached, and then for the next. Must not know how many requests
-//! succeeded.
+//! one resource until its limit is reached, and then for the next. This module must not know how
+//! many requests succeeded.
 
 use std::time::Duration;
 

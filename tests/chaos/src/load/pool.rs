@@ -1,4 +1,4 @@
-//! The known agents, tokens and API keys, live or revoked. Must not know the network.
+//! The known agents, tokens and API keys, live or revoked. This module must not know the network.
 
 use std::{
     collections::{HashMap, VecDeque},

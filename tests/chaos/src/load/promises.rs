@@ -1,6 +1,6 @@
 //! Clients that test the promises of the API other than revocation: idempotency keys, reads of own
-//! writes, pages of the audit log. They only record requests and answers. Must not know the right
-//! answers.
+//! writes, pages of the audit log. They only record requests and answers. This module must not know
+//! the right answers.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Clients that verify. Must not know the writing clients.
+//! Clients that verify. This module must not know the writing clients.
 
 use std::time::Duration;
 

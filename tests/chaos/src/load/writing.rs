@@ -1,4 +1,4 @@
-//! Clients that issue and revoke. Must not know the verifying clients.
+//! Clients that issue and revoke. This module must not know the verifying clients.
 
 use std::{sync::Arc, time::Duration};
 
