@@ -31,6 +31,7 @@ use super::{
     client::Client,
     fields, malformed,
     metrics::{self, Answers},
+    refusals,
     request_id::RequestId,
     shedding, trace,
     verify::{Evaluation, counted, judge},
@@ -89,7 +90,7 @@ impl Api {
             false => request.map(Body::new),
         };
         let response = self.route(request).await;
-        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+        if refusals::counts(response.status()) {
             app.refusals.delay(client).await;
         }
         response

@@ -6,11 +6,26 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
+use axum::http::StatusCode;
+
 use super::{client::Client, rate::AddressRates};
 use crate::{
     fair::{Capacity, Limiter},
     limits,
 };
+
+/// Returns whether an answer counts as a refusal: the client has exceeded a rate, or its input is
+/// unusable. No other limit counts such input, because it names no caller.
+pub(super) fn counts(status: StatusCode) -> bool {
+    matches!(
+        status,
+        StatusCode::TOO_MANY_REQUESTS
+            | StatusCode::BAD_REQUEST
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::UNSUPPORTED_MEDIA_TYPE
+            | StatusCode::UNPROCESSABLE_ENTITY
+    )
+}
 
 /// The refusals of a node. Clones share them.
 #[derive(Clone)]

@@ -50,7 +50,7 @@ pub const URGENT_FORWARDED_MAX: usize = 256;
 /// The same for one key, or for one network without a key.
 pub const URGENT_FORWARDED_PER_CALLER_MAX: usize = 64;
 
-/// Refusals for a limit that one network gets at once in a second. Further ones are delayed.
+/// Refusals for a rate or for unusable input that one network gets at once in a second. Further ones are delayed.
 pub const REFUSALS_AT_ONCE_PER_SECOND: u32 = 100;
 /// How long such a refusal is delayed, so that the client cannot repeat its request at once.
 pub const REFUSAL_DELAY_MS: u64 = 500;

@@ -99,7 +99,7 @@ pub fn check_url(text: &str, allow_private: bool) -> Result<Url, String> {
         return Err("must not contain spaces or control characters".into());
     }
     let url = Url::parse(text)
-        .map_err(|error| format!("must be a URL, such as https://example.com/webhooks: {error}"))?;
+        .map_err(|error| format!("must be a URL, such as https://example.com/path: {error}"))?;
     match url.scheme() {
         "https" => {}
         "http" if allow_private => {}

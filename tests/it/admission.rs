@@ -1,6 +1,6 @@
 //! Input is limited by what it becomes, and work is charged before it is done.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use authrai::limits;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -193,4 +193,19 @@ async fn a_learner_counts_failed_grants_and_forwards_revocations_all_the_same() 
     assert_eq!(agent.send("revoke", &form).await.status, 200);
     assert_eq!(post(&api, &path, &form, None).await.status, 200);
     assert_eq!(api.verdict(&token).await, "revoked");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stranger_who_repeats_unusable_input_must_wait() {
+    let node = TestNode::start().await;
+    let stranger = node.api.with_key(None);
+    let waits = async || {
+        let began = Instant::now();
+        post(&stranger, "/oauth/token", &[JWT_BEARER, ("assertion", "x")], None).await.expect(400);
+        began.elapsed() >= Duration::from_millis(limits::REFUSAL_DELAY_MS)
+    };
+    let some_wait =
+        async || futures_util::future::join_all((0..64).map(|_| waits())).await.contains(&true);
+    until_true("a delayed refusal", some_wait).await;
+    node.stop().await;
 }
