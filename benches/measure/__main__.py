@@ -53,9 +53,7 @@ def _arguments() -> argparse.Namespace:
         action="store_true",
         help="only compare the instructions of a request with benches/instructions.json",
     )
-    parser.add_argument(
-        "--account", action="store_true", help="only show where the time of a request goes"
-    )
+    parser.add_argument("--account", action="store_true", help="only show where the time of a request goes")
     parser.add_argument("--accept", action="store_true", help="with --quick: write that file")
     arguments = parser.parse_args()
     names = arguments.only.split(",") if arguments.only else _default(arguments)
@@ -75,9 +73,7 @@ def _arguments() -> argparse.Namespace:
 
 def _default(arguments: argparse.Namespace) -> list[str]:
     """Returns the rows of a run that names none."""
-    possible = [
-        name for name, group in GROUPS.items() if not group.needs or getattr(arguments, group.needs)
-    ]
+    possible = [name for name, group in GROUPS.items() if not group.needs or getattr(arguments, group.needs)]
     # The benchmark in process measures the sources, not a given binary.
     return [name for name in possible if name != "core" or not arguments.binary]
 

@@ -49,9 +49,7 @@ def table(session: Session) -> str:
                 *(f"--output={samples}", f"--pid={process.pid}", "--", "sleep", str(SECONDS)),
             ]
         )
-        load = wrk.load(
-            node.port, requests, connections=CONNECTIONS[name], seconds=SECONDS, cores="1"
-        )
+        load = wrk.load(node.port, requests, connections=CONNECTIONS[name], seconds=SECONDS, cores="1")
         used = process.cpu_seconds() - before
         perf.wait()
         micros = used / (load.rate * SECONDS) * 1e6

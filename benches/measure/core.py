@@ -12,9 +12,7 @@ from progress import say
 from session import Session
 
 #: A line with a target, such as `bytes per live token   148.2   target: at most 200: met`.
-TARGET = re.compile(
-    r"^(.+?) {2,}([\d.]+) +target: (at least|at most) ([\d.]+): (met|MISSED)$", re.M
-)
+TARGET = re.compile(r"^(.+?) {2,}([\d.]+) +target: (at least|at most) ([\d.]+): (met|MISSED)$", re.M)
 #: A line with a time, such as `sign a token   16021   0.512`.
 TIME = re.compile(r"^(.+?) {2,}(\d+) {3}[\d.]+$", re.M)
 

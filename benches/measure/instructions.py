@@ -49,9 +49,7 @@ class _Callgrind:
             file.unlink()
         self.control("--dump")
         texts = (file.read_text() for file in self.directory.glob("counts.*"))
-        return sum(
-            int(total) for text in texts for total in re.findall(r"(?m)^totals: (\d+)", text)
-        )
+        return sum(int(total) for text in texts for total in re.findall(r"(?m)^totals: (\d+)", text))
 
 
 def count(session: Session) -> dict[str, int]:

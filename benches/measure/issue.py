@@ -77,9 +77,7 @@ def _rate(port: int, requests: RequestFile) -> float:
     return wrk.load(port, requests, connections=CONNECTIONS, seconds=SECONDS).rate
 
 
-def _measure(
-    session: Session, members: int, places: list[_Place], requests: RequestFile
-) -> list[Row]:
+def _measure(session: Session, members: int, places: list[_Place], requests: RequestFile) -> list[Row]:
     rows = []
     with ExitStack() as stack:
         etcd = None

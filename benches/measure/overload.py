@@ -48,9 +48,7 @@ class _Target:
     node: Node
     requests: RequestFile
 
-    def start(
-        self, connections: int, seconds: float, rate: float | None = None
-    ) -> subprocess.Popen[str]:
+    def start(self, connections: int, seconds: float, rate: float | None = None) -> subprocess.Popen[str]:
         """Starts to request tokens."""
         return self.client.start(
             self.node.port,
@@ -129,10 +127,7 @@ def forged(session: Session) -> list[Row]:
     say("sending forged tokens")
     loaded, quiet = repeat(VERIFY_TIMES, flooded, lambda: _verify(node, valid))
     sides = Spread(loaded, Unit.PER_SECOND), Spread(quiet, Unit.PER_SECOND)
-    notes = [
-        "Well-signed tokens that were never issued need the signing key of a node, so only the "
-        "tests send them."
-    ]
+    notes = ["Well-signed tokens that were never issued need the signing key of a node, so only the tests send them."]
     what = "Flood of forged tokens: valid verifications; beside: without it"
     return [beside(what, sides, ("≥", 0.5), notes)]
 
@@ -184,7 +179,5 @@ def _refusals(overload: Report, rate: float) -> Row:
 def _recovery(after: Report, rate: float) -> Spread:
     """Returns the seconds until the node issues tokens at its usual speed."""
     usual = RECOVERED * rate * INTERVAL_S
-    slow = next(
-        (n for n, count in enumerate(after.accepted) if count >= usual), len(after.accepted)
-    )
+    slow = next((n for n, count in enumerate(after.accepted) if count >= usual), len(after.accepted))
     return Spread([slow * INTERVAL_S], Unit.SECONDS)

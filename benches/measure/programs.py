@@ -42,6 +42,4 @@ def build(binary: Path | None, with_peers: bool) -> Programs:
 
 def _cargo(*what: str) -> None:
     say(f"building {' '.join(what)}")
-    subprocess.run(
-        ["cargo", "build", "--locked", "--release", "--quiet", *what], cwd=ROOT, check=True
-    )
+    subprocess.run(["cargo", "build", "--locked", "--release", "--quiet", *what], cwd=ROOT, check=True)

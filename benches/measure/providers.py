@@ -37,9 +37,7 @@ def against_oidc(session: Session) -> list[Row]:
         }
         rows = []
         for what, (ours, theirs) in pairs.items():
-            rates = repeat(
-                TIMES, partial(_rate, node.port, ours), partial(_rate, oidc.port, theirs)
-            )
+            rates = repeat(TIMES, partial(_rate, node.port, ours), partial(_rate, oidc.port, theirs))
             sides = Spread(rates[0], Unit.PER_SECOND), Spread(rates[1], Unit.PER_SECOND)
             rows.append(beside(what, sides, None))
     return rows

@@ -46,9 +46,7 @@ def markdown(rows: Sequence[Row]) -> str:
 
 
 def _machine() -> str:
-    processors = re.findall(
-        r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE
-    )
+    processors = re.findall(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     return (
         f"{len(processors)} processors ({processors[0]}), {memory:.0f} GiB of memory, "

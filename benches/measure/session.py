@@ -28,9 +28,7 @@ class Large:
 class Session:
     """One run of the measurements, with its programs and its directory."""
 
-    def __init__(
-        self, binary: Path, tools: Path, peers: Path | None, directory: Path, full: bool = False
-    ) -> None:
+    def __init__(self, binary: Path, tools: Path, peers: Path | None, directory: Path, full: bool = False) -> None:
         self.binary = binary
         self.tools = tools
         #: The program of `benches/peers`, if other products take part.

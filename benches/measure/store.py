@@ -51,8 +51,7 @@ def disk(session: Session) -> list[Row]:
     size = settled_bytes(large.node.data) - large.empty_disk_bytes
     events = large.tenant.events()
     notes = [
-        f"Growth of the data directory over {events:,} events. It includes the log, the snapshots "
-        "and the indexes."
+        f"Growth of the data directory over {events:,} events. It includes the log, the snapshots and the indexes."
     ]
     return [limited("Disk for each audit event", Spread([size / events], Unit.BYTES), 300, notes)]
 
@@ -118,10 +117,7 @@ def offset(session: Session) -> list[Row]:
     large.tenant.fill(FULL)
     node, key = large.node, large.tenant.api.key
     node.running_on(None)
-    request = (
-        f"GET /v1/tokens?offset=900000 HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {key}"
-        "\r\n\r\n"
-    )
+    request = f"GET /v1/tokens?offset=900000 HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {key}\r\n\r\n"
     page = wrk.RequestFile.write(session.directory / "page", [request.encode()])
     runs = [wrk.load(node.port, page, connections=1, seconds=1) for _ in range(3)]
     times = Spread([run.p50_ms for run in runs], Unit.MILLISECONDS)

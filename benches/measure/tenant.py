@@ -34,9 +34,7 @@ POLICY = {
 class Tenant:
     """An organisation on a running node."""
 
-    def __init__(
-        self, node: Node | Cluster, client: Client, name: str = "bench", agents: int = AGENTS
-    ) -> None:
+    def __init__(self, node: Node | Cluster, client: Client, name: str = "bench", agents: int = AGENTS) -> None:
         self._node = node
         self._client = client
         self._name = name
@@ -65,12 +63,8 @@ class Tenant:
         with self._tokens.open("ab") as tokens:
             while self.count < count:
                 step = min(STEP, count - self.count)
-                answers = self._client.answers(
-                    self._node.port, self._fill, step, self._file("answers")
-                )
-                tokens.writelines(
-                    json.loads(answer)["token"].encode() + b"\n" for answer in answers
-                )
+                answers = self._client.answers(self._node.port, self._fill, step, self._file("answers"))
+                tokens.writelines(json.loads(answer)["token"].encode() + b"\n" for answer in answers)
                 self.count += len(answers)
                 say(f"{self.count:,} of {count:,} live tokens")
         self.api.call("PATCH", self._policy, {"is_active": True})
@@ -78,9 +72,7 @@ class Tenant:
     def add_events(self, count: int) -> None:
         """Issues tokens with a short life until there are `count` events."""
         while (missing := count - self.events()) > 0:
-            self._client.answers(
-                self._node.port, self.issue, min(STEP, missing), self._file("answers")
-            )
+            self._client.answers(self._node.port, self.issue, min(STEP, missing), self._file("answers"))
             say(f"{count - missing:,} of {count:,} events")
 
     def tokens(self, count: int) -> Iterator[str]:

@@ -42,9 +42,7 @@ class _Server:
     def run(self) -> tuple[Load, float]:
         """Measures the server once. Also returns the share of its processor that it used."""
         begin, used = time.monotonic(), self.process.cpu_seconds()
-        measured = load(
-            self.port, self.requests, connections=CONNECTIONS, seconds=SECONDS, cores=LOAD_CORE
-        )
+        measured = load(self.port, self.requests, connections=CONNECTIONS, seconds=SECONDS, cores=LOAD_CORE)
         return measured, (self.process.cpu_seconds() - used) / (time.monotonic() - begin)
 
 

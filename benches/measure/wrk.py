@@ -60,9 +60,7 @@ class Load:
     bytes_per_answer: float
 
 
-def load(
-    port: int, requests: RequestFile, *, connections: int, seconds: int, cores: str | None = None
-) -> Load:
+def load(port: int, requests: RequestFile, *, connections: int, seconds: int, cores: str | None = None) -> Load:
     """Sends requests without pause and fails if one of them is refused."""
     command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s"]
     script = Path(__file__).with_name("requests.lua")

@@ -11,9 +11,7 @@ export type Api = Client<paths>;
 export type Problem = Schema<"Problem">;
 
 /** A request to the API. */
-export type Action<Result> = (
-  api: Api,
-) => Promise<{ data?: Result; error?: unknown; response: Response }>;
+export type Action<Result> = (api: Api) => Promise<{ data?: Result; error?: unknown; response: Response }>;
 
 /** An error that the API has described. */
 export class ApiError extends Error {

@@ -56,7 +56,10 @@ export function ActionForm<T>(props: {
         <Labelled
           key={field.name}
           field={field}
-          error={errors.find((error) => error.field.split(/[.[]/)[0] === field.name)?.message ?? field.check?.(values[field.name])}
+          error={
+            errors.find((error) => error.field.split(/[.[]/)[0] === field.name)?.message ??
+            field.check?.(values[field.name])
+          }
           text={texts[field.name] ?? ""}
           change={(text) => {
             setTexts((old) => ({ ...old, [field.name]: text }));

@@ -57,11 +57,13 @@ function SignIn() {
         {/* biome-ignore lint/a11y/noAutofocus: the key is the only field of this page. */}
         <input id="key" name="key" type="password" autoComplete="current-password" required autoFocus />
         <p className="hint">
-          An API key shows its organisation, an operator key the cluster. <code>authrai dev</code> prints both at
-          its first start. The key is kept in an encrypted cookie for at most 12 hours.
+          An API key shows its organisation, an operator key the cluster. <code>authrai dev</code> prints both at its
+          first start. The key is kept in an encrypted cookie for at most 12 hours.
         </p>
         {error !== null && <Notice error={error} />}
-        <button type="submit" className="primary">Sign in</button>
+        <button type="submit" className="primary">
+          Sign in
+        </button>
       </form>
     </main>
   );

@@ -120,7 +120,13 @@ export function CopyButton(props: { text: string | (() => Promise<string>); labe
     setTimeout(() => setCopied(false), 2_000);
   };
   return (
-    <button type="button" className="quiet" aria-label={about && "Copy as curl"} title={about && visible(about)} onClick={copy}>
+    <button
+      type="button"
+      className="quiet"
+      aria-label={about && "Copy as curl"}
+      title={about && visible(about)}
+      onClick={copy}
+    >
       <span aria-live="polite">{copied ? "Copied" : label}</span>
     </button>
   );

@@ -3,8 +3,7 @@
 // Control characters, spaces other than U+0020, characters without a shape, and towers of marks.
 const HIDDEN = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|(?<=\p{M}{3})\p{M}/gu;
 
-const escaped = (character: string) =>
-  character === "\n" ? "\\n" : `\\u{${character.codePointAt(0)?.toString(16)}}`;
+const escaped = (character: string) => (character === "\n" ? "\\n" : `\\u{${character.codePointAt(0)?.toString(16)}}`);
 
 /** Returns the text with an escape in place of each hidden character. */
 export function visible(text: string): string {

@@ -99,13 +99,24 @@ test("an agent can neither reverse text nor move the facts away from the buttons
   await api.post("/policies", { name: "payments", rules: [{ effect: "require_approval", scopes: ["payments.*"] }] });
   const agent = await api.post("/agents", { name: "a\u202Eb", owner: "c\u200Bd" });
   const intent = `${"\n".repeat(120)}\u202Edocs.read`;
-  const asked = await api.post("/tokens", { agent_id: agent.id, scope: ["payments.*"], intent, target_service: "b\u0430nk" });
-  const disguised = await api.post("/tokens", { agent_id: agent.id, scope: ["payments.*"], target_service: "https://docs.example@bank.example/" });
+  const asked = await api.post("/tokens", {
+    agent_id: agent.id,
+    scope: ["payments.*"],
+    intent,
+    target_service: "b\u0430nk",
+  });
+  const disguised = await api.post("/tokens", {
+    agent_id: agent.id,
+    scope: ["payments.*"],
+    target_service: "https://docs.example@bank.example/",
+  });
   await signIn(page, node);
   await open(page, "Approvals");
   await expect(page.getByText("https://bank.example/", { exact: true })).toBeVisible();
   await api.post(`/approvals/${disguised.approval_id}/deny`, {});
-  const request = page.getByRole("listitem", { name: String.raw`Request of a\u{202e}b` }).filter({ hasText: "docs.read" });
+  const request = page
+    .getByRole("listitem", { name: String.raw`Request of a\u{202e}b` })
+    .filter({ hasText: "docs.read" });
   await expect(request.getByRole("blockquote")).toContainText(String.raw`\n\u{202e}docs.read`);
   await expect(request.getByRole("definition").last()).toHaveText("payments.*");
   await expect(request).toContainText(String.raw`b\u{430}nk`);
@@ -232,7 +243,10 @@ test("forms and buttons can be copied as curl", async ({ page, node, api }) => {
   await api.post("/agents", { name: "lister", owner: "search" });
   await signIn(page, node);
   await open(page, "Agents");
-  await page.getByRole("row", { name: /lister/ }).getByRole("button", { name: "Copy as curl" }).click();
+  await page
+    .getByRole("row", { name: /lister/ })
+    .getByRole("button", { name: "Copy as curl" })
+    .click();
   await expect(page.getByText("Copied")).toBeVisible();
   expect(await page.evaluate(() => navigator.clipboard.readText())).toContain(`-d '{"status":"paused"}'`);
   await open(page, "Domains");
@@ -246,7 +260,18 @@ test("forms and buttons can be copied as curl", async ({ page, node, api }) => {
 });
 
 const PAGES = {
-  api_key: ["Overview", "Agents", "Tokens", "Policies", "Approvals", "Audit log", "API keys", "Webhooks", "Domains", "Billing"],
+  api_key: [
+    "Overview",
+    "Agents",
+    "Tokens",
+    "Policies",
+    "Approvals",
+    "Audit log",
+    "API keys",
+    "Webhooks",
+    "Domains",
+    "Billing",
+  ],
   operator_key: ["Cluster", "Organisations", "Audit log"],
 };
 

@@ -19,8 +19,11 @@ function start(directory: string): Promise<[ChildProcess, Node]> {
     process.stderr.on("data", (text) => (output += text));
     process.stdout.on("data", (text) => {
       output += text;
-      const [url, key, operatorKey] = [/http:\/\/[\d.:]+/, /rai_pk_\S+/, /rai_op_\S+/].map((it) => output.match(it)?.[0]);
-      if (url && key && operatorKey && output.includes("Register an agent")) resolve([process, { url, key, operatorKey }]);
+      const [url, key, operatorKey] = [/http:\/\/[\d.:]+/, /rai_pk_\S+/, /rai_op_\S+/].map(
+        (it) => output.match(it)?.[0],
+      );
+      if (url && key && operatorKey && output.includes("Register an agent"))
+        resolve([process, { url, key, operatorKey }]);
     });
   });
 }

@@ -9,7 +9,9 @@ const discovered = await oauth.discoveryRequest(issuer, { algorithm: "oauth2", .
 const server = await oauth.processDiscoveryResponse(issuer, discovered);
 
 const client = { client_id: keys.id };
-const key = await crypto.subtle.importKey("jwk", keys.jwk.ES256, { name: "ECDSA", namedCurve: "P-256" }, false, ["sign"]);
+const key = await crypto.subtle.importKey("jwk", keys.jwk.ES256, { name: "ECDSA", namedCurve: "P-256" }, false, [
+  "sign",
+]);
 const auth = oauth.PrivateKeyJwt(key);
 const resource = "https://files.example/mcp";
 

@@ -51,7 +51,9 @@ def nginx(folder, authrai, service, resource, address=None, changes=()):
     for old, new in changes:
         assert old in config
         config = config.replace(old, new)
-    paths = "".join(f"{name}_temp_path {folder}/{name}; " for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    paths = "".join(
+        f"{name}_temp_path {folder}/{name}; " for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+    )
     (folder / "nginx.conf").write_text(
         f"pid {folder}/pid; error_log stderr; events {{}} "
         f"http {{ access_log off; {paths} server {{ listen {address}; {config} }} }}"

@@ -15,8 +15,7 @@ import re
 import pytest
 
 COLUMNS = (
-    "seq,id,event,at,actor_type,actor_id,agent_id,token_id,policy_id,request_id,"
-    "prev_hash,hash,event_json"
+    "seq,id,event,at,actor_type,actor_id,agent_id,token_id,policy_id,request_id,prev_hash,hash,event_json"
 ).split(",")
 
 
@@ -47,7 +46,7 @@ def recompute(events):
 @pytest.fixture(scope="module")
 def history(node):
     """Creates events with text that is difficult to encode."""
-    for name in ("plain", '=HYPERLINK("x")', "שלום, \"quoted\", ümläut 😀", "a,b;c\\d", "a;=1+2|@x, -1"):
+    for name in ("plain", '=HYPERLINK("x")', 'שלום, "quoted", ümläut 😀', "a,b;c\\d", "a;=1+2|@x, -1"):
         agent = node.agent(name=name, metadata={"z": "1", "ä": "=2", "😀": "3"})
         token = node.token(agent["id"], intent=name)
         node.post("/v1/tokens/revoke", {"token": token["token"]}, 200)

@@ -129,9 +129,7 @@ def test_the_python_sdk_of_mcp_authenticates_in_every_way(node, server, keys, pl
     providers.append(
         PrivateKeyJWTOAuthProvider(storage=InMemory(), client_id=keys.agent, assertion_provider=workload, **own)
     )
-    providers.append(
-        IdentityAssertionOAuthProvider(storage=InMemory(), assertion_provider=assertion, **own, **client)
-    )
+    providers.append(IdentityAssertionOAuthProvider(storage=InMemory(), assertion_provider=assertion, **own, **client))
     for provider in providers:
         assert asyncio.run(call(server, provider)) == "report.txt"
 
@@ -164,14 +162,18 @@ def test_the_rust_sdk_of_mcp_authenticates_with_a_secret_and_with_a_key(node, se
         {"AGENT_ID": keys.agent, "AGENT_KEY_FILE": str(tmp_path / "key.pem")},
     ):
         environment = {**os.environ, "MCP_URL": server, **variables}
-        done = subprocess.run([os.environ["RMCP_CLIENT"]], env=environment, capture_output=True, text=True, timeout=TIMEOUT_S)
+        done = subprocess.run(
+            [os.environ["RMCP_CLIENT"]], env=environment, capture_output=True, text=True, timeout=TIMEOUT_S
+        )
         assert done.stdout == "report.txt\n", done.stderr
 
 
 def test_the_rust_sdk_of_mcp_calls_a_server_that_only_its_proxy_protects(node, tmp_path):
     public, service = (f"127.0.0.1:{free_port()}" for _ in range(2))
     url = f"http://{public}/mcp"
-    resource = node.post("/v1/resources", {"identifier": url, "name": "Files", "scopes": [{"name": "files.read"}]}, 201)["id"]
+    resource = node.post(
+        "/v1/resources", {"identifier": url, "name": "Files", "scopes": [{"name": "files.read"}]}, 201
+    )["id"]
     changes = [("db.read", "files.read"), ("oauth-protected-resource", "oauth-protected-resource/mcp")]
     (tmp_path / "server").mkdir()
     server = [sys.executable, Path(__file__).with_name("open_mcp_server.py"), service.split(":")[1]]
@@ -182,7 +184,9 @@ def test_the_rust_sdk_of_mcp_calls_a_server_that_only_its_proxy_protects(node, t
         nginx(tmp_path, node.url.removeprefix("http://"), service, resource, public, changes),
     ):
         assert requests.post(url, timeout=TIMEOUT_S).status_code == 401
-        done = subprocess.run([os.environ["RMCP_CLIENT"]], env=environment, capture_output=True, text=True, timeout=TIMEOUT_S)
+        done = subprocess.run(
+            [os.environ["RMCP_CLIENT"]], env=environment, capture_output=True, text=True, timeout=TIMEOUT_S
+        )
     assert done.stdout == "report.txt\n", done.stderr
 
 
@@ -203,7 +207,9 @@ def test_fastmcp_accepts_only_tokens_of_its_own_organisation(node):
 
 def test_authlib_signs_exchanges_and_inspects(node, keys):
     endpoint = f"{node.url}/oauth/token"
-    session = OAuth2Session(keys.agent, ECKey.import_key(keys.pem["ES256"]), token_endpoint_auth_method="private_key_jwt")
+    session = OAuth2Session(
+        keys.agent, ECKey.import_key(keys.pem["ES256"]), token_endpoint_auth_method="private_key_jwt"
+    )
     # Authlib addresses its assertion to the token endpoint.
     session.register_client_auth_method(PrivateKeyJWT(endpoint, alg="ES256"))
     token = session.fetch_token(endpoint, grant_type="client_credentials", scope="files.read files.write")

@@ -158,7 +158,12 @@ def test_every_failure_has_the_error_of_the_rfc(world, kind, method):
 
 def test_a_client_that_does_not_prove_its_identity_gets_nothing(world):
     old = world.sign()
-    assert world.ask({**world.grant("client_credentials"), "client_assertion_type": ASSERTION, "client_assertion": old}, None)[0] == 200
+    assert (
+        world.ask(
+            {**world.grant("client_credentials"), "client_assertion_type": ASSERTION, "client_assertion": old}, None
+        )[0]
+        == 200
+    )
     signed = {
         "used before": old,
         "for another server": world.sign(aud="https://other.example"),
@@ -171,7 +176,9 @@ def test_a_client_that_does_not_prove_its_identity_gets_nothing(world):
         "signed with a shared secret": jwt.encode({"iss": world.id, "sub": world.id}, "x" * 32, algorithm="HS256"),
     }
     for kind in GRANTS:
-        wrong = [({"client_id": world.id, "client_secret": secret}, None) for secret in ("x", world.other["secret_key"])]
+        wrong = [
+            ({"client_id": world.id, "client_secret": secret}, None) for secret in ("x", world.other["secret_key"])
+        ]
         wrong += [({}, (world.id, "x")), ({}, ("agent_x", "x")), ({}, None)]
         wrong += [({"client_assertion_type": ASSERTION, "client_assertion": text}, None) for text in signed.values()]
         for parameters, login in wrong:
@@ -264,7 +271,10 @@ def test_a_known_parameter_in_the_url_is_refused(world):
 
 
 def test_an_unsupported_assertion_and_a_key_without_the_right_are_unauthorized(world):
-    saml = {"client_assertion_type": "urn:ietf:params:oauth:client-assertion-type:saml2-bearer", "client_assertion": "x"}
+    saml = {
+        "client_assertion_type": "urn:ietf:params:oauth:client-assertion-type:saml2-bearer",
+        "client_assertion": "x",
+    }
     assert world.ask({**world.grant("client_credentials"), **saml}, None) == (401, "invalid_client")
     key = world.node.post("/v1/api-keys", {"name": "weak", "environment": "live", "permissions": ["agents:read"]}, 201)
     assert world.ask({"token": world.token}, (key["id"], key["key"]), "introspect") == (401, "invalid_client")
@@ -280,8 +290,13 @@ def test_browsers_can_read_every_public_document(world):
         (f"/v1/resources/{known}/metadata", 200),
         ("/v1/resources/res_01j1qz4zk8e6m2v7x9c3b5n0ah/metadata", 404),
     ):
-        asked, read = (requests.request(it, world.node.url + path, headers=headers, timeout=TIMEOUT_S) for it in ("OPTIONS", "GET"))
-        assert (asked.status_code, asked.headers.get("Access-Control-Allow-Headers")) == (204, "mcp-protocol-version"), path
+        asked, read = (
+            requests.request(it, world.node.url + path, headers=headers, timeout=TIMEOUT_S) for it in ("OPTIONS", "GET")
+        )
+        assert (asked.status_code, asked.headers.get("Access-Control-Allow-Headers")) == (
+            204,
+            "mcp-protocol-version",
+        ), path
         assert (read.status_code, read.headers.get("Access-Control-Allow-Origin")) == (status, "*"), path
     private = requests.options(f"{world.node.url}/v1/resources/{known}", headers=headers, timeout=TIMEOUT_S)
     assert "Access-Control-Allow-Origin" not in private.headers
@@ -387,8 +402,10 @@ def test_a_policy_can_require_that_a_token_names_its_service(world):
 
 def test_a_paused_agent_and_a_revoked_one_get_nothing(world):
     node = world.node
-    for change, expected in ((lambda path: node.call("PATCH", path, json={"status": "paused"}), (400, "unauthorized_client")),
-                             (lambda path: node.call("DELETE", path), (401, "invalid_client"))):
+    for change, expected in (
+        (lambda path: node.call("PATCH", path, json={"status": "paused"}), (400, "unauthorized_client")),
+        (lambda path: node.call("DELETE", path), (401, "invalid_client")),
+    ):
         agent = node.agent()
         assert change(f"/v1/agents/{agent['id']}").status_code == 200
         for kind in GRANTS:
@@ -417,7 +434,9 @@ def test_every_client_inspects_and_revokes_its_own_tokens_only(world, method):
     # An API key can do both for every token of its organisation.
     for login in (("key_x", node.api_key), None):
         headers = {"Authorization": f"Bearer {node.api_key}"} if login is None else {}
-        found = requests.post(f"{node.url}/oauth/introspect", data={"token": foreign}, auth=login, headers=headers, timeout=TIMEOUT_S)
+        found = requests.post(
+            f"{node.url}/oauth/introspect", data={"token": foreign}, auth=login, headers=headers, timeout=TIMEOUT_S
+        )
         assert found.json()["active"], found.text
 
 
@@ -441,7 +460,12 @@ def test_an_answer_shows_the_rate_limit_and_repeats_no_secret(world):
 
 def test_an_exchange_at_a_registered_service_keeps_within_the_old_token(world):
     node, service = world.node, world.other
-    resource = {"identifier": "https://files.example/", "name": "Files", "scopes": [{"name": "a"}], "agent_id": service["id"]}
+    resource = {
+        "identifier": "https://files.example/",
+        "name": "Files",
+        "scopes": [{"name": "a"}],
+        "agent_id": service["id"],
+    }
     node.post("/v1/resources", {**resource, "documentation": "javascript:alert(1)"}, 422)
     node.post("/v1/resources", resource, 201)
     token = node.token(world.id, scope=["a"], target_service="https://files.example")["token"]
@@ -469,7 +493,9 @@ def test_a_denied_client_is_not_told_to_omit_what_it_never_sent(world):
     approval = approval_for(world, form, login)["id"]
     world.node.post(f"/v1/approvals/{approval}/deny", {}, 200)
     for named in ({}, {"approval_id": approval}):
-        answer = requests.post(f"{world.node.url}/oauth/token", data={**form, **named}, auth=login, timeout=TIMEOUT_S).json()
+        answer = requests.post(
+            f"{world.node.url}/oauth/token", data={**form, **named}, auth=login, timeout=TIMEOUT_S
+        ).json()
         assert (answer["code"], "approval_id" in answer["error_description"]) == ("approval_denied", bool(named))
 
 
@@ -512,7 +538,10 @@ def test_an_agent_of_a_suspended_organisation_writes_nothing_to_the_log(world):
     assert node.call("PATCH", f"/v1/organizations/{organization}", node.operator_key, json={"status": "suspended"}).ok
     before = node.log_index()
     for endpoint in ("token", "introspect", "revoke") * 10:
-        url, form = f"{node.url}/o/{organization}/live/oauth/{endpoint}", {**world.grant("client_credentials"), "token": "x"}
+        url, form = (
+            f"{node.url}/o/{organization}/live/oauth/{endpoint}",
+            {**world.grant("client_credentials"), "token": "x"},
+        )
         answer = requests.post(url, data=form, auth=(agent["id"], agent["secret_key"]), timeout=TIMEOUT_S).json()
         assert (answer.get("error"), answer.get("code")) == ("unauthorized_client", "organization_suspended"), endpoint
     assert node.log_index() - before < 10

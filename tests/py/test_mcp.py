@@ -67,11 +67,15 @@ def test_the_commands_for_other_hosts_print_a_token(node, registered):
     }
     url = f"http://{registered.name}/mcp"
     export, request = blocks("sh", "agent-hosts.md")
-    done = run_shell(node, export.replace("https://mcp.example.com/mcp", url) + "echo $AUTHRAI_TOKEN", registered, **variables)
+    done = run_shell(
+        node, export.replace("https://mcp.example.com/mcp", url) + "echo $AUTHRAI_TOKEN", registered, **variables
+    )
     verdict = node.post("/v1/tokens/verify", {"token": done.stdout.strip(), "target_service": url}, 200)
     assert verdict["valid"], done.stderr
     with serving(registered, "python"):
-        request = request.replace("https://mcp.example.com/mcp", url).replace("curl -s", "curl -so /dev/null -w '%{http_code}'")
+        request = request.replace("https://mcp.example.com/mcp", url).replace(
+            "curl -s", "curl -so /dev/null -w '%{http_code}'"
+        )
         # The server accepts the token, and misses the rest of an MCP request.
         assert run_shell(node, request, registered, **variables).stdout in ("400", "406")
 

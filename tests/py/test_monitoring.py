@@ -36,8 +36,10 @@ FIRING = {
 }
 # Series that some of these alerts need in addition.
 CONTEXT = {
-    "AuthraiRevokesWait": [('authrai_revoke_wait_seconds_bucket{le="0.5"}', "0x60"),
-                           ('authrai_revoke_wait_seconds_bucket{le="5"}', "0+9x60")],
+    "AuthraiRevokesWait": [
+        ('authrai_revoke_wait_seconds_bucket{le="0.5"}', "0x60"),
+        ('authrai_revoke_wait_seconds_bucket{le="5"}', "0+9x60"),
+    ],
     "AuthraiNodeBehind": [('authrai_applied_index{instance="ahead"}', "20000x60")],
     "AuthraiDiskAlmostFull": [("authrai_disk_total_bytes", "100x60")],
 }
@@ -60,15 +62,19 @@ def test_every_alert_fires(tmp_path):
     for rule in rules():
         name = rule["alert"]
         series = [FIRING[name], *CONTEXT.get(name, [])]
-        tests.append({
-            "interval": "1m",
-            "input_series": [{"series": series, "values": values} for series, values in series],
-            "promql_expr_test": [{
-                "expr": f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
-                "eval_time": "50m",
-                "exp_samples": [{"labels": "{}", "value": 1}],
-            }],
-        })
+        tests.append(
+            {
+                "interval": "1m",
+                "input_series": [{"series": series, "values": values} for series, values in series],
+                "promql_expr_test": [
+                    {
+                        "expr": f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
+                        "eval_time": "50m",
+                        "exp_samples": [{"labels": "{}", "value": 1}],
+                    }
+                ],
+            }
+        )
     file = tmp_path / "tests.yaml"
     file.write_text(yaml.safe_dump({"rule_files": [str(ALERTS)], "tests": tests}))
     done = subprocess.run([PROGRAMS / "promtool", "test", "rules", file], capture_output=True, text=True)
@@ -85,8 +91,12 @@ def prometheus(node, tmp_path_factory):
         "scrape_configs": [{"job_name": "authrai", "static_configs": [{"targets": [address]}]}],
     }
     (folder / "prometheus.yaml").write_text(yaml.safe_dump(config))
-    command = [PROGRAMS / "prometheus", f"--config.file={folder}/prometheus.yaml",
-               f"--storage.tsdb.path={folder}/data", f"--web.listen-address=127.0.0.1:{port}"]
+    command = [
+        PROGRAMS / "prometheus",
+        f"--config.file={folder}/prometheus.yaml",
+        f"--storage.tsdb.path={folder}/data",
+        f"--web.listen-address=127.0.0.1:{port}",
+    ]
     with (folder / "log").open("w") as log:
         process = subprocess.Popen(command, stderr=log)
     url = f"http://127.0.0.1:{port}/api/v1"

@@ -20,9 +20,7 @@ def check(jwks, token, **options):
 
 def test_pyjwt_accepts_a_token_and_reads_its_claims(node, jwks):
     agent = node.agent()
-    issued = node.token(
-        agent["id"], scope=["db.read", "db.write"], target_service="billing", intent="reconcile"
-    )
+    issued = node.token(agent["id"], scope=["db.read", "db.write"], target_service="billing", intent="reconcile")
     assert issued["token"].startswith("rai_live_")
     header = jwt.get_unverified_header(issued["token"].removeprefix("rai_live_"))
     assert (header["alg"], header["typ"]) == ("EdDSA", "at+jwt")

@@ -158,7 +158,9 @@ def test_a_fetch_that_only_a_person_can_repair_is_never_a_503(node, tmp_path):
         (serve(b""), 503, "closed the connection"),
     ):
         node.post("/v1/trusted-issuers", {"name": "platform", "kind": "workload", "issuer": url}, 201)
-        token = jwt.encode({"iss": url, "sub": "job", "aud": node.url, "exp": int(time.time()) + 60}, KEY, algorithm="ES256")
+        token = jwt.encode(
+            {"iss": url, "sub": "job", "aud": node.url, "exp": int(time.time()) + 60}, KEY, algorithm="ES256"
+        )
         form = {"grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer", "assertion": token}
         answer = requests.post(f"{node.url}/oauth/token", form, timeout=TIMEOUT_S)
         assert answer.status_code == status and words in answer.text and url not in answer.text, answer.text
@@ -194,7 +196,9 @@ def proxy(folder):
     """Runs Tinyproxy, which connects only to localhost. Yields its address and its log."""
     port, log = free_port(), folder / "proxy.log"
     (folder / "filter").write_text("^localhost$\n")
-    settings = f'Port {port}\nListen 127.0.0.1\nBasicAuth user hunter2\nFilter "{folder}/filter"\nFilterDefaultDeny Yes\n'
+    settings = (
+        f'Port {port}\nListen 127.0.0.1\nBasicAuth user hunter2\nFilter "{folder}/filter"\nFilterDefaultDeny Yes\n'
+    )
     (folder / "proxy.conf").write_text(settings)
     command = [Path(os.environ["SERVERS"]) / "usr/bin/tinyproxy", "-d", "-c", folder / "proxy.conf"]
     with log.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
@@ -232,7 +236,9 @@ def test_requests_pass_the_proxy_behind_the_address_guard(ca, tmp_path):
 def test_commands_reach_this_machine_without_a_proxy(node, tmp_path):
     variables = dict.fromkeys(("HTTP_PROXY", "http_proxy", "ALL_PROXY"), "http://127.0.0.1:1")
     variables |= {"NO_PROXY": "", "no_proxy": "", "AUTHRAI__LISTEN": node.url.removeprefix("http://")}
-    done = run_shell(node, "authrai health; authrai agent list; env -u AUTHRAI_URL authrai health", tmp_path, **variables)
+    done = run_shell(
+        node, "authrai health; authrai agent list; env -u AUTHRAI_URL authrai health", tmp_path, **variables
+    )
     assert done.returncode == 0, done.stderr
 
 

@@ -60,7 +60,9 @@ def add_identity(node, issuer, claims, status=201):
 
 
 def ask(node, **form):
-    return requests.post(f"{node.url}/oauth/token", data={"grant_type": BEARER, "scope": "a", **form}, timeout=TIMEOUT_S)
+    return requests.post(
+        f"{node.url}/oauth/token", data={"grant_type": BEARER, "scope": "a", **form}, timeout=TIMEOUT_S
+    )
 
 
 def problems(node, issuer, token):
@@ -77,7 +79,10 @@ def test_platforms_and_agents_sign_with_every_algorithm_of_the_metadata(node, al
     forged = sign(node, algorithm, key, "1", iss=platform.url).rpartition(".")[0] + "." + token.rpartition(".")[2]
     assert ask(node, assertion=forged).status_code == 400
     agent = node.agent(jwks=platform.jwks, allowed_scope=["a"])["id"]
-    login = {"client_assertion_type": ASSERTION, "client_assertion": sign(node, algorithm, key, "1", iss=agent, sub=agent)}
+    login = {
+        "client_assertion_type": ASSERTION,
+        "client_assertion": sign(node, algorithm, key, "1", iss=agent, sub=agent),
+    }
     assert ask(node, grant_type="client_credentials", **login).status_code == 200
     metadata = node.call("GET", "/.well-known/oauth-authorization-server").json()
     assert set(metadata["token_endpoint_auth_signing_alg_values_supported"]) == {*USABLE, "Ed25519"}
@@ -94,7 +99,9 @@ def test_platforms_and_agents_sign_with_every_algorithm_of_the_metadata(node, al
         ("RS256", lambda: RSA, {"e": "Ag"}, "exponent"),
     ],
 )
-def test_an_unusable_key_is_skipped_with_its_cause_whether_it_is_pasted_or_fetched(node, algorithm, new_key, members, cause):
+def test_an_unusable_key_is_skipped_with_its_cause_whether_it_is_pasted_or_fetched(
+    node, algorithm, new_key, members, cause
+):
     key, good = new_key(), jwk("ES256", USABLE["ES256"], "good")
     bad = jwk(algorithm, key, "bad", **members)
     for keys, is_pasted in (([bad, good], True), ([bad, good], False), ([bad], False)):
@@ -116,7 +123,9 @@ def test_a_token_that_can_never_work_is_refused_while_the_keys_are_missing(node)
     url = f"http://127.0.0.1:{free_port()}"
     trust(node, url, algorithms=["ES256"])
     for algorithm, claims, status in (("ES256", {}, 503), ("RS256", {}, 400), ("ES256", {"exp": 1}, 400)):
-        assert ask(node, assertion=sign(node, algorithm, USABLE[algorithm], "1", iss=url, **claims)).status_code == status
+        assert (
+            ask(node, assertion=sign(node, algorithm, USABLE[algorithm], "1", iss=url, **claims)).status_code == status
+        )
 
 
 def test_an_identity_at_a_shared_issuer_names_its_owner(node):
@@ -126,7 +135,9 @@ def test_an_identity_at_a_shared_issuer_names_its_owner(node):
             assert add_identity(node, issuer, {"sub": subject}, 422)["code"] == "identity_too_wide"
         add_identity(node, issuer, {"sub": "organization:acme:pipeline:deploy:*"})
         assert node.call("PATCH", f"/v1/trusted-issuers/{issuer['id']}", json={"dedicated": True}).status_code == 422
-    node.post("/v1/trusted-issuers", {"name": "a", "kind": "workload", "issuer": "https://gitlab.com", "dedicated": True}, 422)
+    node.post(
+        "/v1/trusted-issuers", {"name": "a", "kind": "workload", "issuer": "https://gitlab.com", "dedicated": True}, 422
+    )
 
 
 def test_an_identity_without_a_subject_works_only_while_its_issuer_is_dedicated(node, tmp_path):

@@ -19,10 +19,17 @@ def restored(tmp_path_factory):
     with running_node(folder) as old:
         world = World(old)
         organization = old.post("/v1/tokens/verify", {"token": world.token}, 200)["organization_id"]
-        assert run_shell(old, "authrai backup create backup", folder, AUTHRAI_OPERATOR_KEY=old.operator_key).returncode == 0
+        assert (
+            run_shell(old, "authrai backup create backup", folder, AUTHRAI_OPERATOR_KEY=old.operator_key).returncode
+            == 0
+        )
         bearer = {"Authorization": f"Bearer {old.api_key}"}
         world.cookies = requests.post(f"{old.url}/v1/session", headers=bearer, timeout=TIMEOUT_S).cookies
-        used = {**world.grant("client_credentials"), "client_assertion_type": ASSERTION, "client_assertion": world.sign()}
+        used = {
+            **world.grant("client_credentials"),
+            "client_assertion_type": ASSERTION,
+            "client_assertion": world.sign(),
+        }
         assert world.ask(used, None) == (200, None)
     (folder / "new").mkdir(mode=0o700)
     shutil.copy(folder / "data/secrets.key", folder / "new")
@@ -67,7 +74,9 @@ def test_a_workload_gets_no_token_until_its_issuer_and_its_identity_are_lifted(r
     world, _ = restored
 
     def operate(command):
-        done = run_shell(world.node, f"authrai backup {command}", tmp_path, AUTHRAI_OPERATOR_KEY=world.node.operator_key)
+        done = run_shell(
+            world.node, f"authrai backup {command}", tmp_path, AUTHRAI_OPERATOR_KEY=world.node.operator_key
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout
 

@@ -33,7 +33,9 @@ def test_the_kept_token_belongs_to_the_workload_in_the_file(node, tmp_path):
         printed = token(node, tmp_path, variables).stdout
         assert node.post("/v1/tokens/verify", {"token": printed.strip()}, 200)["agent_id"] == agent
         assert token(node, tmp_path, variables).stdout == printed, "the token is kept"
-    piped = run_shell(node, "cat token | authrai token --scope a", tmp_path, **{**variables, "AUTHRAI_ASSERTION_FILE": "/dev/stdin"})
+    piped = run_shell(
+        node, "cat token | authrai token --scope a", tmp_path, **{**variables, "AUTHRAI_ASSERTION_FILE": "/dev/stdin"}
+    )
     assert piped.returncode == 0, piped.stderr
     file.unlink()
     assert token(node, tmp_path, variables).returncode != 0

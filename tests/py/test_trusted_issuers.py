@@ -102,7 +102,9 @@ def test_a_single_use_token_that_matches_two_agents_works_once(node):
 @pytest.mark.parametrize(
     "new_platform, path, expected",
     [
-        pytest.param(lambda: PaddedPlatform(others=99, padding=200 * 1024), "/keys", (200, None), id="within the limits"),
+        pytest.param(
+            lambda: PaddedPlatform(others=99, padding=200 * 1024), "/keys", (200, None), id="within the limits"
+        ),
         pytest.param(lambda: PaddedPlatform(others=100), "/keys", REFUSED, id="too many keys"),
         pytest.param(lambda: PaddedPlatform(padding=256 * 1024), "/keys", REFUSED, id="too large"),
         pytest.param(SlowPlatform, "/keys", UNAVAILABLE, id="too slow"),
@@ -130,7 +132,12 @@ def test_unknown_key_ids_cause_one_fetch_in_a_while(node):
 
 def test_no_keys_are_fetched_from_a_private_address(tmp_path):
     with running_node(tmp_path, AUTHRAI_OAUTH__ALLOW_PRIVATE="false") as node:
-        for url in ("http://example.com/keys", "https://127.0.0.1/keys", "https://[::1]/keys", "https://169.254.169.254"):
+        for url in (
+            "http://example.com/keys",
+            "https://127.0.0.1/keys",
+            "https://[::1]/keys",
+            "https://169.254.169.254",
+        ):
             issuer = {"name": "platform", "kind": "workload", "issuer": "https://example.com", "jwks_uri": url}
             assert node.post("/v1/trusted-issuers", issuer, 422)["errors"][0]["field"] == "jwks_uri", url
         # The address of a Kubernetes cluster is only a name if its keys are in the record.
@@ -226,7 +233,10 @@ def test_the_dry_run_agrees_with_the_token_endpoint(node):
 def test_an_identity_that_cannot_work_or_cannot_be_audited_is_refused(node):
     platform, agent, revoked = Platform(), node.agent()["id"], node.agent()["id"]
     assert node.call("DELETE", f"/v1/agents/{revoked}").status_code == 200
-    for_jobs, for_people = trust(node, platform, dedicated=True), trust(node, platform, kind="identity_provider", enabled=False)
+    for_jobs, for_people = (
+        trust(node, platform, dedicated=True),
+        trust(node, platform, kind="identity_provider", enabled=False),
+    )
     for of, issuer, number, status in (
         (agent, for_jobs, 2**53 - 1, 201),
         (agent, for_jobs, 2**53, 422),

@@ -59,6 +59,7 @@ def service():
 @pytest.mark.parametrize("proxy", [nginx, caddy, traefik])
 def test_a_proxy_passes_only_requests_with_a_suitable_token(proxy, node, resource, service, tmp_path):
     agent = node.agent()
+
     def headers(**fields):
         return {"Authorization": "Bearer " + node.token(agent["id"], **fields)["token"], "X-AuthRAI-Agent": "forged"}
 
@@ -78,7 +79,9 @@ def test_a_proxy_passes_only_requests_with_a_suitable_token(proxy, node, resourc
             assert f'resource_metadata="{SERVICE}/.well-known/oauth-protected-resource"' in challenge
             assert (f'error="{error}"' in challenge) == (error is not None)
         compressed = {**headers(scope=["db.read"], target_service=SERVICE), "Content-Encoding": "gzip"}
-        upload = requests.put(url, headers={**compressed, "AuthRAI-Min-Index": "99999999"}, data=b"x", timeout=TIMEOUT_S)
+        upload = requests.put(
+            url, headers={**compressed, "AuthRAI-Min-Index": "99999999"}, data=b"x", timeout=TIMEOUT_S
+        )
         assert upload.status_code == 501, "the body and the headers are for the service, which takes no PUT"
 
 
@@ -95,7 +98,9 @@ def wsgi_service():
 
     def application(environ, start_response):
         start_response("200 OK", [])
-        return [json.dumps({name: value for name, value in environ.items() if re.match("HTTP_X.AUTHRAI", name)}).encode()]
+        return [
+            json.dumps({name: value for name, value in environ.items() if re.match("HTTP_X.AUTHRAI", name)}).encode()
+        ]
 
     with wsgiref.simple_server.make_server("127.0.0.1", 0, application) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -120,7 +125,13 @@ def test_no_spelling_of_a_header_lets_a_client_speak_for_authrai(proxy, node, re
         assert honest["HTTP_X_AUTHRAI_SCOPE"] == "db.read"
         for name in ("X-AuthRAI-Scope", "x-authrai-subject", "X-AuthRAI-Stale-Seconds"):
             assert get(name).json() == honest, name
-        for name in ("X_AuthRAI_Scope", "x-authrai_subject", "X.AuthRAI.Scope", "X~AuthRAI-Agent", "X-AuthRAI-Stale_Seconds"):
+        for name in (
+            "X_AuthRAI_Scope",
+            "x-authrai_subject",
+            "X.AuthRAI.Scope",
+            "X~AuthRAI-Agent",
+            "X-AuthRAI-Stale_Seconds",
+        ):
             answer = get(name)
             # Some proxies drop such a header themselves.
             assert answer.status_code == 403 or answer.json() == honest, name

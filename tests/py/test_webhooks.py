@@ -14,6 +14,7 @@ import threading
 
 import pytest
 import standardwebhooks
+
 from conftest import TIMEOUT_S, free_port, running_node
 
 PAGE = pathlib.Path(__file__).parents[2] / "docs" / "webhooks.md"

@@ -69,7 +69,9 @@ function Register({ done }: { done: (secret: string | null) => void }) {
           ]}
           submit="Register"
           action={({ name = "", owner = "", description }) =>
-            (api) => api.POST("/v1/agents", { body: { name, owner, description } })}
+            (api) =>
+              api.POST("/v1/agents", { body: { name, owner, description } })
+            }
           done={(agent) => {
             done("secret_key" in agent ? String(agent.secret_key) : null);
             close();
@@ -104,7 +106,10 @@ function Actions({ agent, told }: { agent: Agent; told: (message: string) => voi
         confirm="All its tokens end at once, on every node. This cannot be undone."
         action={revoke}
         done={({ tokens, ms }) =>
-          told(`${visible(agent.name)} is revoked, with ${tokens} tokens. No node has accepted them since ${ms} ms after the click.`)}
+          told(
+            `${visible(agent.name)} is revoked, with ${tokens} tokens. No node has accepted them since ${ms} ms after the click.`,
+          )
+        }
       />
     </div>
   );

@@ -86,7 +86,8 @@ function Generate({ done }: { done: (secret: string) => void }) {
             (api) =>
               api.POST("/v1/api-keys", {
                 body: { name, environment: environment === "test" ? "test" : "live", permissions: [...chosen] },
-              })}
+              })
+            }
           done={(key: ApiKey) => {
             done(key.key);
             close();

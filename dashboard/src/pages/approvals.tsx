@@ -98,7 +98,10 @@ function widestLast(scopes: string[]): string[] {
 function unmistakable(target: string): string {
   const url = URL.canParse(target) ? new URL(target) : null;
   if (url) url.username = url.password = "";
-  return (url?.host ? url.href : target).replace(/[^!-~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
+  return (url?.host ? url.href : target).replace(
+    /[^!-~]/gu,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
+  );
 }
 
 /** Returns whether a request has been at its place for a second. Agents move the queue with further requests. */
@@ -155,7 +158,9 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
         <dt>Lifetime</dt>
         <dd>{request.ttl} s</dd>
         <dt>Target</dt>
-        <dd>{request.target_service === "any" ? "any service" : <code>{unmistakable(request.target_service)}</code>}</dd>
+        <dd>
+          {request.target_service === "any" ? "any service" : <code>{unmistakable(request.target_service)}</code>}
+        </dd>
         <dt>Scopes ({request.scope.length})</dt>
         <dd>
           {widestLast(request.scope).map((scope) => (
@@ -170,7 +175,12 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
           Deny
         </button>
         <CurlButton action={answer(approval, "approve")} about="approve" />
-        <button type="button" className="primary" disabled={!isSettled} onClick={() => mutation.mutate(answer(approval, "approve"))}>
+        <button
+          type="button"
+          className="primary"
+          disabled={!isSettled}
+          onClick={() => mutation.mutate(answer(approval, "approve"))}
+        >
           Approve
         </button>
       </div>

@@ -147,7 +147,8 @@ async function compareWithLog({ length, head }: Intact): Promise<string> {
     return "The file does not match the log of this environment: it belongs to another log, or one of the two was rewritten.";
   }
   const total = (await first({ order: "desc" }))?.seq ?? 0;
-  if (total === length) return `The file is intact and has all ${total.toLocaleString()} events of this log. Its head is ${head}.`;
+  if (total === length)
+    return `The file is intact and has all ${total.toLocaleString()} events of this log. Its head is ${head}.`;
   const part = `${length.toLocaleString()} of the ${total.toLocaleString()} events`;
   return `The file is incomplete: it has only the first ${part} of this log. The others were removed, or happened after the export.`;
 }

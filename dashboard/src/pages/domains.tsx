@@ -14,7 +14,10 @@ export function Domains() {
         <ActionForm
           fields={[{ name: "domain", label: "Domain", required: true, hint: "example.com" }]}
           submit="Add"
-          action={({ domain = "" }) => (api) => api.POST("/v1/domains", { body: { domain } })}
+          action={({ domain = "" }) =>
+            (api) =>
+              api.POST("/v1/domains", { body: { domain } })
+            }
           done={close}
         />
       )}

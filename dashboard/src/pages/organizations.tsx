@@ -19,7 +19,10 @@ export function Organizations() {
             { name: "plan", label: "Plan", hint: "The configured default if empty" },
           ]}
           submit="Create"
-          action={({ name = "", plan }) => (api) => api.POST("/v1/organizations", { body: { name, plan } })}
+          action={({ name = "", plan }) =>
+            (api) =>
+              api.POST("/v1/organizations", { body: { name, plan } })
+            }
           done={close}
         />
       )}
@@ -66,7 +69,8 @@ function Actions(props: { organization: Organization; setKey: (key: string) => v
                 api.POST("/v1/organizations/{id}/api-keys", {
                   params,
                   body: { name, environment: environment === "test" ? "test" : "live" },
-                })}
+                })
+              }
             done={(key: Schema<"ApiKey">) => {
               props.setKey(key.key);
               close();
@@ -79,7 +83,10 @@ function Actions(props: { organization: Organization; setKey: (key: string) => v
           <ActionForm
             fields={[{ name: "plan", label: "Plan", required: true, initial: organization.plan }]}
             submit="Change"
-            action={({ plan }) => (api) => api.PATCH("/v1/organizations/{id}", { params, body: { plan } })}
+            action={({ plan }) =>
+              (api) =>
+                api.PATCH("/v1/organizations/{id}", { params, body: { plan } })
+              }
             done={close}
           />
         )}

@@ -40,7 +40,13 @@ function ActiveAgents() {
   return (
     <section className="card">
       <h2>Active agents</h2>
-      <Result of={query}>{({ total }) => <Link href="/agents" className="figure">{total.toLocaleString()}</Link>}</Result>
+      <Result of={query}>
+        {({ total }) => (
+          <Link href="/agents" className="figure">
+            {total.toLocaleString()}
+          </Link>
+        )}
+      </Result>
     </section>
   );
 }
@@ -106,7 +112,12 @@ function Chart() {
             <span className="label">
               {name} <strong>{total.toLocaleString()}</strong>
             </span>
-            <svg viewBox="0 0 240 40" preserveAspectRatio="none" role="img" aria-label={`${total} tokens ${name} in the last hour`}>
+            <svg
+              viewBox="0 0 240 40"
+              preserveAspectRatio="none"
+              role="img"
+              aria-label={`${total} tokens ${name} in the last hour`}
+            >
               {values.map((value, at) => {
                 if (value === null) return null;
                 const height = value ? Math.max(2, (38 * value) / most) : 0.5;

@@ -125,7 +125,8 @@ function Editor({ policy, done }: { policy?: Policy; done: () => void }) {
       action={(values) => (api) =>
         policy
           ? api.PATCH("/v1/policies/{id}", { params: { path: { id: policy.id } }, body: body(values) })
-          : api.POST("/v1/policies", { body: body(values) })}
+          : api.POST("/v1/policies", { body: body(values) })
+      }
       done={done}
       beside={(values) => <Simulator changes={[draft({ ...values, name: values.name ?? "This draft" })]} />}
     />
@@ -151,7 +152,8 @@ function Simulator({ changes }: { changes?: Change[] }) {
           (api) =>
             api.POST("/v1/policies/simulate", {
               body: { agent_id: agent, scope: words(scope), target_service: target, ttl: number(ttl), changes },
-            })}
+            })
+          }
         done={() => setSimulated(draft)}
         // The decision on an earlier draft says nothing about this one.
         result={(result) => simulated === draft && <Decision result={result} />}

@@ -22,7 +22,11 @@ export function Tokens() {
             fields={[
               { name: "agent", label: "Agent id", required: true, hint: "agent_… from the page Agents" },
               { name: "scope", label: "Scopes", required: true, hint: "Separated by spaces, such as db.read files.*" },
-              { name: "target", label: "Target service", hint: "The only service that accepts the token; any if empty" },
+              {
+                name: "target",
+                label: "Target service",
+                hint: "The only service that accepts the token; any if empty",
+              },
               { name: "ttl", label: "Time to live in seconds", kind: "number", initial: "300" },
               { name: "intent", label: "Intent", kind: "lines" },
             ]}
@@ -31,7 +35,8 @@ export function Tokens() {
               (api) =>
                 api.POST("/v1/tokens", {
                   body: { agent_id: agent, scope: words(scope), target_service: target, ttl: number(ttl), intent },
-                })}
+                })
+              }
             done={(answer) => {
               setIssued("token" in answer ? String(answer.token) : null);
               setPending(!("token" in answer));
@@ -100,7 +105,8 @@ function Verify() {
             (api) =>
               api.POST("/v1/tokens/verify", {
                 body: { token, required_scope: scope ? words(scope) : undefined, target_service: target },
-              })}
+              })
+            }
           result={(answer) => <p>{answer.valid ? "The token is valid." : `Not valid: ${answer.reason}`}</p>}
         />
       )}

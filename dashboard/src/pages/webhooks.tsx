@@ -18,11 +18,19 @@ export function Webhooks() {
         <ActionForm
           fields={[
             { name: "url", label: "URL", required: true, hint: "https://…" },
-            { name: "events", label: "Events", required: true, initial: "*", hint: "* for all, or names such as token.revoked" },
+            {
+              name: "events",
+              label: "Events",
+              required: true,
+              initial: "*",
+              hint: "* for all, or names such as token.revoked",
+            },
           ]}
           submit="Add"
           action={({ url = "", events }) =>
-            (api) => api.POST("/v1/webhooks", { body: { url, events: words(events) as Webhook["events"] } })}
+            (api) =>
+              api.POST("/v1/webhooks", { body: { url, events: words(events) as Webhook["events"] } })
+            }
           done={(webhook: Webhook) => {
             setSecret(webhook.secret ?? null);
             close();
@@ -34,7 +42,11 @@ export function Webhooks() {
   return (
     <Page title="Webhooks" actions={create}>
       {secret && <Secret label="The signing secret." value={secret} />}
-      {told && <p role="status" className="notice">{told}</p>}
+      {told && (
+        <p role="status" className="notice">
+          {told}
+        </p>
+      )}
       <PagedTable<Webhook>
         caption="Webhooks"
         queryKey={["webhooks"]}
@@ -65,7 +77,9 @@ function Actions(props: { webhook: Webhook; show: (secret: string | null) => voi
         label="Test"
         about={webhook.url}
         action={(api) => api.POST("/v1/webhooks/{id}/test", { params })}
-        done={({ response_status, latency_ms }) => props.tell(`The endpoint answered ${response_status} in ${latency_ms} ms.`)}
+        done={({ response_status, latency_ms }) =>
+          props.tell(`The endpoint answered ${response_status} in ${latency_ms} ms.`)
+        }
       />
       <ActionButton
         label={enabled ? "Enable" : "Disable"}
