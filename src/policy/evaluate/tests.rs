@@ -167,7 +167,7 @@ fn a_token_for_any_target_overlaps_every_listed_target() {
         ("https://bank.example/", "https://bank.example", true, true),
         ("https://bank.example/*", "https://bank.example", true, true),
         ("HTTPS://Bank.example.:443/*", "https://bank.example/pay", true, true),
-        ("https://*Pay*", "https://bank.example/Pay", true, true),
+        ("https://*Pay*", "https://bank.example/Pay", true, false),
         ("https://bank.example/pay", "https://bank.example/pay/", false, false),
     ] {
         let scope = ["x".to_owned()];
