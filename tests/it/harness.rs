@@ -365,8 +365,15 @@ pub async fn open(folder: &Path, settings: &[(&str, &str)]) -> (Server, Config) 
     (Box::pin(Server::start(&config, Founding::Allowed)).await.expect("a node"), config)
 }
 
-/// Returns a loopback address on which nothing listens at the moment.
+/// Returns a loopback address on which nothing listens, and which no other test gets. The port is below
+/// those that the system gives to connections. A UDP socket reserves it until this process ends.
 pub fn free_address() -> SocketAddr {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    listener.local_addr().expect("an address")
+    let reserve = |port| {
+        let reserved = std::net::UdpSocket::bind(("127.0.0.1", port)).ok()?;
+        let address = std::net::TcpListener::bind(("127.0.0.1", port)).ok()?.local_addr().ok()?;
+        std::mem::forget(reserved);
+        Some(address)
+    };
+    let first = 10_000 + (std::process::id() % 1_000) as u16 * 20;
+    (first..32_768).find_map(reserve).expect("a free port")
 }
