@@ -174,7 +174,10 @@ async fn a_node_that_its_next_start_repairs_exits_with_a_code_after_which_system
     let (operator, second) = (first.caller(&operator_key), pair.join(&[]));
     admit(&operator).await;
     second.ready().await.stop();
-    let old_store = files(place.path("node-2/store").as_ref());
+    let mut old_store = files(place.path("node-2/store").as_ref());
+    // With the newer mark, the same start would find the loss early enough to repair it.
+    let mark = place.path("node-2/mark");
+    old_store.insert(mark.clone().into(), fs::read(mark).expect("read"));
     let mut second = serve(&pair.second).ready().await;
     let organization = json!({"name": "Acme"});
     for _ in 0..11 {
