@@ -162,7 +162,7 @@ async fn a_damaged_newest_journal_row_or_identity_is_reported_at_the_start() {
         }),
         ("meta", DamagedPart::Identity, |t| {
             flip_last_byte(t, b"identity");
-            "the store".into()
+            "/store".into()
         }),
     ];
     for (tree, want, change) in cases {
@@ -178,7 +178,8 @@ async fn a_damaged_newest_journal_row_or_identity_is_reported_at_the_start() {
         let Err(StartError::Damaged { what, place, .. }) = &got else {
             panic!("{tree}, {at}: {got:?}")
         };
-        assert_eq!((*what, place), (want, &at), "{got:?}");
+        let place = place.strip_prefix(dir.path().to_str().expect("a name")).unwrap_or(place);
+        assert_eq!((*what, place), (want, at.as_str()), "{got:?}");
         // A start neither repairs nor forgets the damage.
         assert_eq!(try_start(Config::new(dir.path()), 0).await.map(|_| ()), got);
     }
