@@ -366,10 +366,11 @@ pub async fn open(folder: &Path, settings: &[(&str, &str)]) -> (Server, Config) 
 }
 
 /// Returns a loopback address on which nothing listens, and which no other test gets. The port is below
-/// those that the system gives to connections. A UDP socket reserves it until this process ends.
+/// those that the system gives to connections. A UDP socket on another address reserves it until this
+/// process ends.
 pub fn free_address() -> SocketAddr {
     let reserve = |port| {
-        let reserved = std::net::UdpSocket::bind(("127.0.0.1", port)).ok()?;
+        let reserved = std::net::UdpSocket::bind(("127.0.0.2", port)).ok()?;
         let address = std::net::TcpListener::bind(("127.0.0.1", port)).ok()?.local_addr().ok()?;
         std::mem::forget(reserved);
         Some(address)
