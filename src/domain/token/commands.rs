@@ -53,7 +53,7 @@ pub struct IssueToken {
     pub approval: Option<ApprovalId>,
     /// The requested lifetime. That of the token can be shorter.
     pub ttl_s: Seconds,
-    /// How the token was requested, and from what it derives.
+    /// The grant, the client authentication, and any parent token or foreign proof.
     pub source: TokenSource,
 }
 
@@ -253,7 +253,7 @@ pub struct DenyToken {
     pub signed: Option<SignedRequest>,
     /// An evaluation of the policies that denies the token or requires an approval.
     pub evaluation: Evaluation,
-    /// How the token was requested, and from what it would derive.
+    /// The grant, the client authentication, and any parent token or foreign proof.
     pub source: TokenSource,
 }
 

@@ -1,4 +1,4 @@
-//! The source of a token: how an agent requested it, and from what it derives.
+//! The source of a token: its grant, its client authentication, and any parent token or foreign proof.
 //!
 //! The core checks everything that can change between the request and its log entry: the token to
 //! exchange, the agent that can act, and the issuers of foreign tokens. This module must not know
