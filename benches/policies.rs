@@ -36,7 +36,7 @@ fn agent() -> Agent {
         status: AgentStatus::Active,
         token_epoch: 0,
         key_epoch: 0,
-        has_own_key: false,
+        secret_hash: Some([1; 32]),
         client: Default::default(),
         created_at: 0,
         updated_at: 0,

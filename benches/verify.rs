@@ -16,7 +16,7 @@ use authrai::{
     clock,
     domain::{
         Agent, AgentId, AgentStatus, Environment, Hash, LiveToken, OrgId, Origin, SigningKey,
-        SigningKeyId, State, Tenant, TokenDetails, TokenId,
+        SigningKeyId, State, Tenant, TokenDetails, TokenFingerprint, TokenId,
     },
     token::{self, Claims, Prefix, Signer},
     verify::{Reason, Verdict, VerifyRequest, View, Views, decide},
@@ -129,9 +129,9 @@ impl Fixture {
         let with_chains = Views::default();
         with_chains.publish(View { index: 1, state: linked(state.clone(), &tokens) });
         for token in tokens.iter().take(REVOKED) {
-            let hash = token::hash(token);
-            if let Some(record) = state.tokens.get(&hash).copied() {
-                state.insert_token(hash, LiveToken { revoked: true, ..record });
+            let fingerprint = TokenFingerprint::of(token);
+            if let Some(record) = state.tokens.find(&fingerprint).map(|record| record.live) {
+                state.insert_token(fingerprint.hash, LiveToken { revoked: true, ..record });
             }
         }
         with_revocations.publish(View { index: 2, state });
@@ -151,11 +151,11 @@ impl Fixture {
 /// Links the first tokens to chains.
 fn linked(mut state: State, tokens: &[String]) -> State {
     for chain in tokens.chunks_exact(CHAIN).take(SAMPLE) {
-        let hashes: Vec<Hash> = chain.iter().map(|token| token::hash(token)).collect();
-        let root = state.tokens.get(&hashes[0]).map(|record| record.id);
-        for pair in hashes.windows(2) {
+        let ids: Vec<TokenId> = chain.iter().map(|token| TokenFingerprint::of(token).id).collect();
+        let root = Some(ids[0]);
+        for pair in ids.windows(2) {
             let origin = Origin { parent: Some(pair[0]), root, may_act: None, person: None };
-            state.restore_origin(&pair[1], Arc::new(origin));
+            state.restore_origin(pair[1], Arc::new(origin));
         }
     }
     state
@@ -187,7 +187,7 @@ fn agent(number: usize) -> Agent {
         status: AgentStatus::Active,
         token_epoch: 0,
         key_epoch: 0,
-        has_own_key: false,
+        secret_hash: Some([1; 32]),
         client: Default::default(),
         created_at: 0,
         updated_at: 0,

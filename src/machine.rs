@@ -1,6 +1,6 @@
 //! The replicated state machine, which the cluster crate runs on every node.
 //!
-//! For each command in the log, [`crate::domain`] returns events or a refusal. The machine applies
+//! An entry of the log is one command, or a batch of token requests. For each command, [`crate::domain`] returns events or a refusal. The machine applies
 //! the events to the state, links them to the audit chain of their tenant ([`crate::audit::chain`])
 //! and publishes the result to readers ([`crate::verify::Views`]). A refused command changes
 //! nothing. This module must not know the log or the disk.
@@ -20,7 +20,8 @@ use crate::{
     audit::chain,
     codec::{self, stored_enum},
     domain::{
-        Actor, ClusterEvent, Command, Event, Head, Millis, Outcome, Refusal, State, Tenant, Version,
+        Action, Actor, ClusterEvent, Command, Event, Head, Millis, Outcome, Refusal, State, Tenant,
+        Version,
     },
     limits, rfc3339,
     verify::{View, Views},
@@ -45,6 +46,16 @@ impl AuthMachine {
         let at = position.at_ms.min(rfc3339::LAST_MS).max(self.state.clock);
         self.state.clock = at;
         at
+    }
+
+    /// Decides a command, applies its events, and adds their journal records to `records`.
+    fn run(&mut self, at: Millis, command: &Command, records: &mut Vec<Record>) -> CommandResult {
+        let decision = self.state.decide(at, command)?;
+        for event in &decision.events {
+            self.state.apply(event);
+            records.extend(self.link(at, &command.actor, &command.request_id, event));
+        }
+        Ok(decision.reply.unwrap_or_else(Outcome::Refused))
     }
 
     /// Applies an event that no command caused, and links it to the audit chain of the cluster.
@@ -103,22 +114,22 @@ stored_enum! {
 }
 
 impl Machine for AuthMachine {
-    type Command = Command;
-    type Reply = CommandResult;
+    type Command = Vec<Command>;
+    type Reply = Vec<CommandResult>;
     type Frozen = State;
 
-    fn encode_command(command: &Command) -> Vec<u8> {
-        codec::encode(command)
+    fn encode_command(batch: &Vec<Command>) -> Vec<u8> {
+        codec::encode(batch)
     }
 
-    fn decode_command(bytes: &[u8]) -> Result<Command, Undecodable> {
+    fn decode_command(bytes: &[u8]) -> Result<Vec<Command>, Undecodable> {
         codec::decode(bytes).map_err(undecodable)
     }
 
-    fn check_command(bytes: &[u8]) -> Result<(), Unproposable> {
-        match codec::decode_proposed::<Command>(bytes) {
-            Ok(command) if Self::encode_command(&command) == bytes => Ok(()),
-            Ok(_) => Err(Unproposable::Unreadable("it decodes to a different command".into())),
+    fn check_command(bytes: &[u8]) -> Result<Option<Vec<Command>>, Unproposable> {
+        match codec::decode_proposed::<Vec<Command>>(bytes) {
+            Ok(batch) if is_bounded(&batch) => Ok(Some(batch)),
+            Ok(_) => Err(Unproposable::Unreadable("it is no batch of token requests".into())),
             Err(codec::CodecError::DecodedTooLarge { .. } | codec::CodecError::TooLong { .. }) => {
                 Err(Unproposable::TooLarge { limit: limits::PROPOSED_MAX_BYTES })
             }
@@ -126,37 +137,39 @@ impl Machine for AuthMachine {
         }
     }
 
-    fn encode_reply(reply: &CommandResult) -> Vec<u8> {
-        codec::encode(&match reply.clone() {
+    fn items(batch: &Vec<Command>) -> u64 {
+        batch.len() as u64
+    }
+
+    fn encode_reply(replies: &Vec<CommandResult>) -> Vec<u8> {
+        let encoded = replies.iter().map(|reply| match reply.clone() {
             Ok(outcome) => EncodedReply::Outcome(outcome),
             Err(refusal) => EncodedReply::Refusal(refusal),
-        })
+        });
+        codec::encode(&encoded.collect::<Vec<_>>())
     }
 
-    fn decode_reply(bytes: &[u8]) -> Result<CommandResult, Undecodable> {
-        Ok(match codec::decode(bytes).map_err(undecodable)? {
+    fn decode_reply(bytes: &[u8]) -> Result<Vec<CommandResult>, Undecodable> {
+        let encoded: Vec<EncodedReply> = codec::decode(bytes).map_err(undecodable)?;
+        let replies = encoded.into_iter().map(|reply| match reply {
             EncodedReply::Outcome(outcome) => Ok(outcome),
             EncodedReply::Refusal(refusal) => Err(refusal),
-        })
+        });
+        Ok(replies.collect())
     }
 
-    fn apply(&mut self, position: LogPosition, command: Command) -> Applied<CommandResult> {
+    fn apply(&mut self, position: LogPosition, batch: Vec<Command>) -> Applied<Vec<CommandResult>> {
         let at = self.advance(position);
-        let decision = match self.state.decide(at, &command) {
-            Ok(decision) => decision,
-            Err(refusal) => return Applied { reply: Err(refusal), records: Vec::new() },
-        };
-        let mut records = Vec::new();
-        for event in &decision.events {
-            self.state.apply(event);
-            records.extend(self.link(at, &command.actor, &command.request_id, event));
-        }
-        let reply = decision.reply.unwrap_or_else(Outcome::Refused);
-        Applied { reply: Ok(reply), records }
+        let mut records = Vec::with_capacity(batch.len());
+        let reply = batch.iter().map(|command| self.run(at, command, &mut records)).collect();
+        Applied { reply, records }
     }
 
-    fn name(command: &Command) -> String {
-        command.action.variant().to_owned()
+    fn name(batch: &Vec<Command>) -> String {
+        match batch.as_slice() {
+            [command] => command.action.variant().to_owned(),
+            _ => format!("a batch of {} token requests", batch.len()),
+        }
     }
 
     fn skip(&mut self, position: LogPosition, sha256: &[u8; 32]) -> Vec<Record> {
@@ -232,6 +245,18 @@ impl Machine for AuthMachine {
             return false;
         };
         chain::split(record).is_ok_and(|(hash, _)| hash == head.hash)
+    }
+}
+
+/// Returns whether the work and the replies of a batch are limited. One command of another kind can cost as
+/// much as a whole batch of token requests.
+fn is_bounded(batch: &[Command]) -> bool {
+    let is_request =
+        |it: &Command| matches!(it.action, Action::IssueToken(_) | Action::DenyToken(_));
+    match batch.len() {
+        1 => true,
+        2..=limits::TOKEN_BATCH_MAX_REQUESTS => batch.iter().all(is_request),
+        _ => false,
     }
 }
 

@@ -13,7 +13,7 @@ use crate::base::clock::ClockFault;
 use crate::base::error::{ProposeError, Unavailable};
 use crate::base::machine::Machine;
 use crate::handle::{Handle, Retry};
-use crate::node::attempt::{Attempt, PendingWrite, check_command};
+use crate::node::attempt::{Attempt, PendingWrite, check_command, check_length};
 
 /// Which nodes must have applied a command before the proposer receives the reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,11 +82,12 @@ impl<M: Machine> Handle<M> {
             return Err(ProposeError::VersionNotActive { needs, version });
         }
         let bytes: Arc<[u8]> = M::encode_command(command).into();
-        check_command::<M>(&bytes)?;
+        check_length(&bytes)?;
         let mut permits = Some(self.core().in_flight.acquire(bytes.len())?);
         let everywhere = visibility != Visibility::Local;
         let writing = PendingWrite { bytes, everywhere, until: Instant::now() + deadline };
         let mut appended = false;
+        let mut is_checked = false;
         let mut first = None;
         let mut retried = false;
         let mut retry = Retry::new(self.core());
@@ -134,7 +135,16 @@ impl<M: Machine> Handle<M> {
                     appended = true;
                     retried |= first.is_none();
                 }
-                Attempt::NotAppended | Attempt::Overloaded | Attempt::Clock(_) => {}
+                Attempt::Unproposable(error) if !appended => return Err(error),
+                // Only the leader decodes a command, and its answer does not say what it has found.
+                Attempt::NotAppended if !appended && !is_checked => {
+                    check_command::<M>(&writing.bytes)?;
+                    is_checked = true;
+                }
+                Attempt::NotAppended
+                | Attempt::Unproposable(_)
+                | Attempt::Overloaded
+                | Attempt::Clock(_) => {}
             }
             if !retry.wait(writing.until).await {
                 return Err(match appended {

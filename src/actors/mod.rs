@@ -3,7 +3,7 @@
 //! A [`Supervisor`] starts the actors and restarts those that fail. Each actor owns one kind of
 //! work:
 //!
-//! - `agents`: token requests, from the policy evaluation to the issued token;
+//! - `agents`: the queue and the batches of token requests, and changes of agents;
 //! - `policies`: the compiled policies;
 //! - `keys`: the rotation of this node's signing keys;
 //! - `webhooks`: deliveries, with one actor for each endpoint;
@@ -21,32 +21,27 @@ mod discovery;
 mod domains;
 mod key_store;
 mod keys;
-mod new_token;
 mod node;
-mod pace;
 mod policies;
 mod policy_threads;
 mod proposals;
 mod slot;
 mod supervisor;
-mod token_queue;
 mod trust;
 mod upkeep;
 mod webhooks;
 
-pub use agents::{Agents, IssuedToken, TokenAnswer};
+pub use agents::{Agents, NewAgent, SignedToken, TokenAnswer, TokenPermit};
 pub use command::{
     CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext,
 };
 pub use domains::{DomainLookups, LookupError};
 pub use key_store::{KeyStore, KeyStoreError};
 pub use keys::Keys;
-pub use new_token::{NewSource, NewToken};
 pub use node::NodeContext;
-pub use policies::{CheckError, Explained, Policies, TokenRequest};
+pub use policies::{CheckError, Explained, Policies};
 pub use proposals::Proposals;
 pub use supervisor::{Actors, Supervisor};
-pub use token_queue::TokenQueue;
 pub use trust::{KeysError, TrustedKeys};
 pub use upkeep::KeyUse;
 pub use webhooks::{ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC, OPEN_RETRIES_METRIC};

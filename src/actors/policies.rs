@@ -30,8 +30,8 @@ use super::{
 use crate::{
     clock,
     domain::{
-        Agent, AgentId, ApplyPolicies, DefaultEffect, Evaluation, Millis, OrgId, Policy, PolicyId,
-        PolicyResult, Refusal, ResourceKind, Tenant,
+        Agent, ApplyPolicies, DefaultEffect, Evaluation, Millis, OrgId, Parties, Policy, PolicyId,
+        PolicyResult, Refusal, Tenant, TokenRequest,
     },
     fair::{Capacity, Limiter, Permit},
     limits,
@@ -41,28 +41,6 @@ use crate::{
     token::target,
     verify::{View, Views},
 };
-
-/// A token request, as policies see it.
-#[derive(Debug, Clone)]
-pub struct TokenRequest {
-    /// The tenant of the agent.
-    pub tenant: Tenant,
-    pub agent: AgentId,
-    /// The requested scopes.
-    pub scope: Vec<String>,
-    /// The requested lifetime in seconds.
-    pub ttl_s: u64,
-    /// The service that the token is for.
-    pub target_service: String,
-    /// The stated purpose.
-    pub intent: Option<String>,
-    /// Whether the agent signed the request.
-    pub signed: bool,
-    /// Whether the agent itself asks, and no exchanged token or identity provider limits the scopes.
-    pub agent_chooses_scope: bool,
-    /// How the request arrived, and on whose behalf.
-    pub origin: RequestOrigin,
-}
 
 /// An evaluation with the rules that matched, and the state that it used.
 #[derive(Debug, Clone)]
@@ -88,9 +66,12 @@ pub enum CheckError {
 
 /// A token request with the state that its evaluation uses.
 struct ResolvedRequest {
-    request: TokenRequest,
+    request: Arc<TokenRequest>,
+    tenant: Tenant,
     view: Arc<View>,
-    agent: Arc<Agent>,
+    parties: Parties,
+    /// The normal form of the target, if the request has another one.
+    normal_target: Option<String>,
     default: DefaultEffect,
 }
 
@@ -113,36 +94,38 @@ pub struct Policies {
 }
 
 impl Policies {
-    /// Evaluates the tenant's policies as this node has applied them. `now_ms` returns the time.
+    /// Evaluates the tenant's policies as this node has applied them. `now_ms` returns the time. Also
+    /// returns the parties that the policies have seen.
     ///
     /// # Errors
     ///
     /// If the agent does not exist, or too many requests wait for an evaluation.
     pub(super) async fn evaluate(
         &self,
-        request: TokenRequest,
+        request: Arc<TokenRequest>,
         now_ms: impl Fn() -> Millis,
-    ) -> Result<Evaluation, CommandError> {
+    ) -> Result<(Evaluation, Parties), CommandError> {
         let resolved = self.resolve(request)?;
         let state = &resolved.view.state;
-        let tenant = resolved.request.tenant;
+        let tenant = resolved.tenant;
         let decision = policy::default_decision(resolved.default);
         let evaluation = Evaluation {
             result: PolicyResult { throttles: Vec::new(), decision },
             policy_epoch: state.policies.epoch(tenant),
-            agent: resolved.agent.policy_digest(),
+            agent: resolved.parties.agent.policy_digest(),
             at: now_ms(),
         };
         if !state.policies.list(&tenant).any(|policy| policy.is_active) {
-            return Ok(evaluation);
+            return Ok((evaluation, resolved.parties));
         }
+        let parties = resolved.parties.clone();
         let result = match self.resources.quick_policies(tenant, evaluation.policy_epoch) {
             Some(policies) => evaluate(&policies.set, &resolved, false).result,
             None => self.request_evaluation(resolved, false).await?.result,
         };
         // The time is that of the result, so the wait for a thread does not count towards its age.
         // The epoch is older, and the core compares it with the present one.
-        Ok(Evaluation { result, at: now_ms(), ..evaluation })
+        Ok((Evaluation { result, at: now_ms(), ..evaluation }, parties))
     }
 
     /// Evaluates the tenant's policies as they would be after `changes`, lists the rules that match,
@@ -157,10 +140,10 @@ impl Policies {
         changes: ApplyPolicies,
         show: impl FnOnce(&Explained) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        let resolved = self.resolve(request)?;
-        let org = resolved.request.tenant.org;
+        let resolved = self.resolve(Arc::new(request))?;
+        let org = resolved.tenant.org;
         let explained = if changes.0.is_empty() {
-            let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.agent));
+            let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.parties.agent));
             Explained { explanation: self.request_evaluation(resolved, true).await?, view, agent }
         } else {
             self.explain_draft(resolved, changes).await?
@@ -170,30 +153,30 @@ impl Policies {
         self.resources.threads.run(org, cost, move || show(&explained)).await
     }
 
-    fn resolve(&self, mut request: TokenRequest) -> Result<ResolvedRequest, CommandError> {
+    fn resolve(&self, request: Arc<TokenRequest>) -> Result<ResolvedRequest, CommandError> {
         let view = self.resources.views.load_full();
-        let state = &view.state;
-        let not_found = |kind| CommandError::Refused(Refusal::NotFound(kind));
-        let agent = state.agents.get(&request.agent);
-        let agent = agent.filter(|agent| agent.tenant == request.tenant).cloned();
-        let agent = agent.ok_or(not_found(ResourceKind::Agent(())))?;
+        let parties = request.parties(&view.state).map_err(CommandError::Refused)?;
+        let Agent { tenant, client, .. } = parties.agent.as_ref();
         // Otherwise, anyone with the key of an agent could choose any scope.
-        let default = match request.agent_chooses_scope && agent.client.allowed_scope.is_none() {
-            true => DefaultEffect::Deny,
-            false => state.organizations.settings(request.tenant).default_effect,
+        let default =
+            match request.source.lets_agent_choose_scope() && client.allowed_scope.is_none() {
+                true => DefaultEffect::Deny,
+                false => view.state.organizations.settings(*tenant).default_effect,
+            };
+        let normal_target = match target::normalised(&request.target_service) {
+            Cow::Borrowed(_) => None,
+            Cow::Owned(normal) => Some(normal),
         };
-        if let Cow::Owned(normal) = target::normalised(&request.target_service) {
-            // The cost of a condition is calculated for a target of this size.
-            if normal.len() > size_of::<char>() * limits::TARGET_SERVICE_MAX_CHARS {
-                let message = "is too long once it is percent-encoded; use a shorter URL".into();
-                return Err(CommandError::Refused(Refusal::Invalid((
-                    "target_service".into(),
-                    message,
-                ))));
-            }
-            request.target_service = normal;
+        // The cost of a condition is calculated for a target of this size.
+        let most = size_of::<char>() * limits::TARGET_SERVICE_MAX_CHARS;
+        if normal_target.as_ref().is_some_and(|normal| normal.len() > most) {
+            let message = "is too long once it is percent-encoded; use a shorter URL".into();
+            return Err(CommandError::Refused(Refusal::Invalid((
+                "target_service".into(),
+                message,
+            ))));
         }
-        Ok(ResolvedRequest { request, agent, default, view })
+        Ok(ResolvedRequest { request, tenant: *tenant, view, parties, normal_target, default })
     }
 
     async fn request_evaluation(
@@ -201,7 +184,7 @@ impl Policies {
         resolved: ResolvedRequest,
         lists_rules: bool,
     ) -> ExplanationResult {
-        let permit = self.resources.limiter.enter(resolved.request.tenant.org)?;
+        let permit = self.resources.limiter.enter(resolved.tenant.org)?;
         let message = |reply| PoliciesMessage { permit, resolved, lists_rules, reply };
         call(&self.slot, message).await?
     }
@@ -306,7 +289,7 @@ impl Actor for PoliciesActor {
         let cost = if lists_rules { cost.saturating_mul(2) } else { cost };
         let threads = state.resources.threads.clone();
         tokio::spawn(async move {
-            let tenant = resolved.request.tenant;
+            let tenant = resolved.tenant;
             let evaluation = threads.run(tenant.org, cost, move || {
                 let policies = compiled(&entry.latest, &resolved.view, tenant);
                 evaluate(&policies.set, &resolved, lists_rules)
@@ -323,7 +306,7 @@ impl PoliciesState {
     /// Returns the entry for the request's policies, and the cost of the request. The first request
     /// after a change costs twice as much, because it compiles the policies.
     fn entry(&mut self, resolved: &ResolvedRequest) -> (CacheEntry, u64) {
-        let tenant = resolved.request.tenant;
+        let tenant = resolved.tenant;
         let state = &resolved.view.state;
         let epoch = state.policies.epoch(tenant);
         let known = self.entries.get(&tenant);
@@ -381,15 +364,15 @@ fn compiled(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<Compile
 }
 
 fn evaluate(set: &PolicySet, resolved: &ResolvedRequest, lists_rules: bool) -> Explanation {
-    let ResolvedRequest { request, agent, default, .. } = resolved;
+    let ResolvedRequest { request, parties, normal_target, default, .. } = resolved;
     let input = PolicyInput {
-        agent,
+        agent: &parties.agent,
         scope: &request.scope,
         ttl_s: request.ttl_s,
-        target_service: &request.target_service,
+        target_service: normal_target.as_deref().unwrap_or(&request.target_service),
         intent: request.intent.as_deref(),
-        signed: request.signed,
-        origin: &request.origin,
+        signed: request.signed.is_some(),
+        origin: &RequestOrigin::new(&request.source, parties),
         now_ms: clock::now_ms(),
     };
     if lists_rules {

@@ -1,12 +1,12 @@
 //! Proposals are the only way in which a node changes the state.
 //!
 //! A limit and a fair queue bound the concurrent commands, and urgent commands have both of their
-//! own. The reply to a request with an `Idempotency-Key` is stored, and any secret in it encrypted.
+//! own. Token requests have passed those of the agents actor instead, and arrive in batches. The reply to a request with an `Idempotency-Key` is stored, and any secret in it encrypted.
 //! Every repetition of the request gets the stored reply.
 
 use std::time::Duration;
 
-use authrai_cluster::Handle;
+use authrai_cluster::{Committed, Handle};
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
@@ -23,8 +23,32 @@ use crate::{
     verify::Views,
 };
 
+const DEADLINE: Duration = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
+
 /// A secret in a reply.
 pub(super) type ReplySecret = Zeroizing<String>;
+
+/// The reply to any command, with its secret.
+pub(super) type Untyped = ProposalResult<(Outcome, Option<ReplySecret>)>;
+
+/// A command, and what its proposer needs to read the reply.
+pub(super) struct Proposal {
+    command: Command,
+    reader: ReplyReader,
+}
+
+struct ReplyReader {
+    secret: Option<ReplySecret>,
+    idempotency: Option<IdempotentRequest>,
+    /// The encrypted secret in the command.
+    sealed: Vec<u8>,
+}
+
+/// A proposal that has room in its share.
+pub(super) struct Admitted {
+    proposal: Proposal,
+    permit: Permit<Share>,
+}
 
 /// Proposes commands to the cluster. Clones share its limits.
 #[derive(Clone)]
@@ -63,11 +87,9 @@ impl Proposals {
         Self { handle, views, ordinary: Entrance::new(), urgent: Entrance::new() }
     }
 
-    /// Returns the way of a command into the log, and the share that it uses there.
-    fn entrance(&self, context: &RequestContext, action: &Action) -> (&Entrance, Share) {
-        let is_urgent = context.lane.is_urgent || action.is_urgent();
-        let entrance = if is_urgent { &self.urgent } else { &self.ordinary };
-        (entrance, (context.org, Lane { is_urgent, ..context.lane }))
+    /// Returns the way into the log for the commands of `lane`.
+    fn entrance(&self, lane: Lane) -> &Entrance {
+        if lane.is_urgent { &self.urgent } else { &self.ordinary }
     }
 
     /// Estimates the time that the log would give to a command proposed now: the earlier of the
@@ -88,7 +110,7 @@ impl Proposals {
         context: RequestContext,
         command: C,
     ) -> ProposalResult<C::Reply> {
-        let completed = self.admit(context, command.into(), None).await?;
+        let completed = self.run(context, command.into(), None).await?;
         Ok(completed.map(|(reply, _)| reply))
     }
 
@@ -105,98 +127,125 @@ impl Proposals {
         secret: &str,
     ) -> ProposalResult<(C::Reply, ReplySecret)> {
         let secret = Some(Zeroizing::new(secret.to_owned()));
-        let completed = self.admit(context, command.into(), secret).await?;
+        let completed = self.run(context, command.into(), secret).await?;
         Ok(completed.map(|(reply, secret)| (reply, secret.unwrap_or_default())))
     }
 
-    /// Proposes a command if its share has room.
-    async fn admit<R: Reply>(
+    async fn run<R: Reply>(
         &self,
         context: RequestContext,
         action: Action,
         secret: Option<ReplySecret>,
     ) -> ProposalResult<(R, Option<ReplySecret>)> {
-        let (entrance, share) = self.entrance(&context, &action);
-        let _permit = entrance.limiter.enter(share)?;
         // Boxed, because every caller's future would otherwise contain this large one.
-        typed(Box::pin(self.commit(context, action, secret)).await?)
+        typed(Box::pin(self.commit(self.admit(context, action, secret)?)).await?)
     }
 
-    /// Does the same as [`Proposals::propose_with_secret`] for a command that another limiter has
-    /// admitted.
-    pub(super) async fn propose_admitted<C: Decide + Into<Action>>(
-        &self,
-        _permit: &Permit<OrgId>,
-        context: RequestContext,
-        command: C,
-        secret: Option<ReplySecret>,
-    ) -> ProposalResult<(C::Reply, Option<ReplySecret>)> {
-        typed(Box::pin(self.commit(context, command.into(), secret)).await?)
-    }
-
-    async fn commit(
+    /// Admits a command if its share has room.
+    pub(super) fn admit(
         &self,
         context: RequestContext,
         action: Action,
         secret: Option<ReplySecret>,
-    ) -> ProposalResult<(Outcome, Option<ReplySecret>)> {
-        let (entrance, share) = self.entrance(&context, &action);
-        let RequestContext { actor, org: _, lane: _, request_id, idempotency, credential } =
-            context;
-        let claim =
-            idempotency.as_ref().map(|IdempotentRequest { key, request }| IdempotencyClaim {
-                record: key.record(),
-                request: *request,
-                sealed: secret
-                    .as_ref()
-                    .map(|secret| key.seal(secret.as_bytes()))
-                    .unwrap_or_default(),
-            });
-        let own_sealed = claim.as_ref().map(|claim| claim.sealed.clone()).unwrap_or_default();
-        let command = Command { actor, request_id, action, idempotency: claim, credential };
-        let (visible, repeat) = (command.action.visible(), command.repeat());
-        let deadline = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
+    ) -> Result<Admitted, CommandError> {
+        let lane = Lane { is_urgent: context.lane.is_urgent || action.is_urgent(), ..context.lane };
+        let permit = self.entrance(lane).limiter.enter((context.org, lane))?;
+        Ok(Admitted { proposal: Proposal::new(context, action, secret), permit })
+    }
+
+    /// Waits for the turn of a command, and proposes it as an entry of its own.
+    pub(super) async fn commit(&self, Admitted { proposal, permit }: Admitted) -> Untyped {
+        let (Proposal { command, reader }, share @ (_, lane)) = (proposal, *permit.key());
         // A command that waits too long in the queue is never proposed, so it has no effect.
         let wait_max = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
-        let slot = timeout(wait_max, entrance.queue.take(share, cost_of(&command))).await;
-        let _slot = slot.map_err(|_| CommandError::Overloaded)?;
-        let committed = match (repeat, visible) {
+        let slot = timeout(wait_max, self.entrance(lane).queue.take(share, cost_of(&command)));
+        let _slot = slot.await.map_err(|_| CommandError::Overloaded)?;
+        let (visible, repeat, entry) = (command.action.visible(), command.repeat(), vec![command]);
+        let Committed { index, reply, retried } = match (repeat, visible) {
             (Repeat::RestoresRight, Visible::Everywhere | Visible::Committed) => {
-                self.handle.propose_everywhere_once(command, deadline).await?
+                self.handle.propose_everywhere_once(entry, DEADLINE).await?
             }
             (Repeat::Harmless | Repeat::Deletes(_), Visible::Everywhere) => {
-                self.handle.propose_everywhere(command, deadline).await?
+                self.handle.propose_everywhere(entry, DEADLINE).await?
             }
             (Repeat::Harmless | Repeat::Deletes(_), Visible::Committed) => {
-                self.handle.propose(command, deadline).await?
+                self.handle.propose(entry, DEADLINE).await?
             }
         };
-        let index = committed.index;
+        let reply = reply.into_iter().next().ok_or(CommandError::OutcomeUnknown)?;
         let reply = match repeat {
-            Repeat::Deletes(resource) if committed.retried => {
-                reply_to_deletion(resource, committed.reply, &self.views.load().state)
+            Repeat::Deletes(resource) if retried => {
+                reply_to_deletion(resource, reply, &self.views.load().state)
             }
-            Repeat::Deletes(_) | Repeat::Harmless | Repeat::RestoresRight => committed.reply,
+            Repeat::Deletes(_) | Repeat::Harmless | Repeat::RestoresRight => reply,
         };
+        reader.read(Committed { index, reply, retried })
+    }
+
+    /// Proposes token requests as one entry, and returns the result of each.
+    pub(super) async fn commit_batch(&self, batch: Vec<Proposal>) -> Vec<Untyped> {
+        let (entry, readers): (Vec<_>, Vec<_>) =
+            batch.into_iter().map(|Proposal { command, reader }| (command, reader)).unzip();
+        if entry.is_empty() {
+            return Vec::new();
+        }
+        let error = match self.handle.propose(entry, DEADLINE).await {
+            Ok(Committed { index, reply, retried }) if reply.len() == readers.len() => {
+                let replies = reply.into_iter().map(|reply| Committed { index, reply, retried });
+                return readers
+                    .into_iter()
+                    .zip(replies)
+                    .map(|(it, reply)| it.read(reply))
+                    .collect();
+            }
+            Ok(_) => CommandError::OutcomeUnknown,
+            Err(error) => error.into(),
+        };
+        vec![Err(error); readers.len()]
+    }
+}
+
+impl Proposal {
+    /// Creates the command of a request. `secret` is the part of the reply that the log must not contain.
+    pub(super) fn new(
+        context: RequestContext,
+        action: Action,
+        secret: Option<ReplySecret>,
+    ) -> Self {
+        let RequestContext { actor, request_id, idempotency, credential, .. } = context;
+        let sealed = idempotency.as_ref().zip(secret.as_ref());
+        let sealed = sealed.map(|(it, secret)| it.key.seal(secret.as_bytes())).unwrap_or_default();
+        let claim = idempotency.as_ref().map(|IdempotentRequest { key, request }| {
+            IdempotencyClaim { record: key.record(), request: *request, sealed: sealed.clone() }
+        });
+        let command = Command { actor, request_id, action, idempotency: claim, credential };
+        Self { command, reader: ReplyReader { secret, idempotency, sealed } }
+    }
+}
+
+impl ReplyReader {
+    fn read(self, Committed { index, reply, retried }: Committed<CommandResult>) -> Untyped {
         match reply {
             Ok(Outcome::Replayed(stored)) => {
                 // A command that was proposed twice, because its first outcome was unknown, can
                 // find its own reply, which is no replay. No two ciphertexts are equal.
-                let replayed = stored.sealed.is_empty() || stored.sealed != own_sealed;
-                Ok(Completed { index, value: replay(idempotency.as_ref(), &stored)?, replayed })
+                let replayed = stored.sealed.is_empty() || stored.sealed != self.sealed;
+                Ok(Completed {
+                    index,
+                    value: replay(self.idempotency.as_ref(), &stored)?,
+                    replayed,
+                })
             }
             // The first application of the same command can be the cause of this refusal.
-            Ok(Outcome::Refused(_)) | Err(_) if committed.retried => {
-                Err(CommandError::OutcomeUnknown)
-            }
+            Ok(Outcome::Refused(_)) | Err(_) if retried => Err(CommandError::OutcomeUnknown),
             Ok(Outcome::Refused(refusal)) | Err(refusal) => Err(CommandError::Refused(refusal)),
-            Ok(outcome) => Ok(Completed { index, value: (outcome, secret), replayed: false }),
+            Ok(outcome) => Ok(Completed { index, value: (outcome, self.secret), replayed: false }),
         }
     }
 }
 
 /// Returns the outcome of a command as the reply of its type.
-fn typed<R: Reply>(
+pub(super) fn typed<R: Reply>(
     committed: Completed<(Outcome, Option<ReplySecret>)>,
 ) -> ProposalResult<(R, Option<ReplySecret>)> {
     committed.try_map(|(outcome, secret)| match R::read(outcome) {

@@ -10,8 +10,8 @@ use tokio::{task::JoinHandle, time::timeout};
 use tracing::{error, warn};
 
 use super::{
-    Agents, DomainLookups, KeyUse, Keys, NodeContext, Policies, TokenQueue,
-    agents::{AgentsActor, AgentsState},
+    Agents, DomainLookups, KeyUse, Keys, NodeContext, Policies,
+    agents::{Admission, AgentsActor},
     domains::RechecksActor,
     keys::{KeysActor, KeysState},
     policies::{PoliciesActor, PolicyResources},
@@ -31,7 +31,7 @@ const RESTART_PAUSE: Duration = Duration::from_millis(500);
 pub struct Actors {
     /// The parts of the node that the actors share.
     pub node: Arc<NodeContext>,
-    /// Issues tokens.
+    /// Issues tokens, and changes agents.
     pub agents: Agents,
     /// Evaluates policies and checks new rules.
     pub policies: Policies,
@@ -63,9 +63,15 @@ impl Supervisor {
         let resources = PolicyResources::new(node.views.clone())
             .map_err(|error| SpawnErr::StartupFailed(error.into()))?;
         let node = Arc::new(node);
+        let policies = Policies { slot: Slot::default(), resources };
         let actors = Actors {
-            agents: Agents { slot: Slot::default(), queue: TokenQueue::new() },
-            policies: Policies { slot: Slot::default(), resources },
+            agents: Agents {
+                slot: Slot::default(),
+                admission: Admission::default(),
+                node: Arc::clone(&node),
+                policies: policies.clone(),
+            },
+            policies,
             keys: Keys::default(),
             key_use: KeyUse::default(),
             lookups: DomainLookups(Arc::clone(&node)),
@@ -137,10 +143,8 @@ impl Actors {
         let node = Arc::clone(&self.node);
         match child {
             Child::Agents => {
-                let (policies, keys) = (self.policies.clone(), self.keys.clone());
-                let queue = self.agents.queue.clone();
-                let state = AgentsState { node, queue, policies, keys };
-                spawn(AgentsActor, state, &self.agents.slot, root).await
+                let Agents { slot, admission, .. } = &self.agents;
+                spawn(AgentsActor, (node, self.keys.clone(), admission.clone()), slot, root).await
             }
             Child::Keys => {
                 let state = KeysState { node, signer: Arc::clone(&self.keys.signer) };

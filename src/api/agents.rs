@@ -46,7 +46,7 @@ async fn create(
 ) -> Written<AgentWithSecret> {
     caller.check_unread_answers()?;
     let new = body.into_new(caller.tenant());
-    let completed = caller.app.requests.create_agent(caller.idempotent_context(), new).await?;
+    let completed = caller.app.requests.agents().create(caller.idempotent_context(), new).await?;
     Ok(Reply::created(
         completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
     ))
@@ -111,7 +111,8 @@ async fn update(
     Json(body): Json<PatchAgent>,
 ) -> Written<Agent> {
     caller.check_unread_answers()?;
-    let completed = caller.propose(body.into_update(id)).await?;
+    let completed =
+        caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
     Ok(Reply::ok(completed.map(|agent| Agent::new(&agent))))
 }
 
@@ -135,7 +136,7 @@ async fn rotate_key(
     Id(id): Id<AgentId>,
 ) -> Written<AgentWithSecret> {
     let (context, environment) = (caller.idempotent_context(), caller.tenant().environment);
-    let completed = caller.app.requests.rotate_agent_key(context, id, environment).await?;
+    let completed = caller.app.requests.agents().rotate_key(context, id, environment).await?;
     Ok(Reply::ok(
         completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
     ))
@@ -155,7 +156,9 @@ async fn revoke_tokens(
     caller: Caller<perm::AgentsWrite>,
     Id(id): Id<AgentId>,
 ) -> Written<TokensRevoked> {
-    Ok(Reply::ok(caller.propose(RevokeAgentTokens(id)).await?.map(Into::into)))
+    let completed =
+        caller.app.requests.agents().change(caller.context(), RevokeAgentTokens(id)).await?;
+    Ok(Reply::ok(completed.map(Into::into)))
 }
 
 /// Revoke an agent
@@ -170,5 +173,6 @@ async fn revoke_tokens(
     security(("api_key" = ["agents:write"])),
 )]
 async fn revoke(caller: Caller<perm::AgentsWrite>, Id(id): Id<AgentId>) -> Written<AgentRevoked> {
-    Ok(Reply::ok(caller.propose(RevokeAgent(id)).await?.map(Into::into)))
+    let completed = caller.app.requests.agents().change(caller.context(), RevokeAgent(id)).await?;
+    Ok(Reply::ok(completed.map(Into::into)))
 }

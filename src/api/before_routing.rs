@@ -37,7 +37,7 @@ pub fn too_many_requests<B>(request: &Request<B>, full: Full) -> Response {
              done; wait for some of the answers."
         }
     };
-    refused(request, UNMATCHED, Code::OVERLOADED.problem(detail))
+    refused(request, Code::OVERLOADED.problem(detail))
 }
 
 /// Answers a request with too many header fields.
@@ -45,7 +45,7 @@ pub fn too_many_fields<B>(request: &Request<B>) -> Response {
     let code = Code { status: 431, ..Code::BAD_REQUEST };
     let most = limits::HEADER_FIELDS_MAX;
     let detail = format!("The request has more than {most} header fields. Nothing was done.");
-    refused(request, UNMATCHED, code.problem(detail))
+    refused(request, code.problem(detail))
 }
 
 /// Answers a request to a node that has not opened its store yet. Only `/healthz` succeeds.
@@ -58,15 +58,15 @@ pub fn starting<B>(request: &Request<B>) -> Response {
                   admits it to the cluster. Its log says which. Nothing was done; use another node \
                   meanwhile.";
     let problem = Code::NOT_READY.problem(detail).with(Extension::NotReady(STARTING));
-    refused(request, UNMATCHED, problem)
+    refused(request, problem)
 }
 
-/// Returns the response with `problem`, and counts it under `route`.
-pub fn refused<B>(request: &Request<B>, route: &str, problem: Problem) -> Response {
+/// Returns the response with `problem`, and counts it.
+fn refused<B>(request: &Request<B>, problem: Problem) -> Response {
     let id = RequestId::from_headers(request.headers());
     let mut response = ErrorFormat::of(request).finish(problem, id.as_str());
     id.write_to(response.headers_mut());
-    metrics::request(request.method(), route, response.status(), Duration::ZERO);
+    metrics::request(request.method(), UNMATCHED, response.status(), Duration::ZERO);
     response
 }
 

@@ -339,7 +339,7 @@ fn describe(valid: &Valid) -> [(HeaderName, String); 8] {
         (name("x-authrai-environment"), valid.agent.tenant.environment.as_str().to_owned()),
         (name("x-authrai-token"), valid.token_id.to_string()),
         (name("x-authrai-subject"), subject),
-        (name("x-authrai-scope"), valid.grant.scope.join(" ")),
+        (name("x-authrai-scope"), valid.access.scope.join(" ")),
         (name("x-authrai-delegation"), holders),
         (name("x-authrai-expires"), rfc3339::seconds(valid.expires_at)),
     ]

@@ -5,6 +5,8 @@
 //! must not know any route.
 
 use std::{
+    cell::RefCell,
+    collections::{BTreeMap, HashMap},
     sync::{LazyLock, OnceLock},
     time::Duration,
 };
@@ -260,9 +262,20 @@ async fn render(State(app): State<App>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
 }
 
-/// Counts an answered request.
+/// The metrics that a thread has found for a route, by method and status.
+type KnownAnswers = HashMap<String, BTreeMap<(&'static str, StatusCode), Answers>>;
+
+/// Counts an answered request. Each thread looks the metrics of an answer up once.
 pub fn request(method: &Method, route: &str, status: StatusCode, took: Duration) {
-    Answers::of(method, route, status).count(took);
+    thread_local!(static KNOWN: RefCell<KnownAnswers> = RefCell::default());
+    KNOWN.with_borrow_mut(|routes| {
+        let of_route = match routes.get_mut(route) {
+            Some(of_route) => of_route,
+            None => routes.entry(route.to_owned()).or_default(),
+        };
+        let answers = of_route.entry((known(method), status));
+        answers.or_insert_with(|| Answers::of(method, route, status)).count(took);
+    });
 }
 
 /// The metrics of the answers of one route with one status. A caller that answers very often keeps

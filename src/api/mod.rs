@@ -65,7 +65,6 @@ mod series;
 mod serving;
 mod session;
 mod settings;
-mod shedding;
 mod signature_checks;
 mod signed;
 mod tokens;

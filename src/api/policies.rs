@@ -201,9 +201,9 @@ async fn simulate(
     Json(body): Json<SimulatedRequest>,
 ) -> Answer<Response> {
     let app = &caller.app;
-    let issuer = issuer_of(app, caller.tenant());
-    let (request, changes) = body.into_request(caller.tenant(), &issuer, clock::now_ms() / 1000)?;
+    let (request, changes) = body.into_request(issuer_of(app, caller.tenant()));
     caller.find_agent(request.agent).await?;
+    request.check_size(&app.views.without_lease().state)?;
     let changes = app.requests.check_changes(caller.org(), changes).await?;
     if !changes.0.is_empty() {
         // The changes can name a policy that another node has just written.

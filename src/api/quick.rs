@@ -33,7 +33,7 @@ use super::{
     metrics::{self, Answers},
     refusals,
     request_id::RequestId,
-    shedding, trace,
+    trace,
     verify::{Evaluation, counted, judge},
     wire::verdict::VerifyToken,
 };
@@ -76,11 +76,6 @@ impl Api {
     {
         let Some(app) = &self.app else { return self.route(request.map(Body::new)).await };
         let client = Client::anonymous(request.extensions());
-        if let Some(refusal) = shedding::refusal(app, &request) {
-            drop(request);
-            app.refusals.delay(client).await;
-            return refusal;
-        }
         // A layer of the router limits the verifications of each address, if they are limited.
         let request = match app.address_rates.is_none() && is_verification(&request) {
             true => match verify(app, request) {

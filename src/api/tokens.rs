@@ -1,6 +1,10 @@
 //! Tokens: issue, list and revoke them. The module `verify` verifies them.
 
-use axum::response::{IntoResponse, Response};
+use axum::{
+    extract::FromRequestParts,
+    http::request::Parts,
+    response::{IntoResponse, Response},
+};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
@@ -23,7 +27,7 @@ use super::{
     },
 };
 use crate::{
-    actors::{CommandError, Completed, TokenAnswer},
+    actors::{CommandError, Completed, TokenAnswer, TokenPermit},
     domain::{
         self, ApprovalId, ApprovalStatus, PersonId, Refusal, RevokePerson, State, TokenId,
         collections::Span,
@@ -37,6 +41,20 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(get))
         .routes(routes!(revoke))
         .routes(routes!(revoke_subject))
+}
+
+/// A caller whose token request this node has admitted. A node with too many requests refuses the others
+/// before it reads their bodies.
+struct Admitted(Caller<perm::TokensIssue>, TokenPermit);
+
+impl FromRequestParts<App> for Admitted {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
+        let caller = Caller::<perm::TokensIssue>::from_request_parts(parts, app).await?;
+        let permit = app.requests.agents().admit(caller.org())?;
+        Ok(Self(caller, permit))
+    }
 }
 
 /// Issue a token
@@ -79,20 +97,19 @@ pub(super) fn router() -> OpenApiRouter<App> {
     security(("api_key" = ["tokens:issue"])),
 )]
 async fn issue(
-    caller: Caller<perm::TokensIssue>,
+    Admitted(caller, permit): Admitted,
     SignedBody { body, signature }: SignedBody<IssueToken>,
 ) -> Answer<Response> {
     caller.check_unread_answers()?;
     let app = &caller.app;
     let agent = caller.find_agent(body.agent_id).await?;
-    let now_s = now_s(app, &app.views.without_lease().state);
-    let signed =
-        signature.map(|signature| signed::verify(&signature, &agent, now_s)).transpose()?;
-    let approval = body.approval_id;
-    let issuer = issuer_of(app, caller.tenant());
-    let new_token = body.into_new_token(caller.tenant(), issuer, signed);
-    new_token.check_size(now_s)?;
-    let completed = match app.requests.request_token(caller.idempotent_context(), new_token).await {
+    let now_s = || now_s(app, &app.views.without_lease().state);
+    let signed = signature.map(|it| signed::verify(&it, &agent, now_s())).transpose()?;
+    let (approval, issuer) = (body.approval_id, issuer_of(app, caller.tenant()));
+    let request = body.into_request(issuer.clone(), signed);
+    request.check_size(&app.views.without_lease().state)?;
+    let answer = app.requests.agents().request_token(permit, caller.idempotent_context(), request);
+    let completed = match answer.await {
         // The approval is still pending.
         Err(CommandError::Refused(Refusal::ApprovalNot(ApprovalStatus::Pending))) => {
             return still_pending(&caller, approval).await;
@@ -102,7 +119,7 @@ async fn issue(
     let Completed { index, value, replayed } = completed;
     match value {
         TokenAnswer::Issued(issued) => {
-            let value = IssuedToken::new(&issued);
+            let value = IssuedToken::new(&issued, (!replayed).then_some(&issuer));
             Ok(Reply::created(Completed { index, value, replayed }).into_response())
         }
         TokenAnswer::Pending(approval) => {
@@ -193,11 +210,11 @@ async fn revoke(
     let state = &caller.app.views.without_lease().state;
     let now_s = now_s(&caller.app, state);
     let most = limits::DERIVED_COUNTED_MAX;
-    Ok(Reply::ok(completed.map(|revoked| {
-        let derived = state.tokens.by_id(&revoked.id);
-        let derived = derived.map_or(0, |(hash, _)| state.count_derived(*hash, now_s, most));
-        RevokedToken::new(&revoked, derived)
-    })))
+    Ok(Reply::ok(
+        completed.map(|revoked| {
+            RevokedToken::new(&revoked, state.count_derived(revoked.id, now_s, most))
+        }),
+    ))
 }
 
 /// Revoke the tokens on behalf of a person

@@ -186,7 +186,7 @@ pub(super) fn judge(
     serving: &Serving,
     decide: impl Fn(&View, u64) -> Option<Verdict>,
 ) -> Evaluation {
-    app.requests.token_queue().note_verification();
+    app.requests.agents().note_verification();
     let (view, now) = (serving.view(), serving.now());
     match decide(view, now.latest_ms) {
         None => Evaluation::Unknown,

@@ -4,11 +4,12 @@
 //! an event is the SHA-256 of the previous hash (32 bytes) and the text. A journal record contains
 //! hash and text. This module must not know the reason for a change, or the storage of records.
 
-use serde_json::{Map, Value};
+use serde::Serialize;
+use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use crate::{
-    domain::{Actor, Event, EventId, Hash, Head, Millis, Subject, Tenant},
+    domain::{Actor, AgentId, Event, EventId, Hash, Head, Millis, PolicyId, Tenant, Text, TokenId},
     rfc3339,
 };
 
@@ -49,7 +50,7 @@ pub fn name_tag(name: &str) -> Vec<u8> {
 }
 
 /// Returns the tag of all events that concern this agent.
-pub fn agent_tag(agent: crate::domain::AgentId) -> Vec<u8> {
+pub fn agent_tag(agent: AgentId) -> Vec<u8> {
     [b"a:", agent.0.as_slice()].concat()
 }
 
@@ -66,58 +67,49 @@ pub fn link(
     let seq = head.seq.saturating_add(1);
     let subject = event.fact.subject();
     let id = event_id(event.chain, &head.hash, seq, at);
-    let text = text(
-        [
-            ("seq", seq.into()),
-            ("id", id.to_string().into()),
-            ("event", name.into()),
-            ("at", rfc3339::millis(at).into()),
-            ("actor", actor.to_json()),
-            ("request_id", request_id.into()),
-            ("data", event.fact.data().into()),
-        ],
-        subject,
-    );
-    let hash = event_hash(&head.hash, text.as_bytes());
+    let content = Content {
+        actor: actor.to_json(),
+        agent_id: subject.agent.map(Text),
+        at: rfc3339::millis(at),
+        data: event.fact.data(),
+        event: name,
+        id: Text(id),
+        policy_id: subject.policy.map(Text),
+        request_id,
+        seq,
+        token_id: subject.token.map(Text),
+    };
+    // The hash takes the place of these zeros.
+    let mut bytes = Vec::with_capacity(USUAL_RECORD_BYTES);
+    bytes.resize(size_of::<Hash>(), 0);
+    serde_json::to_writer(&mut bytes, &content).expect("strings and integers have a JSON form");
+    let (start, text) = bytes.split_at_mut(size_of::<Hash>());
+    let hash = event_hash(&head.hash, text);
+    start.copy_from_slice(&hash);
     let mut tags = vec![name_tag(name)];
     tags.extend(subject.agent.map(agent_tag));
-    let bytes = [hash.as_slice(), text.as_bytes()].concat();
     Some((Head { seq, hash }, Linked { id, record: Row { seq, tags, bytes } }))
 }
 
-fn text<const N: usize>(members: [(&str, Value); N], subject: Subject) -> String {
-    let subjects = [
-        ("agent_id", subject.agent.map(|id| id.to_string())),
-        ("token_id", subject.token.map(|id| id.to_string())),
-        ("policy_id", subject.policy.map(|id| id.to_string())),
-    ];
-    let subjects = subjects.into_iter().filter_map(|(name, id)| Some((name, id?.into())));
-    let members = members.into_iter().chain(subjects);
-    let event: Map<String, Value> = members.map(|(name, value)| (name.to_owned(), value)).collect();
-    canonical(&event).expect("strings, small integers and maps of them")
-}
+/// More than the record of most events needs, so that its memory is allocated once.
+const USUAL_RECORD_BYTES: usize = 1_024;
 
-/// Returns the RFC 8785 form of an object whose numbers are integers. The two libraries write such
-/// an object alike, except that `serde_json` sorts names by their bytes and the RFC by their UTF-16
-/// code units. The order is the same for names in ASCII, and `serde_json` is
-/// seven times as fast.
-fn canonical(object: &Map<String, Value>) -> serde_json::Result<String> {
-    if has_ascii_names(object) {
-        serde_json::to_string(object)
-    } else {
-        serde_json_canonicalizer::to_string(object)
-    }
-}
-
-fn has_ascii_names(object: &Map<String, Value>) -> bool {
-    fn inside(value: &Value) -> bool {
-        match value {
-            Value::Object(object) => has_ascii_names(object),
-            Value::Array(items) => items.iter().all(inside),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
-        }
-    }
-    object.iter().all(|(name, value)| name.is_ascii() && inside(value))
+/// An event without its hashes. The fields are in alphabetical order, so its JSON form is canonical.
+#[derive(Serialize)]
+struct Content<'a, A> {
+    actor: A,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    agent_id: Option<Text<AgentId>>,
+    at: String,
+    data: Box<RawValue>,
+    event: &'static str,
+    id: Text<EventId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy_id: Option<Text<PolicyId>>,
+    request_id: &'a str,
+    seq: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token_id: Option<Text<TokenId>>,
 }
 
 /// Returns a ULID of the event's time and position, so that every node generates the same id.
@@ -173,12 +165,11 @@ pub fn full_json(prev: &Hash, hash: &Hash, jcs: &str) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use proptest::{collection::vec, prelude::*};
-    use serde_json::json;
+    use serde_json::{Map, Value};
 
     use super::*;
     use crate::domain::{
-        AgentId, ApiKeyEvent, ApiKeyId, OrgId, Organization, OrganizationEvent, TokenEvent, TokenId,
+        ApiKeyEvent, ApiKeyId, OrgId, Organization, OrganizationEvent, TokenEvent,
     };
 
     /// The examples of RFC 8785, and further I-JSON texts.
@@ -219,39 +210,12 @@ mod tests {
         }
     }
 
-    proptest! {
-        /// The chain covers the texts, so both libraries must write the same.
-        #[test]
-        fn an_object_with_names_in_ascii_has_the_same_text_in_both_libraries(
-            members in vec(("[ -~]{0,9}", "(?s).{0,40}", any::<u64>()), 0..20),
-        ) {
-            let inner = members.iter().map(|(name, text, number)| {
-                (name.clone(), json!([text, null, true, number >> 11]))
-            });
-            let inner: Map<String, Value> = inner.collect();
-            let mut object = inner.clone();
-            object.insert("inner".into(), inner.into());
-            let canonical = serde_json_canonicalizer::to_string(&object).expect("canonical");
-            prop_assert_eq!(super::canonical(&object).expect("canonical"), canonical);
-        }
-    }
-
-    #[test]
-    fn other_names_have_the_order_of_their_utf_16_code_units() {
-        let object =
-            Map::from_iter([("\u{ffff}".into(), json!(1)), ("\u{10000}".into(), json!(2))]);
-        let text = "{\"inner\":{\"\u{10000}\":2,\"\u{ffff}\":1}}";
-        let outer = Map::from_iter([("inner".into(), object.into())]);
-        assert_eq!(super::canonical(&outer).expect("canonical"), text);
-    }
-
     fn revoked(n: u128) -> Event {
         Event {
             chain: Tenant::live(OrgId::from_ulid(1)),
             fact: TokenEvent::Revoked(
                 TokenId::from_ulid(n),
                 AgentId::from_ulid(2),
-                [3; 32],
                 1_782_914_400_123,
             )
             .into(),

@@ -194,12 +194,12 @@ settings! {
             /// The lowest number of log entries between two snapshots under load. A smaller number
             /// makes a start after a crash faster and causes more writes. The distance grows with
             /// the size of a snapshot. A node without load, and one that stops, takes a snapshot
-            /// earlier.
+            /// earlier. An entry with a batch of token requests counts once for each request.
             snapshot_every_entries: u64, in (100..=100_000_000) = "100000";
 
             /// The number of log entries to keep before the newest snapshot. With a larger number,
             /// a node can be absent for longer and still catch up without a whole snapshot, but the
-            /// log takes more space.
+            /// log takes more space. An entry with a batch of token requests counts once for each request.
             log_keep_entries: u64, in (100..=100_000_000) = "10000";
 
             /// The size of the store's cache in MiB.

@@ -3,7 +3,7 @@
 //! The API checked an older state, so the core checks again: a caller whose key stopped working
 //! before the command is applied is refused.
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::{
     Agent, AgentId, AgentStatus, ApiKey, ApiKeyId, Environment, Millis, OperatorKeyId, OrgId,
@@ -31,8 +31,13 @@ impl Actor {
     /// The types of actors in the audit log.
     pub const TYPES: [&'static str; 5] = ["api_key", "operator_key", "node", "setup", "agent"];
 
-    /// Returns the form in the audit log: `{"type":…,"id":…}`.
-    pub fn to_json(&self) -> Value {
+    /// Returns the form in the audit log: `{"id":…,"type":…}`.
+    pub fn to_json(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct Json {
+            id: String,
+            r#type: &'static str,
+        }
         let [api_key, operator_key, node, setup, agent] = Self::TYPES;
         let (kind, id) = match self {
             Self::ApiKey(id) => (api_key, id.to_string()),
@@ -41,7 +46,7 @@ impl Actor {
             Self::Setup(()) => (setup, setup.to_owned()),
             Self::Agent(id) => (agent, id.to_string()),
         };
-        json!({ "type": kind, "id": id })
+        Json { id, r#type: kind }
     }
 }
 

@@ -3,8 +3,10 @@
 
 use std::sync::LazyLock;
 
+use serde_json::value::RawValue;
+
 use super::{
-    AgentEvent, ApiKeyEvent, ApprovalEvent, BillingEvent, ClusterEvent, Data, DomainEvent,
+    AgentEvent, ApiKeyEvent, ApprovalEvent, BillingEvent, ClusterEvent, DomainEvent,
     IdempotencyEvent, OperatorKeyEvent, OrganizationEvent, PersonEvent, PolicyEvent,
     ProtectedResourceEvent, SigningKeyEvent, State, Subject, Tenant, TokenEvent, TrustEvent,
     WebhookEvent, stored::Size,
@@ -49,9 +51,11 @@ macro_rules! facts {
                 match self { $( Self::$variant(event) => event.subject(), )+ }
             }
 
-            /// Returns the event's data in the audit log; nothing for bookkeeping.
-            pub fn data(&self) -> Data {
-                match self { $( Self::$variant(event) => event.data(), )+ }
+            /// Returns the event's data in the audit log, in the form of RFC 8785; an empty object
+            /// for bookkeeping.
+            pub fn data(&self) -> Box<RawValue> {
+                let data = match self { $( Self::$variant(event) => event.data(), )+ };
+                data.expect("strings, small integers and maps of them have a JSON form")
             }
 
             /// Returns the size of the largest record that the event adds to `state` or replaces

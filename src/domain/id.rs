@@ -4,6 +4,7 @@
 //! outside the core, and commands carry them.
 
 use std::{
+    cmp::Ordering,
     fmt::{self, Write},
     str::FromStr,
 };
@@ -48,7 +49,7 @@ macro_rules! ids {
     ($( $(#[$meta:meta])* $name:ident = $prefix:literal, )+) => {
         $(
             $(#[$meta])*
-            #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+            #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
             pub struct $name(pub [u8; 16]);
 
             impl $name {
@@ -60,6 +61,19 @@ macro_rules! ids {
                 /// Returns the ULID's time, in milliseconds since the Unix epoch.
                 pub fn minted_at_ms(self) -> u64 {
                     Ulid::from_bytes(self.0).timestamp_ms()
+                }
+            }
+
+            /// The order of the bytes, without the call of `memcmp` that a derived order makes.
+            impl Ord for $name {
+                fn cmp(&self, other: &Self) -> Ordering {
+                    u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+                }
+            }
+
+            impl PartialOrd for $name {
+                fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                    Some(self.cmp(other))
                 }
             }
 

@@ -51,6 +51,7 @@ mod webhook;
 pub use agent::*;
 pub use api_key::*;
 pub use approval::*;
+pub(crate) use audited::Text;
 pub use audited::{Data, Subject};
 pub use billing::*;
 pub use caller::Actor;

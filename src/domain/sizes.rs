@@ -39,8 +39,7 @@ fn check_one(size: &Size, event: &Event) -> Result<(), Refusal> {
         return Ok(());
     }
     // The event can be too large, which depends on the length of its text.
-    let text = serde_json::to_string(&event.fact.data()).map_or(usize::MAX, |text| text.len());
-    match text.saturating_add(FRAME_MAX_BYTES) {
+    match event.fact.data().get().len().saturating_add(FRAME_MAX_BYTES) {
         0..=limits::EVENT_MAX_BYTES => Ok(()),
         bytes => Err(too_large(size, bytes, limits::EVENT_MAX_BYTES)),
     }

@@ -9,15 +9,25 @@ pub const TOKEN_REQUESTS_MIN: usize = 512;
 pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 /// The same behind few others, where only a short stall, for example of the disk, makes it wait.
 pub const TOKEN_WAIT_BEHIND_FEW_MAX_MS: u64 = 3_000;
-/// Token requests that one node processes at a time. The others wait for their turn.
-pub const TOKEN_TURNS_MAX: usize = 512;
-/// The same for a node whose threads have too much to do.
-pub const TOKEN_TURNS_MIN: usize = 64;
-/// The same while such a node also verifies tokens.
-pub const TOKEN_TURNS_BESIDE_VERIFICATIONS_MIN: usize = 4;
-/// By how much that number grows after a measurement with little to do.
-pub const TOKEN_TURNS_STEP: usize = 4;
-/// How often a node measures its capacity for token requests.
+/// Token requests in one batch, which is one entry of the log.
+pub const TOKEN_BATCH_MAX_REQUESTS: usize = 128;
+/// Encoded bytes of requests and evaluations from which on a batch takes no further request. The entry
+/// of a usual batch then fits one row of the log.
+pub const TOKEN_BATCH_MAX_BYTES: usize = 24 * 1024;
+/// Batches in flight from which on further requests wait, and form a larger one.
+pub const TOKEN_BATCHES_IN_FLIGHT: usize = 3;
+/// How long after the previous one a further batch leaves nevertheless. Otherwise, requests would wait
+/// for a distant node or a slow disk twice.
+pub const TOKEN_BATCH_GAP_MAX_MS: u64 = 10;
+/// Token requests in all batches in flight.
+pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
+/// The same for a node whose verifications wait for a thread.
+pub const TOKENS_IN_FLIGHT_MIN: usize = 4;
+/// By how much that number grows after a measurement in which they did not.
+pub const TOKENS_IN_FLIGHT_STEP: usize = 4;
+/// Tokens that a task signs before it lets other tasks use its thread.
+pub const TOKENS_SIGNED_AT_ONCE: usize = 16;
+/// How often a node measures its capacity while token requests wait.
 pub const PACE_MEASURED_EVERY_MS: u64 = 10;
-/// How long a task can wait for a thread before the node processes fewer token requests at a time.
+/// How long a verification can wait for a thread before the node issues fewer tokens at a time.
 pub const TASK_WAIT_MAX_US: u64 = 700;

@@ -103,7 +103,7 @@ macro_rules! contents {
 pub(super) struct Singles {
     pub(super) clock: Millis,
     pub(super) next_signing_key: u32,
-    pub(super) expired_through: (u32, Hash),
+    pub(super) expired_through: (u32, TokenId),
 }
 
 contents! { state, no_other;
@@ -147,15 +147,13 @@ contents! { state, no_other;
         unique no_other(state.signing_keys.by_id(key.id).map(|found| found.number == key.number)),
         "two signing keys with the same id";
     8 Token((hash, token) => (Hash, LiveToken)):
-        state.tokens.iter().map(|(hash, live)| (*hash, *live)),
-        hash, {},
-        needs state.agents.contains(&token.agent), "a token of an unknown agent",
-        unique no_other(state.tokens.by_id(&token.id).map(|(found, _)| found == hash)),
-        "two tokens with the same id";
+        state.tokens.iter().map(|token| (token.hash, token.live)),
+        token.id.0, {},
+        needs state.agents.contains(&token.agent), "a token of an unknown agent";
     9 TokenRevokedAt((id, at) => (TokenId, Millis)):
         state.tokens.revoked_at.iter().map(|(id, at)| (*id, *at)),
         id.0, {},
-        needs state.tokens.by_id(id).is_some_and(|(_, token)| token.revoked),
+        needs state.tokens.get(id).is_some_and(|token| token.live.revoked),
         "the revocation time of a token that is unknown or not revoked";
     10 ListedToken(token => TokenDetails): state.listed_tokens(),
         {
@@ -163,14 +161,14 @@ contents! { state, no_other;
             [token.agent.0.as_slice(), &number.to_be_bytes(), &token.id.0].concat()
         },
         {},
-        needs state.tokens.get(&token.hash).is_some_and(|live| live.fits(token, state)),
+        needs state.tokens.get(&token.id).is_some_and(|record| record.fits(token, state)),
         "the details of a token that is unknown, different or revoked";
     11 Head((chain, head) => (Tenant, Head)):
         state.chains.iter().map(|(chain, head)| (*chain, *head)),
         chain.chain_key(), state.chains.insert(chain, head);
-    13 TokenOrigin((hash, origin) => (Hash, Arc<Origin>)): state.listed_origins(),
-        hash, state.restore_origin(&hash, origin),
-        needs state.tokens.issued(hash).is_some_and(|token| state.tokens.lists.contains(&token.live)),
+    13 TokenOrigin((id, origin) => (TokenId, Arc<Origin>)): state.listed_origins(),
+        id.0, state.restore_origin(id, origin),
+        needs state.tokens.get(id).is_some_and(|token| state.tokens.lists.contains(&token.live)),
         "the origin of a token that is not listed";
     20 Policy(policy => Arc<Policy>): state.policies.values().cloned(),
         policy.id.0, state.policies.insert(policy),

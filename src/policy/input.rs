@@ -1,6 +1,6 @@
 //! The input of policies.
 
-use crate::domain::Agent;
+use crate::domain::{Agent, Parties, TokenSource};
 
 /// How a token request arrived, and on whose behalf. Texts that do not apply are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -17,6 +17,22 @@ pub struct RequestOrigin {
     pub subject: String,
     /// The agent whose token the agent exchanges.
     pub parent_agent: String,
+}
+
+impl RequestOrigin {
+    /// Returns the part of the source and the parties of a request that policies can see.
+    pub fn new(source: &TokenSource, parties: &Parties) -> Self {
+        let Parties { lineage, parent, trusted_issuer, .. } = parties;
+        let is_for_another = !lineage.ancestors.is_empty() || lineage.person.is_some();
+        Self {
+            grant_type: source.grant.as_str(),
+            client_auth: source.client_auth.as_str(),
+            trusted_issuer: trusted_issuer.as_ref().map(|it| it.issuer.clone()).unwrap_or_default(),
+            depth: u8::try_from(lineage.ancestors.len()).unwrap_or(u8::MAX),
+            subject: if is_for_another { lineage.subject() } else { String::new() },
+            parent_agent: parent.map(|it| it.agent.to_string()).unwrap_or_default(),
+        }
+    }
 }
 
 /// A token request, as the input of policies.

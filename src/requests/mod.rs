@@ -4,7 +4,6 @@
 //! command that needs neither is passed to [`Requests::propose`]. The API, the setup and the
 //! command line use this module. This module must not know HTTP.
 
-mod agents;
 mod api_keys;
 mod cluster;
 mod domains;
@@ -17,9 +16,7 @@ mod webhooks;
 use std::sync::Arc;
 
 use crate::{
-    actors::{
-        Actors, CommandError, NewToken, ProposalResult, RequestContext, TokenAnswer, TokenQueue,
-    },
+    actors::{Actors, Agents, CommandError, ProposalResult, RequestContext},
     domain::{Action, Decide, OrgId},
     fair::Limiter,
     secrets::Secret,
@@ -27,7 +24,6 @@ use crate::{
     webhooks::SigningSecret,
 };
 
-pub use agents::NewAgent;
 pub use api_keys::{NewApiKey, api_key_kind};
 pub use domains::DomainCheckError;
 pub use operator_keys::new_operator_key;
@@ -79,22 +75,9 @@ impl Requests {
         self.actors.node.proposals.propose(context, command).await
     }
 
-    /// Returns the limits on token requests.
-    pub fn token_queue(&self) -> &TokenQueue {
-        &self.actors.agents.queue
-    }
-
-    /// Requests a token.
-    ///
-    /// # Errors
-    ///
-    /// As [`Requests::propose`].
-    pub async fn request_token(
-        &self,
-        context: RequestContext,
-        request: NewToken,
-    ) -> ProposalResult<TokenAnswer> {
-        self.actors.agents.request_token(context, request).await
+    /// Returns the actor that issues tokens and changes agents.
+    pub fn agents(&self) -> &Agents {
+        &self.actors.agents
     }
 
     /// Proposes a command whose reply contains `secret`.

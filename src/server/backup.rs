@@ -109,7 +109,7 @@ pub fn restore(
         inventory.set(Some(Inventory { contents: contents.clone(), state: state.clone() }));
         let command = command(contents, cluster, &operator_key);
         match state.decide(clock::now_ms().max(state.clock), &command) {
-            Ok(_) => Ok(command),
+            Ok(_) => Ok(vec![command]),
             Err(refusal) => Err(format!("the state of the backup cannot be restored: {refusal:?}")),
         }
     };

@@ -9,6 +9,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// The claims of a token, in their order in the token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claims<'a> {
+    /// The id of the token. It comes first, so that [`super::peek_id`] finds it without parsing.
+    #[serde(borrow)]
+    pub jti: Cow<'a, str>,
     /// The issuer's URL.
     #[serde(borrow)]
     pub iss: Cow<'a, str>,
@@ -28,9 +31,6 @@ pub struct Claims<'a> {
     pub iat: u64,
     /// Expiry, in seconds since the Unix epoch.
     pub exp: u64,
-    /// The id of the token.
-    #[serde(borrow)]
-    pub jti: Cow<'a, str>,
     /// The id of the agent's organisation.
     #[serde(borrow)]
     pub org: Cow<'a, str>,

@@ -19,7 +19,7 @@ pub use claims::{Actor, Claims, OriginClaims, SubjectId, split_scopes};
 pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};
 pub use jws::{Jws, Malformed};
 pub use key::{Algorithm, NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey, thumbprint};
-pub use parse::{ParsedToken, parse, read_claims};
+pub use parse::{ParsedToken, parse, peek_id, read_claims};
 pub use sign::{Signer, signed_len};
 
 use sha2::{Digest, Sha256};
@@ -56,8 +56,7 @@ impl Prefix {
     }
 }
 
-/// Returns the SHA-256 of the whole token, including the prefix. Issued tokens are stored under
-/// this hash.
+/// Returns the SHA-256 of the whole token, including the prefix, as the record of an issued token has it.
 pub fn hash(token: &str) -> [u8; 32] {
     Sha256::digest(token).into()
 }

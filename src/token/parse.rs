@@ -89,6 +89,22 @@ pub fn read_claims<'a, T: Deserialize<'a>>(
     serde_json::from_slice(payload).map_err(|_| Malformed::Claims)
 }
 
+/// The start of the claims of every token that AuthRAI signs.
+const BEFORE_ID: &[u8] = br#"{"jti":""#;
+/// The length of the id of a token: `tok_` and a ULID.
+const ID_BYTES: usize = 30;
+
+/// Returns the bytes that are the `jti` if AuthRAI has signed the token. Decodes only the start of the
+/// claims, and checks nothing else.
+pub fn peek_id(token: &str) -> Option<[u8; ID_BYTES]> {
+    // With the closing quotation mark, the length is a multiple of 3, which Base64 encodes as a unit.
+    let mut start = [0; BEFORE_ID.len() + ID_BYTES + 1];
+    let (_, claims) = token.split_once('.')?;
+    let encoded = claims.as_bytes().get(..start.len() / 3 * 4)?;
+    URL_SAFE_NO_PAD.decode_slice(encoded, &mut start).ok()?;
+    start.strip_prefix(BEFORE_ID)?.first_chunk().copied()
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -75,18 +75,18 @@ impl fmt::Debug for Signer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::token::{fixtures, parse, read_claims};
+    use crate::token::{fixtures, parse, peek_id, read_claims};
 
     const KID: &str = "sig_01jzzzzzzzzzzzzzzzzzzzzzz4";
     /// Created with Python's json and cryptography from the same claims and key.
     const TOKEN: &str = concat!(
         "rai_live_eyJhbGciOiJFZERTQSIsInR5cCI6ImF0K2p3dCIsImtpZCI6InNpZ18wMWp6enp6enp6enp6enp6enp6",
-        "enp6enp6NCJ9.eyJpc3MiOiJodHRwczovL2F1dGguZXhhbXBsZSIsInN1YiI6ImFnZW50XzAxanp6enp6enp6enp6",
-        "enp6enp6enp6enoxIiwiY2xpZW50X2lkIjoiYWdlbnRfMDFqenp6enp6enp6enp6enp6enp6enp6ejEiLCJhdWQiO",
-        "iJiaWxsaW5nIiwic2NvcGUiOiJkYi5yZWFkIGRiLndyaXRlIiwiaWF0IjoxNzgyOTE0NDAwLCJleHAiOjE3ODI5MT",
-        "Q3MDAsImp0aSI6InRva18wMWp6enp6enp6enp6enp6enp6enp6enp6MiIsIm9yZyI6Im9yZ18wMWp6enp6enp6enp",
-        "6enp6enp6enp6enp6MyIsImVudiI6ImxpdmUiLCJpbnRlbnQiOiJncsO2w59lIn0.qTUjoRdLRkMnxXFVXzd2QiMG",
-        "X3QTxngxmPQL_txxxA13DMR06kSnwhXbUkmNNFrBlT8CtV59UNyLEUhii90kCw",
+        "enp6enp6NCJ9.eyJqdGkiOiJ0b2tfMDFqenp6enp6enp6enp6enp6enp6enp6ejIiLCJpc3MiOiJodHRwczovL2F1",
+        "dGguZXhhbXBsZSIsInN1YiI6ImFnZW50XzAxanp6enp6enp6enp6enp6enp6enp6enoxIiwiY2xpZW50X2lkIjoiY",
+        "WdlbnRfMDFqenp6enp6enp6enp6enp6enp6enp6ejEiLCJhdWQiOiJiaWxsaW5nIiwic2NvcGUiOiJkYi5yZWFkIG",
+        "RiLndyaXRlIiwiaWF0IjoxNzgyOTE0NDAwLCJleHAiOjE3ODI5MTQ3MDAsIm9yZyI6Im9yZ18wMWp6enp6enp6enp",
+        "6enp6enp6enp6enp6MyIsImVudiI6ImxpdmUiLCJpbnRlbnQiOiJncsO2w59lIn0.uzpF3FZncb7iJoVOi8l2ga6z",
+        "RZ3Re-S-CLg9cztUyjmrnywEwF37sxviW28Huv1MYPhjdqhX42bZ4d0trXQyCg",
     );
 
     fn claims() -> Claims<'static> {
@@ -114,6 +114,19 @@ mod tests {
             assert!(!parsed.is_signed_by(&Signer::new(KID, &[1; 32]).public_key()));
             assert_eq!(parsed.claims, claims);
             assert_eq!(read_claims(&token, &mut vec![1, 2, 3]), Ok(claims));
+        }
+    }
+
+    #[test]
+    fn the_id_is_found_without_parsing_the_claims() {
+        let bare = TOKEN.strip_prefix("rai_live_").unwrap();
+        for token in [TOKEN, bare] {
+            assert_eq!(peek_id(token).as_ref(), Some(b"tok_01jzzzzzzzzzzzzzzzzzzzzzz2"));
+        }
+        let other_order = fixtures::token(fixtures::HEADER, fixtures::CLAIMS);
+        let not_base64 = format!(".{}", "é".repeat(40));
+        for text in ["", ".", "a.b.c", &TOKEN[..140], &other_order, &not_base64] {
+            assert_eq!(peek_id(text), None, "{text}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! Decides whether a token is valid.
 //!
-//! **Hit**, the common case: the SHA-256 of the token is among those of the issued tokens. So every
+//! **Hit**, the common case: the record with the token's id has the SHA-256 of the token. So every
 //! byte of the token is authentic, and no signature check is needed. The result depends on the
 //! states of signing key, token and agent, on the time, and on the conditions of the request.
 //!
@@ -18,11 +18,12 @@ use std::sync::Arc;
 use super::{Reason, View};
 use crate::{
     domain::{
-        ANY_TARGET, Agent, AgentId, AgentStatus, Environment, Grant, IssuedToken, Lineage,
-        LiveToken, OrgId, OrganizationStatus, OriginStatus, PersonId, SigningKeyId, State, TokenId,
+        ANY_TARGET, Agent, AgentId, AgentStatus, Environment, Lineage, LiveToken, OrgId,
+        OrganizationStatus, OriginStatus, PersonId, SigningKeyId, State, TokenAccess,
+        TokenFingerprint, TokenId, TokenRecord,
     },
     limits::{TOKEN_MAX_BYTES, TTL_MAX_S},
-    token::{self, Claims, ParsedToken, Prefix, scope, target::is_same},
+    token::{self, Claims, ParsedToken, scope, target::is_same},
 };
 
 /// A token and the conditions that it must meet.
@@ -61,7 +62,7 @@ pub struct Valid {
     /// The current data of the agent that the token was issued to.
     pub agent: Arc<Agent>,
     /// The scopes, and the service that the token is for.
-    pub grant: Arc<Grant>,
+    pub access: Arc<TokenAccess>,
     /// The purpose of the token, as stated in the request.
     pub intent: Option<Arc<str>>,
     /// Time of issue, in seconds since the Unix epoch.
@@ -102,7 +103,7 @@ pub fn decide_hit(view: &View, now_ms: u64, request: &VerifyRequest<'_>) -> Opti
     if request.token.len() > TOKEN_MAX_BYTES {
         return Some(Verdict::Invalid(Reason::Malformed));
     }
-    let issued = view.state.tokens.issued(&token::hash(request.token))?;
+    let issued = view.state.tokens.find(&TokenFingerprint::of(request.token))?;
     let result = check_issued(&view.state, issued, now_s(view, now_ms), request);
     Some(result.map_or_else(Verdict::Invalid, Verdict::Valid))
 }
@@ -128,7 +129,7 @@ pub fn decide_settled(
 
 fn check_issued(
     state: &State,
-    issued: &IssuedToken,
+    issued: &TokenRecord,
     now_s: u64,
     request: &VerifyRequest<'_>,
 ) -> Result<Valid, Reason> {
@@ -163,9 +164,9 @@ fn check_issued(
     if request.organization.is_some_and(|required| required != agent.tenant.org) {
         return Err(Reason::WrongOrganization);
     }
-    // Only a token that was revoked before a restore has no grant.
-    let grant = issued.grant.as_ref().ok_or(Reason::Revoked)?;
-    let target = &*grant.target_service;
+    // Only a token that was revoked before a restore has no access.
+    let access = issued.access.as_ref().ok_or(Reason::Revoked)?;
+    let target = &*access.target_service;
     let is_target = || match request.target_service {
         Some(own) => is_same(target, own),
         None => !state.organizations.settings(agent.tenant).verify_requires_target,
@@ -173,14 +174,15 @@ fn check_issued(
     if target != ANY_TARGET && !is_target() {
         return Err(Reason::WrongTarget);
     }
-    let is_granted = |required: &String| grant.scope.iter().any(|one| scope::covers(one, required));
+    let is_granted =
+        |required: &String| access.scope.iter().any(|one| scope::covers(one, required));
     if !request.required_scope.iter().all(is_granted) {
         return Err(Reason::InsufficientScope);
     }
     Ok(Valid {
         token_id: live.id,
         agent: Arc::clone(agent),
-        grant: Arc::clone(grant),
+        access: Arc::clone(access),
         intent: issued.intent.clone(),
         issued_at: issued.issued_at.into(),
         expires_at: live.expires_at.into(),
@@ -247,14 +249,6 @@ fn could_be_issued_here(parsed: &ParsedToken<'_>, issuer: &str, agent: Option<&A
         && agent.is_none_or(|agent| {
             is_issuer(agent)
                 && *org == agent.tenant.org.to_string()
-                && parsed.prefix == prefix_of(agent.tenant.environment)
+                && parsed.prefix == agent.tenant.environment.prefix()
         })
-}
-
-/// Returns the prefix of tokens for `environment`.
-pub fn prefix_of(environment: Environment) -> Prefix {
-    match environment {
-        Environment::Live => Prefix::Live,
-        Environment::Test => Prefix::Test,
-    }
 }

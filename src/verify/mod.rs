@@ -8,7 +8,7 @@ mod decide;
 mod reason;
 mod view;
 
-pub use decide::{Valid, Verdict, VerifyRequest, decide, decide_hit, decide_settled, prefix_of};
+pub use decide::{Valid, Verdict, VerifyRequest, decide, decide_hit, decide_settled};
 pub use reason::Reason;
 pub use view::{View, Views};
 

@@ -82,6 +82,8 @@ pub(crate) const WRITER_DRAIN_MAX_BYTES: usize = 16 * 1024 * 1024;
 
 /// Entries that are applied before the next publication.
 pub(crate) const APPLY_BATCH_MAX_ENTRIES: usize = 256;
+/// Bytes of commands after which the next publication is due, even after fewer entries.
+pub(crate) const APPLY_BATCH_MAX_BYTES: u64 = 128 * 1024;
 
 /// Records in one block of a chain. The posting lists refer to blocks, so this number belongs to
 /// the storage format.
@@ -103,14 +105,17 @@ pub(crate) const DIGESTS_KEPT: usize = 16_384;
 /// With a large state, a snapshot is due once the commands since the last one have one part in this
 /// many of its size.
 pub(crate) const TAIL_MAX_STATE_PART: u64 = 4;
-/// The number of entries whose replay noticeably delays a start. Without other work, a node then
+/// The number of items whose replay noticeably delays a start. Without other work, a node then
 /// writes a snapshot.
-pub(crate) const TAIL_LONG_ENTRIES: u64 = 10_000;
+pub(crate) const TAIL_LONG_ITEMS: u64 = 10_000;
 /// The same for a large state, as in [`TAIL_MAX_STATE_PART`].
 pub(crate) const TAIL_LONG_STATE_PART: u64 = 32;
 /// The time after which a node counts as quiet if it applies no more than [`QUIET_MAX_ENTRIES`].
+/// For snapshots, each item of a batch counts as an entry.
 pub(crate) const QUIET_TIME: Duration = Duration::from_secs(3);
 pub(crate) const QUIET_MAX_ENTRIES: u64 = 256;
+/// The interval at which a node checks for a new snapshot, behind which it can purge batches.
+pub(crate) const PURGE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a shutdown waits for a snapshot.
 pub(crate) const SNAPSHOT_AT_STOP_MAX: Duration = Duration::from_secs(5);
 /// The pause before the next snapshot after one that could not be read back.

@@ -10,7 +10,6 @@ use super::*;
 use crate::base::codec::Message;
 use crate::base::error::ProposeError;
 use crate::base::machine::Machine;
-use crate::base::trace::AppendSpan;
 use crate::base::types::{Command, Entry, LogId, Proposed, Vote};
 use crate::node::attempt::check_command;
 use crate::peer::wire::journal::Records;
@@ -36,7 +35,7 @@ fn round_trip<M: Message>(message: &M) -> M {
 
 fn entry(bytes: Arc<[u8]>, index: u64) -> Entry {
     let log_id = LogId::new(RaftLeaderId::new(u64::MAX, u64::MAX), index);
-    let command = Command { at_ms: u64::MAX, everywhere: true, bytes, span: AppendSpan::default() };
+    let command = Command::new(u64::MAX, true, bytes);
     Entry { log_id, payload: EntryPayload::Normal(Proposed::Command(command)) }
 }
 
@@ -57,7 +56,7 @@ fn an_accepted_command_can_be_forwarded_stored_and_replicated() {
                 assert_eq!(error, ProposeError::TooLarge { bytes: size, limit: COMMAND_MAX_BYTES });
                 assert!(size > COMMAND_MAX_BYTES);
             }
-            Ok(()) => {
+            Ok(_) => {
                 assert!(size <= COMMAND_MAX_BYTES);
                 let forwarded = round_trip(&Propose {
                     everywhere: true,

@@ -22,7 +22,7 @@ pub enum Unproposable {
         /// The size in bytes, as the state machine counts it.
         limit: usize,
     },
-    /// The encoded command does not decode to the same command.
+    /// The encoded command does not decode.
     #[error("its encoding cannot be decoded again: {0}")]
     Unreadable(String),
 }
@@ -75,15 +75,17 @@ pub trait Machine: Send + Sync + 'static {
     fn encode_command(command: &Self::Command) -> Vec<u8>;
     /// Decodes a command from the log.
     fn decode_command(bytes: &[u8]) -> Result<Self::Command, Undecodable>;
-    /// Checks that every node can read `bytes`, the encoding of a command that is about to be
-    /// proposed. This function is called for every command before it is appended. Its limits must
-    /// be much stricter than those of [`Machine::decode_command`].
-    fn check_command(bytes: &[u8]) -> Result<(), Unproposable> {
-        match Self::decode_command(bytes) {
-            Ok(command) if Self::encode_command(&command) == bytes => Ok(()),
-            Ok(_) => Err(Unproposable::Unreadable("the result is another command".into())),
-            Err(Undecodable(why)) => Err(Unproposable::Unreadable(why)),
-        }
+    /// Checks that every node can read `bytes`, the encoding of a command that the leader is about to
+    /// append. Its limits must be much stricter than those of [`Machine::decode_command`]. If it
+    /// returns the decoded command, the leader applies that, and does not decode the bytes again.
+    fn check_command(bytes: &[u8]) -> Result<Option<Self::Command>, Unproposable> {
+        let decoded = Self::decode_command(bytes);
+        decoded.map(Some).map_err(|Undecodable(why)| Unproposable::Unreadable(why))
+    }
+    /// Returns the number of items in a command that is a batch. The limits on the length of the log
+    /// count each item as an entry.
+    fn items(_command: &Self::Command) -> u64 {
+        1
     }
     /// Encodes a reply for the node that forwarded the command to the leader.
     fn encode_reply(reply: &Self::Reply) -> Vec<u8>;

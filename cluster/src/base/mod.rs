@@ -4,6 +4,7 @@
 pub(crate) mod clock;
 pub(crate) mod cluster_state;
 pub(crate) mod codec;
+pub(crate) mod decoded;
 pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod fatal;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use openraft::alias;
 use serde::{Deserialize, Serialize};
 
+use super::decoded::Decoded;
 use super::environment::files::File;
 use super::ids::{Boot, DirectoryId, Fingerprint};
 use super::trace::AppendSpan;
@@ -69,7 +70,16 @@ pub(crate) struct Command {
     pub everywhere: bool,
     /// The command as encoded by the state machine.
     pub bytes: Arc<[u8]>,
+    pub decoded: Decoded,
     pub span: AppendSpan,
+}
+
+impl Command {
+    /// Returns a command as it is stored and sent, without the parts that only the leader has.
+    pub(crate) fn new(at_ms: u64, everywhere: bool, bytes: Arc<[u8]>) -> Command {
+        let (decoded, span) = (Decoded::default(), AppendSpan::default());
+        Command { at_ms, everywhere, bytes, decoded, span }
+    }
 }
 
 impl fmt::Debug for Proposed {

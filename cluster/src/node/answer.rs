@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::timeout_at;
 
 use super::answerer::Answerer;
-use super::attempt::{Attempt, PendingWrite, Read, check_command, until};
+use super::attempt::{Attempt, PendingWrite, Read, check_length, until};
 use super::core::Core;
 use super::membership::peer_roles::is_plausible_term;
 use crate::base::codec::Message;
@@ -213,13 +213,7 @@ impl<M: Machine> PeerService<M> {
 
     async fn propose(&self, from: Requester, message: &[u8]) -> Result<Vec<u8>, Rejected> {
         let Propose { everywhere, wait_ms, command } = decode(from, message)?;
-        if let Err(error) = check_command::<M>(&command) {
-            if should_log(from.node, "refused") {
-                let node = from.node;
-                tracing::warn!(node, %error, "rejected a command that a peer forwarded");
-            }
-            return Err(Rejected);
-        }
+        check_length(&command).map_err(|_| Rejected)?;
         if self.0.check_writable().is_err() {
             return encode(&ProposeAnswer::NotAppended);
         }
@@ -233,6 +227,13 @@ impl<M: Machine> PeerService<M> {
                 ProposeAnswer::Committed { index, reply: M::encode_reply(&reply) }
             }
             Attempt::NotAppended | Attempt::Clock(_) => ProposeAnswer::NotAppended,
+            Attempt::Unproposable(error) => {
+                if should_log(from.node, "refused") {
+                    let node = from.node;
+                    tracing::warn!(node, %error, "rejected a command that a peer forwarded");
+                }
+                ProposeAnswer::NotAppended
+            }
             Attempt::Overloaded => ProposeAnswer::Overloaded,
             Attempt::Unknown => ProposeAnswer::Unknown,
             Attempt::EpochEnded(reply) => {

@@ -16,6 +16,7 @@ use super::core::Core;
 use super::in_flight::{InFlight, InFlightPermits};
 use super::leasing::handle::Acked;
 use crate::base::clock::ClockFault;
+use crate::base::decoded::Decoded;
 use crate::base::environment::network::CallError;
 use crate::base::error::{Fatal, ProposeError, Unavailable};
 use crate::base::limits::{COMMAND_MAX_BYTES, FORWARD_WAIT_MAX};
@@ -33,6 +34,8 @@ pub(crate) enum Attempt<R> {
     Committed { index: u64, reply: R },
     /// The command was not appended and never will be.
     NotAppended,
+    /// The command was not appended, because not every node could read it.
+    Unproposable(ProposeError),
     /// The command was not appended, because the leader has too many in flight.
     Overloaded,
     /// The command was not appended, because the leader's wall clock cannot be trusted.
@@ -96,6 +99,10 @@ impl<M: Machine> Core<M> {
         PendingWrite { bytes, everywhere, until }: &PendingWrite,
         permits: &mut Option<InFlightPermits>,
     ) -> Attempt<M::Reply> {
+        let decoded = match check_command::<M>(bytes) {
+            Ok(decoded) => Decoded::new(decoded),
+            Err(error) => return Attempt::Unproposable(error),
+        };
         let at_ms = match self.timestamps.stamp(self.progress.newest_ms()) {
             Ok(at_ms) => at_ms,
             // Only the clock of a leader matters.
@@ -107,6 +114,7 @@ impl<M: Machine> Core<M> {
             at_ms,
             everywhere: *everywhere,
             bytes: bytes.clone(),
+            decoded,
             span: AppendSpan::new(&span),
         };
         let raft = self.raft.clone();
@@ -234,13 +242,18 @@ pub(crate) fn until(wait_ms: u32) -> Instant {
     Instant::now() + Duration::from_millis(wait_ms.into()).min(FORWARD_WAIT_MAX)
 }
 
-/// Checks that the log can hold an encoded command: every node must be able to read the log for
-/// ever.
-pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<(), ProposeError> {
-    if bytes.len() > COMMAND_MAX_BYTES {
-        let limit = COMMAND_MAX_BYTES;
-        return Err(ProposeError::TooLarge { bytes: bytes.len(), limit });
+/// Checks that an encoded command is short enough to be sent to the leader and stored.
+pub(crate) fn check_length(bytes: &[u8]) -> Result<(), ProposeError> {
+    match bytes.len() {
+        0..=COMMAND_MAX_BYTES => Ok(()),
+        bytes => Err(ProposeError::TooLarge { bytes, limit: COMMAND_MAX_BYTES }),
     }
+}
+
+/// Checks that the log can hold an encoded command: every node must be able to read the log for
+/// ever. Returns the command, as [`Machine::check_command`] does.
+pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<Option<M::Command>, ProposeError> {
+    check_length(bytes)?;
     M::check_command(bytes).map_err(|why| match why {
         Unproposable::TooLarge { limit } => ProposeError::DecodedTooLarge { limit },
         Unproposable::Unreadable(detail) => ProposeError::Unreadable { detail },

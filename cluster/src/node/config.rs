@@ -26,7 +26,7 @@ pub struct Config {
     /// a random one without it.
     pub cluster_id: Option<ClusterId>,
     /// The number of log entries after which the node writes a snapshot. With a large state, the
-    /// node waits longer.
+    /// node waits longer. Here and below, each item of a batch counts as an entry.
     pub snapshot_every_entries: u64,
     /// The bytes of commands after which the node writes a snapshot, even after fewer entries.
     pub snapshot_every_bytes: u64,

@@ -36,6 +36,7 @@ use crate::peer::wire::raft::{
     VoteAnswer,
 };
 use crate::store::log_state::LogShared;
+use crate::store::progress::Progress;
 
 type RpcResult<T> = Result<T, RPCError<TypeConfig>>;
 /// The result of checking an answer.
@@ -51,7 +52,9 @@ pub(crate) struct EngineNetwork {
     pub links: Option<Links>,
     pub peer_roles: Arc<PeerRoles>,
     pub log: Arc<LogShared>,
-    /// The largest lag, in entries, for which the log is kept for a member without a vote.
+    pub progress: Arc<Progress>,
+    /// The largest lag for which the log is kept for a member without a vote. Each item of a batch
+    /// counts as an entry.
     pub lag_max_entries: u64,
 }
 
@@ -218,6 +221,7 @@ impl Peer {
         let sent = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
         let sent = sent.map_or(0, |id| id.index());
         let lag_entries = self.network.log.last_index().saturating_sub(sent);
+        let lag_entries = lag_entries.saturating_mul(self.network.progress.tail.items_per_entry());
         self.kind == ConnectionKind::Log
             && !self.network.peer_roles.has_vote(self.target.node)
             && self.lag_check.needs_snapshot(lag_entries, Instant::now())

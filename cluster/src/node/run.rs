@@ -154,6 +154,7 @@ impl<M: Machine> Node<M> {
             links: endpoint.links(identity.directory),
             peer_roles: Arc::new(PeerRoles::new(parts.members.clone())),
             log: parts.log.shared.clone(),
+            progress: parts.progress.clone(),
             // The most entries that the log contains when snapshots are regular.
             lag_max_entries: config.log_keep_entries.saturating_add(config.snapshot_every_entries),
         };
@@ -225,6 +226,7 @@ impl<M: Machine> Node<M> {
             tasks.spawn(stop_serving_on_fatal(core.clone())),
             tasks.spawn(watch_consensus(core.clone())),
             tasks.spawn(snapshots::write_when_due(core.clone())),
+            tasks.spawn(snapshots::purge_batches(core.clone(), config.log_keep_entries)),
             tasks.spawn(snapshots::write_on_request(core.clone())),
             tasks.spawn(joining::keep_membership(core.clone(), join_targets.clone())),
             tasks.spawn(joining::find_leader(core.clone(), join_targets)),

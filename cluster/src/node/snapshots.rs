@@ -1,5 +1,5 @@
 //! Requests snapshots: when the tail of the log is long, when the node has nothing else to do, and
-//! when a peer or an operator needs one.
+//! when a peer or an operator needs one. Also shortens a log of batches behind them.
 
 use std::sync::Arc;
 
@@ -8,20 +8,39 @@ use tokio::time::{sleep, timeout};
 
 use super::core::Core;
 use crate::base::error::{Fatal, Unavailable};
-use crate::base::limits::{QUIET_MAX_ENTRIES, QUIET_TIME, RETRY_PAUSE, SNAPSHOT_AT_STOP_MAX};
+use crate::base::limits::{
+    PURGE_INTERVAL, QUIET_MAX_ENTRIES, QUIET_TIME, RETRY_PAUSE, SNAPSHOT_AT_STOP_MAX,
+};
 use crate::base::machine::Machine;
 
 /// Requests a snapshot whenever one is due, or when the node is quiet and its tail is long.
 pub(crate) async fn write_when_due<M: Machine>(core: Arc<Core<M>>) {
     loop {
-        let before = core.progress.published();
+        let before = core.progress.tail.items();
         let is_due = timeout(QUIET_TIME, core.progress.tail.due()).await.is_ok();
-        let applied = core.progress.published().saturating_sub(before);
+        let applied = core.progress.tail.items().saturating_sub(before);
         if is_due || applied <= QUIET_MAX_ENTRIES && core.has_long_tail() {
             // An error means that the engine has stopped, which `watch_consensus` handles.
             let _ = core.raft.trigger().snapshot().await;
             // The engine ignores requests while it writes a snapshot.
             sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+/// Purges the log behind each new snapshot, except for about `keep_items`. The engine does the same,
+/// but it counts a batch as one, and would keep a hundred times as much.
+pub(crate) async fn purge_batches<M: Machine>(core: Arc<Core<M>>, keep_items: u64) {
+    let mut purged_behind = None;
+    loop {
+        sleep(PURGE_INTERVAL).await;
+        let (snapshot, per_entry) =
+            (core.snapshots.last_index(), core.progress.tail.items_per_entry());
+        if let Some(index) = snapshot.filter(|_| per_entry > 1 && snapshot != purged_behind) {
+            purged_behind = snapshot;
+            let last = index.saturating_sub(keep_items / per_entry);
+            // An error means that the engine has stopped, which `watch_consensus` handles.
+            let _ = core.raft.trigger().purge_log(last).await;
         }
     }
 }

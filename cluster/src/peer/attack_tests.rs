@@ -22,7 +22,6 @@ use crate::base::environment::tasks::Tasks;
 use crate::base::ids::ClusterId;
 use crate::base::limits::{COMMAND_MAX_BYTES, LAG_CHECK_INTERVAL};
 use crate::base::machine::Machine;
-use crate::base::trace::AppendSpan;
 use crate::base::types::{Command as Logged, Entry, LogId, Member, Proposed, Vote};
 use crate::certs::Ca;
 use crate::handle::Handle;
@@ -148,7 +147,7 @@ fn forged(victim: &Victim, node: u64, term: u64) -> Append {
     let vote = Vote::new_committed(term, node);
     let log_id = LogId::new(*vote.leader_id(), index);
     let bytes = Arc::from(Counter::encode_command(&add(1, 999)));
-    let command = Logged { at_ms: 1, everywhere: false, bytes, span: AppendSpan::default() };
+    let command = Logged::new(1, false, bytes);
     let payload = EntryPayload::Normal(Proposed::Command(command));
     let entries = vec![Entry { log_id, payload }];
     Append { vote, prev_log_id: last, entries, leader_commit: Some(log_id) }

@@ -23,6 +23,7 @@ use super::record_limits::exceeded_limit;
 use super::skips::Skips;
 use super::snapshot::{Builder, Snapshots, file_error};
 use super::snapshot_file::{Header, Reader};
+use super::tail::Size;
 use super::version;
 use super::writer::{Job, WriterHandle};
 use crate::base::cluster_state::ClusterState;
@@ -30,7 +31,7 @@ use crate::base::environment::files::File;
 use crate::base::environment::tasks::Tasks;
 use crate::base::error::{Fatal, panic_message};
 use crate::base::fatal::FatalCell;
-use crate::base::limits::{APPLY_BATCH_MAX_ENTRIES, LOG_READ_MAX_BYTES};
+use crate::base::limits::{APPLY_BATCH_MAX_BYTES, APPLY_BATCH_MAX_ENTRIES, LOG_READ_MAX_BYTES};
 use crate::base::log_event::LogEvent;
 use crate::base::machine::{Applied, LogPosition, Machine, Record};
 use crate::base::skip::{SkipEntry, Unappliable};
@@ -174,7 +175,7 @@ impl<M: Machine> Apply<M> {
 
     /// Applies the next entries, for whose replies nobody waits.
     pub(crate) fn apply_entries(&mut self, entries: Vec<Entry>) -> Result<(), Fatal> {
-        self.apply_batch(entries.into_iter().map(|entry| (entry, None)).collect())
+        self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect())
     }
 
     fn publish(&mut self) {
@@ -184,18 +185,30 @@ impl<M: Machine> Apply<M> {
         self.progress.publish(self.positions);
     }
 
-    fn apply_batch(&mut self, batch: Vec<EntryResponder<TypeConfig>>) -> Result<(), Fatal> {
-        let mut records = Vec::new();
-        let mut answers = Vec::with_capacity(batch.len());
-        let mut digests = Vec::with_capacity(batch.len());
+    fn apply_all(&mut self, entries: Vec<EntryResponder<TypeConfig>>) -> Result<(), Fatal> {
+        let mut entries = entries.into_iter();
+        while entries.len() > 0 {
+            self.apply_batch(&mut entries)?;
+        }
+        Ok(())
+    }
+
+    /// Applies the first of `entries`, up to [`APPLY_BATCH_MAX_BYTES`], and publishes the result.
+    fn apply_batch(
+        &mut self,
+        entries: &mut impl Iterator<Item = EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fatal> {
+        let (mut records, mut answers, mut digests) = (Vec::new(), Vec::new(), Vec::new());
         let mut last_command = None;
-        let (entries, mut command_bytes) = (batch.len() as u64, 0);
-        for (entry, responder) in batch {
+        let mut size = Size::default();
+        while size.bytes < APPLY_BATCH_MAX_BYTES
+            && let Some((entry, responder)) = entries.next()
+        {
             let (index, written_before) = (entry.log_id.index(), records.len());
             if !matches!(&entry.payload, EntryPayload::Normal(Proposed::Command(_))) {
                 self.skips.refuse_at(index)?;
             }
-            let mut outcome = Outcome(None);
+            let (mut outcome, mut items) = (Outcome(None), 1);
             match entry.payload {
                 EntryPayload::Blank => {}
                 EntryPayload::Membership(membership) => {
@@ -224,10 +237,12 @@ impl<M: Machine> Apply<M> {
                 }
                 EntryPayload::Normal(Proposed::Command(command)) => {
                     last_command = Some(index);
-                    command_bytes += command.bytes.len() as u64;
-                    outcome = self.apply_command(index, &command, &mut records)?;
+                    size.bytes += command.bytes.len() as u64;
+                    (outcome, items) = self.apply_command(index, &command, &mut records)?;
                 }
             }
+            size.entries += 1;
+            size.items += items;
             self.last_applied = Some(entry.log_id);
             let written = records.get(written_before..).unwrap_or_default();
             self.positions.digest = self.positions.digest.after(written);
@@ -240,7 +255,7 @@ impl<M: Machine> Apply<M> {
         }
         self.progress.recent.extend(digests);
         self.publish();
-        self.progress.tail.add(entries, command_bytes, || self.snapshots.newest_bytes());
+        self.progress.tail.add(size, || self.snapshots.newest_bytes());
         for (responder, outcome) in answers {
             responder.send(outcome);
         }
@@ -266,12 +281,13 @@ impl<M: Machine> Apply<M> {
         Ok(self.machine.record_event(position, &LogEvent::VersionActivated { version }))
     }
 
+    /// Returns the reply to a command, and the number of its items.
     fn apply_command(
         &mut self,
         index: u64,
         proposed: &Command,
         records: &mut Vec<Record>,
-    ) -> Result<Outcome, Fatal> {
+    ) -> Result<(Outcome, u64), Fatal> {
         let position = LogPosition { index, at_ms: proposed.at_ms };
         self.progress.newest_ms.fetch_max(proposed.at_ms, Ordering::Release);
         if proposed.everywhere {
@@ -282,29 +298,30 @@ impl<M: Machine> Apply<M> {
             self.skips.record(entry);
             tracing::warn!(%entry, "a command is skipped, as an operator requested");
             records.extend(self.machine.skip(position, &entry.sha256));
-            return Ok(Outcome(None));
+            return Ok((Outcome(None), 1));
         }
-        let applied = self.apply_decoded(position, &proposed.bytes)?;
+        let (applied, items) = self.apply_decoded(position, proposed)?;
         records.extend(applied.records);
-        Ok(Outcome(Some(Box::new(applied.reply))))
+        Ok((Outcome(Some(Box::new(applied.reply))), items))
     }
 
     fn apply_decoded(
         &mut self,
         position: LogPosition,
-        bytes: &[u8],
-    ) -> Result<Applied<M::Reply>, Fatal> {
+        Command { bytes, decoded, .. }: &Command,
+    ) -> Result<(Applied<M::Reply>, u64), Fatal> {
         let named = || Unappliable {
             entry: SkipEntry::of(position.index, bytes),
             command: M::decode_command(bytes).ok().map(|command| M::name(&command)),
         };
-        let command = M::decode_command(bytes)
-            .map_err(|e| Fatal::Undecodable { command: named(), detail: e.0 })?;
+        let command = decoded.take().map_or_else(|| M::decode_command(bytes), Ok);
+        let command = command.map_err(|e| Fatal::Undecodable { command: named(), detail: e.0 })?;
+        let items = M::items(&command);
         // After a panic the state is unknown, so the state machine is never used again.
         let applied = catch_unwind(AssertUnwindSafe(|| self.machine.apply(position, command)))
             .map_err(|_| Fatal::MachinePanicked { command: named() })?;
         match applied.records.iter().find_map(exceeded_limit) {
-            None => Ok(applied),
+            None => Ok((applied, items)),
             Some(detail) => Err(Fatal::RecordOverLimits { command: named(), detail }),
         }
     }
@@ -352,7 +369,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         while let Some(batch) = batches.next().await {
             let batch = batch.into_iter().collect::<Result<Vec<_>, _>>()?;
             // A panic would end the task of the engine without a message.
-            let applied = catch_unwind(AssertUnwindSafe(|| self.apply_batch(batch)));
+            let applied = catch_unwind(AssertUnwindSafe(|| self.apply_all(batch)));
             let applied = applied.unwrap_or_else(|panic| {
                 let detail = format!("applying panicked: {}", panic_message(&*panic));
                 Err(Fatal::Consensus { detail })

@@ -15,7 +15,6 @@ use crate::base::limits::{
     STORE_SEGMENT_BYTES,
 };
 use crate::base::start_error::StartError;
-use crate::base::trace::AppendSpan;
 use crate::base::types::{Command, Proposed};
 use crate::store::data_dir::DataDir;
 use crate::store::database::Store;
@@ -30,12 +29,7 @@ fn id(term: u64, index: u64) -> LogId {
 
 fn entry(term: u64, index: u64, bytes: usize) -> Entry {
     let bytes = vec![index as u8; bytes].into();
-    let command = Proposed::Command(Command {
-        at_ms: index,
-        everywhere: false,
-        bytes,
-        span: AppendSpan::default(),
-    });
+    let command = Proposed::Command(Command::new(index, false, bytes));
     Entry { log_id: id(term, index), payload: EntryPayload::Normal(command) }
 }
 

@@ -11,7 +11,6 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::base::environment::system_files;
-use crate::base::trace::AppendSpan;
 use crate::base::types::{Command, Entry, LogId, Proposed};
 use crate::store::apply::Apply;
 use crate::store::data_dir::DataDir;
@@ -23,7 +22,7 @@ use crate::toy::add;
 
 fn entry(index: u64) -> Entry {
     let bytes = Counter::encode_command(&add(1, index)).into();
-    let command = Command { at_ms: index, everywhere: false, bytes, span: AppendSpan::default() };
+    let command = Command::new(index, false, bytes);
     let payload = EntryPayload::Normal(Proposed::Command(command));
     Entry { log_id: LogId::new(RaftLeaderId::new(1, 1), index), payload }
 }

@@ -12,7 +12,6 @@ use openraft::vote::RaftLeaderId;
 use serde::{Deserialize, Serialize};
 
 use crate::base::codec::{self, CodecError};
-use crate::base::trace::AppendSpan;
 use crate::base::types::{self, Admit, Command, Member, Membership, Proposed};
 
 const VERSION: u8 = 1;
@@ -139,14 +138,9 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<types::Entry, CodecError> {
     let stored: StoredEntry = codec::decode(VERSION, bytes)?;
     let payload = match stored.kind {
         kind::BLANK if stored.bytes.is_empty() => EntryPayload::Blank,
-        kind::COMMAND | kind::COMMAND_EVERYWHERE => {
-            EntryPayload::Normal(Proposed::Command(Command {
-                at_ms: stored.at_ms,
-                everywhere: stored.kind == kind::COMMAND_EVERYWHERE,
-                bytes: stored.bytes,
-                span: AppendSpan::default(),
-            }))
-        }
+        kind::COMMAND | kind::COMMAND_EVERYWHERE => EntryPayload::Normal(Proposed::Command(
+            Command::new(stored.at_ms, stored.kind == kind::COMMAND_EVERYWHERE, stored.bytes),
+        )),
         kind::BARRIER => {
             let (term, boot) = codec::decode(VERSION, &stored.bytes)?;
             EntryPayload::Normal(Proposed::Barrier { term, boot })
@@ -216,12 +210,7 @@ mod tests {
         );
         let command = |everywhere| {
             let bytes = Arc::from(b"hi".as_slice());
-            Proposed::Command(Command {
-                at_ms: 300,
-                everywhere,
-                bytes,
-                span: AppendSpan::default(),
-            })
+            Proposed::Command(Command::new(300, everywhere, bytes))
         };
         let barrier = Proposed::Barrier { term: 2, boot: Boot(8) };
         let admitted = Admitted { fingerprint: [9; 32], directory: 5, voter: true };

@@ -2,37 +2,50 @@
 //!
 //! A start replays the tail, so a short tail makes starts fast. But each snapshot costs as much as
 //! the whole state. Therefore a large state gets a longer tail: the work for snapshots stays a
-//! small part of the work for writes. This module must not know how a snapshot is written.
+//! small part of the work for writes. An entry with a batch counts once for each item. This module must not know how a snapshot is written.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Notify;
 
-use crate::base::limits::{TAIL_LONG_ENTRIES, TAIL_LONG_STATE_PART, TAIL_MAX_STATE_PART};
+use crate::base::limits::{TAIL_LONG_ITEMS, TAIL_LONG_STATE_PART, TAIL_MAX_STATE_PART};
+
+/// The size of applied entries.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Size {
+    pub entries: u64,
+    /// The items of all batches, and one for every other entry.
+    pub items: u64,
+    /// The size of the commands.
+    pub bytes: u64,
+}
 
 /// The size of the tail, and the size from which on a snapshot is due.
 #[derive(Default)]
 pub(crate) struct Tail {
-    max_entries: u64,
+    max_items: u64,
     max_bytes: u64,
     entries: AtomicU64,
-    /// The size of the commands.
+    items: AtomicU64,
     bytes: AtomicU64,
+    /// The mean of the previous tail.
+    items_per_entry: AtomicU64,
     due: Notify,
 }
 
 impl Tail {
-    /// Creates an empty tail. A snapshot is due after `max_entries`, or after `max_bytes` of
+    /// Creates an empty tail. A snapshot is due after `max_items`, or after `max_bytes` of
     /// commands, unless the state is large.
-    pub(crate) fn new(max_entries: u64, max_bytes: u64) -> Tail {
-        Tail { max_entries, max_bytes, ..Tail::default() }
+    pub(crate) fn new(max_items: u64, max_bytes: u64) -> Tail {
+        Tail { max_items, max_bytes, ..Tail::default() }
     }
 
     /// Adds applied entries. `snapshot_bytes` returns the size of the newest snapshot.
-    pub(crate) fn add(&self, entries: u64, bytes: u64, snapshot_bytes: impl FnOnce() -> u64) {
-        let entries = self.entries.fetch_add(entries, Ordering::Relaxed) + entries;
-        let bytes = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let is_long = entries >= self.max_entries || bytes >= self.max_bytes;
+    pub(crate) fn add(&self, size: Size, snapshot_bytes: impl FnOnce() -> u64) {
+        self.entries.fetch_add(size.entries, Ordering::Relaxed);
+        let items = self.items.fetch_add(size.items, Ordering::Relaxed) + size.items;
+        let bytes = self.bytes.fetch_add(size.bytes, Ordering::Relaxed) + size.bytes;
+        let is_long = items >= self.max_items || bytes >= self.max_bytes;
         if is_long && bytes >= snapshot_bytes() / TAIL_MAX_STATE_PART {
             self.due.notify_one();
         }
@@ -40,8 +53,20 @@ impl Tail {
 
     /// Starts again from 0, because a snapshot contains everything applied so far.
     pub(crate) fn restart(&self) {
-        self.entries.store(0, Ordering::Relaxed);
-        self.bytes.store(0, Ordering::Relaxed);
+        let [entries, items, _] =
+            [&self.entries, &self.items, &self.bytes].map(|it| it.swap(0, Ordering::Relaxed));
+        if let Some(mean) = items.checked_div(entries) {
+            self.items_per_entry.store(mean, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn items(&self) -> u64 {
+        self.items.load(Ordering::Relaxed)
+    }
+
+    /// Returns the mean number of items in the entries before the newest snapshot, at least 1.
+    pub(crate) fn items_per_entry(&self) -> u64 {
+        self.items_per_entry.load(Ordering::Relaxed).max(1)
     }
 
     /// Waits until a snapshot is due.
@@ -52,7 +77,7 @@ impl Tail {
     /// Returns whether replaying the tail takes noticeable time, and a snapshot of
     /// `snapshot_bytes` is worth its cost while the node has nothing else to do.
     pub(crate) fn is_long(&self, snapshot_bytes: u64) -> bool {
-        self.entries.load(Ordering::Relaxed) >= TAIL_LONG_ENTRIES
+        self.items() >= TAIL_LONG_ITEMS
             && self.bytes.load(Ordering::Relaxed) >= snapshot_bytes / TAIL_LONG_STATE_PART
     }
 }
@@ -66,16 +91,26 @@ mod tests {
     #[test]
     fn a_snapshot_is_due_later_if_the_state_is_large() {
         let tail = Tail::new(10, 1_000);
-        let is_due = |entries, bytes, snapshot_bytes| {
-            tail.add(entries, bytes, || snapshot_bytes);
+        let is_due = |items, bytes, snapshot_bytes| {
+            tail.add(Size { entries: 1, items, bytes }, || snapshot_bytes);
             tail.due().now_or_never().is_some()
         };
         assert!(!is_due(9, 90, 0));
-        assert!(is_due(1, 10, 0), "10 entries");
+        assert!(is_due(1, 10, 0), "10 items");
         assert!(!is_due(1, 10, 1_000 * TAIL_MAX_STATE_PART));
         assert!(is_due(0, 890, 1_000 * TAIL_MAX_STATE_PART), "1,000 bytes");
         tail.restart();
         assert!(!is_due(9, 999, 0));
-        assert!(is_due(0, 1, 0), "1,000 bytes and 9 entries");
+        assert!(is_due(0, 1, 0), "1,000 bytes and 9 items");
+    }
+
+    #[test]
+    fn the_mean_size_of_batches_outlasts_a_snapshot() {
+        let tail = Tail::new(10, 1_000);
+        assert_eq!(tail.items_per_entry(), 1);
+        tail.add(Size { entries: 3, items: 300, bytes: 0 }, || 0);
+        // The second snapshot contains nothing new.
+        (0..2).for_each(|_| tail.restart());
+        assert_eq!((tail.items(), tail.items_per_entry()), (0, 100));
     }
 }

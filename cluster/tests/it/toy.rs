@@ -140,11 +140,11 @@ impl Machine for Counter {
         }
     }
 
-    fn check_command(bytes: &[u8]) -> Result<(), Unproposable> {
+    fn check_command(bytes: &[u8]) -> Result<Option<Command>, Unproposable> {
         match Counter::decode_command(bytes) {
-            Err(_) if bytes == [99] => Ok(()),
+            Err(_) if bytes == [99] => Ok(None),
             Err(Undecodable(why)) => Err(Unproposable::Unreadable(why)),
-            Ok(_) => Ok(()),
+            Ok(command) => Ok(Some(command)),
         }
     }
 

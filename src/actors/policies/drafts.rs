@@ -72,7 +72,7 @@ impl Policies {
         resolved: ResolvedRequest,
         changes: ApplyPolicies,
     ) -> Result<Explained, CommandError> {
-        let (tenant, threads) = (resolved.request.tenant, &self.resources.threads);
+        let (tenant, threads) = (resolved.tenant, &self.resources.threads);
         let _permit = self.resources.limiter.enter(tenant.org)?;
         let (present, cost) = (Arc::clone(&resolved.view), cost_of_deciding(&changes));
         let preview = move || {
@@ -93,7 +93,7 @@ impl Policies {
                 (view.state.policies.epoch(tenant), view.state.policies.list(&tenant));
             let compiled = CompiledPolicies::new(epoch, all, older.as_deref());
             let explanation = evaluate(&compiled.set, &resolved, true);
-            Explained { explanation, view, agent: resolved.agent }
+            Explained { explanation, view, agent: resolved.parties.agent }
         };
         threads.run(tenant.org, cost, explain).await
     }
@@ -102,7 +102,7 @@ impl Policies {
 /// Makes the checks of the log and of the core.
 fn decide(view: &View, command: &Command) -> ProposalResult<PoliciesApplied> {
     let too_large = |_| CommandError::DecodedTooLarge { limit: limits::PROPOSED_MAX_BYTES };
-    codec::decode_proposed::<Command>(&codec::encode(command)).map_err(too_large)?;
+    codec::decode_proposed::<Vec<Command>>(&codec::encode(&vec![command])).map_err(too_large)?;
     let decided = view.state.decide(clock::now_ms().max(view.state.clock), command);
     let outcome = decided.and_then(|decision| decision.reply).map_err(CommandError::Refused)?;
     let value = PoliciesApplied::read(outcome)

@@ -39,13 +39,13 @@ impl Access {
     ) -> Result<Self, Problem> {
         let services = || bounds.iter().filter_map(|it| it.resources.as_deref());
         let only = services().find_map(|all| if let [one] = all { Some(&**one) } else { None });
-        let of_parent = exchange.map(|exchange| &*exchange.grant.target_service);
+        let of_parent = exchange.map(|exchange| &*exchange.access.target_service);
         let target = Target::read(state, server, form, of_parent, only)?;
         if !services().all(|all| all.iter().any(|one| is_same(one, &target.name))) {
             return Err(refused("must be one that the assertion names"));
         }
         let allowed: Vec<&[String]> = bounds.iter().filter_map(|it| it.scope.as_deref()).collect();
-        let of_parent = exchange.map(|exchange| &*exchange.grant.scope);
+        let of_parent = exchange.map(|exchange| &*exchange.access.scope);
         let default = of_parent.or(allowed.first().copied());
         let requested = requested_scopes(form, &agent.client, &target, default)?;
         if let Some(exchange) = exchange {

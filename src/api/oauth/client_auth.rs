@@ -2,7 +2,7 @@
 //! on which it runs.
 //!
 //! The proof is checked against a view with a lease, so a rotated key or a revoked agent fails at every
-//! node at once. The check costs a signature, and anyone can ask for one, so clients take turns, and an
+//! node at once. The check can cost a signature, and anyone can ask for one, so clients take turns, and an
 //! address with many failures is refused first. This module must not know grants.
 
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, HeaderValue, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::SigningKey;
+use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::{
@@ -213,10 +214,15 @@ impl Request<'_> {
 
     async fn by_secret(&self, id: &str, secret: &str) -> Result<AgentClient, Problem> {
         let agent = self.find_agent(id).await?;
-        if !self.in_turn(|| is_secret_of(secret, &agent)).await? {
+        let is_right = match agent.secret_hash {
+            // A hash does not help to find its secret, so the comparison need not take constant time.
+            Some(hash) => hash == *Sha256::digest(secret),
+            None => self.in_turn(|| is_private_half(secret, &agent)).await?,
+        };
+        if !is_right {
             return Err(unknown_agent());
         }
-        if agent.require_signature || agent.has_own_key {
+        if agent.require_signature || agent.secret_hash.is_none() {
             return Err(invalid_client(
                 "This agent must sign its requests, because it has require_signature or has supplied its own \
                  public_key. Use client_assertion instead of the secret key.",
@@ -312,9 +318,9 @@ fn unknown_agent() -> Problem {
     )
 }
 
-/// Returns whether the text is the secret key of the agent. Only public keys are compared, and those are
-/// no secret.
-fn is_secret_of(text: &str, agent: &Agent) -> bool {
+/// Returns whether the text is the private half of a key that the agent has supplied, to tell its owner
+/// what to send instead. Only public keys are compared, and those are no secret.
+fn is_private_half(text: &str, agent: &Agent) -> bool {
     let Ok((KeyKind::AgentLive | KeyKind::AgentTest, seed)) = secrets::parse(text) else {
         return false;
     };

@@ -32,9 +32,8 @@ use crate::{
         verify::verdict_on,
         wire::{revocation::TokenName, verdict::VerifyToken},
     },
-    domain::{self, ANY_TARGET, AgentId, Lineage, Refusal, RevokeToken},
+    domain::{self, ANY_TARGET, AgentId, Lineage, Refusal, RevokeToken, TokenFingerprint},
     oauth::Form,
-    token,
     verify::{Reason, Valid, Verdict},
 };
 
@@ -94,7 +93,7 @@ async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answ
 /// for its service.
 fn sees(state: &domain::State, agent: AgentId, valid: &Valid) -> bool {
     let holders = valid.lineage.iter().flat_map(|lineage| &lineage.holders);
-    let target = &*crate::token::target::normalised(&valid.grant.target_service);
+    let target = &*crate::token::target::normalised(&valid.access.target_service);
     let is_for_service = state.is_service_at(valid.agent.tenant, target, agent)
         || target == ANY_TARGET && state.is_service(valid.agent.tenant, agent);
     valid.agent.id == agent || holders.into_iter().any(|holder| *holder == agent) || is_for_service
@@ -149,10 +148,10 @@ async fn verify_for_own_target(
     server: &Server,
     token: &str,
 ) -> Answer<Verdict> {
-    let issued = app.views.without_lease().state.tokens.issued(&token::hash(token)).cloned();
+    let issued = app.views.without_lease().state.tokens.find(&TokenFingerprint::of(token)).cloned();
     let question = VerifyToken {
         token: token.to_owned(),
-        target_service: issued.and_then(|it| Some(it.grant?.target_service.to_string())),
+        target_service: issued.and_then(|it| Some(it.access?.target_service.to_string())),
         environment: Some(server.tenant.environment),
         organization_id: Some(server.tenant.org),
         ..VerifyToken::default()
@@ -167,10 +166,10 @@ fn describe(valid: &Valid, server: &Server) -> Value {
     let lineage = valid.lineage.as_deref();
     let mut body = json!({
         "active": true,
-        "scope": valid.grant.scope.join(" "),
+        "scope": valid.access.scope.join(" "),
         "client_id": agent,
         "sub": lineage.map_or_else(|| agent.clone(), Lineage::subject),
-        "aud": valid.grant.target_service.as_ref(),
+        "aud": valid.access.target_service.as_ref(),
         "iss": server.issuer,
         "exp": valid.expires_at,
         "iat": valid.issued_at,

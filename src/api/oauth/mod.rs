@@ -9,7 +9,7 @@ mod access;
 mod client_auth;
 mod description;
 mod error;
-mod exchange;
+mod grants;
 mod inspect;
 mod metadata;
 mod proofs;

@@ -4,44 +4,33 @@
 //! as for `POST /v1/tokens`. While a person has to approve the request, the agent repeats it, as a device
 //! does (RFC 8628, section 3.5).
 
-use std::sync::Arc;
-
 use axum::{
     Json,
     extract::{Request as HttpRequest, State},
     http::HeaderValue,
     response::{IntoResponse, Response},
 };
-use serde_json::json;
+use serde::Serialize;
 
 use super::{
-    access::Access,
-    client_auth::AgentClient,
-    error::{as_error, as_grant, invalid_request},
-    exchange,
+    error::{as_error, as_grant},
+    grants::PresentedGrant,
     request::{Request, read_form},
     server::Server,
-    workload,
 };
 use crate::{
-    actors::{CommandError, IssuedToken, NewSource, NewToken, TokenAnswer},
+    actors::{CommandError, RequestContext, SignedToken, TokenAnswer, TokenPermit},
     api::{
         app::App,
         body::receive,
         catch_up::catch_up_for_min_index,
         error::{policy_denied, policy_throttled},
-        fields::Faults,
         problem::{Code, Extension, OAuthError, Problem},
         reply::{Answer, LOG_INDEX},
-        rules,
-        serving::{now_s, serve},
     },
-    domain::{
-        self, AgentId, Approval, ApprovalId, ApprovalStatus, Credential, ForeignProof, GrantType,
-        Hash, Lineage, Person, Refusal, TokenSource, TrustedIssuer,
-    },
+    domain::{AgentId, Approval, ApprovalStatus, Credential, GrantType, Refusal, TokenRequest},
     limits,
-    oauth::{Bounds, Form, ID_JAG, Jws, PersonAssertion, resource_key},
+    oauth::resource_key,
 };
 
 /// Seconds between two attempts of a client that waits for an approval.
@@ -62,38 +51,39 @@ pub async fn issue(
     let (headers, extensions) = (&parts.headers, &parts.extensions);
     let request = Request { app, server, headers, extensions, form: &form };
     catch_up_for_min_index(app, request.client(), headers).await?;
-    let grant = match read_grant(&form) {
+    let grant = match PresentedGrant::read(&form) {
         Err(problem) if !request.has_credentials() => return Err(problem),
         // The assertion of the client is used up, even if its grant is wrong.
         grant => grant,
     };
-    let client = match &grant {
-        Ok((_, Some(jws))) if jws.typ.as_deref() != Some(ID_JAG) => {
-            request.authenticate_workload(jws).await?
-        }
-        _ => request.authenticate().await?,
+    let client = match grant.as_ref().ok().and_then(PresentedGrant::workload) {
+        Some(jws) => request.authenticate_workload(jws).await?,
+        None => request.authenticate().await?,
     };
-    let kind = grant.as_ref().map_or(GrantType::None, |(kind, _)| *kind);
-    let (agent, signed) = (client.agent.id, client.signed);
-    // The source of the token has the proof of a workload, and can use it up.
-    let credential = client.credential.clone().filter(|it| !matches!(it, Credential::Workload(_)));
-    let new = async {
-        let (_, assertion) = grant?;
-        let grant = Grant::read(&request, kind, client, assertion.as_ref()).await?;
-        let new = grant.into_token(&request)?;
-        new.check_size(now_s(app, &app.views.without_lease().state))?;
-        Ok(new)
-    };
-    let new = match new.await {
-        Ok(new) => new,
+    // Before the client is known, a stranger could use up the permits of the organisation.
+    let permit = app.requests.agents().admit(server.tenant.org)?;
+    let token = match async { grant?.token_request(&request, &client).await }.await {
+        Ok(token) => token,
         Err(problem) => {
-            request.use_up(agent, signed).await?;
+            request.use_up(client.agent.id, client.signed).await?;
             return Err(problem);
         }
     };
-    let (asked, has_limited_scope) = (new.approval, new.has_limited_scope());
-    let context = request.context(agent, credential);
-    let completed = match app.requests.request_token(context, new).await {
+    // The source of the token has the proof of a workload, and can use it up.
+    let credential = client.credential.filter(|it| !matches!(it, Credential::Workload(_)));
+    answer(&request, permit, request.context(token.agent, credential), token).await
+}
+
+/// Requests the token, and returns the response.
+async fn answer(
+    &Request { app, server, .. }: &Request<'_>,
+    permit: TokenPermit,
+    context: RequestContext,
+    token: TokenRequest,
+) -> Answer<Response> {
+    let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
+    let chooses_scope = token.source.lets_agent_choose_scope();
+    let completed = match app.requests.agents().request_token(permit, context, token).await {
         Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
             if kind == GrantType::JwtBearer =>
         {
@@ -111,7 +101,7 @@ pub async fn issue(
     match completed.value {
         TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
-        TokenAnswer::Denied(None) if !has_limited_scope => Err(not_granted(agent)),
+        TokenAnswer::Denied(None) if chooses_scope => Err(not_granted(agent)),
         TokenAnswer::Denied(rule) => Err(policy_denied(rule)),
         TokenAnswer::Throttled(by) => Err(policy_throttled(&by)),
     }
@@ -125,187 +115,6 @@ fn not_granted(agent: AgentId) -> Problem {
          you can set the allowed_scope of the agent instead: authrai agent update {agent} \
          --allowed-scope SCOPES."
     ))
-}
-
-/// Reads the kind of the grant, and the assertion if that is the grant.
-fn read_grant(form: &Form) -> Answer<(GrantType, Option<Jws<'_>>)> {
-    let kind = read_kind(form)?;
-    check_nothing_is_ignored(form, kind)?;
-    let assertion = if kind == GrantType::JwtBearer { Some(read_assertion(form)?) } else { None };
-    Ok((kind, assertion))
-}
-
-/// Refuses the parameters with which a client asks for less than this grant would give it.
-fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> Answer<()> {
-    for (name, grant) in [
-        ("subject_token", GrantType::TokenExchange),
-        ("actor_token", GrantType::TokenExchange),
-        ("assertion", GrantType::JwtBearer),
-    ] {
-        if kind != grant && form.get(name).is_some() {
-            return Err(invalid_request(format!(
-                "{name} needs the grant_type {}.",
-                grant.as_str()
-            )));
-        }
-    }
-    if form.get("target_service").is_some() {
-        return Err(invalid_request(
-            "Name the service with resource or audience, not target_service.",
-        ));
-    }
-    if form.get("authorization_details").is_some() {
-        // RFC 9396, section 5.
-        let detail = "No type of authorization_details is supported. Use scope and resource.";
-        return Err(as_error(
-            Code::BAD_REQUEST.problem(detail),
-            400,
-            "invalid_authorization_details",
-        ));
-    }
-    Ok(())
-}
-
-fn read_kind(form: &Form) -> Answer<GrantType> {
-    let name = form.get("grant_type").ok_or_else(|| invalid_request("grant_type is missing."))?;
-    let mut supported = GrantType::ALL.into_iter().filter(|kind| *kind != GrantType::None);
-    supported.clone().find(|kind| kind.as_str() == name).ok_or_else(|| {
-        let names: Vec<&str> = supported.by_ref().map(GrantType::as_str).collect();
-        let detail = format!("grant_type must be one of: {}.", names.join(", "));
-        as_error(Code::BAD_REQUEST.problem(detail), 400, "unsupported_grant_type")
-    })
-}
-
-/// Reads the assertion that is the grant (RFC 7523, section 2.1).
-fn read_assertion(form: &Form) -> Answer<Jws<'_>> {
-    let text = form.get("assertion").ok_or_else(|| invalid_request("assertion is missing."))?;
-    Jws::read(text, limits::ASSERTION_MAX_BYTES).ok_or_else(|| {
-        let problem = Code::ASSERTION_REFUSED.problem("The assertion is no signed JWT.");
-        as_error(problem, 400, "invalid_grant")
-    })
-}
-
-/// The person on whose behalf an agent acts.
-struct ForPerson {
-    assertion: PersonAssertion,
-    issuer: Arc<TrustedIssuer>,
-    proof: ForeignProof,
-}
-
-/// The authority with which an agent requests a token.
-struct Grant {
-    kind: GrantType,
-    client: AgentClient,
-    /// SHA-256 of the bytes of the token to exchange.
-    exchanged: Option<Hash>,
-    person: Option<ForPerson>,
-}
-
-impl Grant {
-    /// Checks the token or the assertion that `client` presents.
-    async fn read(
-        request: &Request<'_>,
-        kind: GrantType,
-        client: AgentClient,
-        assertion: Option<&Jws<'_>>,
-    ) -> Answer<Self> {
-        let exchanged = match kind {
-            GrantType::TokenExchange => Some(exchange::read(request, &client.agent).await?),
-            GrantType::JwtBearer | GrantType::ClientCredentials | GrantType::None => None,
-        };
-        let person = match assertion.filter(|jws| jws.typ.as_deref() == Some(ID_JAG)) {
-            Some(jws) => {
-                let (assertion, issuer, proof) =
-                    workload::identify_person(request, jws, &client.agent).await?;
-                Some(ForPerson { assertion, issuer, proof })
-            }
-            None => None,
-        };
-        Ok(Self { kind, client, exchanged, person })
-    }
-
-    /// Returns the token to request.
-    fn into_token(self, request: &Request<'_>) -> Answer<NewToken> {
-        let Self { kind, client, exchanged, person } = self;
-        let (form, server) = (request.form, request.server);
-        let serving = serve(request.app)?;
-        let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
-        let agent = &client.agent;
-        let exchange = exchanged.map(|token| state.exchange(now_s, agent, &token)).transpose()?;
-        let of_person = person.as_ref().map(|person| &person.assertion.bounds);
-        let limits_scope = exchange.is_some() || of_person.is_some_and(|it| it.scope.is_some());
-        let of_workload = client.workload.as_ref().map(|workload| &workload.bounds);
-        let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
-        let Access { target, scope } =
-            Access::read(state, server, form, agent, &bounds, exchange.as_ref())?;
-        let lineage = match &exchange {
-            Some(exchange) => exchange.lineage.clone().extended(exchange.token.live.id, agent.id),
-            None => Lineage {
-                person: person.as_ref().map(|person| {
-                    Arc::new(Person::new(&person.issuer.issuer, &person.assertion.subject))
-                }),
-                ..Lineage::of_agent(agent.id)
-            },
-        };
-        let may_act = parsed::<AgentId>(form, "may_act", "an agent")?;
-        let ttl_s = read_ttl(form.get("ttl"))?;
-        let issuer = match (&person, &client.workload) {
-            (Some(person), _) => Some(&person.issuer),
-            (None, Some(workload)) => Some(&workload.issuer),
-            (None, None) => None,
-        };
-        let source = NewSource {
-            lineage,
-            expires_by: exchange.as_ref().map(|exchange| exchange.token.live.expires_at.into()),
-            trusted_issuer: issuer.map(|issuer| issuer.issuer.clone()).unwrap_or_default(),
-            parent_agent: exchange.as_ref().map(|exchange| exchange.token.live.agent),
-            limits_scope,
-            source: TokenSource {
-                grant: kind,
-                client_auth: client.auth,
-                issuer: server.issuer.clone(),
-                parent: exchanged,
-                may_act,
-                workload: client.workload.map(|workload| workload.proof),
-                person: person.map(|person| person.proof),
-            },
-        };
-        let format = target.resource.as_ref().map(|resource| resource.token_format);
-        Ok(NewToken {
-            tenant: server.tenant,
-            agent: agent.id,
-            scope,
-            ttl_s,
-            target_service: target.name,
-            intent: form.get("intent").map(read_intent).transpose()?,
-            signed: client.signed,
-            approval: parsed::<ApprovalId>(form, "approval_id", "an approval")?,
-            has_prefix: format == Some(domain::TokenFormat::Prefixed),
-            source: Box::new(source),
-        })
-    }
-}
-
-fn read_ttl(text: Option<&str>) -> Answer<u64> {
-    match text.map(str::parse) {
-        None => Ok(limits::TTL_DEFAULT_S),
-        Some(Ok(ttl)) if (1..=limits::TTL_MAX_S).contains(&ttl) => Ok(ttl),
-        Some(_) => {
-            let message = format!("must be between 1 and {} seconds", limits::TTL_MAX_S);
-            Err(Problem::invalid_field("ttl", message))
-        }
-    }
-}
-
-fn read_intent(text: &str) -> Answer<String> {
-    rules::lines(0..=limits::INTENT_MAX_CHARS)(text.into()).map_err(|Faults(faults)| {
-        Problem::invalid_field("intent", faults.into_iter().map(|(_, why)| why).collect::<String>())
-    })
-}
-
-fn parsed<T: std::str::FromStr>(form: &Form, field: &'static str, what: &str) -> Answer<Option<T>> {
-    let parsed = form.get(field).map(str::parse).transpose();
-    parsed.map_err(|_| Problem::invalid_field(field, format!("must be the id of {what}")))
 }
 
 const WAITS: &str = "A person has to approve this request. Send the same request again.";
@@ -343,23 +152,32 @@ fn waits(approval: &Approval) -> Problem {
     }))
 }
 
-/// Returns a successful response (RFC 6749, section 5.1; RFC 8693, section 2.2.1).
-fn success(issued: &IssuedToken, kind: GrantType, index: u64) -> Response {
-    let details = &issued.details;
-    let mut body = json!({
-        "access_token": issued.token.as_str(),
-        "token_type": "Bearer",
-        "expires_in": details.expires_at.saturating_sub(details.issued_at),
-        "scope": details.scope.join(" "),
-        "token_id": details.id.to_string(),
-    });
-    match kind {
-        GrantType::TokenExchange => body["issued_token_type"] = ACCESS_TOKEN.into(),
-        // The assertion can have chosen the service (draft-ietf-oauth-identity-assertion-authz-grant).
-        GrantType::JwtBearer if resource_key(&details.target_service).is_some() => {
-            body["resource"] = details.target_service.as_ref().into();
-        }
-        GrantType::JwtBearer | GrantType::ClientCredentials | GrantType::None => {}
-    }
+/// A successful response (RFC 6749, section 5.1; RFC 8693, section 2.2.1).
+#[derive(Serialize)]
+struct Success<'a> {
+    access_token: &'a str,
+    token_type: &'static str,
+    expires_in: u64,
+    scope: String,
+    token_id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    issued_token_type: Option<&'static str>,
+    /// The service, which an assertion can have chosen (draft-ietf-oauth-identity-assertion-authz-grant).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resource: Option<&'a str>,
+}
+
+fn success(SignedToken { token, details }: &SignedToken, kind: GrantType, index: u64) -> Response {
+    let target = &*details.target_service;
+    let body = Success {
+        access_token: token,
+        token_type: "Bearer",
+        expires_in: details.expires_at.saturating_sub(details.issued_at),
+        scope: details.scope.join(" "),
+        token_id: details.id.to_string(),
+        issued_token_type: (kind == GrantType::TokenExchange).then_some(ACCESS_TOKEN),
+        resource: (kind == GrantType::JwtBearer && resource_key(target).is_some())
+            .then_some(target),
+    };
     ([(LOG_INDEX.clone(), HeaderValue::from(index))], Json(body)).into_response()
 }

@@ -212,7 +212,7 @@ pub async fn identify_person(
     request: &Request<'_>,
     jws: &Jws<'_>,
     agent: &Agent,
-) -> Result<(PersonAssertion, Arc<TrustedIssuer>, ForeignProof), Problem> {
+) -> Result<(PersonAssertion, ForeignProof), Problem> {
     let refused =
         |detail: String| as_error(Code::ASSERTION_REFUSED.problem(detail), 400, "invalid_grant");
     let server = request.server;
@@ -230,7 +230,7 @@ pub async fn identify_person(
     if let Some(why) = suspension(&serve(request.app)?.view().state, &proof) {
         return Err(refused(format!("The assertion is refused: {why}.")));
     }
-    Ok((person, issuer, proof))
+    Ok((person, proof))
 }
 
 /// Returns the cause and the remedy, if a restore has suspended the issuer or the identity of a proof.

@@ -13,6 +13,7 @@ use super::{
     token::scopes,
 };
 use crate::{
+    actors::NewAgent,
     api::{
         fields::{Checked, request_body},
         rules,
@@ -22,7 +23,6 @@ use crate::{
         Tenant, UpdateAgent,
     },
     limits,
-    requests::NewAgent,
     secrets::Secret,
 };
 

@@ -66,17 +66,17 @@ pub struct ApprovalRequest {
 }
 
 impl ApprovalRequest {
-    fn new(state: &State, approval: &domain::Approval) -> Self {
+    fn new(approval: &domain::Approval) -> Self {
         let agent = approval.agent.to_string();
         let source = approval.source.as_ref();
-        let parent = source.and_then(|source| state.tokens.get(&source.parent?));
+        let parent = source.and_then(|source| source.parent);
         Self {
             scope: approval.scope.clone(),
             ttl: schema::TtlSeconds(approval.ttl_s),
             target_service: approval.target_service.clone(),
             intent: approval.intent.clone(),
             subject: source.map(|source| source.subject.clone()).filter(|it| *it != agent),
-            parent_token_id: parent.map(|parent| schema::TokenId(parent.id.to_string())),
+            parent_token_id: parent.map(|parent| schema::TokenId(parent.to_string())),
             may_act: source.and_then(|it| it.may_act).map(|id| schema::AgentId(id.to_string())),
             agent_id: schema::AgentId(agent),
         }
@@ -157,7 +157,7 @@ impl Approval {
         Self {
             id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(approval.status_at(at).as_str()),
-            request: ApprovalRequest::new(state, approval),
+            request: ApprovalRequest::new(approval),
             agent: agent.map(|agent| agent.as_ref().into()),
             stale: !state.is_approval_agent_same(approval),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),

@@ -9,9 +9,9 @@ use crate::{
         fields::{Fields, FromFields, request_body},
         rules,
     },
-    domain::{PersonRevoked, State, TokenId, TokenRef, TokenRevoked},
+    domain::{PersonRevoked, State, TokenFingerprint, TokenId, TokenRef, TokenRevoked},
     limits,
-    token::{self, Prefix},
+    token::Prefix,
 };
 
 /// The token to revoke.
@@ -67,10 +67,10 @@ impl TokenName {
         if let Ok(id) = text.parse() {
             return TokenRef::Id(id);
         }
-        let with = |prefix: Prefix| token::hash(&format!("{}{text}", prefix.as_str()));
+        let with = |prefix: Prefix| TokenFingerprint::of(&format!("{}{text}", prefix.as_str()));
         let mut prefixed = [Prefix::Live, Prefix::Test].into_iter().map(with);
-        let issued = prefixed.find(|hash| state.tokens.issued(hash).is_some());
-        TokenRef::Hash(issued.unwrap_or_else(|| token::hash(text)))
+        let issued = prefixed.find(|it| state.tokens.find(it).is_some());
+        TokenRef::Text(issued.unwrap_or_else(|| TokenFingerprint::of(text)))
     }
 }
 

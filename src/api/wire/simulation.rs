@@ -9,15 +9,15 @@ use super::{
     token::IssueToken,
 };
 use crate::{
-    actors::{Explained, NewToken, TokenRequest},
+    actors::Explained,
     api::{
         fields::{Fields, FromFields},
         pagination::written_bytes,
         rules,
     },
-    domain::{Effect, Millis, PolicyDecision, Refusal, Seconds, State, Tenant},
+    domain::{Effect, Millis, PolicyDecision, SignedRequest, State, TokenRequest},
     limits,
-    policy::{Matched, RequestOrigin},
+    policy::Matched,
     requests::ChangeDraft,
 };
 
@@ -63,34 +63,12 @@ impl FromFields for SimulatedRequest {
 }
 
 impl SimulatedRequest {
-    /// Returns the request for the evaluation of the policies of `tenant`, and the changes.
-    ///
-    /// # Errors
-    ///
-    /// As [`NewToken::check_size`].
-    pub fn into_request(
-        self,
-        tenant: Tenant,
-        issuer: &str,
-        now_s: Seconds,
-    ) -> Result<(TokenRequest, Vec<ChangeDraft>), Refusal> {
-        let Self(request, signed, changes) = self;
-        let new_token = request.into_new_token(tenant, issuer.to_owned(), None);
-        new_token.check_size(now_s)?;
-        let NewToken { agent, scope, ttl_s, target_service, intent, .. } = new_token;
-        let origin = RequestOrigin { client_auth: "api_key", ..RequestOrigin::default() };
-        let request = TokenRequest {
-            tenant,
-            agent,
-            scope,
-            ttl_s,
-            target_service,
-            intent,
-            signed,
-            agent_chooses_scope: false,
-            origin,
-        };
-        Ok((request, changes))
+    /// Returns the request for a token with this issuer, and the changes.
+    pub fn into_request(self, issuer: String) -> (TokenRequest, Vec<ChangeDraft>) {
+        let Self(request, is_signed, changes) = self;
+        // Policies see only whether there is a signature.
+        let any = SignedRequest { key_epoch: 0, created_s: 0, expires_s: None, nonce: [0; 32] };
+        (request.into_request(issuer, is_signed.then_some(any)), changes)
     }
 }
 

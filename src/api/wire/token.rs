@@ -8,15 +8,15 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
 use crate::{
-    actors::{self, NewSource},
+    actors::SignedToken,
     api::{
         fields::{Checked, request_body},
         query::{FromQuery, Parameters},
         rules,
     },
     domain::{
-        AgentId, ApprovalId, Lineage, SignedRequest, State, Tenant, TokenDetails, TokenId,
-        TokenSearch, TokenSubject,
+        ANY_TARGET, AgentId, ApprovalId, ClientAuth, GrantType, Lineage, SignedRequest, State,
+        TokenDetails, TokenId, TokenRequest, TokenSearch, TokenSource, TokenSubject,
     },
     limits,
     token::{self, Actor, scope},
@@ -50,26 +50,19 @@ request_body! {
 }
 
 impl IssueToken {
-    /// Returns the request for `tenant`, whose tokens have this issuer. `signed` is the verified signature
-    /// of the agent.
-    pub fn into_new_token(
-        self,
-        tenant: Tenant,
-        issuer: String,
-        signed: Option<SignedRequest>,
-    ) -> actors::NewToken {
-        let ttl_s = self.ttl.unwrap_or(limits::TTL_DEFAULT_S);
-        actors::NewToken {
-            tenant,
+    /// Returns the request for a token with this issuer. `signed` is the verified signature of the agent.
+    pub fn into_request(self, issuer: String, signed: Option<SignedRequest>) -> TokenRequest {
+        let source = TokenSource::new(GrantType::None, ClientAuth::ApiKey, issuer);
+        TokenRequest {
             agent: self.agent_id,
             scope: self.scope,
-            ttl_s,
-            target_service: self.target_service.unwrap_or_else(|| "any".to_owned()),
+            ttl_s: self.ttl.unwrap_or(limits::TTL_DEFAULT_S),
+            target_service: self.target_service.unwrap_or_else(|| ANY_TARGET.to_owned()),
             intent: self.intent,
-            signed,
             approval: self.approval_id,
+            signed,
             has_prefix: true,
-            source: Box::new(NewSource::of_api_key(self.agent_id, issuer, self.may_act)),
+            source: TokenSource { may_act: self.may_act, ..source },
         }
     }
 }
@@ -149,7 +142,7 @@ pub struct Token {
 impl Token {
     /// Returns the description of a token that `state` knows.
     pub fn of(details: &TokenDetails, state: &State, issuer: &str) -> Self {
-        let token = state.tokens.issued(&details.hash);
+        let token = state.tokens.get(&details.id);
         let lineage = token.map(|token| state.lineage(token)).unwrap_or_default();
         Self::new(details, &lineage, issuer)
     }
@@ -187,13 +180,18 @@ pub struct IssuedToken {
 }
 
 impl IssuedToken {
-    /// Returns a token that an agent has got for itself.
-    pub fn new(issued: &actors::IssuedToken) -> Self {
+    /// Returns a token that an agent has got for itself. Without `issuer`, it is read from the token: the
+    /// answer to a repeated request shows the issuer of that time.
+    pub fn new(issued: &SignedToken, issuer: Option<&str>) -> Self {
         let lineage = Lineage::of_agent(issued.details.agent);
-        // The answer to a repeated request shows the issuer of that time.
         let mut payload = Vec::new();
-        let claims = token::read_claims::<IssuerClaim<'_>>(&issued.token, &mut payload);
-        let issuer = claims.map(|claims| claims.iss).unwrap_or_default();
+        let issuer = match issuer {
+            Some(issuer) => issuer.into(),
+            None => {
+                let claims = token::read_claims::<IssuerClaim<'_>>(&issued.token, &mut payload);
+                claims.map(|claims| claims.iss).unwrap_or_default()
+            }
+        };
         let details = Token::new(&issued.details, &lineage, &issuer);
         Self { details, token: issued.token.to_string() }
     }
@@ -304,7 +302,7 @@ mod tests {
         let agent = AgentId::from_ulid(1);
         let body = json!({"agent_id": agent.to_string(), "scope": ["db.*", "*"], "ttl": null});
         let request: IssueToken = fields::read(body).unwrap();
-        let new = request.into_new_token(Tenant::SYSTEM, String::new(), None);
+        let new = request.into_request(String::new(), None);
         assert_eq!((new.ttl_s, new.target_service.as_str(), new.intent), (300, "any", None));
     }
 }

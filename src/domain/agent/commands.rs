@@ -8,7 +8,7 @@ use super::{ClientChanges, ClientSettings, client};
 use crate::{
     domain::{
         Agent, AgentEvent, AgentId, AgentStatus, AgentTokensRevoked, Decide, Decided, Decision,
-        Fact, Millis, Permission, Quota, Refusal, ResourceKind, State,
+        Fact, Hash, Millis, Permission, Quota, Refusal, ResourceKind, State,
         api_key::check_retired_secrets, audited::set, billing, caller::Caller, text,
     },
     limits,
@@ -37,8 +37,8 @@ pub struct CreateAgent {
     pub public_key: [u8; 32],
     /// Whether the agent must sign its token requests.
     pub require_signature: bool,
-    /// Whether the agent has supplied `public_key`, instead of getting a key pair from a node.
-    pub has_own_key: bool,
+    /// SHA-256 of the secret key; `None` if the agent has supplied `public_key`.
+    pub secret_hash: Option<Hash>,
     /// The settings for OAuth.
     pub client: ClientSettings,
 }
@@ -68,7 +68,7 @@ impl Decide for CreateAgent {
             created_at,
             updated_at: created_at,
             revoked_at: None,
-            has_own_key: self.has_own_key,
+            secret_hash: self.secret_hash,
             client: self.client.clone(),
         };
         check_texts(&agent)?;
@@ -282,6 +282,8 @@ pub struct RotateAgentKey {
     pub id: AgentId,
     /// The public half of the new key.
     pub public_key: [u8; 32],
+    /// SHA-256 of the secret key.
+    pub secret_hash: Hash,
 }
 
 impl Decide for RotateAgentKey {
@@ -299,7 +301,7 @@ impl Decide for RotateAgentKey {
         check_retired_secrets(state, old.tenant.org)?;
         let agent = Arc::new(Agent {
             public_key: self.public_key,
-            has_own_key: false,
+            secret_hash: Some(self.secret_hash),
             key_epoch: next_epoch(old.key_epoch)?,
             updated_at: at,
             ..Agent::clone(old)

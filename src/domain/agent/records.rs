@@ -62,9 +62,9 @@ pub struct Agent {
     pub updated_at: Millis,
     /// The time of the revocation.
     pub revoked_at: Option<Millis>,
-    /// Whether the agent has supplied `public_key`. The private half must then stay with the agent, so
-    /// it is no client secret.
-    pub has_own_key: bool,
+    /// SHA-256 of the secret key, which is the private half and the client secret. `None` if the agent has supplied
+    /// `public_key`: the private half must then stay with the agent.
+    pub secret_hash: Option<Hash>,
     /// The settings for OAuth.
     pub client: ClientSettings,
 }

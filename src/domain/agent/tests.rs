@@ -16,7 +16,11 @@ fn update(change: impl FnOnce(&mut UpdateAgent)) -> Action {
 }
 
 fn rotate(n: u128, public_key: u8) -> Action {
-    Action::RotateAgentKey(RotateAgentKey { id: agent(n), public_key: [public_key; 32] })
+    Action::RotateAgentKey(RotateAgentKey {
+        id: agent(n),
+        public_key: [public_key; 32],
+        secret_hash: [public_key; 32],
+    })
 }
 
 /// Returns the reply to the revocation of this many tokens of agent 1.

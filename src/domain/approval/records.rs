@@ -44,8 +44,8 @@ impl ApprovalStatus {
 /// The part of a request that shows on whose behalf the agent asks. An approval is bound to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApprovalSource {
-    /// SHA-256 of the bytes of the token to exchange.
-    pub parent: Option<Hash>,
+    /// The token to exchange.
+    pub parent: Option<TokenId>,
     /// The `sub` of the token.
     pub subject: String,
     /// An agent that can exchange the token.

@@ -50,8 +50,8 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
     let state = &world.state;
     let issue = |signed| {
         let signing_key = if state.restored.is_some() { sig(2) } else { sig(1) };
-        let new =
-            IssueToken { signed, ..hashed(IssueToken { signing_key, ..new_token(9, 1, S0, 300) }) };
+        let new = hashed(IssueToken { signing_key, ..new_token(9, 1, S0, 300) })
+            .with(|it| it.signed = signed);
         world.clone().run_as(ALICE, new.into()).is_ok()
     };
     let new_assertion = ForeignProof { issued_s: Some(S0 + 100), ..proof(2, None, 1) };

@@ -39,7 +39,7 @@ fn every_chain_has_an_event_of_the_restoration() {
         let is_restored =
             |event: &&Event| event.chain == chain && event.fact.name() == Some("cluster.restored");
         let mut events = decision.events.iter().filter(is_restored);
-        let data = serde_json::Value::from(events.next().expect("an event").fact.data());
+        let data = data_of(&events.next().expect("an event").fact);
         assert!(events.next().is_none(), "a single event");
         assert_eq!(data["backup_index"], 7);
         // Tenants must not see the numbers of the whole cluster.

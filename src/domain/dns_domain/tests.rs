@@ -229,7 +229,7 @@ fn events_of_domains_belong_to_the_live_chain_and_show_the_result_of_the_lookup(
     let report = missing(&world, 1, 1);
     let decision = world.state.decide(T0, &command(ALICE, report)).expect("accepted");
     assert_eq!(
-        serde_json::Value::from(decision.events[0].fact.data()),
+        data_of(&decision.events[0].fact),
         serde_json::json!({
             "domain_id": dom(1).to_string(),
             "domain": "a.example",

@@ -91,7 +91,7 @@ fn refusals_and_denials_are_not_kept() {
 /// Returns a signed token request, which an observer could replay.
 fn signed_issue(nonce: u8, claim: IdempotencyClaim) -> Command {
     let new = new_token(u128::from(nonce) + 10, 1, S0, 300);
-    let new = IssueToken { signed: Some(signed(nonce, S0)), ..new };
+    let new = new.with(|it| it.signed = Some(signed(nonce, S0)));
     once(ALICE, Action::IssueToken(new), claim)
 }
 

@@ -102,7 +102,7 @@ fn settings_belong_to_one_environment_and_their_event_shows_the_change() {
     let mut world = World::new();
     let change = UpdateSettings { verify_requires_target: Some(false), ..deny_by_default() };
     let decision = world.state.decide(T0, &command(ALICE, change.into())).expect("accepted");
-    let data = serde_json::Value::Object(decision.events[0].fact.data());
+    let data = data_of(&decision.events[0].fact);
     assert_eq!(data, json!({"environment": "live", "default_effect": "deny"}));
     assert_eq!(world.events(ALICE, change.into()), ["settings.updated"]);
     assert_eq!(world.events(ALICE, change.into()), [""; 0]);

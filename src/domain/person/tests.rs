@@ -13,18 +13,17 @@ fn world_with_person() -> (World, PersonId) {
 fn for_person(n: u8, ttl: Seconds) -> IssueToken {
     let person = Some(proof(1, None, n));
     let token = new_token(n.into(), 1, S0, ttl);
-    IssueToken { source: TokenSource { person, ..source() }, ..token }
+    token.with(|it| it.source = TokenSource { person, ..source() })
 }
 
 fn standing(world: &World, n: u128) -> OriginStatus {
-    let (hash, _) = world.state.tokens.by_id(&tok(n)).expect("a record");
-    world.state.standing(world.state.tokens.issued(hash).expect("a record"))
+    world.state.standing(world.state.tokens.get(&tok(n)).expect("a record"))
 }
 
 #[test]
 fn revoking_a_person_ends_every_token_on_their_behalf_but_no_later_one() {
     let (mut world, person) = world_with_person();
-    let parent = *world.state.tokens.by_id(&tok(2)).expect("a record").0;
+    let parent = tok(2);
     world.events(ALICE, exchanged(new_token(3, 1, S0, 300), parent).into());
     assert_eq!(world.events(ALICE, RevokePerson(person).into()), ["subject.revoked"]);
     assert_eq!([2, 3].map(|n| standing(&world, n)), [OriginStatus::Ended; 2]);
@@ -54,5 +53,5 @@ fn a_person_is_forgotten_after_the_last_token() {
     world.state.clock = T0 + 3_600_000;
     world.events(NODE, Tick.into());
     assert_eq!(world.state.persons.known.len(), 0);
-    assert!(world.state.tokens.by_id(&tok(2)).is_none(), "the revocation was forgotten early");
+    assert!(world.state.tokens.get(&tok(2)).is_none(), "the revocation was forgotten early");
 }

@@ -161,7 +161,7 @@ fn with_pending_approval() -> (World, ApprovalId) {
 
 /// Returns the command that issues token `n` on the approval `id`.
 fn collect(world: &World, n: u128, id: ApprovalId) -> IssueToken {
-    let new = IssueToken { approval: Some(id), ..issue(world, n, 1, Vec::new()) };
+    let new = issue(world, n, 1, Vec::new()).with(|it| it.approval = Some(id));
     let decision = PolicyDecision::RequireApproval(rule_ref(1, 0));
     let evaluation = world.evaluate(1, Vec::new(), decision);
     hashed(IssueToken { evaluation, ..new })
@@ -186,7 +186,7 @@ fn an_approval_needs_another_key_and_is_collected_once() {
     let (mut world, id) = with_pending_approval();
     assert_eq!(world.events(APPROVER, Approve(id).into()), ["approval.approved"]);
     assert_eq!(world.run_as(APPROVER, Approve(id).into()).map(|(_, events)| events), Ok(vec![]));
-    let different = IssueToken { intent: Some("else".into()), ..collect(&world, 11, id) };
+    let different = collect(&world, 11, id).with(|it| it.intent = Some("else".into()));
     let evaluation = world.evaluate(1, Vec::new(), ALLOW);
     let not_required = IssueToken { evaluation, ..collect(&world, 12, id) };
     world.assert_refused(vec![
@@ -227,7 +227,7 @@ fn an_agent_that_repeats_its_request_learns_of_a_refusal_for_a_while() {
     let (world, id) = with_pending_approval();
     let answered = |world: &World, at| {
         let request = deny(world, 9, PolicyDecision::RequireApproval(rule_ref(1, 0)));
-        DenyToken { source: source(), ..request }.answered(&world.state, at)
+        request.with(|it| it.source = source()).answered(&world.state, at)
     };
     assert_eq!(answered(&world, T0), None, "pending");
     let mut denied = world.clone();
@@ -294,7 +294,7 @@ fn agent_changes() -> Vec<Action> {
         UpdateAgent { metadata: Some(Some(metadata)), ..update() },
         UpdateAgent { require_signature: Some(true), ..update() },
     ];
-    let new_key = RotateAgentKey { id: agent(1), public_key: [77; 32] };
+    let new_key = RotateAgentKey { id: agent(1), public_key: [77; 32], secret_hash: [77; 32] };
     let updates = updates.into_iter().map(Action::UpdateAgent);
     updates.chain([Action::RotateAgentKey(new_key)]).collect()
 }
@@ -311,10 +311,8 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
         let (mut pending, id) = with_pending_approval();
         pending.events(ALICE, change.clone());
         pending.refuses("the agent changed", APPROVER, Approve(id).into(), stale.clone());
-        let same = DenyToken {
-            signed: Some(signed_with_present_key(&pending)),
-            ..deny(&pending, 2, PolicyDecision::RequireApproval(rule_ref(1, 0)))
-        };
+        let same = deny(&pending, 2, PolicyDecision::RequireApproval(rule_ref(1, 0)))
+            .with(|it| it.signed = Some(signed_with_present_key(&pending)));
         let (outcome, _) = pending.run_as(ALICE, Action::DenyToken(same)).expect("a new approval");
         let Outcome::ApprovalPending(new) = outcome else { panic!("{outcome:?}") };
         assert_ne!(new.id, id, "the old approval is for the agent before its change: {change:?}");
@@ -328,7 +326,7 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
         approved.events(APPROVER, Approve(id).into());
         approved.events(ALICE, change.clone());
         let signed = Some(signed_with_present_key(&approved));
-        let collected = IssueToken { signed, ..collect(&approved, 10, id) };
+        let collected = collect(&approved, 10, id).with(|it| it.signed = signed);
         let result = approved.run_as(ALICE, Action::IssueToken(collected));
         assert_eq!(
             result.map(|(outcome, _)| outcome),
@@ -350,7 +348,7 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
 fn a_signature_is_accepted_once_and_only_in_its_time_window() {
     let world = World::new();
     let issue_signed = |signed: SignedRequest| {
-        Action::IssueToken(IssueToken { signed: Some(signed), ..issue(&world, 10, 1, Vec::new()) })
+        Action::IssueToken(issue(&world, 10, 1, Vec::new()).with(|it| it.signed = Some(signed)))
     };
     let out_of_time = Refusal::SignatureOutOfTime(S0);
     let expired = SignedRequest { expires_s: Some(S0), ..signed(1, S0) };

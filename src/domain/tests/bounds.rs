@@ -24,7 +24,7 @@ fn approval(n: u128, status: ApprovalStatus, tenant: Tenant, expires_at: Millis)
 /// Returns the command that denies a request, different for each `n`, as the policies decided.
 fn deny(world: &World, n: u128, decision: PolicyDecision) -> Action {
     let new = deny_token(n, 1, world.evaluate(1, Vec::new(), decision));
-    Action::DenyToken(DenyToken { scope: vec![format!("scope{n}")], ..new })
+    Action::DenyToken(new.with(|it| it.scope = vec![format!("scope{n}")]))
 }
 
 /// Requests an approval, and returns the names of the events.

@@ -45,7 +45,11 @@ fn rows() -> Vec<Row> {
         row(TouchApiKeys(vec![(key(1), T0)]), &[], &[NODE]),
         row(new_agent(9), &[AgentsWrite], &[]),
         row(update_agent(1), &[AgentsWrite], &[]),
-        row(RotateAgentKey { id: agent(1), public_key: [50; 32] }, &[AgentsWrite], &[]),
+        row(
+            RotateAgentKey { id: agent(1), public_key: [50; 32], secret_hash: [50; 32] },
+            &[AgentsWrite],
+            &[],
+        ),
         row(RevokeAgentTokens(agent(1)), &[AgentsWrite], &[]),
         row(RevokeAgent(agent(1)), &[AgentsWrite], &[]),
         row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),

@@ -121,24 +121,16 @@ pub(crate) fn proof(issuer: u128, identity: Option<u128>, nonce: u8) -> ForeignP
 
 /// Returns the source of a token that an agent requests for itself.
 pub(crate) fn source() -> TokenSource {
-    TokenSource {
-        grant: GrantType::ClientCredentials,
-        client_auth: ClientAuth::Key,
-        issuer: "https://auth.example".into(),
-        parent: None,
-        may_act: None,
-        workload: None,
-        person: None,
-    }
+    TokenSource::new(GrantType::ClientCredentials, ClientAuth::Key, "https://auth.example".into())
 }
 
-/// Returns the command that issues `token` in exchange for the one with the hash `parent`.
-pub(crate) fn exchanged(token: IssueToken, parent: Hash) -> IssueToken {
+/// Returns the command that issues `token` in exchange for `parent`.
+pub(crate) fn exchanged(token: IssueToken, parent: TokenId) -> IssueToken {
     let grant = GrantType::TokenExchange;
-    IssueToken { source: TokenSource { grant, parent: Some(parent), ..source() }, ..token }
+    token.with(|it| it.source = TokenSource { grant, parent: Some(parent), ..source() })
 }
 
 /// Returns the command that issues a token that agent `may_act` can exchange.
 pub(crate) fn delegable(token: IssueToken, may_act: u128) -> IssueToken {
-    IssueToken { source: TokenSource { may_act: Some(agent(may_act)), ..source() }, ..token }
+    token.with(|it| it.source = TokenSource { may_act: Some(agent(may_act)), ..source() })
 }

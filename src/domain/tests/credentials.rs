@@ -36,9 +36,9 @@ fn of_key(action: Action) -> Command {
 fn of_agent(credential: &Credential) -> Vec<Command> {
     let is_signed = matches!(credential, Credential::AgentSignature(_));
     let signed = is_signed.then(|| signed(1, S0));
-    let token = IssueToken { signed, ..new_token(2, 1, S0, 300) };
+    let token = new_token(2, 1, S0, 300).with(|it| it.signed = signed);
     let denied = evaluation(1, S0, PolicyDecision::Deny(None));
-    let request = DenyToken { signed, ..deny_token(1, 1, denied) };
+    let request = deny_token(1, 1, denied).with(|it| it.signed = signed);
     let actions: [Action; 3] =
         [token.into(), request.into(), RevokeToken(TokenRef::Id(tok(1))).into()];
     actions.into_iter().map(|action| with(credential.clone(), AGENT, action)).collect()
@@ -71,7 +71,11 @@ fn changes() -> Vec<(Actor, Action, &'static [&'static str])> {
         (ALICE, update_key(9, None, Some(false)), KEY),
         (ALICE, DeleteApiKey(key(9)).into(), KEY),
         (OPERATOR, DeleteApiKey(key(1)).into(), KEY),
-        (ALICE, RotateAgentKey { id: agent(1), public_key: [50; 32] }.into(), AGENT_KEYS),
+        (
+            ALICE,
+            RotateAgentKey { id: agent(1), public_key: [50; 32], secret_hash: [50; 32] }.into(),
+            AGENT_KEYS,
+        ),
         (ALICE, update_client(1, keys).into(), AGENT_KEYS),
         (ALICE, must_sign.into(), UNSIGNED),
         (ALICE, UpdateAgent { paused: Some(true), ..update_agent(1) }.into(), OF_AGENT),

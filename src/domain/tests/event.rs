@@ -15,7 +15,7 @@ fn audited(
     let audited = decision
         .events
         .iter()
-        .filter_map(|event| Some((event.fact.name()?, event.fact.data().into())))
+        .filter_map(|event| Some((event.fact.name()?, data_of(&event.fact))))
         .collect();
     decision.events.iter().for_each(|event| world.state.apply(event));
     audited
@@ -114,6 +114,6 @@ fn an_actor_has_a_type_and_an_id_in_json() {
         (SETUP, json!({ "type": "setup", "id": "setup" })),
         (Actor::Agent(agent(1)), json!({ "type": "agent", "id": agent(1).to_string() })),
     ] {
-        assert_eq!(actor.to_json(), expected);
+        assert_eq!(json!(actor.to_json()), expected);
     }
 }

@@ -23,28 +23,31 @@ pub(crate) fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(table: 
 
 fn token_request() -> IssueToken {
     IssueToken {
+        request: TokenRequest {
+            agent: agent(3),
+            scope: vec!["a".into()],
+            target_service: "b".into(),
+            intent: Some("c".into()),
+            signed: Some(SignedRequest {
+                key_epoch: 7,
+                created_s: 8,
+                expires_s: Some(9),
+                nonce: hash(10),
+            }),
+            approval: Some(ApprovalId::from_ulid(14)),
+            ttl_s: 15,
+            source: source(),
+            has_prefix: true,
+        },
         id: tok(1),
         hash: hash(2),
-        agent: agent(3),
         signing_key: sig(4),
-        scope: vec!["a".into()],
-        target_service: "b".into(),
-        intent: Some("c".into()),
         issued_at: 5,
         expires_at: 6,
-        signed: Some(SignedRequest {
-            key_epoch: 7,
-            created_s: 8,
-            expires_s: Some(9),
-            nonce: hash(10),
-        }),
         evaluation: Evaluation {
             policy_epoch: 11,
             ..evaluation(12, 13, PolicyDecision::Deny(None))
         },
-        approval: Some(ApprovalId::from_ulid(14)),
-        ttl_s: 15,
-        source: source(),
     }
 }
 
@@ -60,7 +63,7 @@ fn agent_request() -> CreateAgent {
         metadata: BTreeMap::from([("f".into(), "g".into())]),
         public_key: [8; 32],
         require_signature: true,
-        has_own_key: true,
+        secret_hash: None,
         client: ClientSettings::default(),
     }
 }
@@ -138,7 +141,7 @@ pub(crate) fn an_agent() -> Agent {
         created_at: 6,
         updated_at: 7,
         revoked_at: Some(8),
-        has_own_key: true,
+        secret_hash: None,
         client: client_settings(),
     }
 }
@@ -227,7 +230,7 @@ fn every_stored_action_keeps_its_meaning() {
         suspended: Some(true),
         plan: Some("a".into()),
     };
-    let agent_key = RotateAgentKey { id: agent(1), public_key: [2; 32] };
+    let agent_key = RotateAgentKey { id: agent(1), public_key: [2; 32], secret_hash: [2; 32] };
     check(&[
         (
             Action::CreateOrganization(new_org(1)),
@@ -268,7 +271,7 @@ fn every_stored_action_keeps_its_meaning() {
         ),
         (RevokeToken(TokenRef::Id(tok(1))).into(), "011f0100000000000000000000000000000001"),
         (
-            RevokeToken(TokenRef::Hash(hash(1))).into(),
+            RevokeToken(TokenRef::Text(TokenFingerprint { id: tok(2), hash: hash(1) })).into(),
             "011f020101010101010101010101010101010101010101010101010101010101010101",
         ),
         (

@@ -74,7 +74,7 @@ pub(crate) fn a_known_person() -> KnownPerson {
 
 pub(crate) fn an_origin() -> Origin {
     Origin {
-        parent: Some(hash(1)),
+        parent: Some(tok(1)),
         root: Some(tok(2)),
         may_act: Some(agent(3)),
         person: Some((Arc::new(Person::new("a", "b")), 4)),
@@ -82,7 +82,7 @@ pub(crate) fn an_origin() -> Origin {
 }
 
 pub(crate) fn an_approval_source() -> ApprovalSource {
-    ApprovalSource { parent: Some(hash(1)), subject: "a".into(), may_act: Some(agent(2)) }
+    ApprovalSource { parent: Some(tok(1)), subject: "a".into(), may_act: Some(agent(2)) }
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
     let full = TokenSource {
         grant: GrantType::JwtBearer,
         client_auth: ClientAuth::Workload,
-        parent: Some(hash(1)),
+        parent: Some(tok(1)),
         may_act: Some(agent(2)),
         workload: Some(proof(1, Some(2), 3)),
         person: Some(proof(1, None, 4)),
@@ -118,7 +118,7 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
             "011e00000000000000000000000000000001d3954dad5e52c67d1977682c1ecbec7a88feeb59d337a184a782a3d3763dc34e0000000000000000000000000000000100000000000000000000000000000001020764622e72656164066d61696c2e2a03616e7900fc601d456afc8c1e456a00000100000101010101010101010101010101010101010101010101010101010101010101fd00bffa1d9f01000000fb2c0103021468747470733a2f2f617574682e6578616d706c65010101010101010101010101010101010101010101010101010101010101010101000000",
         ),
         (
-            DenyToken { source: full, ..request }.into(),
+            request.with(|it| it.source = full).into(),
             "01200000000000000000000000000000000100000000000000000000000000000001020764622e72656164066d61696c2e2afb2c0103616e790000000200000101010101010101010101010101010101010101010101010101010101010101fbd00704041468747470733a2f2f617574682e6578616d706c6501010101010101010101010101010101010101010101010101010101010101010101000000000000000000000000000000020100000000000000000000000000000001000100000000000000000000000000000002036a6f62030303030303030303030303030303030303030303030303030303030303030301fc601d456afc8c1e456a0001000000000000000000000000000000010000036a6f62040404040404040404040404040404040404040404040404040404040404040401fc601d456afc8c1e456a00",
         ),
         (

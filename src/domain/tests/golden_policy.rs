@@ -93,15 +93,19 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
         is_active: Some(false),
     };
     let deny = DenyToken {
+        request: TokenRequest {
+            agent: agent(2),
+            scope: vec!["a".into()],
+            ttl_s: 3,
+            target_service: "b".into(),
+            intent: None,
+            signed: None,
+            source: source(),
+            approval: None,
+            has_prefix: true,
+        },
         id: ApprovalId::from_ulid(1),
-        agent: agent(2),
-        scope: vec!["a".into()],
-        ttl_s: 3,
-        target_service: "b".into(),
-        intent: None,
-        signed: None,
         evaluation: evaluation(1, 2, PolicyDecision::RequireApproval(a_rule_ref())),
-        source: source(),
     };
     check(&[
         (

@@ -25,7 +25,7 @@ fn refused_field(world: &World, action: Action) -> String {
 /// Returns the length of the longest event of `action`, as text.
 fn longest_event(world: &World, action: Action) -> usize {
     let decision = world.state.decide(T0, &command(ALICE, action)).expect("accepted");
-    let text = |event: &Event| serde_json::to_string(&event.fact.data()).expect("text").len();
+    let text = |event: &Event| event.fact.data().get().len();
     decision.events.iter().map(text).max().unwrap_or(0)
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::world::{T0, agent, hash, new_operator, org, source};
+use super::world::{T0, hash, new_operator, new_request, org};
 use crate::domain::*;
 
 pub(crate) fn pol(n: u128) -> PolicyId {
@@ -68,17 +68,7 @@ pub(crate) fn apply_policies(commands: impl IntoIterator<Item = ChangeOfPolicy>)
 
 /// Returns the command for a request of agent `of` that the policies do not grant.
 pub(crate) fn deny_token(n: u128, of: u128, evaluation: Evaluation) -> DenyToken {
-    DenyToken {
-        id: apr(n),
-        agent: agent(of),
-        scope: vec!["db.read".into(), "mail.*".into()],
-        ttl_s: 300,
-        target_service: "any".into(),
-        intent: None,
-        signed: None,
-        evaluation,
-        source: source(),
-    }
+    DenyToken { request: new_request(of, 300), evaluation, id: apr(n) }
 }
 
 pub(crate) fn wh(n: u128) -> WebhookId {

@@ -31,7 +31,7 @@ fn agent_of(actor: Actor) -> u8 {
 fn issue(actor: Actor) -> Command {
     let signed = Some(signed(9, S0));
     let new = new_token(9, agent_of(actor).into(), S0, 300);
-    command(actor, Action::IssueToken(IssueToken { signed, ..new }))
+    command(actor, Action::IssueToken(new.with(|it| it.signed = signed)))
 }
 
 fn deny(actor: Actor) -> Command {
@@ -46,7 +46,11 @@ fn create_once(actor: Actor) -> Command {
 }
 
 fn rotate(actor: Actor) -> Command {
-    let change = RotateAgentKey { id: agent(agent_of(actor).into()), public_key: [9; 32] };
+    let change = RotateAgentKey {
+        id: agent(agent_of(actor).into()),
+        public_key: [9; 32],
+        secret_hash: [9; 32],
+    };
     command(actor, Action::RotateAgentKey(change))
 }
 
@@ -188,7 +192,7 @@ fn closed_approvals_of_a_tenant_are_forgotten_for_its_new_ones() {
     let request_approval = |world: &mut World, n: u128| {
         let required = PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 });
         let new = deny_token(n, 1, world.evaluate(1, Vec::new(), required));
-        let new = DenyToken { scope: vec![format!("s{n}")], ..new };
+        let new = new.with(|it| it.scope = vec![format!("s{n}")]);
         world.run_as(ALICE, Action::DenyToken(new)).map(|(_, events)| events)
     };
     assert_eq!(request_approval(&mut world, 50), Ok(vec!["-", "approval.requested"]));

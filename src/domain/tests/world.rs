@@ -137,7 +137,7 @@ pub(crate) fn new_agent(n: u8) -> CreateAgent {
         metadata: BTreeMap::from([("team".into(), "blue".into())]),
         public_key: [n; 32],
         require_signature: false,
-        has_own_key: false,
+        secret_hash: Some([1; 32]),
         client: ClientSettings::default(),
     }
 }
@@ -146,25 +146,53 @@ pub(crate) fn update_agent(n: u128) -> UpdateAgent {
     UpdateAgent::nothing(agent(n))
 }
 
+/// Returns a request of agent `of`.
+pub(crate) fn new_request(of: u128, ttl_s: Seconds) -> TokenRequest {
+    TokenRequest {
+        agent: agent(of),
+        scope: vec!["db.read".into(), "mail.*".into()],
+        ttl_s,
+        target_service: "any".into(),
+        intent: None,
+        approval: None,
+        signed: None,
+        has_prefix: true,
+        source: source(),
+    }
+}
+
 /// Returns the command that issues token `n` to agent `of` in second `iat`. As with a real token,
 /// the hash depends on all claims.
 pub(crate) fn new_token(n: u128, of: u128, iat: Seconds, ttl: Seconds) -> IssueToken {
     hashed(IssueToken {
+        request: new_request(of, ttl),
+        evaluation: evaluation(of, iat, PolicyDecision::Allow(None)),
         id: tok(n),
         hash: [0; 32],
-        agent: agent(of),
         signing_key: sig(1),
-        scope: vec!["db.read".into(), "mail.*".into()],
-        target_service: "any".into(),
-        intent: None,
         issued_at: iat,
         expires_at: iat.saturating_add(ttl),
-        signed: None,
-        evaluation: evaluation(of, iat, PolicyDecision::Allow(None)),
-        approval: None,
-        ttl_s: ttl,
-        source: source(),
     })
+}
+
+impl IssueToken {
+    /// Changes the request, but not the hash.
+    pub(crate) fn with(mut self, change: impl FnOnce(&mut TokenRequest)) -> Self {
+        change(&mut self.request);
+        self
+    }
+
+    pub(crate) fn fingerprint(&self) -> TokenFingerprint {
+        TokenFingerprint { id: self.id, hash: self.hash }
+    }
+}
+
+impl DenyToken {
+    /// Changes the request.
+    pub(crate) fn with(mut self, change: impl FnOnce(&mut TokenRequest)) -> Self {
+        change(&mut self.request);
+        self
+    }
 }
 
 /// Returns an evaluation for agent `of` in second `at`, which is valid while the tenant has no
@@ -185,10 +213,10 @@ pub(crate) fn signed(nonce: u8, at: Seconds) -> SignedRequest {
 
 /// Sets the hash of the token, which does not depend on the signature of the request.
 pub(crate) fn hashed(mut new: IssueToken) -> IssueToken {
-    let signed = new.signed.take();
+    let signed = new.request.signed.take();
     new.hash = [0; 32];
     new.hash = Sha256::digest(crate::codec::encode(&new)).into();
-    new.signed = signed;
+    new.request.signed = signed;
     new
 }
 
@@ -284,8 +312,8 @@ impl World {
                 // The machine links events by their hashes. Here the sequence number is enough.
                 let head = self.state.chains.entry(event.chain).or_insert(Head::START);
                 head.seq += 1;
-                let text = serde_json::to_string(&event.fact.data()).expect("text");
-                self.state.count_event_bytes(event.chain, self.state.clock, text.len() as u64);
+                let bytes = event.fact.data().get().len() as u64;
+                self.state.count_event_bytes(event.chain, self.state.clock, bytes);
             }
         }
         let names = decision.events.iter().map(|event| event.fact.name().unwrap_or("-")).collect();
@@ -313,6 +341,14 @@ impl World {
             self.refuses(case, actor, action, refusal);
         }
     }
+}
+
+/// Returns the data of an event, after checking that its text is canonical.
+pub(crate) fn data_of(fact: &Fact) -> serde_json::Value {
+    let text = fact.data();
+    let data = serde_json::from_str(text.get()).expect("JSON");
+    assert_eq!(serde_json_canonicalizer::to_string(&data).expect("canonical"), text.get());
+    data
 }
 
 /// Returns the field that a refusal names as invalid.

@@ -14,19 +14,15 @@ fn world() -> World {
     world
 }
 
-fn hash_of(world: &World, n: u128) -> Hash {
-    *world.state.tokens.by_id(&tok(n)).expect("a record").0
-}
-
 fn standing(world: &World, n: u128) -> OriginStatus {
-    world.state.standing(world.state.tokens.issued(&hash_of(world, n)).expect("a record"))
+    world.state.standing(world.state.tokens.get(&tok(n)).expect("a record"))
 }
 
 /// Issues token `n` of agent `of`, which agent `next` can exchange, from token `parent` if there is one.
 fn issue(world: &mut World, n: u128, of: u128, next: u128, parent: Option<u128>) {
-    let parent = parent.map(|parent| hash_of(world, parent));
+    let parent = parent.map(tok);
     let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
-    world.events(ALICE, IssueToken { source, ..new_token(n, of, S0, 300) }.into());
+    world.events(ALICE, new_token(n, of, S0, 300).with(|it| it.source = source).into());
 }
 
 /// Returns a world in which agents 4 to 11 hold the tokens 4 to 11, each derived from the one before.
@@ -42,12 +38,12 @@ fn world_with_chain() -> World {
 #[test]
 fn a_chain_has_eight_tokens_at_most() {
     let world = world_with_chain();
-    let last = world.state.tokens.issued(&hash_of(&world, 11)).expect("a record");
+    let last = world.state.tokens.get(&tok(11)).expect("a record");
     let lineage = world.state.lineage(last);
     assert_eq!(lineage.ancestors, (4..11).map(tok).collect::<Vec<_>>());
     assert_eq!(lineage.holders, (4..12).map(agent).collect::<Vec<_>>());
     assert_eq!(lineage.ancestors.len() + 1, limits::CHAIN_TOKENS_MAX);
-    let next = exchanged(new_token(12, 12, S0, 300), hash_of(&world, 11));
+    let next = exchanged(new_token(12, 12, S0, 300), tok(11));
     let result = world.state.decide(T0, &command(ALICE, next.into()));
     assert_eq!(invalid_field(result), "subject_token");
 }
@@ -92,7 +88,7 @@ fn pausing_an_agent_pauses_what_derives_from_its_tokens() {
 fn a_token_of_an_invalid_parent_is_refused() {
     let world = world_with_chain();
     let child = |of: u128| {
-        let child = exchanged(new_token(20, of, S0, 300), hash_of(&world, 6));
+        let child = exchanged(new_token(20, of, S0, 300), tok(6));
         command(ALICE, child.into())
     };
     assert!(world.state.decide(T0, &child(6)).is_ok());
@@ -107,7 +103,7 @@ fn a_token_of_an_invalid_parent_is_refused() {
         assert_eq!(invalid_field(world.state.decide(T0, &child(6))), "subject_token");
     }
     let later = T0 + 300_000;
-    let late = exchanged(new_token(20, 6, S0 + 300, 1), hash_of(&world, 6));
+    let late = exchanged(new_token(20, 6, S0 + 300, 1), tok(6));
     let result = world.state.decide(later, &command(ALICE, late.into()));
     assert_eq!(invalid_field(result), "subject_token");
 }
@@ -122,7 +118,7 @@ fn no_race_leaves_a_valid_child_of_a_revoked_token() {
         let now = world.state.clock / 1000;
         world.events(ALICE, new_token(parent, 4, now, 5).into());
         // Another node has seen the valid parent.
-        let exchange = exchanged(new_token(child, 4, now, 5), hash_of(&world, parent)).into();
+        let exchange = exchanged(new_token(child, 4, now, 5), tok(parent)).into();
         let revoke = match round % 4 {
             0 | 1 => RevokeToken(TokenRef::Id(tok(parent))).into(),
             _ => RevokeAgentTokens(agent(4)).into(),
@@ -134,7 +130,7 @@ fn no_race_leaves_a_valid_child_of_a_revoked_token() {
         } else {
             world.events(ALICE, revoke);
             assert!(world.run_as(ALICE, exchange).is_err());
-            assert!(world.state.tokens.by_id(&tok(child)).is_none());
+            assert!(world.state.tokens.get(&tok(child)).is_none());
         }
         if round % 1_000 == 999 {
             world.state.clock += 120_000;
@@ -148,11 +144,11 @@ fn only_the_holder_the_named_agent_and_the_service_can_exchange_a_token() {
     let mut world = world();
     world.events(ALICE, CreateResource { agent: Some(agent(7)), ..new_resource(1) }.into());
     let target = "https://R1.example/";
-    let token = IssueToken { target_service: target.into(), ..new_token(20, 4, S0, 300) };
+    let token = new_token(20, 4, S0, 300).with(|it| it.target_service = target.into());
     world.events(ALICE, delegable(hashed(token), 5).into());
-    let parent = hash_of(&world, 20);
+    let parent = tok(20);
     let exchange = |of: u128, target: &str| {
-        let new = IssueToken { target_service: target.into(), ..new_token(21, of, S0, 300) };
+        let new = new_token(21, of, S0, 300).with(|it| it.target_service = target.into());
         world.state.decide(T0, &command(ALICE, exchanged(hashed(new), parent).into()))
     };
     for (of, target, refused) in [
@@ -176,11 +172,11 @@ fn only_the_holder_the_named_agent_and_the_service_can_exchange_a_token() {
 fn a_derived_token_never_gives_more_than_its_parent() {
     let mut world = world();
     let token =
-        IssueToken { scope: vec!["db.read".into(), "mail.*".into()], ..new_token(20, 4, S0, 60) };
+        new_token(20, 4, S0, 60).with(|it| it.scope = vec!["db.read".into(), "mail.*".into()]);
     world.events(ALICE, delegable(hashed(token), 5).into());
-    let parent = hash_of(&world, 20);
+    let parent = tok(20);
     let exchange = |scope: &str, ttl| {
-        let new = IssueToken { scope: vec![scope.into()], ..new_token(21, 5, S0, ttl) };
+        let new = new_token(21, 5, S0, ttl).with(|it| it.scope = vec![scope.into()]);
         world.state.decide(T0, &command(ALICE, exchanged(hashed(new), parent).into()))
     };
     for scope in ["db.read", "mail.*", "mail.send"] {
@@ -205,11 +201,11 @@ fn the_tokens_of_an_agent_change_hands_as_often_as_it_allows() {
     issue(&mut world, 21, 4, 5, Some(20));
     issue(&mut world, 22, 5, 6, Some(21));
     issue(&mut world, 23, 5, 6, Some(22));
-    let third = || exchanged(new_token(24, 6, S0, 300), hash_of(&world, 23));
+    let third = || exchanged(new_token(24, 6, S0, 300), tok(23));
     let result = world.state.decide(T0, &command(ALICE, third().into()));
     assert_eq!(invalid_field(result), "subject_token");
     world.events(ALICE, limit(0));
-    let second = exchanged(new_token(24, 5, S0, 300), hash_of(&world, 20));
+    let second = exchanged(new_token(24, 5, S0, 300), tok(20));
     let result = world.state.decide(T0, &command(ALICE, second.into()));
     assert_eq!(invalid_field(result), "subject_token");
 }
@@ -240,7 +236,7 @@ fn revoking_the_ended_token_of_another_agent_changes_nothing() {
 fn a_revocation_does_not_count_tokens_that_an_ancestor_has_ended() {
     let mut world = world_with_chain();
     world.events(ALICE, RevokeToken(TokenRef::Id(tok(8))).into());
-    let derived = |n| world.state.count_derived(hash_of(&world, n), S0, 1_000);
+    let derived = |n| world.state.count_derived(tok(n), S0, 1_000);
     assert_eq!([4, 8, 9].map(derived), [3, 3, 0]);
 }
 
@@ -301,6 +297,6 @@ fn tokens_are_found_by_their_relations() {
     let (page, total) =
         world.state.tokens_page(ALICE_TENANT, &by_parent, S0, Span::new(5, 1)).ids();
     assert_eq!((page.len(), total), (0, 2));
-    assert_eq!(world.state.count_derived(hash_of(&world, 4), S0, 1_000), 8);
-    assert_eq!(world.state.count_derived(hash_of(&world, 4), S0, 3), 3);
+    assert_eq!(world.state.count_derived(tok(4), S0, 1_000), 8);
+    assert_eq!(world.state.count_derived(tok(4), S0, 3), 3);
 }

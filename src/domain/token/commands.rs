@@ -5,15 +5,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    LiveToken, SignedRequest, TokenDetails, TokenEvent, TokenSource,
-    request::{Request, check_active, check_ttl},
+    LiveToken, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
+    granting::{Granting, check_active, check_ttl},
     signatures,
     source::Checked,
 };
 use crate::{
     codec::stored_enum,
     domain::{
-        Agent, AgentId, ApprovalId, Decide, Decided, Decision, Evaluation, Event, Hash, Millis,
+        Agent, ApprovalId, Decide, Decided, Decision, Evaluation, Event, Hash, Millis,
         PolicyDecision, Quota, Refusal, ResourceKind, Seconds, SigningKeyId, State, Tenant,
         TokenId, TokenReply, TokenRevoked, agent, approval, billing,
         caller::Caller,
@@ -28,41 +28,28 @@ const KIND: ResourceKind = ResourceKind::Token(());
 /// Issues a token that a node has signed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssueToken {
+    pub request: TokenRequest,
+    /// An evaluation of the policies that grants the token, or requires the approval that the request
+    /// names.
+    pub evaluation: Evaluation,
     /// A new id, the `jti`.
     pub id: TokenId,
     /// SHA-256 of the whole signed token, its prefix included.
     pub hash: Hash,
-    pub agent: AgentId,
     /// The signing key, the `kid`.
     pub signing_key: SigningKeyId,
-    /// 1 to 64 scopes.
-    pub scope: Vec<String>,
-    /// The service at which the token is valid, or `any`.
-    pub target_service: String,
-    /// The stated purpose.
-    pub intent: Option<String>,
     /// The `iat` claim.
     pub issued_at: Seconds,
     /// The `exp` claim.
     pub expires_at: Seconds,
-    /// The agent's signature on the request, if there is one.
-    pub signed: Option<SignedRequest>,
-    /// An evaluation of the policies that grants the token or requires the approval below.
-    pub evaluation: Evaluation,
-    /// The approval whose token is collected.
-    pub approval: Option<ApprovalId>,
-    /// The requested lifetime. That of the token can be shorter.
-    pub ttl_s: Seconds,
-    /// The grant, the client authentication, and any parent token or foreign proof.
-    pub source: TokenSource,
 }
 
 impl Decide for IssueToken {
     type Reply = TokenReply;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        let agent = agent::find(state, caller, self.agent)?;
-        caller.check_acts_for(self.agent)?;
+        let agent = agent::find(state, caller, self.request.agent)?;
+        caller.check_acts_for(self.request.agent)?;
         let signing_key = state.signing_keys.by_id(self.signing_key);
         let signing_key = signing_key.ok_or(Refusal::SigningKeyDead(()))?;
         if self.was_issued(state, signing_key.number)? {
@@ -71,30 +58,31 @@ impl Decide for IssueToken {
         if let Some(reply) = state.denials.reply_to(&self.id.0) {
             return Ok(Decision::unchanged(reply));
         }
-        let mut request = self.request(agent);
-        let nonce = request.admit(state, at, self.signed.as_ref())?;
+        let mut granting = self.granting(agent);
+        let nonce = granting.admit(state, at)?;
         let expires_at = self.check_times(at / 1000)?;
-        request.check_evaluation(state, at)?;
+        granting.check_evaluation(state, at)?;
         if !signing_key.can_sign() {
             return Err(Refusal::SigningKeyDead(()));
         }
         let live = LiveToken {
             id: self.id,
-            agent: self.agent,
+            agent: self.request.agent,
             signing_key: signing_key.number,
             token_epoch: agent.token_epoch,
             expires_at,
             revoked: false,
         };
-        let granted = approval::check_collector(state, caller, self.approval).and_then(|()| {
-            let checked = self.source.check(state, at, agent)?;
-            self.check_source(&checked)?;
-            if !checked.nonces.is_empty() {
-                signatures::check_room(state, agent)?;
-            }
-            request.source = checked.approval_source();
-            self.grant(state, at, &request, live, checked)
-        });
+        let granted =
+            approval::check_collector(state, caller, self.request.approval).and_then(|()| {
+                let checked = self.request.source.check(state, at, agent)?;
+                self.check_source(&checked)?;
+                if !checked.nonces.is_empty() {
+                    signatures::check_room(state, agent)?;
+                }
+                granting.source = checked.approval_source();
+                self.grant(state, at, &granting, live, checked)
+            });
         Decision::with_nonce(nonce, granted)
     }
 }
@@ -103,37 +91,31 @@ impl IssueToken {
     /// Checks that the token does not exceed the requested lifetime, or the token from which it
     /// derives.
     fn check_source(&self, checked: &Checked<'_>) -> Result<(), Refusal> {
-        let most = self.issued_at.saturating_add(self.ttl_s);
+        let most = self.issued_at.saturating_add(self.request.ttl_s);
         let parent = checked.exchange.as_ref();
         let most = parent.map_or(most, |parent| most.min(parent.token.live.expires_at.into()));
         if self.expires_at > most {
             return Err(invalid("ttl", "exceeds the request, or the life of the subject token"));
         }
-        parent.map_or(Ok(()), |parent| parent.check(&self.scope, &self.target_service))
+        parent.map_or(Ok(()), |parent| {
+            parent.check(&self.request.scope, &self.request.target_service)
+        })
     }
 
-    fn request<'a>(&'a self, agent: &'a Arc<Agent>) -> Request<'a> {
-        Request {
-            agent,
-            scope: &self.scope,
-            ttl_s: self.ttl_s,
-            target_service: &self.target_service,
-            intent: self.intent.as_deref(),
-            evaluation: &self.evaluation,
-            id: self.id.0,
-            source: None,
-        }
+    fn granting<'a>(&'a self, agent: &'a Arc<Agent>) -> Granting<'a> {
+        let Self { request, evaluation, id, .. } = self;
+        Granting { request, agent, evaluation, id: id.0, source: None }
     }
 
     fn details(&self) -> TokenDetails {
         TokenDetails {
             id: self.id,
-            agent: self.agent,
+            agent: self.request.agent,
             hash: self.hash,
             signing_key: self.signing_key,
-            scope: self.scope.as_slice().into(),
-            target_service: self.target_service.as_str().into(),
-            intent: self.intent.as_deref().map(Into::into),
+            scope: self.request.scope.as_slice().into(),
+            target_service: self.request.target_service.as_str().into(),
+            intent: self.request.intent.as_deref().map(Into::into),
             issued_at: self.issued_at,
             expires_at: self.expires_at,
         }
@@ -144,21 +126,15 @@ impl IssueToken {
     ///
     /// # Errors
     ///
-    /// If another token has the id or the bytes.
+    /// If another token has the id.
     fn was_issued(&self, state: &State, signing_key: u32) -> Result<bool, Refusal> {
-        let Some((hash, record)) = state.tokens.by_id(&self.id) else {
-            return match state.tokens.get(&self.hash) {
-                Some(_) => Err(Refusal::IdTaken(KIND)),
-                None => Ok(false),
-            };
-        };
-        let has_same_record = *hash == self.hash
-            && record.agent == self.agent
-            && record.signing_key == signing_key
-            && u64::from(record.expires_at) == self.expires_at;
-        let issued = state.tokens.issued(hash);
-        let issued = issued.and_then(|record| record.details(*hash, self.signing_key));
-        let is_listed = state.tokens.lists.contains(record);
+        let Some(record) = state.tokens.get(&self.id) else { return Ok(false) };
+        let has_same_record = record.hash == self.hash
+            && record.live.agent == self.request.agent
+            && record.live.signing_key == signing_key
+            && u64::from(record.live.expires_at) == self.expires_at;
+        let issued = record.details(self.signing_key);
+        let is_listed = state.tokens.lists.contains(&record.live);
         if !has_same_record || is_listed && issued.is_some_and(|issued| issued != self.details()) {
             return Err(Refusal::IdTaken(KIND));
         }
@@ -180,16 +156,16 @@ impl IssueToken {
         &self,
         state: &State,
         at: Millis,
-        request: &Request<'_>,
+        granting: &Granting<'_>,
         live: LiveToken,
         checked: Checked<'_>,
     ) -> Decided<TokenReply> {
-        request.check(state)?;
-        let tenant = request.agent.tenant;
+        granting.check(state)?;
+        let tenant = granting.agent.tenant;
         check_room(state, tenant)?;
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
         let Checked { origin, provenance, nonces, .. } = checked;
-        let decided = request.grant(state, at, self.approval, self.id, || {
+        let decided = granting.grant(state, at, self.id, || {
             let details = Arc::new(self.details());
             let count = state.usage.with_one_more_token(tenant.org, at);
             let known = Arc::clone(&details);
@@ -201,7 +177,7 @@ impl IssueToken {
         // while a person has to approve the request.
         if matches!(decision.reply, Ok(TokenReply::Issued(_))) {
             decision.events.extend(nonces.into_iter().map(|(nonce, until)| {
-                let used = TokenEvent::NonceUsed(self.agent, nonce, until);
+                let used = TokenEvent::NonceUsed(self.request.agent, nonce, until);
                 Event { chain: tenant, fact: used.into() }
             }));
         }
@@ -237,38 +213,17 @@ fn check_room(state: &State, tenant: Tenant) -> Result<(), Refusal> {
 /// Denies a token that the policies do not grant, or requests the approval that they require.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenyToken {
-    /// A new id, which a requested approval gets.
-    pub id: ApprovalId,
-    /// The agent for which the token was requested.
-    pub agent: AgentId,
-    /// 1 to 64 scopes.
-    pub scope: Vec<String>,
-    /// The requested lifetime.
-    pub ttl_s: Seconds,
-    /// The requested target.
-    pub target_service: String,
-    /// The stated purpose.
-    pub intent: Option<String>,
-    /// The agent's signature on the request, if there is one.
-    pub signed: Option<SignedRequest>,
+    pub request: TokenRequest,
     /// An evaluation of the policies that denies the token or requires an approval.
     pub evaluation: Evaluation,
-    /// The grant, the client authentication, and any parent token or foreign proof.
-    pub source: TokenSource,
+    /// A new id, which a requested approval gets.
+    pub id: ApprovalId,
 }
 
 impl DenyToken {
-    fn request<'a>(&'a self, agent: &'a Arc<Agent>) -> Request<'a> {
-        Request {
-            agent,
-            scope: &self.scope,
-            ttl_s: self.ttl_s,
-            target_service: &self.target_service,
-            intent: self.intent.as_deref(),
-            evaluation: &self.evaluation,
-            id: self.id.0,
-            source: None,
-        }
+    fn granting<'a>(&'a self, agent: &'a Arc<Agent>) -> Granting<'a> {
+        let Self { request, evaluation, id, .. } = self;
+        Granting { request, agent, evaluation, id: id.0, source: None }
     }
 
     /// Returns the approval that answers this request, because an earlier one was equal, if the policies
@@ -277,9 +232,9 @@ impl DenyToken {
         let PolicyDecision::RequireApproval(rule) = self.evaluation.result.decision else {
             return None;
         };
-        let agent = state.agents.get(&self.agent)?;
-        let source = self.source.check(state, at, agent).ok()?.approval_source();
-        let new = Request { source, ..self.request(agent) }.approval(state, at, self.id, rule);
+        let agent = state.agents.get(&self.request.agent)?;
+        let source = self.request.source.check(state, at, agent).ok()?.approval_source();
+        let new = Granting { source, ..self.granting(agent) }.approval(state, at, self.id, rule);
         approval::answered(state, at, &new.ok()?)
     }
 }
@@ -288,8 +243,8 @@ impl Decide for DenyToken {
     type Reply = TokenReply;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        let agent = agent::find(state, caller, self.agent)?;
-        caller.check_acts_for(self.agent)?;
+        let agent = agent::find(state, caller, self.request.agent)?;
+        caller.check_acts_for(self.request.agent)?;
         let requester = caller.api_key().map(|key| key.id);
         if let Some(known) = state.approvals.find(agent.tenant, self.id) {
             return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(known))));
@@ -297,15 +252,15 @@ impl Decide for DenyToken {
         if let Some(reply) = state.denials.reply_to(&self.id.0) {
             return Ok(Decision::unchanged(reply));
         }
-        let mut request = self.request(agent);
-        let nonce = request.admit(state, at, self.signed.as_ref())?;
-        request.check_evaluation(state, at)?;
-        let declined = self.source.check(state, at, agent).and_then(|checked| {
+        let mut granting = self.granting(agent);
+        let nonce = granting.admit(state, at)?;
+        granting.check_evaluation(state, at)?;
+        let declined = self.request.source.check(state, at, agent).and_then(|checked| {
             if let Some(exchange) = &checked.exchange {
-                exchange.check(&self.scope, &self.target_service)?;
+                exchange.check(&self.request.scope, &self.request.target_service)?;
             }
-            request.source = checked.approval_source();
-            request.decline(state, at, requester)
+            granting.source = checked.approval_source();
+            granting.decline(state, at, requester)
         });
         Decision::with_nonce(nonce, declined)
     }
@@ -334,8 +289,8 @@ stored_enum! {
     pub enum TokenRef {
         /// By the id.
         1 => Id(TokenId),
-        /// By the SHA-256 of the token's bytes.
-        2 => Hash(Hash),
+        /// By the text of the token.
+        2 => Text(TokenFingerprint),
     }
 }
 
@@ -351,13 +306,12 @@ impl Decide for RevokeToken {
         if let Caller::Agent(agent) = caller {
             check_active(state, agent)?;
         }
-        let hash = match &self.0 {
-            TokenRef::Id(id) => state.tokens.by_id(id).map(|(hash, _)| hash),
-            TokenRef::Hash(hash) => Some(hash),
+        let token = match &self.0 {
+            TokenRef::Id(id) => state.tokens.get(id),
+            TokenRef::Text(fingerprint) => state.tokens.find(fingerprint),
         };
-        let (hash, token) = hash
-            .and_then(|hash| Some((hash, state.tokens.issued(hash)?)))
-            .filter(|(_, token)| state.agents.tenant_of(token.live.agent) == Some(tenant))
+        let token = token
+            .filter(|token| state.agents.tenant_of(token.live.agent) == Some(tenant))
             .ok_or(Refusal::NotFound(KIND))?;
         let (record, id) = (&token.live, token.live.id);
         let unchanged = || {
@@ -376,7 +330,7 @@ impl Decide for RevokeToken {
         if record.revoked {
             return unchanged();
         }
-        let event = TokenEvent::Revoked(id, record.agent, *hash, at);
+        let event = TokenEvent::Revoked(id, record.agent, at);
         Ok(Decision::one(tenant, event, TokenRevoked { id, at }))
     }
 }

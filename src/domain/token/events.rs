@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::{
     Denial, DenialReason, GrantType, LiveToken, Origin, OriginStatus, Provenance, RequestId,
-    TokenDetails,
+    TokenDetails, TokenRecord,
 };
 use crate::{
     domain::{
-        AgentId, Data, Hash, Millis, State, Subject, Tenant, TokenCount, TokenId,
-        audited::{events, object, time, without_secrets},
+        AgentId, Data, Hash, Millis, Seconds, SigningKeyId, State, Subject, Tenant, TokenCount,
+        TokenId, TrustedIssuerId,
+        audited::{SortedFields, Text, events, object, time, without_secrets},
         stored::Size,
     },
     rfc3339,
@@ -29,9 +31,9 @@ events! {
             count: TokenCount,
             origin: Option<Arc<Origin>>,
             provenance: Arc<Provenance>
-        ) = "token.issued" about token(details.id, details.agent), data(details, live, provenance);
-        /// The token of this agent, whose bytes have this hash, was revoked at this time.
-        Revoked(id: TokenId, agent: AgentId, hash: Hash, at: Millis) =
+        ) = "token.issued" about token(details.id, details.agent), IssuedData::new(details, provenance);
+        /// The token of this agent was revoked at this time.
+        Revoked(id: TokenId, agent: AgentId, at: Millis) =
             "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
         /// The policies denied a request.
         Denied(denial: Arc<Denial>) = "token.denied" about denied(denial), denial_data(denial);
@@ -45,9 +47,9 @@ events! {
         /// The state no longer needs the denial.
         DenialForgotten(RequestId);
         /// The token has expired and leaves its list.
-        Expired(Hash);
+        Expired(TokenId);
         /// The state no longer needs the record of the token.
-        Forgotten(Hash);
+        Forgotten(TokenId);
     }
 }
 
@@ -55,29 +57,54 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
     Subject { agent: Some(agent), token: Some(id), policy: None }
 }
 
-/// Returns the same fields for every token. Those that do not apply are null.
-fn data(details: &TokenDetails, live: &LiveToken, from: &Provenance) -> Data {
-    let Provenance { grant, client_auth, issuer, foreign, lineage, may_act } = from;
-    // The token of a person comes last, and says more than that of a platform.
-    let foreign = foreign.last();
-    object(json!({
-        "scope": details.scope.as_ref(),
-        "target_service": without_secrets(&details.target_service),
-        "intent": details.intent,
-        "ttl": details.expires_at.saturating_sub(details.issued_at),
-        "expires_at": rfc3339::seconds(live.expires_at.into()),
-        "kid": details.signing_key.to_string(),
-        "grant_type": (*grant != GrantType::None).then(|| grant.as_str()),
-        "client_auth": client_auth.as_str(),
-        "issuer": issuer,
-        "trusted_issuer_id": foreign.map(|(issuer, _)| issuer.to_string()),
-        "external_subject": foreign.map(|(_, subject)| subject),
-        "root_token_id": lineage.ancestors.first().map(ToString::to_string),
-        "parent_token_id": lineage.ancestors.last().map(ToString::to_string),
-        "subject": lineage.subject(),
-        "act": Actor::chain(lineage.actors()),
-        "may_act": may_act.map(|agent| agent.to_string()),
-    }))
+/// The data of `token.issued`, which is almost every event. It has the same fields for every token. Those
+/// that do not apply are null.
+#[derive(Serialize)]
+struct IssuedData<'a> {
+    act: Value,
+    client_auth: &'static str,
+    expires_at: String,
+    external_subject: Option<&'a str>,
+    grant_type: Option<&'static str>,
+    intent: Option<&'a str>,
+    issuer: &'a str,
+    kid: Text<SigningKeyId>,
+    may_act: Option<Text<AgentId>>,
+    parent_token_id: Option<Text<TokenId>>,
+    root_token_id: Option<Text<TokenId>>,
+    scope: &'a [String],
+    subject: String,
+    target_service: String,
+    trusted_issuer_id: Option<Text<TrustedIssuerId>>,
+    ttl: Seconds,
+}
+
+impl SortedFields for IssuedData<'_> {}
+
+impl<'a> IssuedData<'a> {
+    fn new(details: &'a TokenDetails, from: &'a Provenance) -> Self {
+        let Provenance { grant, client_auth, issuer, foreign, lineage, may_act } = from;
+        // The token of a person comes last, and says more than that of a platform.
+        let foreign = foreign.last();
+        Self {
+            act: json!(Actor::chain(lineage.actors())),
+            client_auth: client_auth.as_str(),
+            expires_at: rfc3339::seconds(details.expires_at),
+            external_subject: foreign.map(|(_, subject)| subject.as_str()),
+            grant_type: (*grant != GrantType::None).then(|| grant.as_str()),
+            intent: details.intent.as_deref(),
+            issuer,
+            kid: Text(details.signing_key),
+            may_act: may_act.map(Text),
+            parent_token_id: lineage.ancestors.last().copied().map(Text),
+            root_token_id: lineage.ancestors.first().copied().map(Text),
+            scope: &details.scope,
+            subject: lineage.subject(),
+            target_service: without_secrets(&details.target_service),
+            trusted_issuer_id: foreign.map(|(issuer, _)| Text(*issuer)),
+            ttl: details.expires_at.saturating_sub(details.issued_at),
+        }
+    }
 }
 
 fn denied(denial: &Denial) -> Subject {
@@ -124,9 +151,9 @@ impl TokenEvent {
             Self::Issued(details, live, count, origin, _) => {
                 state.issue_token(details, *live, *count, origin.as_ref());
             }
-            Self::Revoked(_, agent, hash, at) => {
+            Self::Revoked(id, agent, at) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {
-                    state.tokens.revoke(tenant, hash, *at);
+                    state.tokens.revoke(tenant, *id, *at);
                 }
             }
             Self::Denied(denial) => {
@@ -146,14 +173,14 @@ impl TokenEvent {
                 }
             }
             Self::DenialForgotten(request) => state.denials.remove(request),
-            Self::Expired(hash) => {
-                if let Some(tenant) = state.tenant_of_token(hash) {
-                    state.tokens.expire(tenant, *hash);
+            Self::Expired(id) => {
+                if let Some(tenant) = state.tenant_of_token(id) {
+                    state.tokens.expire(tenant, *id);
                 }
             }
-            Self::Forgotten(hash) => {
-                if let Some(tenant) = state.tenant_of_token(hash) {
-                    state.tokens.remove(tenant, hash);
+            Self::Forgotten(id) => {
+                if let Some(tenant) = state.tenant_of_token(id) {
+                    state.tokens.remove(tenant, *id);
                 }
             }
         }
@@ -174,19 +201,19 @@ impl State {
         if let Some((person, granted_at)) = origin.and_then(|origin| origin.person.as_ref()) {
             self.persons.note(tenant, person.id, *granted_at, details.expires_at);
         }
-        self.insert_token(details.hash, live);
+        self.tokens.insert(tenant, details.hash, live);
         if let Some(origin) = origin {
-            self.tokens.set_origin(tenant, &details.hash, Arc::clone(origin));
+            self.tokens.set_origin(tenant, details.id, Arc::clone(origin));
         }
-        self.list_token(details);
+        self.tokens.list(tenant, details);
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }
 
-    fn tenant_of_token(&self, hash: &Hash) -> Option<Tenant> {
-        self.agents.tenant_of(self.tokens.get(hash)?.agent)
+    fn tenant_of_token(&self, id: &TokenId) -> Option<Tenant> {
+        self.agents.tenant_of(self.tokens.get(id)?.live.agent)
     }
 
-    /// Inserts the record of a token, by the hash of its bytes, if its agent exists.
+    /// Inserts the record of a token whose bytes have this hash, if its agent exists.
     pub fn insert_token(&mut self, hash: Hash, record: LiveToken) {
         if let Some(tenant) = self.agents.tenant_of(record.agent) {
             self.tokens.insert(tenant, hash, record);
@@ -200,48 +227,39 @@ impl State {
         }
     }
 
-    /// Returns the origins of all listed tokens, in the order of the hashes.
-    pub fn listed_origins(&self) -> impl Iterator<Item = (Hash, Arc<Origin>)> {
-        self.tokens.records.iter().filter_map(|(hash, record)| {
+    /// Returns the origins of all listed tokens, in the order of the ids.
+    pub fn listed_origins(&self) -> impl Iterator<Item = (TokenId, Arc<Origin>)> {
+        self.tokens.iter().filter_map(|record| {
             let origin = record.origin.as_ref()?;
-            self.tokens.lists.contains(&record.live).then(|| (*hash, Arc::clone(origin)))
+            self.tokens.lists.contains(&record.live).then(|| (record.live.id, Arc::clone(origin)))
         })
     }
 
     /// Sets the origin of a listed token.
-    pub fn restore_origin(&mut self, hash: &Hash, origin: Arc<Origin>) {
-        let Some(tenant) = self.tenant_of_token(hash) else { return };
-        let details =
-            self.tokens.get(hash).map(|record| record.id).and_then(|id| self.details(&id));
-        let Some(details) = details else { return };
+    pub fn restore_origin(&mut self, id: TokenId, origin: Arc<Origin>) {
+        let Some(tenant) = self.tenant_of_token(&id) else { return };
+        let Some(details) = self.tokens.get(&id).and_then(|it| self.details(it)) else { return };
         // The bytes that the token counts towards the quota change.
-        self.tokens.unlist(tenant, hash);
-        self.tokens.set_origin(tenant, hash, origin);
+        self.tokens.unlist(tenant, id);
+        self.tokens.set_origin(tenant, id, origin);
         self.tokens.list(tenant, &details);
     }
 
     /// Returns the details of every live token, in the order of agent, signing key and id.
     pub fn listed_tokens(&self) -> impl Iterator<Item = TokenDetails> {
-        self.tokens.lists.iter().filter_map(|id| self.details(&id))
+        self.tokens.lists.iter().filter_map(|id| self.details(self.tokens.get(&id)?))
     }
 
-    fn details(&self, id: &TokenId) -> Option<TokenDetails> {
-        let (hash, _) = self.tokens.by_id(id)?;
-        let record = self.tokens.issued(hash)?;
-        record.details(*hash, self.signing_keys.get(&record.live.signing_key)?.id)
+    fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {
+        record.details(self.signing_keys.get(&record.live.signing_key)?.id)
     }
 
     /// Returns the live token with this id if `tenant` has it.
     pub fn token(&self, tenant: Tenant, id: TokenId) -> Option<TokenDetails> {
-        let (hash, record) = self.tokens.by_id(&id)?;
-        let has = self.agents.tenant_of(record.agent)? == tenant;
-        let is_live = has && self.tokens.lists.contains(record) && self.has_valid_origin(hash);
-        self.details(&id).filter(|_| is_live)
-    }
-
-    /// Returns whether no token from which this one derives was revoked.
-    pub(super) fn has_valid_origin(&self, hash: &Hash) -> bool {
-        let token = self.tokens.issued(hash);
-        token.is_some_and(|token| self.origin_status(token) != OriginStatus::Ended)
+        let record = self.tokens.get(&id)?;
+        let is_live = self.agents.tenant_of(record.live.agent)? == tenant
+            && self.tokens.lists.contains(&record.live)
+            && self.origin_status(record) != OriginStatus::Ended;
+        self.details(record).filter(|_| is_live)
     }
 }

@@ -5,9 +5,9 @@
 //! one, except that a service can name the next service. The core decides this, and nodes use the same
 //! rules to answer early. This module must not know how a request arrives.
 
-use super::{ANY_TARGET, Grant, IssuedToken, Lineage, OriginStatus};
+use super::{ANY_TARGET, Lineage, OriginStatus, TokenAccess, TokenRecord};
 use crate::{
-    domain::{Agent, Hash, Refusal, Seconds, State, text::invalid},
+    domain::{Agent, Refusal, Seconds, State, TokenId, text::invalid},
     limits,
     token::scope,
 };
@@ -19,9 +19,9 @@ const SUBJECT_TOKEN: &str = "subject_token";
 #[derive(Debug, Clone)]
 pub struct Exchange<'a> {
     /// The old token.
-    pub token: &'a IssuedToken,
+    pub token: &'a TokenRecord,
     /// Its access.
-    pub grant: &'a Grant,
+    pub access: &'a TokenAccess,
     /// The parties of the old token.
     pub lineage: Lineage,
     /// Whether the agent is the service for which the token is intended, and got it from another
@@ -30,7 +30,7 @@ pub struct Exchange<'a> {
 }
 
 impl State {
-    /// Returns the token whose bytes have this hash, if `client` can exchange it at `now`.
+    /// Returns the token with this id, if `client` can exchange it at `now`.
     ///
     /// # Errors
     ///
@@ -39,16 +39,16 @@ impl State {
         &self,
         now: Seconds,
         client: &Agent,
-        hash: &Hash,
+        id: &TokenId,
     ) -> Result<Exchange<'_>, Refusal> {
-        let not_valid = || invalid(SUBJECT_TOKEN, "is not a valid token of this organisation");
-        let token = self.tokens.issued(hash).ok_or_else(not_valid)?;
+        let not_valid = Exchange::not_valid;
+        let token = self.tokens.get(id).ok_or_else(not_valid)?;
         let tenant = self.agents.tenant_of(token.live.agent);
         let is_valid = tenant == Some(client.tenant)
             && u64::from(token.live.expires_at) > now
             && self.standing(token) == OriginStatus::Valid;
-        let grant = token.grant.as_ref().filter(|_| is_valid).ok_or_else(not_valid)?;
-        let target = &*grant.target_service;
+        let access = token.access.as_ref().filter(|_| is_valid).ok_or_else(not_valid)?;
+        let target = &*access.target_service;
         let is_holder = token.live.agent == client.id;
         let is_target =
             target == client.id.to_string() || self.is_service_at(client.tenant, target, client.id);
@@ -61,12 +61,12 @@ impl State {
         }
         let lineage = self.lineage(token);
         self.check_depth(token, client)?;
-        Ok(Exchange { token, grant, lineage, is_service: is_target && !is_holder })
+        Ok(Exchange { token, access, lineage, is_service: is_target && !is_holder })
     }
 
     /// Checks the length of the chain, and the number of times that the token of each agent in it can
     /// change hands.
-    fn check_depth(&self, token: &IssuedToken, client: &Agent) -> Result<(), Refusal> {
+    fn check_depth(&self, token: &TokenRecord, client: &Agent) -> Result<(), Refusal> {
         let chain = [token].into_iter().chain(self.tokens.ancestors(token).flatten());
         let (mut holder, mut changes, mut tokens) = (client.id, 0, 1);
         for one in chain {
@@ -88,18 +88,23 @@ impl State {
 }
 
 impl Exchange<'_> {
+    /// Returns the refusal of a text that is no token, or of a token that has ended or is another tenant's.
+    pub fn not_valid() -> Refusal {
+        invalid(SUBJECT_TOKEN, "is not a valid token of this organisation")
+    }
+
     /// Checks that the new token gives no more than the old one.
     ///
     /// # Errors
     ///
     /// [`Refusal::Invalid`] names `scope` or `target_service`.
     pub fn check(&self, requested: &[String], target: &str) -> Result<(), Refusal> {
-        let granted = &self.grant.scope;
+        let granted = &self.access.scope;
         let is_granted = |one: &String| granted.iter().any(|other| scope::covers(other, one));
         if !requested.iter().all(is_granted) {
             return Err(invalid("scope", "exceeds that of the subject token"));
         }
-        let old = &*self.grant.target_service;
+        let old = &*self.access.target_service;
         let is_same = target == old;
         match (old == ANY_TARGET, self.is_service) {
             (true, _) => Ok(()),

@@ -5,13 +5,13 @@
 //! anything with it.
 
 use super::Origin;
-use crate::domain::{Hash, PersonId, Tenant, TokenId, collections::Tree};
+use crate::domain::{PersonId, Tenant, TokenId, collections::Tree};
 
 /// A relation to other tokens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kin {
-    /// The tokens that derive directly from the one whose bytes have this hash.
-    Parent(Hash),
+    /// The tokens that derive directly from this one.
+    Parent(TokenId),
     /// All tokens of the chains that begin with this one.
     Root(TokenId),
     /// The tokens of a tenant on behalf of this person.

@@ -19,7 +19,7 @@ use super::{
     live_ids::{self, LiveIds},
 };
 use crate::domain::{
-    AgentId, Hash, Millis, PersonId, Tenant, TokenId,
+    AgentId, Millis, PersonId, Tenant, TokenId,
     collections::{Counts, merge},
 };
 
@@ -33,8 +33,8 @@ struct List {
 /// The part of an [`Origin`] with which a token ends. Tokens with equal dependencies end together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Dependency {
-    /// SHA-256 of the bytes of the token from which they derive.
-    pub(super) parent: Option<Hash>,
+    /// The token from which they derive.
+    pub(super) parent: Option<TokenId>,
     /// The person on whose behalf they act, and the time of that grant.
     pub(super) person: Option<(PersonId, Millis)>,
 }

@@ -7,7 +7,7 @@
 
 use std::{iter, sync::Arc};
 
-use super::{IssuedToken, LiveToken, Tokens};
+use super::{LiveToken, TokenRecord, Tokens};
 use crate::{
     domain::{AgentId, AgentStatus, Person, Seconds, State, TokenId},
     limits,
@@ -86,12 +86,12 @@ impl Tokens {
     /// record, and ends the chain.
     pub fn ancestors<'a>(
         &'a self,
-        token: &'a IssuedToken,
-    ) -> impl Iterator<Item = Option<&'a IssuedToken>> {
-        let parent = |token: &IssuedToken| token.origin.as_ref()?.parent;
+        token: &'a TokenRecord,
+    ) -> impl Iterator<Item = Option<&'a TokenRecord>> {
+        let parent = |token: &TokenRecord| token.origin.as_ref()?.parent;
         let mut next = parent(token);
         let chain = iter::from_fn(move || {
-            let found = self.issued(&next?);
+            let found = self.get(&next?);
             next = found.and_then(parent);
             Some(found)
         });
@@ -101,7 +101,7 @@ impl Tokens {
 
 impl State {
     /// Returns whether a token is valid, as far as that depends on its origin.
-    pub fn origin_status(&self, token: &IssuedToken) -> OriginStatus {
+    pub fn origin_status(&self, token: &TokenRecord) -> OriginStatus {
         let Some(origin) = &token.origin else { return OriginStatus::Valid };
         if let Some((person, granted_at)) = &origin.person {
             let tenant = self.agents.tenant_of(token.live.agent);
@@ -109,7 +109,7 @@ impl State {
                 return OriginStatus::Ended;
             }
         }
-        let status = |ancestor: Option<&IssuedToken>| {
+        let status = |ancestor: Option<&TokenRecord>| {
             ancestor.map_or(OriginStatus::Ended, |ancestor| self.status_apart(&ancestor.live))
         };
         self.tokens.ancestors(token).map(status).max().unwrap_or(OriginStatus::Valid)
@@ -130,21 +130,21 @@ impl State {
     }
 
     /// Returns whether a token is valid at its own origin and by itself, apart from its expiry.
-    pub fn standing(&self, token: &IssuedToken) -> OriginStatus {
+    pub fn standing(&self, token: &TokenRecord) -> OriginStatus {
         self.status_apart(&token.live).max(self.origin_status(token))
     }
 
     /// Returns whether a token has expired by `now`, or is revoked, by itself or through its origin.
     ///
-    /// Replicas can differ in the origin and the grant of such a token, because a snapshot has them only for
+    /// Replicas can differ in the origin and the access of such a token, because a snapshot has them only for
     /// listed tokens. So a decision must rule this case out before it reads either.
-    pub(super) fn has_ended(&self, token: &IssuedToken, now: Seconds) -> bool {
+    pub(super) fn has_ended(&self, token: &TokenRecord, now: Seconds) -> bool {
         u64::from(token.live.expires_at) <= now || self.standing(token) == OriginStatus::Ended
     }
 
     /// Returns the parties of a token, and the tokens from which it derives.
-    pub fn lineage(&self, token: &IssuedToken) -> Lineage {
-        let mut chain: Vec<&IssuedToken> = self.tokens.ancestors(token).flatten().collect();
+    pub fn lineage(&self, token: &TokenRecord) -> Lineage {
+        let mut chain: Vec<&TokenRecord> = self.tokens.ancestors(token).flatten().collect();
         chain.reverse();
         let person = token.origin.as_ref().and_then(|origin| origin.person.as_ref());
         let mut holders: Vec<AgentId> =

@@ -4,10 +4,30 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{AgentId, Hash, Millis, Person, Seconds, SigningKeyId, TokenId};
+use crate::{
+    domain::{AgentId, Hash, Millis, Person, Seconds, SigningKeyId, TokenId},
+    token,
+};
 
 /// The `target_service` of a token that every service accepts.
 pub const ANY_TARGET: &str = "any";
+
+/// Identifies the text of a token, without containing it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenFingerprint {
+    /// The id that the text claims, by which its record is found.
+    pub id: TokenId,
+    /// SHA-256 of the text, which proves that it is the issued token.
+    pub hash: Hash,
+}
+
+impl TokenFingerprint {
+    /// Returns the fingerprint of any text. If the text is no issued token, no record matches it.
+    pub fn of(text: &str) -> Self {
+        let id = token::peek_id(text).and_then(|id| str::from_utf8(&id).ok()?.parse().ok());
+        Self { id: id.unwrap_or(TokenId::from_ulid(0)), hash: token::hash(text) }
+    }
+}
 
 /// The data that decides whether an issued token is still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,9 +45,9 @@ pub struct LiveToken {
     pub revoked: bool,
 }
 
-/// The access that a token gives. Tokens with equal grants share one value.
+/// The access that a token gives. Tokens with equal access share one value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Grant {
+pub struct TokenAccess {
     /// The service at which the token is valid; `any` stands for every service.
     pub target_service: Arc<str>,
     /// The granted scopes.
@@ -37,24 +57,26 @@ pub struct Grant {
 /// The record of an issued token: all that a verification needs, so that it never reads the claims
 /// of the token.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct IssuedToken {
+pub struct TokenRecord {
     /// The state of the token.
     pub live: LiveToken,
+    /// SHA-256 of the token's bytes.
+    pub hash: Hash,
     /// The `iat` claim.
     pub issued_at: u32,
     /// The access; `None` for a token that stopped being valid before this state was restored.
-    pub grant: Option<Arc<Grant>>,
+    pub access: Option<Arc<TokenAccess>>,
     /// The purpose that the request stated.
     pub intent: Option<Arc<str>>,
-    /// The origin; `None` for a token that is simply its agent's, and for one without a grant.
+    /// The origin; `None` for a token that is simply its agent's, and for one without `access`.
     pub origin: Option<Arc<Origin>>,
 }
 
 /// The origin of a token that is more than a token of its agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// SHA-256 of the bytes of the token from which this one derives.
-    pub parent: Option<Hash>,
+    /// The token from which this one derives.
+    pub parent: Option<TokenId>,
     /// The first token of the chain; `None` if this is the first.
     pub root: Option<TokenId>,
     /// An agent that can exchange the token, although it does not hold it.
@@ -85,21 +107,22 @@ pub struct TokenDetails {
     pub expires_at: Seconds,
 }
 
-impl IssuedToken {
-    /// Returns the data that the API shows. `None` if the record has no grant.
-    pub(in crate::domain) fn details(
-        &self,
-        hash: Hash,
-        signing_key: SigningKeyId,
-    ) -> Option<TokenDetails> {
-        let grant = self.grant.as_ref()?;
+impl TokenRecord {
+    /// Returns the record of a token without its details.
+    pub(super) fn new(hash: Hash, live: LiveToken) -> Self {
+        Self { live, hash, issued_at: 0, access: None, intent: None, origin: None }
+    }
+
+    /// Returns the data that the API shows. `None` if the record has no `access`.
+    pub(in crate::domain) fn details(&self, signing_key: SigningKeyId) -> Option<TokenDetails> {
+        let access = self.access.as_ref()?;
         Some(TokenDetails {
             id: self.live.id,
             agent: self.live.agent,
-            hash,
+            hash: self.hash,
             signing_key,
-            scope: Arc::clone(&grant.scope),
-            target_service: Arc::clone(&grant.target_service),
+            scope: Arc::clone(&access.scope),
+            target_service: Arc::clone(&access.target_service),
             intent: self.intent.clone(),
             issued_at: self.issued_at.into(),
             expires_at: self.live.expires_at.into(),

@@ -1,240 +1,172 @@
-//! Granting and denying token requests.
+//! The request for a token. The API builds it once; policies, signing, the log and the core use it.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
-use super::{Denial, DenialReason, RequestId, TokenEvent, signatures};
+use serde::{Deserialize, Serialize};
+
+use super::{Lineage, LiveToken, SignedRequest, TokenSource};
 use crate::{
+    codec,
     domain::{
-        Agent, AgentStatus, ApiKeyId, Approval, ApprovalId, ApprovalSource, ApprovalStatus,
-        Decided, Decision, Effect, Evaluation, Event, Fact, Millis, PolicyDecision, PolicyEvent,
-        Refusal, RuleRef, Seconds, SignedRequest, State, Tenant, TokenId, TokenReply, approval,
-        policy::{ThrottleCheck, check_throttles},
-        shares::{self, Bound},
-        text::{self, invalid},
+        Agent, AgentId, ApprovalId, Environment, Person, Refusal, ResourceKind, Seconds,
+        SigningKeyId, State, TokenId, TrustedIssuer, text::invalid,
     },
-    limits,
-    token::scope,
+    token::{self, Claims, Prefix},
 };
 
-/// A token request.
-pub(super) struct Request<'a> {
-    pub(super) agent: &'a Arc<Agent>,
-    pub(super) scope: &'a [String],
-    pub(super) ttl_s: Seconds,
-    pub(super) target_service: &'a str,
-    pub(super) intent: Option<&'a str>,
-    pub(super) evaluation: &'a Evaluation,
-    pub(super) id: RequestId,
-    /// The source that an approval is bound to.
-    pub(super) source: Option<ApprovalSource>,
+/// A request of this encoded size always fits a token, unless the token has a parent or a person. In the
+/// token, a byte becomes at most eight: six in JSON, and a third more in Base64.
+const ALWAYS_FITS_BYTES: usize = token::TOKEN_MAX_BYTES / 10;
+
+/// A request for a token, from `POST /v1/tokens` or from an OAuth grant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenRequest {
+    /// The agent that gets the token.
+    pub agent: AgentId,
+    /// 1 to 64 scopes.
+    pub scope: Vec<String>,
+    /// The requested lifetime. That of the token is shorter if its parent expires earlier.
+    pub ttl_s: Seconds,
+    /// The service at which the token is valid, or `any`.
+    pub target_service: String,
+    /// The stated purpose.
+    pub intent: Option<String>,
+    /// The approval that a person gave to an earlier request for this token.
+    pub approval: Option<ApprovalId>,
+    /// The agent's verified signature on the request, if there is one.
+    pub signed: Option<SignedRequest>,
+    /// Whether the token has the prefix `rai_live_` or `rai_test_`. OAuth clients expect none.
+    pub has_prefix: bool,
+    /// The grant, the client authentication, and any parent token or foreign proof.
+    pub source: TokenSource,
 }
 
-impl Request<'_> {
-    /// Checks the agent's signature, and returns the event that uses up its nonce.
-    pub(super) fn admit(
-        &self,
-        state: &State,
-        at: Millis,
-        signed: Option<&SignedRequest>,
-    ) -> Result<Option<Event>, Refusal> {
-        let used = signatures::admit(state, at, self.agent, signed)?;
-        Ok(used.map(|event| Event { chain: self.agent.tenant, fact: event.into() }))
+/// The records to which a request refers, which policies and claims show.
+#[derive(Debug, Clone)]
+pub struct Parties {
+    /// The agent that gets the token.
+    pub agent: Arc<Agent>,
+    /// The lineage that the token would have.
+    pub lineage: Lineage,
+    /// The token to exchange.
+    pub parent: Option<LiveToken>,
+    /// The issuer that vouches for the person, or else for the agent.
+    pub trusted_issuer: Option<Arc<TrustedIssuer>>,
+}
+
+impl TokenRequest {
+    /// Looks up the parties. It omits a parent or an issuer that is gone, because the core refuses such a
+    /// request, and must use up its nonce.
+    ///
+    /// # Errors
+    ///
+    /// [`Refusal::NotFound`] if the agent does not exist.
+    pub fn parties(&self, state: &State) -> Result<Parties, Refusal> {
+        let TokenSource { parent, workload, person, .. } = &self.source;
+        let agent = state.agents.get(&self.agent);
+        let agent = Arc::clone(agent.ok_or(Refusal::NotFound(ResourceKind::Agent(())))?);
+        let proof = person.as_ref().or(workload.as_ref());
+        let trusted_issuer = proof.and_then(|it| state.trusted_issuers.get(&it.issuer)).cloned();
+        let parent = parent.and_then(|id| state.tokens.get(&id));
+        let lineage = match parent {
+            Some(parent) => state.lineage(parent).extended(parent.live.id, agent.id),
+            None => {
+                let person = person.as_ref().zip(trusted_issuer.as_ref());
+                let person = person.map(|(proof, by)| Person::new(&by.issuer, &proof.subject));
+                Lineage { person: person.map(Arc::new), ..Lineage::of_agent(agent.id) }
+            }
+        };
+        Ok(Parties { agent, lineage, parent: parent.map(|it| it.live), trusted_issuer })
     }
 
-    /// Refuses an evaluation of policies that is old, or whose input has changed.
-    pub(super) fn check_evaluation(&self, state: &State, at: Millis) -> Result<(), Refusal> {
-        let tenant = self.agent.tenant;
-        let is_current = self.evaluation.policy_epoch == state.policies.epoch(tenant)
-            && self.evaluation.at.abs_diff(at) <= limits::EVALUATION_AGE_MAX_MS
-            // Without policies, the agent is not part of the input.
-            && (state.policies.count(&tenant) == 0
-                || self.evaluation.agent == state.agents.policy_digest_of(self.agent));
-        if is_current { Ok(()) } else { Err(Refusal::Stale(())) }
+    /// Returns the claims of the token that is issued as `id` at `issued_at`.
+    pub fn claims(&self, parties: &Parties, id: TokenId, issued_at: Seconds) -> Claims<'_> {
+        let Parties { agent, lineage, parent, .. } = parties;
+        let expires_by = parent.map_or(Seconds::MAX, |parent| parent.expires_at.into());
+        Claims {
+            jti: id.to_string().into(),
+            iss: self.source.issuer.as_str().into(),
+            sub: lineage.subject().into(),
+            client_id: agent.id.to_string().into(),
+            aud: self.target_service.as_str().into(),
+            scope: self.scope.join(" ").into(),
+            iat: issued_at,
+            exp: issued_at.saturating_add(self.ttl_s).min(expires_by),
+            org: agent.tenant.org.to_string().into(),
+            env: agent.tenant.environment.as_str().into(),
+            intent: self.intent.as_deref().map(Into::into),
+            origin: Some(Box::new(lineage.claims(self.source.may_act))),
+        }
     }
 
-    /// Checks that the agent can get tokens, and the fields of the request.
-    pub(super) fn check(&self, state: &State) -> Result<(), Refusal> {
-        check_active(state, self.agent)?;
-        check_scope(self.scope)?;
-        self.check_allowed_scope()?;
-        text::target_service(self.target_service)?;
-        text::intent(self.intent)
-    }
-
-    /// Refuses scopes beyond those that the agent's tokens can have.
-    fn check_allowed_scope(&self) -> Result<(), Refusal> {
-        let Some(allowed) = &self.agent.client.allowed_scope else {
+    /// Checks that the token would be short enough for a verification.
+    ///
+    /// # Errors
+    ///
+    /// [`Refusal::Invalid`] names the scopes: a token with one scope always fits.
+    pub fn check_size(&self, state: &State) -> Result<(), Refusal> {
+        let is_plain = self.source.parent.is_none() && self.source.person.is_none();
+        if is_plain && codec::encoded_len(self) <= ALWAYS_FITS_BYTES {
             return Ok(());
+        }
+        let (bytes, most) = (self.token_len(&self.parties(state)?), token::TOKEN_MAX_BYTES);
+        if bytes <= most {
+            return Ok(());
+        }
+        let message = format!(
+            "would make the token {bytes} bytes long, and at most {most} fit; request fewer or \
+             shorter scopes"
+        );
+        Err(invalid("scope", message))
+    }
+
+    fn token_len(&self, parties: &Parties) -> usize {
+        // All ids of a kind have the same length, and so have the times that a record can hold.
+        let claims = self.claims(parties, TokenId::from_ulid(0), u32::MAX.into());
+        let kid = SigningKeyId::from_ulid(0).to_string();
+        token::signed_len(parties.agent.tenant.environment.prefix(), &kid, &claims)
+    }
+}
+
+impl Environment {
+    /// Returns the prefix of the tokens of this environment.
+    pub const fn prefix(self) -> Prefix {
+        match self {
+            Self::Live => Prefix::Live,
+            Self::Test => Prefix::Test,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{domain::tests::world::*, limits};
+
+    #[test]
+    fn a_token_with_one_scope_always_fits() {
+        let state = World::new().state;
+        let longest = |chars| "\u{10348}".repeat(chars);
+        let mut request = TokenRequest {
+            scope: vec!["x".repeat(limits::SCOPE_MAX_BYTES)],
+            target_service: longest(limits::TARGET_SERVICE_MAX_CHARS),
+            intent: Some(longest(limits::INTENT_MAX_CHARS)),
+            ..new_request(1, limits::TTL_MAX_S)
         };
-        let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
-        match self.scope.iter().position(|one| !is_allowed(one)) {
-            None => Ok(()),
-            Some(place) => {
-                Err(invalid("scope", format!("entry {place} is beyond the agent's allowed_scope")))
-            }
-        }
+        // The configuration accepts an issuer of this length.
+        request.source.issuer = ALICE_TENANT.issuer(&longest(200));
+        assert_eq!(request.check_size(&state), Ok(()));
+        request.scope = vec![request.scope[0].clone(); limits::SCOPES_MAX];
+        let refused = request.check_size(&state);
+        assert!(matches!(refused, Err(Refusal::Invalid((field, _))) if field == "scope"));
     }
 
-    /// Returns a new approval, as the rule at `place` requires it.
-    pub(super) fn approval(
-        &self,
-        state: &State,
-        at: Millis,
-        id: ApprovalId,
-        place: RuleRef,
-    ) -> Result<Approval, Refusal> {
-        let tenant = self.agent.tenant;
-        let (rule, rule_digest) = state.policies.rule(tenant, place).ok_or(Refusal::Stale(()))?;
-        let Effect::RequireApproval(effect) = rule.effect else { return Err(Refusal::Stale(())) };
-        Ok(Approval {
-            id,
-            tenant,
-            agent: self.agent.id,
-            scope: self.scope.to_vec(),
-            ttl_s: self.ttl_s,
-            target_service: self.target_service.to_owned(),
-            intent: self.intent.map(str::to_owned),
-            rule: place,
-            rule_digest,
-            asked_by: BTreeSet::new(),
-            status: ApprovalStatus::Pending,
-            created_at: at,
-            expires_at: at.saturating_add(effect.approval_ttl_s.saturating_mul(1000)),
-            answered_by: None,
-            answered_at: None,
-            reason: None,
-            token: None,
-            agent_digest: state.approval_digest(self.agent),
-            source: self.source.clone(),
-        })
+    #[test]
+    fn a_request_that_is_not_measured_fits_with_the_longest_escapes() {
+        let intent = Some("\u{1}".repeat(ALWAYS_FITS_BYTES));
+        let mut request = TokenRequest { intent, ..new_request(1, limits::TTL_MAX_S) };
+        request.source.may_act = Some(agent(2));
+        let parties = request.parties(&World::new().state).expect("an agent");
+        assert!(request.token_len(&parties) <= token::TOKEN_MAX_BYTES);
     }
-
-    /// Grants the request as `token`, unless a throttle is exceeded. `issue` returns the event that
-    /// issues the token, and the reply.
-    pub(super) fn grant(
-        &self,
-        state: &State,
-        at: Millis,
-        collected: Option<ApprovalId>,
-        token: TokenId,
-        issue: impl FnOnce() -> (TokenEvent, TokenReply),
-    ) -> Decided<TokenReply> {
-        let counted = match check_throttles(state, at, self.agent, &self.evaluation.result)? {
-            ThrottleCheck::Passed(counted) => counted,
-            ThrottleCheck::Exceeded(by) => {
-                return self.deny(state, at, DenialReason::Throttled(by));
-            }
-        };
-        let counted = counted.into_iter();
-        let mut facts: Vec<Fact> =
-            counted.map(|(key, window)| PolicyEvent::ThrottleCounted(key, window).into()).collect();
-        match (self.evaluation.result.decision, collected) {
-            (PolicyDecision::Allow(_), None) => {}
-            // The rule that required the approval no longer applies.
-            (PolicyDecision::Allow(_), Some(_)) => return Err(Refusal::ApprovalStale(())),
-            (PolicyDecision::RequireApproval(rule), Some(id)) => {
-                let requested = self.approval(state, at, id, rule)?;
-                facts.push(approval::collect(state, at, id, &requested, token)?.into());
-            }
-            (PolicyDecision::RequireApproval(_), None) | (PolicyDecision::Deny(_), _) => {
-                return Err(invalid("judged", "does not grant the request"));
-            }
-        }
-        let (issued, reply) = issue();
-        facts.push(issued.into());
-        Ok(Decision::all(self.agent.tenant, facts, reply))
-    }
-
-    /// Denies the request, or requests the approval that it needs.
-    pub(super) fn decline(
-        &self,
-        state: &State,
-        at: Millis,
-        requester: Option<ApiKeyId>,
-    ) -> Decided<TokenReply> {
-        self.check(state)?;
-        check_ttl(self.ttl_s)?;
-        let passage = check_throttles(state, at, self.agent, &self.evaluation.result)?;
-        if let ThrottleCheck::Exceeded(by) = passage {
-            return self.deny(state, at, DenialReason::Throttled(by));
-        }
-        match self.evaluation.result.decision {
-            PolicyDecision::Allow(_) => Err(invalid("judged", "grants the request")),
-            PolicyDecision::Deny(rule) => self.deny(state, at, DenialReason::Policy(rule)),
-            PolicyDecision::RequireApproval(rule) => {
-                let mut new = self.approval(state, at, ApprovalId(self.id), rule)?;
-                new.asked_by.extend(requester);
-                approval::request(state, at, requester, new)
-            }
-        }
-    }
-
-    fn deny(&self, state: &State, at: Millis, reason: DenialReason) -> Decided<TokenReply> {
-        check_room_for_denial(state, self.agent.tenant)?;
-        let event = TokenEvent::Denied(Arc::new(Denial {
-            agent: self.agent.id,
-            scope: self.scope.to_vec(),
-            ttl_s: self.ttl_s,
-            target_service: self.target_service.to_owned(),
-            intent: self.intent.map(str::to_owned),
-            reason,
-            request: self.id,
-            remembered_until: at.saturating_add(limits::DENIAL_MEMORY_S * 1000),
-        }));
-        Ok(Decision::one(self.agent.tenant, event, reason.into()))
-    }
-}
-
-/// Refuses an agent that is suspended, paused or revoked.
-pub(super) fn check_active(state: &State, agent: &Agent) -> Result<(), Refusal> {
-    if state.agents.suspended.contains(&agent.id) {
-        return Err(Refusal::AgentSuspended(()));
-    }
-    match agent.status {
-        AgentStatus::Active => Ok(()),
-        AgentStatus::Paused | AgentStatus::Revoked => Err(Refusal::AgentNotActive(agent.status)),
-    }
-}
-
-fn check_scope(scope: &[String]) -> Result<(), Refusal> {
-    if scope.is_empty() || scope.len() > limits::SCOPES_MAX {
-        return Err(invalid("scope", format!("must hold 1 to {} scopes", limits::SCOPES_MAX)));
-    }
-    for (place, one) in scope.iter().enumerate() {
-        if !scope::is_valid(one) {
-            let most = limits::SCOPE_MAX_BYTES;
-            let message = format!(
-                "entry {place} is not name(.name)* of visible ASCII characters other than \", \\, \
-                 comma and *, the last one possibly *, of at most {most} bytes"
-            );
-            return Err(invalid("scope", message));
-        }
-        if scope[..place].contains(one) {
-            return Err(invalid("scope", format!("entry {place} is there twice")));
-        }
-    }
-    Ok(())
-}
-
-pub(super) fn check_ttl(ttl: Seconds) -> Result<(), Refusal> {
-    match ttl {
-        0 => Err(invalid("ttl", "must be at least 1 second")),
-        1..=limits::TTL_MAX_S => Ok(()),
-        _ => Err(Refusal::TtlTooLong(limits::TTL_MAX_S)),
-    }
-}
-
-/// Refuses to deny one more request of `tenant` at the limit.
-fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Refusal> {
-    let own = Bound {
-        used: state.denials.of_tenant.get(&tenant),
-        most: limits::DENIALS_PER_TENANT_MAX,
-        what: "token requests of this environment that policies declined in the last 30 seconds",
-    };
-    let all = Bound {
-        used: state.denials.reasons.len() as u64,
-        most: limits::DENIALS_MAX,
-        what: "token requests in the cluster that policies declined in the last 30 seconds",
-    };
-    shares::check(1, &own, &all)
 }

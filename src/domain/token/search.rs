@@ -2,10 +2,10 @@
 
 use std::str::FromStr;
 
-use super::{IssuedToken, OriginStatus, TokenDetails, kin::Kin, lists::Dependency};
+use super::{OriginStatus, TokenDetails, TokenRecord, kin::Kin, lists::Dependency};
 use crate::{
     domain::{
-        Agent, AgentId, Hash, PersonId, Seconds, State, Tenant, TokenId,
+        Agent, AgentId, PersonId, Seconds, State, Tenant, TokenId,
         collections::{Found, Span},
     },
     limits,
@@ -89,7 +89,7 @@ impl State {
         most: usize,
     ) -> (u64, bool) {
         let has_ended = |Dependency { parent, person }: &Dependency| {
-            let is_gone = |hash| self.tokens.issued(&hash).is_none_or(|it| self.has_ended(it, now));
+            let is_gone = |id| self.tokens.get(&id).is_none_or(|it| self.has_ended(it, now));
             person.is_some_and(|(id, granted_at)| self.persons.is_revoked(tenant, id, granted_at))
                 || parent.is_some_and(is_gone)
         };
@@ -106,10 +106,7 @@ impl State {
         after: Option<TokenId>,
     ) -> Box<dyn Iterator<Item = TokenId> + '_> {
         let relation = match (search.parent, search.root, search.subject) {
-            (Some(parent), ..) => match self.tokens.by_id(&parent) {
-                Some((hash, _)) => Kin::Parent(*hash),
-                None => return Box::new(std::iter::empty()),
-            },
+            (Some(parent), ..) => Kin::Parent(parent),
             (None, Some(root), _) => Kin::Root(root),
             (None, None, Some(TokenSubject::Person(id))) => Kin::Person(tenant, id),
             (None, None, Some(TokenSubject::Agent(_)) | None) => {
@@ -120,7 +117,7 @@ impl State {
     }
 
     fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
-        let Some(record) = self.tokens.issued(&token.hash) else { return false };
+        let Some(record) = self.tokens.get(&token.id) else { return false };
         let lineage = self.lineage(record);
         let is = |wanted: Option<TokenId>, found: Option<&TokenId>| {
             wanted.is_none_or(|wanted| found == Some(&wanted))
@@ -140,29 +137,28 @@ impl State {
             && is(search.root, lineage.ancestors.first())
     }
 
-    /// Returns the number of live tokens that derive from the one whose bytes have this hash, up to
-    /// `most`. There are none if that token has ended through its own origin.
-    pub fn count_derived(&self, hash: Hash, now: Seconds, most: usize) -> usize {
-        if !self.has_valid_origin(&hash) {
+    /// Returns the number of live tokens that derive from the one with this id, up to `most`. There are
+    /// none if that token has ended through its own origin.
+    pub fn count_derived(&self, id: TokenId, now: Seconds, most: usize) -> usize {
+        if self.tokens.get(&id).is_none_or(|it| self.origin_status(it) == OriginStatus::Ended) {
             return 0;
         }
-        let is_live = |token: &IssuedToken| {
+        let is_live = |token: &TokenRecord| {
             u64::from(token.live.expires_at) > now
                 && self.status_apart(&token.live) != OriginStatus::Ended
         };
-        let (mut open, mut found, mut left) = (vec![hash], 0, limits::SEARCHED_MAX_ITEMS);
+        let (mut open, mut found, mut left) = (vec![id], 0, limits::SEARCHED_MAX_ITEMS);
         while let Some(parent) = open.pop() {
             for id in self.tokens.kin.newest(Kin::Parent(parent), None).take(left) {
                 left -= 1;
-                let Some((hash, _)) = self.tokens.by_id(&id) else { continue };
-                if !self.tokens.issued(hash).is_some_and(is_live) {
+                if !self.tokens.get(&id).is_some_and(is_live) {
                     continue;
                 }
                 found += 1;
                 if found >= most {
                     return found;
                 }
-                open.push(*hash);
+                open.push(id);
             }
         }
         found

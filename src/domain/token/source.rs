@@ -13,7 +13,7 @@ use crate::{
     codec::stored_tags,
     domain::{
         Agent, AgentId, AgentStatus, ApprovalSource, ForeignProof, Hash, Millis, Person, Refusal,
-        State, TrustedIssuerId,
+        State, TokenId, TrustedIssuerId,
         text::{self, invalid},
     },
     limits,
@@ -47,6 +47,7 @@ stored_tags! {
     }
 }
 
+/// How a token is requested, and with which authority.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenSource {
     /// The kind of the request.
@@ -55,14 +56,16 @@ pub struct TokenSource {
     pub client_auth: ClientAuth,
     /// The `iss` of the token.
     pub issuer: String,
-    /// SHA-256 of the bytes of the token to exchange.
-    pub parent: Option<Hash>,
+    /// The token to exchange. The node has compared the presented text with its record.
+    pub parent: Option<TokenId>,
     /// An agent that can exchange the new token.
     pub may_act: Option<AgentId>,
     /// The token of the platform on which the agent runs.
     pub workload: Option<ForeignProof>,
     /// The token of an identity provider, for the person on whose behalf the agent acts.
     pub person: Option<ForeignProof>,
+    /// Whether the token of the identity provider limits the scopes.
+    pub has_asserted_scope: bool,
 }
 
 /// The result of checking a source.
@@ -93,6 +96,26 @@ pub struct Provenance {
 }
 
 impl TokenSource {
+    /// Returns the source of a token without a parent and without foreign proofs.
+    pub fn new(grant: GrantType, client_auth: ClientAuth, issuer: String) -> Self {
+        Self {
+            grant,
+            client_auth,
+            issuer,
+            parent: None,
+            may_act: None,
+            workload: None,
+            person: None,
+            has_asserted_scope: false,
+        }
+    }
+
+    /// Returns whether the agent itself asks, and no exchanged token or identity provider limits the
+    /// scopes.
+    pub fn lets_agent_choose_scope(&self) -> bool {
+        self.client_auth != ClientAuth::ApiKey && self.parent.is_none() && !self.has_asserted_scope
+    }
+
     /// Checks the source of a token that `agent` requests at `at`.
     pub(super) fn check<'a>(
         &self,

@@ -19,7 +19,8 @@ fn a_token_is_issued_once_and_found_by_its_hash_and_its_id() {
     let new = new_token(2, 1, S0, 300);
     let (first, events) = world.run_as(ALICE, Action::IssueToken(new.clone())).expect("accepted");
     assert_eq!(events, ["token.issued"]);
-    let record = world.state.tokens.get(&new.hash).expect("issued");
+    let record = world.state.tokens.find(&new.fingerprint()).expect("issued").live;
+    assert_eq!(world.state.tokens.find(&TokenFingerprint { id: tok(2), hash: hash(9) }), None);
     assert_eq!((record.id, record.agent, record.revoked), (tok(2), agent(1), false));
     assert_eq!(u64::from(record.expires_at), S0 + 300);
     assert_eq!(world.state.token(ALICE_TENANT, tok(2)).map(|token| token.hash), Some(new.hash));
@@ -36,14 +37,12 @@ fn invalid_tokens_are_refused() {
     let world = World::new();
     let known = new_token(1, 1, S0, 300);
     let other_hash = new_token(1, 1, S0, 299);
-    let other_id = IssueToken { id: tok(2), ..known.clone() };
-    let other_intent = IssueToken { intent: Some("else".into()), ..known };
+    let other_intent = known.with(|it| it.intent = Some("else".into()));
     let taken = Refusal::IdTaken(KIND);
     let wrong_time = Refusal::IssuedAtOff(S0);
     let at = |iat: Seconds, ttl: Seconds| Action::IssueToken(new_token(2, 1, iat, ttl));
     world.assert_refused(vec![
         ("same id, another hash", ALICE, Action::IssueToken(other_hash), taken.clone()),
-        ("same hash, another id", ALICE, Action::IssueToken(other_id), taken.clone()),
         ("same hash, another intent", ALICE, Action::IssueToken(other_intent), taken),
         (
             "unknown signing key",
@@ -60,7 +59,7 @@ fn invalid_tokens_are_refused() {
         (
             "signed with a replaced key",
             ALICE,
-            issue(|new| new.signed = Some(SignedRequest { key_epoch: 1, ..signed(1, S0) })),
+            issue(|new| new.request.signed = Some(SignedRequest { key_epoch: 1, ..signed(1, S0) })),
             Refusal::AgentKeyReplaced(()),
         ),
     ]);
@@ -72,16 +71,16 @@ fn invalid_tokens_are_refused() {
     for (field, action) in [
         ("ttl", at(S0, 0)),
         ("ttl", issue(|new| new.expires_at = S0 - 1)),
-        ("scope", issue(|new| new.scope.clear())),
-        ("scope", issue(|new| new.scope = too_many.collect())),
-        ("scope", issue(|new| new.scope = vec![too_long])),
-        ("scope", issue(|new| new.scope = vec!["a b".into()])),
-        ("scope", issue(|new| new.scope = vec!["*.a".into()])),
-        ("scope", issue(|new| new.scope = vec!["a".into(), "b".into(), "a".into()])),
-        ("target_service", issue(|new| new.target_service.clear())),
-        ("target_service", issue(|new| new.target_service = "x".repeat(201))),
-        ("intent", issue(|new| new.intent = Some("x".repeat(501)))),
-        ("intent", issue(|new| new.intent = Some("\u{7}".into()))),
+        ("scope", issue(|new| new.request.scope.clear())),
+        ("scope", issue(|new| new.request.scope = too_many.collect())),
+        ("scope", issue(|new| new.request.scope = vec![too_long])),
+        ("scope", issue(|new| new.request.scope = vec!["a b".into()])),
+        ("scope", issue(|new| new.request.scope = vec!["*.a".into()])),
+        ("scope", issue(|new| new.request.scope = vec!["a".into(), "b".into(), "a".into()])),
+        ("target_service", issue(|new| new.request.target_service.clear())),
+        ("target_service", issue(|new| new.request.target_service = "x".repeat(201))),
+        ("intent", issue(|new| new.request.intent = Some("x".repeat(501)))),
+        ("intent", issue(|new| new.request.intent = Some("\u{7}".into()))),
     ] {
         assert_eq!(invalid_field(world.state.decide(T0, &command(ALICE, action))), field);
     }
@@ -113,14 +112,14 @@ fn an_agent_that_must_sign_gets_no_token_for_an_unsigned_request() {
     world.events(ALICE, Action::UpdateAgent(must_sign));
     world.refuses("unsigned", ALICE, issue(|_| {}), Refusal::SignatureRequired(()));
     assert_eq!(
-        world.events(ALICE, issue(|new| new.signed = Some(signed(1, S0)))),
+        world.events(ALICE, issue(|new| new.request.signed = Some(signed(1, S0)))),
         ["-", "token.issued"]
     );
-    let rotate = RotateAgentKey { id: agent(1), public_key: [50; 32] };
+    let rotate = RotateAgentKey { id: agent(1), public_key: [50; 32], secret_hash: [50; 32] };
     world.events(ALICE, Action::RotateAgentKey(rotate));
     let old_signature = issue(|new| {
         new.id = tok(3);
-        new.signed = Some(signed(2, S0));
+        new.request.signed = Some(signed(2, S0));
     });
     world.refuses("replaced key", ALICE, old_signature, Refusal::AgentKeyReplaced(()));
 }
@@ -137,14 +136,14 @@ fn a_retired_or_revoked_signing_key_issues_no_token() {
 #[test]
 fn the_revocation_of_a_token_is_final_and_can_be_repeated() {
     let known = new_token(1, 1, S0, 300);
-    for token in [TokenRef::Id(tok(1)), TokenRef::Hash(known.hash)] {
+    for token in [TokenRef::Id(tok(1)), TokenRef::Text(known.fingerprint())] {
         let mut world = World::new();
         let outcome = Outcome::TokenRevoked(TokenRevoked { id: tok(1), at: T0 });
         let first = world.run_as(ALICE, RevokeToken(token).into());
         assert_eq!(first, Ok((outcome.clone(), vec!["token.revoked"])));
         let mut world = world.at(T0 + 1000);
         assert_eq!(world.run_as(ALICE, RevokeToken(token).into()), Ok((outcome, vec![])));
-        assert!(world.state.tokens.get(&known.hash).is_some_and(|record| record.revoked));
+        assert!(world.state.tokens.get(&tok(1)).is_some_and(|record| record.live.revoked));
         assert_eq!(world.state.token(ALICE_TENANT, tok(1)), None);
         for actor in [BOB, ALICE_TEST] {
             world.refuses(
@@ -158,9 +157,9 @@ fn the_revocation_of_a_token_is_final_and_can_be_repeated() {
     World::new().assert_refused(vec![
         ("unknown id", ALICE, RevokeToken(TokenRef::Id(tok(9))).into(), Refusal::NotFound(KIND)),
         (
-            "unknown hash",
+            "another text with the id of a token",
             ALICE,
-            RevokeToken(TokenRef::Hash(hash(9))).into(),
+            RevokeToken(TokenRef::Text(TokenFingerprint { id: tok(1), hash: hash(9) })).into(),
             Refusal::NotFound(KIND),
         ),
     ]);
@@ -221,8 +220,8 @@ fn live_tokens_are_listed_newest_first_across_agents_and_keys() {
 fn oauth_scopes_and_several_lines_of_intent_are_valid() {
     let world = World::new();
     for action in [
-        issue(|new| new.scope = vec!["repo/read".into(), "user@host.*".into()]),
-        issue(|new| new.intent = Some("one\ntwo".into())),
+        issue(|new| new.request.scope = vec!["repo/read".into(), "user@host.*".into()]),
+        issue(|new| new.request.intent = Some("one\ntwo".into())),
     ] {
         assert!(world.state.decide(T0, &command(ALICE, action.clone())).is_ok(), "{action:?}");
     }
@@ -253,7 +252,7 @@ fn an_assertion_is_remembered_until_it_ends() {
     let assertion = |end| SignedRequest { expires_s: Some(end), ..signed(1, S0) };
     let issue = |n, end| {
         let signed = Some(assertion(end));
-        Action::IssueToken(IssueToken { signed, ..new_token(n, 1, S0, 300) })
+        Action::IssueToken(new_token(n, 1, S0, 300).with(|it| it.signed = signed))
     };
     world.events(AGENT, issue(9, S0 + limits::ASSERTION_TTL_MAX_S));
     let again = world.state.decide(T0, &command(AGENT, issue(10, S0 + 600)));

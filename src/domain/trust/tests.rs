@@ -19,7 +19,7 @@ fn world_with_workload() -> World {
 
 fn from_workload(n: u8, proof: ForeignProof) -> Action {
     let source = TokenSource { workload: Some(proof), ..source() };
-    IssueToken { source, ..new_token(n.into(), 1, S0, 300) }.into()
+    new_token(n.into(), 1, S0, 300).with(|it| it.source = source).into()
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_second_agent_cannot_use_a_single_use_token_again() {
     let once = |identity| ForeignProof { single_use: true, ..proof(1, Some(identity), 1) };
     world.events(ALICE, from_workload(2, once(1)));
     let source = TokenSource { workload: Some(once(2)), ..source() };
-    let again = Action::from(IssueToken { source, ..new_token(3, 4, S0, 300) });
+    let again = Action::from(new_token(3, 4, S0, 300).with(|it| it.source = source));
     world.refuses("second agent", ALICE, again, Refusal::ProofRefused(()));
 }
 

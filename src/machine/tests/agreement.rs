@@ -63,8 +63,8 @@ impl Replicas {
             let bytes = record.bytes.len();
             assert!(bytes <= crate::limits::EVENT_MAX_BYTES, "{bytes} bytes: {command:?}");
         }
-        let bytes = AuthMachine::encode_reply(&applied.reply);
-        assert_eq!(AuthMachine::decode_reply(&bytes), Ok(applied.reply.clone()));
+        let bytes = AuthMachine::encode_reply(&vec![applied.reply.clone()]);
+        assert_eq!(AuthMachine::decode_reply(&bytes), Ok(vec![applied.reply.clone()]));
         self.check_chain(&applied.records);
         applied.reply
     }
@@ -114,12 +114,12 @@ impl Replicas {
     }
 }
 
-/// Returns whether the token with this hash is live, as the documented guarantee defines it,
+/// Returns whether the token with this id is live, as the documented guarantee defines it,
 /// independently of the code.
-fn is_live(state: &State, hash: &Hash) -> bool {
-    let Some(token) = state.tokens.issued(hash) else { return false };
+fn is_live(state: &State, id: &TokenId) -> bool {
+    let Some(token) = state.tokens.get(id) else { return false };
     let has_not_expired = u64::from(token.live.expires_at) * 1000 > state.clock;
-    let Some(origin) = &token.origin else { return has_not_expired && is_live_apart(state, hash) };
+    let Some(origin) = &token.origin else { return has_not_expired && is_live_apart(state, id) };
     let is_person_revoked = origin.person.as_ref().is_some_and(|(person, granted_at)| {
         let tenant = state.agents[&token.live.agent].tenant;
         let known = state.persons.known.get(&(tenant, person.id));
@@ -127,13 +127,13 @@ fn is_live(state: &State, hash: &Hash) -> bool {
     });
     has_not_expired
         && !is_person_revoked
-        && is_live_apart(state, hash)
+        && is_live_apart(state, id)
         && origin.parent.is_none_or(|parent| is_live(state, &parent))
 }
 
 /// Returns whether the token is live, apart from its expiry and its origin.
-fn is_live_apart(state: &State, hash: &Hash) -> bool {
-    let Some(token) = state.tokens.get(hash) else { return false };
+fn is_live_apart(state: &State, id: &TokenId) -> bool {
+    let Some(TokenRecord { live: token, .. }) = state.tokens.get(id) else { return false };
     let agent = &state.agents[&token.agent];
     let key = state.signing_keys.get(&token.signing_key);
     !token.revoked
@@ -144,31 +144,37 @@ fn is_live_apart(state: &State, hash: &Hash) -> bool {
 
 /// Asserts that the code finds the same tokens live as the definition.
 fn assert_standing(state: &State) {
-    for (hash, live) in state.tokens.iter() {
-        let token = state.tokens.issued(hash).expect("a record");
+    for token in state.tokens.iter() {
+        let (live, id) = (token.live, &token.live.id);
         let has_expired = u64::from(live.expires_at) * 1000 <= state.clock;
         let is_valid = !has_expired && state.standing(token) == OriginStatus::Valid;
-        assert_eq!(is_valid, is_live(state, hash), "{token:?}");
+        assert_eq!(is_valid, is_live(state, id), "{token:?}");
     }
 }
 
 /// Returns these tokens, and all that derive from them.
-fn with_descendants(state: &State, tokens: &[Hash]) -> BTreeSet<Hash> {
-    let derives = |hash: &Hash| {
-        let parent = |hash: &Hash| state.tokens.issued(hash)?.origin.as_ref()?.parent;
-        std::iter::successors(Some(*hash), parent).any(|ancestor| tokens.contains(&ancestor))
+fn with_descendants(state: &State, tokens: &[TokenId]) -> BTreeSet<TokenId> {
+    let derives = |id: &TokenId| {
+        let parent = |id: &TokenId| state.tokens.get(id)?.origin.as_ref()?.parent;
+        std::iter::successors(Some(*id), parent).any(|ancestor| tokens.contains(&ancestor))
     };
-    state.tokens.iter().map(|(hash, _)| *hash).filter(derives).collect()
+    state.tokens.iter().map(|token| token.live.id).filter(derives).collect()
 }
 
 /// Returns the tokens that a successful command revoked for good.
-fn revoked_tokens(before: &State, action: &Action) -> Vec<Hash> {
+fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
     let matching = |is_revoked: &dyn Fn(&LiveToken) -> bool| {
-        before.tokens.iter().filter(|(_, token)| is_revoked(token)).map(|(hash, _)| *hash).collect()
+        before
+            .tokens
+            .iter()
+            .map(|token| token.live)
+            .filter(is_revoked)
+            .map(|token| token.id)
+            .collect()
     };
     match action {
         Action::RevokeToken(RevokeToken(TokenRef::Id(id))) => matching(&|token| token.id == *id),
-        Action::RevokeToken(RevokeToken(TokenRef::Hash(hash))) => vec![*hash],
+        Action::RevokeToken(RevokeToken(TokenRef::Text(text))) => vec![text.id],
         Action::RevokeAgent(RevokeAgent(agent))
         | Action::RevokeAgentTokens(RevokeAgentTokens(agent)) => {
             matching(&|token| token.agent == *agent)
@@ -178,12 +184,12 @@ fn revoked_tokens(before: &State, action: &Action) -> Vec<Hash> {
             matching(&|token| Some(token.signing_key) == number)
         }
         Action::RevokePerson(RevokePerson(id)) => {
-            let is_for = |hash: &Hash| {
-                let origin = before.tokens.issued(hash).and_then(|token| token.origin.as_ref());
+            let is_for = |id: &TokenId| {
+                let origin = before.tokens.get(id).and_then(|token| token.origin.as_ref());
                 let person = origin.and_then(|origin| origin.person.as_ref());
                 person.is_some_and(|(person, _)| person.id == *id)
             };
-            before.tokens.iter().map(|(hash, _)| *hash).filter(is_for).collect()
+            before.tokens.iter().map(|token| token.live.id).filter(is_for).collect()
         }
         Action::Restore(_) => matching(&|_| true),
         _ => Vec::new(),
@@ -204,13 +210,13 @@ fn ended_secrets(before: &State, action: &Action) -> Vec<Hash> {
 
 /// Asserts that the lists have exactly the live tokens, those of paused agents included.
 fn assert_lists_are_complete(state: &State) {
-    let listed: BTreeSet<Hash> = state.listed_tokens().map(|token| token.hash).collect();
-    let has_not_expired = |hash: &Hash| {
-        let token = state.tokens.get(hash).expect("a record");
-        (token.expires_at, *hash) > state.tokens.expired_through
+    let listed: BTreeSet<TokenId> = state.listed_tokens().map(|token| token.id).collect();
+    let has_not_expired = |id: &TokenId| {
+        let token = state.tokens.get(id).expect("a record").live;
+        (token.expires_at, *id) > state.tokens.expired_through
     };
-    let is_unrevoked = |hash: &Hash| {
-        let token = state.tokens.get(hash).expect("a record");
+    let is_unrevoked = |id: &TokenId| {
+        let token = state.tokens.get(id).expect("a record").live;
         let agent = &state.agents[&token.agent];
         let key = state.signing_keys.get(&token.signing_key).expect("a key");
         !token.revoked
@@ -218,9 +224,9 @@ fn assert_lists_are_complete(state: &State) {
             && agent.token_epoch == token.token_epoch
             && key.revoked_at.is_none()
     };
-    let hashes = state.tokens.iter().map(|(hash, _)| *hash);
-    let expected: BTreeSet<Hash> =
-        hashes.filter(|hash| has_not_expired(hash) && is_unrevoked(hash)).collect();
+    let ids = state.tokens.iter().map(|token| token.live.id);
+    let expected: BTreeSet<TokenId> =
+        ids.filter(|id| has_not_expired(id) && is_unrevoked(id)).collect();
     assert_eq!(listed, expected);
     assert_eq!(state.tokens.lists.total(), expected.len() as u64);
 }

@@ -13,15 +13,17 @@ const AGENTS: std::ops::Range<u8> = 4..7;
 
 fn step() -> impl Strategy<Value = Step> {
     let any_agent = || AGENTS.prop_map(u128::from);
-    let any_token = || any::<u8>().prop_map(hash);
+    let any_token = || 0..=u8::MAX;
     let issue =
         (1u128..1_000, any_agent(), any_agent(), 1u64..20, option::weighted(0.8, any_token()))
             .prop_map(|(id, of, next, ttl_s, parent)| {
+                let parent = parent.map(|n| tok(n.into()));
                 let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
-                command(ALICE, IssueToken { source, ..new_token(id, of, S0, ttl_s) }.into())
+                command(ALICE, new_token(id, of, S0, ttl_s).with(|it| it.source = source).into())
             });
     let revoke = (any_agent(), any_token()).prop_map(|(by, token)| {
-        command(Actor::Agent(agent(by)), RevokeToken(TokenRef::Hash(token)).into())
+        let token = TokenFingerprint { id: tok(0), hash: hash(token) };
+        command(Actor::Agent(agent(by)), RevokeToken(TokenRef::Text(token)).into())
     });
     let commands = prop_oneof![
         10 => issue,

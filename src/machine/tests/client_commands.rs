@@ -11,8 +11,8 @@ use crate::domain::{tests::world::*, *};
 /// Makes the source of a token fit the state: an exchange of an existing token by its holder or by the
 /// agent that it names, and proofs at the present epochs. Random epochs leave some of them outdated.
 pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
-    let source = &mut new.source;
-    new.approval = None;
+    let source = &mut new.request.source;
+    new.request.approval = None;
     let signing_key = state.signing_keys.values().find(|key| key.can_sign());
     new.signing_key = signing_key.map_or(new.signing_key, |key| key.id);
     if source.person.is_some() {
@@ -21,23 +21,23 @@ pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
         let provider = state.trusted_issuers.values().find(is_provider);
         let active = |issuer: &Arc<TrustedIssuer>| (issuer.tenant, AgentStatus::Active);
         let agent = provider.and_then(|issuer| state.agents.list(&active(issuer)).next());
-        new.agent = agent.map_or(new.agent, |agent| agent.id);
+        new.request.agent = agent.map_or(new.request.agent, |agent| agent.id);
     }
     if let Some(parent) = &mut source.parent {
         let count = state.tokens.len().max(1);
-        let chosen = state.tokens.iter().nth(usize::from(parent[0]) % count);
-        let Some((hash, live)) = chosen else { return };
-        *parent = *hash;
-        let issued = state.tokens.issued(hash);
-        let may_act = issued.and_then(|token| token.origin.as_ref()?.may_act);
-        new.agent = may_act.filter(|_| new.id.0[15].is_multiple_of(2)).unwrap_or(live.agent);
-        if let Some(grant) = issued.and_then(|token| token.grant.as_ref()) {
-            new.scope = grant.scope.to_vec();
-            new.target_service = grant.target_service.to_string();
+        let chosen = state.tokens.iter().nth(usize::from(parent.0[15]) % count);
+        let Some(TokenRecord { live, origin, access, .. }) = chosen else { return };
+        *parent = live.id;
+        let may_act = origin.as_ref().and_then(|origin| origin.may_act);
+        new.request.agent =
+            may_act.filter(|_| new.id.0[15].is_multiple_of(2)).unwrap_or(live.agent);
+        if let Some(access) = access {
+            new.request.scope = access.scope.to_vec();
+            new.request.target_service = access.target_service.to_string();
         }
         new.expires_at = new.expires_at.min(live.expires_at.into());
     }
-    fit_source(state, at, new.agent, source);
+    fit_source(state, at, new.request.agent, source);
 }
 
 pub(super) fn fit_source(state: &State, at: Millis, agent: AgentId, source: &mut TokenSource) {
@@ -80,7 +80,7 @@ pub(super) fn sources() -> impl Strategy<Value = TokenSource> {
         (0u8..6, prop_oneof![9 => Just(0), 1 => Just(1u32)])
             .prop_map(|(nonce, epoch)| ForeignProof { epoch, ..proof(1, None, nonce) })
     };
-    let parent = option::weighted(0.7, any::<u8>().prop_map(hash));
+    let parent = option::weighted(0.7, (0u128..256).prop_map(tok));
     let may_act = option::weighted(0.4, (1u128..7).prop_map(agent));
     (parent, may_act, option::weighted(0.2, proof()), option::weighted(0.3, proof())).prop_map(
         |(parent, may_act, workload, person)| {
@@ -107,7 +107,7 @@ pub(super) fn clients() -> impl Strategy<Value = Action> {
     let kinds = || select(IssuerKind::ALL.to_vec());
     prop_oneof![
         3 => (1u8..7, changes()).prop_map(|(id, changes)| {
-            let mut create = CreateAgent { has_own_key: id % 2 == 0, ..new_agent(id) };
+            let mut create = CreateAgent { secret_hash: (id % 2 != 0).then_some([1; 32]), ..new_agent(id) };
             changes.apply(&mut create.client);
             create.into()
         }),

@@ -43,15 +43,21 @@ impl Step {
         match &mut command.action {
             Action::IssueToken(new) => {
                 move_to_present(state, at, new);
-                match new.source == source() {
+                match new.request.source == source() {
                     true => collect_existing_approval(state, new),
                     false => client_commands::fit_issue(state, at, new),
                 }
                 make_issue_current(state, at, new);
             }
             Action::DenyToken(new) => {
-                client_commands::fit_source(state, at, new.agent, &mut new.source);
-                make_current(state, new.agent, at, &mut new.evaluation, new.signed.as_mut());
+                client_commands::fit_source(state, at, new.request.agent, &mut new.request.source);
+                make_current(
+                    state,
+                    new.request.agent,
+                    at,
+                    &mut new.evaluation,
+                    new.request.signed.as_mut(),
+                );
             }
             Action::RemoveIdentity(remove) => client_commands::fit_identity(state, remove),
             Action::RevokePerson(revoke) => client_commands::fit_person(state, revoke),
@@ -63,10 +69,11 @@ impl Step {
                 let chosen = state.approvals.values().nth(usize::from(id.0[15]) % count);
                 *id = chosen.map_or(*id, |approval| approval.id);
             }
-            Action::RevokeToken(RevokeToken(TokenRef::Hash(hash))) => {
+            Action::RevokeToken(RevokeToken(TokenRef::Text(text))) => {
                 let count = state.tokens.len().max(1);
-                let chosen = state.tokens.iter().nth(usize::from(hash[0]) % count);
-                *hash = chosen.map_or(*hash, |(hash, _)| *hash);
+                if let Some(chosen) = state.tokens.iter().nth(usize::from(text.hash[0]) % count) {
+                    *text = TokenFingerprint { id: chosen.live.id, hash: chosen.hash };
+                }
             }
             Action::RecordDomainCheck(check) => domain_commands::fit_to_state(state, check),
             other => webhook_commands::fit_to_state(state, other),
@@ -82,23 +89,24 @@ fn move_to_present(state: &State, at: Millis, new: &mut IssueToken) {
 }
 
 fn make_issue_current(state: &State, at: Millis, new: &mut IssueToken) {
-    make_current(state, new.agent, at, &mut new.evaluation, new.signed.as_mut());
+    make_current(state, new.request.agent, at, &mut new.evaluation, new.request.signed.as_mut());
     *new = hashed(new.clone());
 }
 
 /// Replaces the approval of a command, if there is one, by an existing approval, and the request by
 /// that of the approval, in a few cases with another intent.
 fn collect_existing_approval(state: &State, new: &mut IssueToken) {
-    let Some(id) = new.approval else { return };
+    let Some(id) = new.request.approval else { return };
     let count = state.approvals.len().max(1);
     let Some(chosen) = state.approvals.values().nth(usize::from(id.0[15]) % count) else { return };
-    new.approval = Some(chosen.id);
-    new.agent = chosen.agent;
-    new.scope.clone_from(&chosen.scope);
-    new.target_service.clone_from(&chosen.target_service);
+    new.request.approval = Some(chosen.id);
+    new.request.agent = chosen.agent;
+    new.request.scope.clone_from(&chosen.scope);
+    new.request.target_service.clone_from(&chosen.target_service);
     let is_other_request = new.id.0[15].is_multiple_of(8);
-    new.intent = if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
-    new.ttl_s = chosen.ttl_s;
+    new.request.intent =
+        if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
+    new.request.ttl_s = chosen.ttl_s;
     new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
     new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
 }
@@ -275,7 +283,7 @@ fn agents() -> impl Strategy<Value = Action> {
         }),
         1 => (small(), 0u8..8).prop_map(|(id, public_key)| {
             let public_key = [public_key; 32];
-            Action::RotateAgentKey(RotateAgentKey { id: agent(id.into()), public_key })
+            Action::RotateAgentKey(RotateAgentKey { id: agent(id.into()), public_key, secret_hash: public_key })
         }),
         1 => small().prop_map(|id| RevokeAgentTokens(agent(id.into())).into()),
         1 => small().prop_map(|id| RevokeAgent(agent(id.into())).into()),
@@ -297,14 +305,15 @@ fn issue() -> impl Strategy<Value = Action> {
             let new = new_token(id, of.into(), S0 - lateness, ttl);
             let signing_key = sig(signed_by.into());
             Action::IssueToken(hashed(IssueToken {
-                scope,
-                target_service,
-                intent,
                 signing_key,
-                approval,
                 evaluation: evaluation(of.into(), S0, decision),
-                signed: epoch.map(|key_epoch| SignedRequest { key_epoch, ..signed(1, S0) }),
-                ..new
+                ..new.with(|it| {
+                    it.scope = scope;
+                    it.target_service = target_service;
+                    it.intent = intent;
+                    it.approval = approval;
+                    it.signed = epoch.map(|key_epoch| SignedRequest { key_epoch, ..signed(1, S0) });
+                })
             }))
         },
     )
@@ -387,7 +396,13 @@ fn approvals() -> impl Strategy<Value = Action> {
         |(id, of, decision, nonce)| {
             let signed = nonce.map(|nonce| signed(nonce, S0));
             let new = deny_token(0, of.into(), evaluation(of.into(), S0, decision));
-            Action::DenyToken(DenyToken { id, signed, ttl_s: 60, ..new })
+            Action::DenyToken(DenyToken {
+                id,
+                ..new.with(|it| {
+                    it.signed = signed;
+                    it.ttl_s = 60;
+                })
+            })
         },
     );
     prop_oneof![
@@ -401,8 +416,8 @@ fn approvals() -> impl Strategy<Value = Action> {
 fn issue_from() -> impl Strategy<Value = Action> {
     let request = prop_oneof![4 => issue().boxed(), 1 => approvals().boxed()];
     (request, client_commands::sources()).prop_map(|(action, source)| match action {
-        Action::IssueToken(token) => IssueToken { source, ..token }.into(),
-        Action::DenyToken(request) => DenyToken { source, ..request }.into(),
+        Action::IssueToken(token) => token.with(|it| it.source = source).into(),
+        Action::DenyToken(request) => request.with(|it| it.source = source).into(),
         other => other,
     })
 }
@@ -410,7 +425,7 @@ fn issue_from() -> impl Strategy<Value = Action> {
 fn others() -> impl Strategy<Value = Action> {
     prop_oneof![
         4 => (0u128..24).prop_map(|id| RevokeToken(TokenRef::Id(tok(id))).into()),
-        1 => (0u8..8).prop_map(|n| RevokeToken(TokenRef::Hash(hash(n))).into()),
+        1 => (0u8..8).prop_map(|n| RevokeToken(TokenRef::Text(TokenFingerprint { id: tok(0), hash: hash(n) })).into()),
         2 => (1u8..4).prop_map(|n| Action::RegisterSigningKey(new_signing_key(n))),
         1 => (1u8..4).prop_map(|n| RetireSigningKey(sig(n.into())).into()),
         1 => (1u8..4).prop_map(|n| RevokeSigningKey(sig(n.into())).into()),

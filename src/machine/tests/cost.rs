@@ -224,8 +224,7 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
     let evaluation = |decision| world.evaluate(1, (0..most).map(rule).collect(), decision);
     let issue = IssueToken {
         evaluation: evaluation(PolicyDecision::Allow(None)),
-        signed: Some(signed(9, S0)),
-        ..new_token(9, 1, S0, 300)
+        ..new_token(9, 1, S0, 300).with(|it| it.signed = Some(signed(9, S0)))
     };
     let deny = deny_token(9, 1, evaluation(PolicyDecision::RequireApproval(rule(most))));
     let domain = &world.state.domains[&dom(1)];
@@ -256,7 +255,14 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
         (NODE, TouchApiKeys(vec![(key(1), T0)]).into()),
         (ALICE, Action::CreateAgent(new_agent(9))),
         (ALICE, Action::UpdateAgent(UpdateAgent { paused: Some(true), ..update_agent(1) })),
-        (ALICE, Action::RotateAgentKey(RotateAgentKey { id: agent(1), public_key: [9; 32] })),
+        (
+            ALICE,
+            Action::RotateAgentKey(RotateAgentKey {
+                id: agent(1),
+                public_key: [9; 32],
+                secret_hash: [9; 32],
+            }),
+        ),
         (ALICE, RevokeAgentTokens(agent(1)).into()),
         (ALICE, RevokeAgent(agent(1)).into()),
         (ALICE, Action::IssueToken(hashed(issue))),

@@ -20,7 +20,7 @@ use crate::{
 
 #[test]
 fn every_snapshot_record_keeps_its_meaning() {
-    let singles = Singles { clock: 1, next_signing_key: 2, expired_through: (3, hash(4)) };
+    let singles = Singles { clock: 1, next_signing_key: 2, expired_through: (3, tok(4)) };
     check(&[
         (
             Record::EventDay((org(1), EventDay { day: 2, bytes: 3 })),
@@ -151,7 +151,7 @@ fn every_snapshot_record_keeps_its_meaning() {
         ),
         (Record::SuspendedAgent(agent(1)), "013e00000000000000000000000000000001"),
         (
-            Record::TokenOrigin((hash(1), Arc::new(an_origin()))),
+            Record::TokenOrigin((tok(1), Arc::new(an_origin()))),
             "010d0101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010101010000000000000000000000000000000201000000000000000000000000000000030170796d706f6e7a72646d7734686d78736e686f78716f6c6c616e0161016204",
         ),
         (

@@ -139,13 +139,10 @@ fn enlarge(action: &mut Action, fill: Fill) {
             fill.agent_changes(change);
             change.client = client_fill::client(fill);
         }
-        Action::IssueToken(new) => {
-            fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
-            client_fill::source(fill, &mut new.source);
-        }
-        Action::DenyToken(new) => {
-            fill.request(&mut new.scope, &mut new.target_service, &mut new.intent);
-            client_fill::source(fill, &mut new.source);
+        Action::IssueToken(IssueToken { request, .. })
+        | Action::DenyToken(DenyToken { request, .. }) => {
+            fill.request(&mut request.scope, &mut request.target_service, &mut request.intent);
+            client_fill::source(fill, &mut request.source);
         }
         Action::CreateResource(new) => client_fill::resource(fill, new),
         Action::UpdateResource(change) => client_fill::resource_changes(fill, change),
@@ -298,7 +295,7 @@ fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {
         enlarge(&mut action, fill);
         let mut command = command(actor, action);
         command.request_id = "\"".repeat(limits::REQUEST_ID_MAX_BYTES);
-        let bytes = AuthMachine::encode_command(&command).len();
+        let bytes = encoded(&command).len();
         assert!(2 * bytes < authrai_cluster::limits::COMMAND_MAX_BYTES, "{bytes}");
         index += 1;
         let applied = apply(&mut machine, index, T0, &command);

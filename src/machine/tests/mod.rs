@@ -2,6 +2,7 @@
 //! meaning.
 
 mod agreement;
+mod batches;
 mod chains;
 mod client_commands;
 mod commands;
@@ -29,9 +30,25 @@ fn apply(
     at_ms: u64,
     command: &Command,
 ) -> Applied<CommandResult> {
-    let bytes = AuthMachine::encode_command(command);
-    let command = AuthMachine::decode_command(&bytes).expect("a stored command");
-    machine.apply(LogPosition { index, at_ms }, command)
+    let Applied { mut reply, records } = apply_batch(machine, index, at_ms, &vec![command.clone()]);
+    Applied { reply: reply.pop().expect("one reply"), records }
+}
+
+fn apply_batch(
+    machine: &mut AuthMachine,
+    index: u64,
+    at_ms: u64,
+    batch: &Vec<Command>,
+) -> Applied<Vec<CommandResult>> {
+    let bytes = AuthMachine::encode_command(batch);
+    let decoded = AuthMachine::decode_command(&bytes).expect("a stored command");
+    assert!(decoded == *batch, "the stored form loses data");
+    machine.apply(LogPosition { index, at_ms }, decoded)
+}
+
+/// Returns the entry of the log that contains only `command`.
+fn encoded(command: &Command) -> Vec<u8> {
+    AuthMachine::encode_command(&vec![command.clone()])
 }
 
 fn snapshot(machine: &AuthMachine) -> Vec<u8> {

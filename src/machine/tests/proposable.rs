@@ -3,26 +3,26 @@
 
 use authrai_cluster::{Machine, Unproposable, limits::COMMAND_MAX_BYTES};
 
-use super::AuthMachine;
+use super::{AuthMachine, encoded};
 use crate::{
-    domain::{Action, Command, IssueToken, tests::world::*},
+    domain::{Action, Command, tests::world::*},
     limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES},
 };
 
 fn with_scope(scope: Vec<String>) -> Command {
     let new = new_token(1, 1, S0, 300);
-    command(ALICE, Action::IssueToken(IssueToken { scope, ..new }))
+    command(ALICE, Action::IssueToken(new.with(|it| it.scope = scope)))
 }
 
 /// Returns whether the command can be proposed, and asserts that every node can read it then.
 fn is_proposable(command: &Command) -> bool {
-    let bytes = AuthMachine::encode_command(command);
+    let bytes = encoded(command);
     let proposable = AuthMachine::check_command(&bytes);
     if bytes.len() <= STORED_ITEM_MAX_BYTES {
-        assert!(AuthMachine::decode_command(&bytes).as_ref() == Ok(command));
+        assert!(AuthMachine::decode_command(&bytes) == Ok(vec![command.clone()]));
     }
     match proposable {
-        Ok(()) => {
+        Ok(_) => {
             assert!(bytes.len() <= COMMAND_MAX_BYTES);
             true
         }
@@ -52,7 +52,7 @@ fn a_command_near_the_size_limit_is_refused_or_readable() {
 
 #[test]
 fn bytes_that_are_not_a_command_are_not_proposable() {
-    let bytes = AuthMachine::encode_command(&with_scope(Vec::new()));
+    let bytes = encoded(&with_scope(Vec::new()));
     let long = [bytes.as_slice(), &[0]].concat();
     for invalid in [&bytes[..bytes.len() - 1], &long, &[]] {
         let result = AuthMachine::check_command(invalid);

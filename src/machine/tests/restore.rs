@@ -260,11 +260,6 @@ fn a_snapshot_of_an_inconsistent_state_is_refused_when_it_is_written() {
             let two = ApiKey { secret_hash: one, ..(*two).clone() };
             state.api_keys.insert(Arc::new(two));
         }),
-        ("two tokens with one id", |state| {
-            let (_, token) = state.tokens.iter().next().unwrap();
-            let token = *token;
-            state.insert_token(hash(250), token);
-        }),
         ("an organisation on an unknown plan", |state| {
             state.plans = Plans::default();
         }),

@@ -21,7 +21,7 @@ const COMMAND_MAX_BYTES: u16 = 1_024;
 
 /// Returns a command as the fuzz target reads it, after its length; `None` if it is too long.
 fn framed(command: &Command) -> Option<Vec<u8>> {
-    let bytes = AuthMachine::encode_command(command);
+    let bytes = encoded(command);
     let length = u16::try_from(bytes.len()).ok().filter(|length| *length <= COMMAND_MAX_BYTES)?;
     Some([length.to_le_bytes().as_slice(), &bytes].concat())
 }

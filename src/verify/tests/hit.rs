@@ -26,23 +26,23 @@ fn parent_agent() -> Agent {
     Agent { id: AgentId([u8::MAX; 16]), ..agent }
 }
 
-const PARENT: Hash = [9; 32];
+const PARENT: TokenId = TokenId::from_ulid(9);
 
 /// Lets the token derive from one of another agent.
 fn add_parent(state: &mut State, token: &str) {
     let agent = parent_agent();
-    let live = *state.tokens.get(&token::hash(token)).expect("the token");
-    let (id, holder) = (TokenId::from_ulid(9), agent.id);
+    let live = state.tokens.find(&TokenFingerprint::of(token)).expect("the token").live;
+    let (id, holder) = (PARENT, agent.id);
     state.agents.insert(Arc::new(agent));
-    state.insert_token(PARENT, LiveToken { id, agent: holder, ..live });
+    state.insert_token([9; 32], LiveToken { id, agent: holder, ..live });
     let origin = Origin { parent: Some(PARENT), root: Some(id), may_act: None, person: None };
-    state.restore_origin(&token::hash(token), Arc::new(origin));
+    state.restore_origin(live.id, Arc::new(origin));
 }
 
 fn change_parent(state: &mut State, change: impl FnOnce(&mut LiveToken)) {
-    let mut record = *state.tokens.get(&PARENT).expect("the parent");
+    let mut record = state.tokens.get(&PARENT).expect("the parent").live;
     change(&mut record);
-    state.insert_token(PARENT, record);
+    state.insert_token([9; 32], record);
 }
 
 #[test]
@@ -69,8 +69,8 @@ fn an_issued_token_is_valid_and_its_data_is_returned() {
     let valid = valid(verdict(&state, &request));
     assert_eq!(valid.token_id.to_string(), claims().jti);
     assert_eq!(*valid.agent, *agent_of(&state));
-    assert_eq!(*valid.grant.scope, ["db.read".to_owned(), "db.write".to_owned()]);
-    assert_eq!(&*valid.grant.target_service, "billing");
+    assert_eq!(*valid.access.scope, ["db.read".to_owned(), "db.write".to_owned()]);
+    assert_eq!(&*valid.access.target_service, "billing");
     assert_eq!(valid.intent.as_deref(), Some("größe"));
     assert_eq!((valid.issued_at, valid.expires_at), (ISSUED_AT_S, EXPIRES_AT_S));
 }

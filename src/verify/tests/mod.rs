@@ -10,7 +10,7 @@ use super::{Reason, Valid, Verdict, VerifyRequest, View, decide, decide_settled}
 use crate::{
     domain::{
         Agent, AgentStatus, Environment, LiveToken, OrgId, Organization, OrganizationStatus,
-        Settings, SigningKey, State, Tenant, TokenDetails,
+        Settings, SigningKey, State, Tenant, TokenDetails, TokenFingerprint,
     },
     token::{
         self, Claims, Prefix, Signer,
@@ -50,7 +50,7 @@ fn sample_state() -> State {
         status: AgentStatus::Active,
         token_epoch: 5,
         key_epoch: 0,
-        has_own_key: false,
+        secret_hash: Some([1; 32]),
         client: Default::default(),
         created_at: 0,
         updated_at: 0,
@@ -119,10 +119,10 @@ fn change_key(state: &mut State, change: impl FnOnce(&mut SigningKey)) {
 }
 
 fn change_token(state: &mut State, token: &str, change: impl FnOnce(&mut LiveToken)) {
-    let hash = token::hash(token);
-    let mut record = *state.tokens.get(&hash).expect("the token");
+    let fingerprint = TokenFingerprint::of(token);
+    let mut record = state.tokens.find(&fingerprint).expect("the token").live;
     change(&mut record);
-    state.insert_token(hash, record);
+    state.insert_token(fingerprint.hash, record);
 }
 
 /// Places these restrictions on the organisation and the environment of the agent.

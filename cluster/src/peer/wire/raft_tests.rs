@@ -8,7 +8,6 @@ use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
 
 use super::*;
-use crate::base::trace::AppendSpan;
 use crate::base::types::{Command, Entry as LogEntry, Member, Membership, Proposed};
 
 fn id(index: u64) -> LogId {
@@ -29,12 +28,7 @@ fn golden<M: Message + Debug>(message: &M, bytes: &[u8]) {
 
 #[test]
 fn messages_of_a_leader_keep_their_bytes() {
-    let command = Command {
-        at_ms: 7,
-        everywhere: false,
-        bytes: Arc::from(b"hi".as_slice()),
-        span: AppendSpan::default(),
-    };
+    let command = Command::new(7, false, Arc::from(b"hi".as_slice()));
     let entry =
         LogEntry { log_id: id(9), payload: EntryPayload::Normal(Proposed::Command(command)) };
     let append = Append {

@@ -230,7 +230,11 @@ fn test_keys_can_use_only_half_of_each_quota() {
         plan: "tiny".into(),
         retry_after_s,
     });
-    let rotate = Action::RotateAgentKey(RotateAgentKey { id: agent(2), public_key: [9; 32] });
+    let rotate = Action::RotateAgentKey(RotateAgentKey {
+        id: agent(2),
+        public_key: [9; 32],
+        secret_hash: [9; 32],
+    });
     for action in [large_policy(2), rotate] {
         world.refuses("half of the quota is used", ALICE_TEST, action, refusal.clone());
     }
@@ -254,7 +258,11 @@ fn kept_replies_count_and_a_rotation_succeeds_up_to_twice_the_quota() {
         let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![] };
         Command { idempotency: Some(claim), ..command(ALICE, action) }
     };
-    let rotate = Action::RotateAgentKey(RotateAgentKey { id: agent(1), public_key: [9; 32] });
+    let rotate = Action::RotateAgentKey(RotateAgentKey {
+        id: agent(1),
+        public_key: [9; 32],
+        secret_hash: [9; 32],
+    });
     for (bytes, is_refused) in [(limit, false), (2 * limit, true)] {
         let mut world = on_tiny();
         world.state.replies.bytes.add(org(1), bytes);
@@ -270,7 +278,7 @@ fn kept_replies_count_and_a_rotation_succeeds_up_to_twice_the_quota() {
 fn a_signed_request_that_a_quota_refuses_uses_up_its_nonce() {
     let limit = limits_of(&on_tiny()).event_bytes_per_day();
     let mut world = with_event_bytes(limit);
-    let issue = IssueToken { signed: Some(signed(1, S0)), ..issue(&world, 20) };
+    let issue = issue(&world, 20).with(|it| it.signed = Some(signed(1, S0)));
     let issue = Action::IssueToken(issue);
     let (outcome, events) = world.run_as(ALICE, issue.clone()).expect("decided");
     assert!(matches!(outcome, Outcome::Refused(Refusal::EventsSpent(_))), "{outcome:?}");
@@ -328,7 +336,7 @@ fn windows_and_nonces_are_limited_for_each_tenant() {
 
     let most = limits::NONCES_PER_TENANT_MAX;
     world.state.nonces.of_tenant.add(ALICE_TENANT, most);
-    let issue = IssueToken { signed: Some(signed(1, S0)), ..issue(&world, 30) };
+    let issue = issue(&world, 30).with(|it| it.signed = Some(signed(1, S0)));
     let issue = Action::IssueToken(issue);
     let what = "signed requests of this environment in the last minutes";
     world.refuses("full", ALICE, issue.clone(), Refusal::too_many(what, most));

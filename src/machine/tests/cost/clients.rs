@@ -17,12 +17,11 @@ pub(super) fn add_chain(world: &mut World) {
     issue(world, 30, TokenSource { person, ..source() });
 }
 
-fn issue(world: &mut World, n: u128, source: TokenSource) -> Hash {
+fn issue(world: &mut World, n: u128, source: TokenSource) -> TokenId {
     let evaluation = world.evaluate(4, Vec::new(), PolicyDecision::Allow(None));
     let token = hashed(IssueToken { evaluation, ..new_token(n, 4, S0, 300) });
-    let hash = token.hash;
-    world.run_as(ALICE, IssueToken { source, ..token }.into()).expect("accepted");
-    hash
+    world.run_as(ALICE, token.with(|it| it.source = source).into()).expect("accepted");
+    tok(n)
 }
 
 /// Adds many records of each kind.
@@ -30,9 +29,8 @@ pub(super) fn fill(state: &mut State) {
     let resource = Arc::clone(&state.resources[&res(1)]);
     let issuer = Arc::clone(&state.trusted_issuers[&tis(1)]);
     let identity = Arc::clone(&state.identities[&idn(1)]);
-    let origin = state.tokens.by_id(&tok(*CHAIN.end())).expect("issued").0;
     let origin = Arc::new(Origin {
-        parent: Some(*origin),
+        parent: Some(tok(*CHAIN.end())),
         root: Some(tok(*CHAIN.start())),
         may_act: None,
         person: None,
@@ -42,9 +40,7 @@ pub(super) fn fill(state: &mut State) {
         let known = KnownPerson { until: T0 + 9, granted_at: T0, revoked_through: 0 };
         let person = PersonId::of("i", &n.to_string());
         state.persons.known.insert((ALICE_TENANT, person), known);
-        let (hash, _) = state.tokens.by_id(&tok(n)).expect("a token");
-        let hash = *hash;
-        state.restore_origin(&hash, Arc::clone(&origin));
+        state.restore_origin(tok(n), Arc::clone(&origin));
         if n < 1_000 + u128::from(limits::IDENTITIES_PER_ISSUER_MAX) - 10 {
             let new = Identity { id: idn(n), agent: of, ..Identity::clone(&identity) };
             state.identities.insert(Arc::new(new));
@@ -69,7 +65,7 @@ pub(super) fn fill(state: &mut State) {
 
 pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     let evaluation = |decision| world.evaluate(4, Vec::new(), decision);
-    let parent = world.state.tokens.by_id(&tok(*CHAIN.end())).map(|(hash, _)| *hash);
+    let parent = Some(tok(*CHAIN.end()));
     let source = TokenSource { parent, workload: Some(proof(1, Some(1), 9)), ..source() };
     let allowed = evaluation(PolicyDecision::Allow(None));
     let token = hashed(IssueToken { evaluation: allowed, ..new_token(9, 4, S0, 300) });
@@ -79,8 +75,8 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     vec![
         (ALICE, new_client(9).into()),
         (ALICE, update_client(4, keys).into()),
-        (ALICE, IssueToken { source: source.clone(), ..token }.into()),
-        (ALICE, DenyToken { source, ..request }.into()),
+        (ALICE, token.with(|it| it.source = source.clone()).into()),
+        (ALICE, request.with(|it| it.source = source).into()),
         (ALICE, RevokePerson(person).into()),
         (Actor::Agent(agent(1)), UseAssertion(signed(9, S0)).into()),
         (ALICE, new_resource(9).into()),

@@ -51,7 +51,14 @@ fn small_changes() -> Vec<(Actor, Action)> {
         (ALICE, Action::UpdatePolicy(UpdatePolicy { is_active: Some(false), ..update_policy(1) })),
         (ALICE, Action::UpdateAgent(UpdateAgent { framework: Some(name), ..update_agent(1) })),
         (ALICE, Action::UpdateAgent(UpdateAgent { paused: Some(true), ..update_agent(1) })),
-        (ALICE, Action::RotateAgentKey(RotateAgentKey { id: agent(1), public_key: [9; 32] })),
+        (
+            ALICE,
+            Action::RotateAgentKey(RotateAgentKey {
+                id: agent(1),
+                public_key: [9; 32],
+                secret_hash: [9; 32],
+            }),
+        ),
         (ALICE, RevokeAgentTokens(agent(1)).into()),
         (Actor::ApiKey(key(5)), Approve(apr(1)).into()),
         (ALICE, Action::UpdateWebhook(UpdateWebhook { description, ..update_webhook(1) })),

@@ -1,18 +1,32 @@
-//! The parameters of a token exchange (RFC 8693, section 2.1).
+//! The token exchange (RFC 8693, section 2.1): an agent derives a token from one that it has received.
 
-use super::{error::invalid_request, request::Request};
+use super::parameters;
 use crate::{
-    api::{catch_up::catch_up, problem::Problem, serving::serve},
-    domain::{Agent, Hash, OriginStatus},
-    token,
+    api::{
+        catch_up::catch_up,
+        oauth::{client_auth::AgentClient, error::invalid_request, request::Request},
+        reply::Answer,
+        serving::serve,
+    },
+    domain::{
+        Agent, Exchange, GrantType, OriginStatus, TokenFingerprint, TokenId, TokenRequest,
+        TokenSource,
+    },
 };
 
 /// The types of tokens that can be exchanged: all of ours are both.
 const TYPES: [&str; 2] =
     ["urn:ietf:params:oauth:token-type:access_token", "urn:ietf:params:oauth:token-type:jwt"];
 
-/// Returns the SHA-256 of the token that `client` wants to exchange.
-pub async fn read(request: &Request<'_>, client: &Agent) -> Result<Hash, Problem> {
+/// Returns the request for the new token.
+pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> Answer<TokenRequest> {
+    let parent = Some(read_subject(request, &client.agent).await?);
+    let source = parameters::source(request, client, GrantType::TokenExchange);
+    parameters::read(request, client, TokenSource { parent, ..source }, None)
+}
+
+/// Returns the id of the token that `client` presents for the exchange.
+async fn read_subject(request: &Request<'_>, client: &Agent) -> Answer<TokenId> {
     let form = request.form;
     let is_type = |name| form.get(name).is_some_and(|given| TYPES.contains(&given));
     let Some(subject) = form.get("subject_token") else {
@@ -27,18 +41,18 @@ pub async fn read(request: &Request<'_>, client: &Agent) -> Result<Hash, Problem
     if form.get("actor_token_type").is_some() && form.get("actor_token").is_none() {
         return Err(invalid_request("actor_token is missing beside actor_token_type."));
     }
-    let subject = token::hash(subject);
-    let actor = form.get("actor_token").map(token::hash);
+    let subject = TokenFingerprint::of(subject);
+    let actor = form.get("actor_token").map(TokenFingerprint::of);
     // Another node can have issued either token a moment ago.
     let is_unknown =
-        |hash: &Hash| request.app.views.without_lease().state.tokens.issued(hash).is_none();
+        |it: &TokenFingerprint| request.app.views.without_lease().state.tokens.find(it).is_none();
     if is_unknown(&subject) || actor.as_ref().is_some_and(is_unknown) {
         catch_up(request.app, request.client()).await?;
     }
     if let Some(actor) = actor {
         let serving = serve(request.app)?;
         let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
-        let known = state.tokens.issued(&actor);
+        let known = state.tokens.find(&actor);
         let is_own = known.is_some_and(|known| {
             known.live.agent == client.id
                 && u64::from(known.live.expires_at) > now_s
@@ -51,5 +65,5 @@ pub async fn read(request: &Request<'_>, client: &Agent) -> Result<Hash, Problem
             ));
         }
     }
-    Ok(subject)
+    if is_unknown(&subject) { Err(Exchange::not_valid().into()) } else { Ok(subject.id) }
 }

@@ -1,0 +1,85 @@
+//! Admits token requests before they cost work, and before they enter the unbounded mailbox.
+//!
+//! The handlers and the actor share this part, and it survives a restart of the actor.
+
+use std::{
+    num::NonZeroUsize,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use crate::{
+    domain::OrgId,
+    fair::{Capacity, Full, Limiter, Permit},
+    limits,
+};
+
+/// Permits one token request, until the last clone is dropped.
+#[derive(Clone)]
+pub struct TokenPermit(Arc<Permit<OrgId>>);
+
+impl TokenPermit {
+    pub(super) fn org(&self) -> OrgId {
+        *self.0.key()
+    }
+}
+
+/// The limit on the token requests of a node. Clones share it.
+#[derive(Clone)]
+pub(in crate::actors) struct Admission {
+    requests: Limiter<OrgId>,
+    has_verified: Arc<AtomicBool>,
+}
+
+impl Default for Admission {
+    fn default() -> Self {
+        let capacity = Capacity::new(limits::TOKEN_REQUESTS_MAX, limits::TOKEN_REQUESTS_MAX);
+        Self { requests: Limiter::new(capacity), has_verified: Arc::default() }
+    }
+}
+
+impl Admission {
+    pub(super) fn enter(&self, org: OrgId) -> Result<TokenPermit, Full> {
+        self.requests.enter(org).map(|permit| TokenPermit(Arc::new(permit)))
+    }
+
+    /// Changes the number of requests that can wait or be in progress.
+    pub(super) fn resize(&self, requests: usize) {
+        self.requests.resize(NonZeroUsize::new(requests).unwrap_or(NonZeroUsize::MIN));
+    }
+
+    /// Returns how long an admitted request can wait before it is shed.
+    pub(super) fn wait_max(&self) -> Duration {
+        Duration::from_millis(match self.requests.is_half_full() {
+            true => limits::TOKEN_WAIT_MAX_MS,
+            false => limits::TOKEN_WAIT_BEHIND_FEW_MAX_MS,
+        })
+    }
+
+    pub(super) fn note_verification(&self) {
+        // All threads share the flag, so it is written only if it changes.
+        if !self.has_verified.load(Ordering::Relaxed) {
+            self.has_verified.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether the node has verified a token since the last call.
+    pub(super) fn take_has_verified(&self) -> bool {
+        self.has_verified.swap(false, Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fair::check::assert_fair_limiter;
+
+    #[test]
+    fn one_organisation_does_not_block_the_token_requests_of_others() {
+        let [attacker, other] = [1, 2].map(OrgId::from_ulid);
+        assert_fair_limiter(&Admission::default().requests, attacker, other);
+    }
+}

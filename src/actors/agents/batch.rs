@@ -1,0 +1,141 @@
+//! A batch of token requests: one entry of the log, one request to the leader, and one deadline.
+//!
+//! Each request becomes a command with its own caller and its own reply, so a refused one affects no
+//! other. A batch whose outcome is unknown is never proposed again. This module must not know the queue.
+
+use std::{sync::Arc, time::Instant};
+
+use tokio::{sync::oneshot, task::yield_now};
+use zeroize::Zeroizing;
+
+use super::admission::TokenPermit;
+use crate::{
+    actors::{
+        CommandError, Keys, NodeContext, ProposalResult, RequestContext,
+        keys::NodeSigner,
+        proposals::{Proposal, ReplySecret, typed},
+    },
+    codec,
+    domain::{
+        Action, Approval, ApprovalId, ClientAuth, DenyToken, Evaluation, IssueToken, Millis,
+        Parties, PolicyDecision, RuleRef, State, Throttled, TokenDetails, TokenId, TokenReply,
+        TokenRequest,
+    },
+    limits, mint, token,
+};
+
+/// The reply to a token request.
+pub enum TokenAnswer {
+    Issued(SignedToken),
+    /// The token needs this approval.
+    Pending(Arc<Approval>),
+    /// This rule denies the token; without a rule, the default.
+    Denied(Option<RuleRef>),
+    /// This throttle denies the token.
+    Throttled(Throttled),
+}
+
+/// The text of an issued token, and its description.
+pub struct SignedToken {
+    pub token: Zeroizing<String>,
+    pub details: Arc<TokenDetails>,
+}
+
+/// A request that waits for its batch.
+pub(in crate::actors) struct Waiting {
+    pub(super) permit: TokenPermit,
+    pub(super) since: Instant,
+    pub(super) context: RequestContext,
+    pub(super) request: Arc<TokenRequest>,
+    pub(super) evaluation: Evaluation,
+    pub(super) parties: Parties,
+    pub(super) reply: oneshot::Sender<ProposalResult<TokenAnswer>>,
+}
+
+impl Waiting {
+    /// Returns the size that counts towards [`limits::TOKEN_BATCH_MAX_BYTES`].
+    pub(super) fn bytes(&self) -> usize {
+        codec::encoded_len(&(&*self.request, &self.evaluation))
+    }
+}
+
+/// Signs the tokens, proposes the batch, and answers each request.
+pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) {
+    let (signer, view) = (keys.signer.load_full(), node.views.load_full());
+    let now_ms = node.proposals.now_ms();
+    let mut proposals = Vec::with_capacity(batch.len());
+    let mut handlers = Vec::with_capacity(batch.len());
+    for (count, waiting) in batch.into_iter().enumerate() {
+        if count > 0 && count % limits::TOKENS_SIGNED_AT_ONCE == 0 {
+            yield_now().await;
+        }
+        let Waiting { permit, context, request, evaluation, parties, reply, .. } = waiting;
+        let id = ApprovalId::from_ulid(mint::ulid());
+        let denial = DenyToken { request: TokenRequest::clone(&request), evaluation, id };
+        match command(denial, &parties, signer.as_deref(), &view.state, now_ms) {
+            Ok((action, token)) => {
+                proposals.push(Proposal::new(context, action, token));
+                handlers.push((permit, reply));
+            }
+            // Fails if the client has disconnected.
+            Err(error) => drop(reply.send(Err(error))),
+        }
+    }
+    // An old view keeps the memory that the state has freed since.
+    drop(view);
+    let results = node.proposals.commit_batch(proposals).await;
+    for ((permit, reply), result) in handlers.into_iter().zip(results) {
+        drop(permit);
+        // Fails if the client has disconnected. The command has taken effect anyway.
+        let _ = reply.send(result.and_then(typed).map(|completed| completed.map(answer)));
+    }
+}
+
+/// Returns the command for a request: `denial` itself, or one that issues the token, with the token.
+fn command(
+    mut denial: DenyToken,
+    parties: &Parties,
+    signer: Option<&NodeSigner>,
+    state: &State,
+    now_ms: Millis,
+) -> Result<(Action, Option<ReplySecret>), CommandError> {
+    let is_granted = match denial.evaluation.result.decision {
+        PolicyDecision::Allow(_) => true,
+        PolicyDecision::Deny(_) => false,
+        // The core checks the approval.
+        PolicyDecision::RequireApproval(_) => {
+            // An API key names its approval. An OAuth client can repeat its request instead.
+            let TokenRequest { approval, source, .. } = &denial.request;
+            if approval.is_none() && source.client_auth != ClientAuth::ApiKey {
+                denial.request.approval = denial.answered(state, now_ms);
+            }
+            denial.request.approval.is_some()
+        }
+    };
+    if !is_granted {
+        return Ok((denial.into(), None));
+    }
+    let signer = signer.ok_or(CommandError::NotReady("it has no signing key yet"))?;
+    let DenyToken { request, evaluation, id } = denial;
+    let (id, issued_at) = (TokenId(id.0), now_ms / 1000);
+    let claims = request.claims(parties, id, issued_at);
+    let prefix = parties.agent.tenant.environment.prefix();
+    let (mut token, expires_at) = (signer.signer.sign(prefix, &claims), claims.exp);
+    if !request.has_prefix {
+        token.drain(..prefix.as_str().len());
+    }
+    let (hash, signing_key) = (token::hash(&token), signer.id);
+    let issue = IssueToken { request, evaluation, id, hash, signing_key, issued_at, expires_at };
+    Ok((issue.into(), Some(token.into())))
+}
+
+fn answer((reply, token): (TokenReply, Option<ReplySecret>)) -> TokenAnswer {
+    match reply {
+        TokenReply::Issued(details) => {
+            TokenAnswer::Issued(SignedToken { token: token.unwrap_or_default(), details })
+        }
+        TokenReply::Pending(approval) => TokenAnswer::Pending(approval),
+        TokenReply::Denied(rule) => TokenAnswer::Denied(rule),
+        TokenReply::Throttled(by) => TokenAnswer::Throttled(by),
+    }
+}

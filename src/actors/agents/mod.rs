@@ -1,0 +1,97 @@
+//! The agents actor owns the token requests of this node, and its changes of agents.
+//!
+//! A token request takes this way:
+//!
+//! 1. Its handler takes a permit ([`Agents::admit`]), evaluates the policies, and hands the request
+//!    over ([`Agents::request_token`]).
+//! 2. The actor keeps it in the one fair queue (`queue`), and sheds it if it waits too long (`mailbox`).
+//! 3. The actor takes all that waits as a batch. A lone request leaves at once.
+//! 4. A task signs the tokens, proposes the batch as one entry of the log, and answers each handler
+//!    (`batch`). The core makes the final decision, so a token leaves the node only after its commit.
+//!
+//! A change of an agent never waits in that queue (`changes`). This module must not know HTTP.
+
+mod admission;
+mod batch;
+mod changes;
+mod mailbox;
+mod pace;
+mod queue;
+
+pub(super) use admission::Admission;
+pub use admission::TokenPermit;
+pub use batch::{SignedToken, TokenAnswer};
+pub use changes::NewAgent;
+pub(super) use mailbox::{AgentsActor, AgentsMessage};
+
+use std::{sync::Arc, time::Instant};
+
+use super::{
+    CommandError, NodeContext, Policies, ProposalResult, RequestContext,
+    slot::{Slot, call},
+};
+use crate::{
+    domain::{OrgId, Refusal, TokenRequest},
+    limits,
+};
+use batch::Waiting;
+
+/// A handle of the agents actor.
+#[derive(Clone)]
+pub struct Agents {
+    pub(super) slot: Slot<AgentsMessage>,
+    pub(super) admission: Admission,
+    pub(super) node: Arc<NodeContext>,
+    pub(super) policies: Policies,
+}
+
+impl Agents {
+    /// Admits a token request of `org`.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandError::Share`] or [`CommandError::Overloaded`] if the request would wait too long.
+    pub fn admit(&self, org: OrgId) -> Result<TokenPermit, CommandError> {
+        Ok(self.admission.enter(org)?)
+    }
+
+    /// Records that this node verifies tokens, which token requests must not delay.
+    pub fn note_verification(&self) {
+        self.admission.note_verification();
+    }
+
+    /// Requests a token. Starts again if the policies or the signing key change in the meantime.
+    ///
+    /// # Errors
+    ///
+    /// As [`super::Proposals::propose_with_secret`].
+    pub async fn request_token(
+        &self,
+        permit: TokenPermit,
+        context: RequestContext,
+        request: TokenRequest,
+    ) -> ProposalResult<TokenAnswer> {
+        let request = Arc::new(request);
+        for _ in 1..limits::EVALUATION_ATTEMPTS_MAX {
+            match self.attempt(permit.clone(), context.clone(), Arc::clone(&request)).await {
+                Err(CommandError::Refused(Refusal::Stale(()) | Refusal::SigningKeyDead(()))) => {}
+                result => return result,
+            }
+        }
+        self.attempt(permit, context, request).await
+    }
+
+    async fn attempt(
+        &self,
+        permit: TokenPermit,
+        context: RequestContext,
+        request: Arc<TokenRequest>,
+    ) -> ProposalResult<TokenAnswer> {
+        let now_ms = || self.node.proposals.now_ms();
+        let (evaluation, parties) = self.policies.evaluate(Arc::clone(&request), now_ms).await?;
+        let since = Instant::now();
+        let waiting =
+            |reply| Waiting { permit, since, context, request, evaluation, parties, reply };
+        call(&self.slot, |reply| AgentsMessage::Token(Box::new(waiting(reply)))).await?
+    }
+}

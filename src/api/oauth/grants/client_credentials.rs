@@ -1,0 +1,16 @@
+//! The client credentials grant (RFC 6749, section 4.4): an agent requests a token for itself.
+
+use super::parameters;
+use crate::{
+    api::{
+        oauth::{client_auth::AgentClient, request::Request},
+        reply::Answer,
+    },
+    domain::{GrantType, TokenRequest},
+};
+
+/// Returns the request for the token. The authentication of the client is the whole grant.
+pub(super) fn read(request: &Request<'_>, client: &AgentClient) -> Answer<TokenRequest> {
+    let source = parameters::source(request, client, GrantType::ClientCredentials);
+    parameters::read(request, client, source, None)
+}

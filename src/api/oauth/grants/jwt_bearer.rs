@@ -1,0 +1,44 @@
+//! The JWT bearer grant (RFC 7523, section 2.1). The assertion is the token of the platform on which an
+//! agent runs, or that of an identity provider about the person on whose behalf the agent acts.
+
+use super::parameters;
+use crate::{
+    api::{
+        oauth::{
+            client_auth::AgentClient,
+            error::{as_error, invalid_request},
+            request::Request,
+            workload,
+        },
+        problem::Code,
+        reply::Answer,
+    },
+    domain::{GrantType, TokenRequest, TokenSource},
+    limits,
+    oauth::{Form, ID_JAG, Jws},
+};
+
+/// Returns the request for the token. The token of a platform was checked when it authenticated `client`.
+pub(super) async fn read(
+    request: &Request<'_>,
+    client: &AgentClient,
+    jws: &Jws<'_>,
+) -> Answer<TokenRequest> {
+    let source = parameters::source(request, client, GrantType::JwtBearer);
+    if jws.typ.as_deref() != Some(ID_JAG) {
+        return parameters::read(request, client, source, None);
+    }
+    let (assertion, proof) = workload::identify_person(request, jws, &client.agent).await?;
+    let has_asserted_scope = assertion.bounds.scope.is_some();
+    let source = TokenSource { person: Some(proof), has_asserted_scope, ..source };
+    parameters::read(request, client, source, Some(&assertion.bounds))
+}
+
+/// Reads the assertion that is the grant, without checking it.
+pub(super) fn read_assertion(form: &Form) -> Answer<Jws<'_>> {
+    let text = form.get("assertion").ok_or_else(|| invalid_request("assertion is missing."))?;
+    Jws::read(text, limits::ASSERTION_MAX_BYTES).ok_or_else(|| {
+        let problem = Code::ASSERTION_REFUSED.problem("The assertion is no signed JWT.");
+        as_error(problem, 400, "invalid_grant")
+    })
+}

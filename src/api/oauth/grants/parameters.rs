@@ -1,0 +1,73 @@
+//! The parameters that all grants share: the access, the lifetime, the intent and the approval.
+
+use crate::{
+    api::{
+        fields::Faults,
+        oauth::{access::Access, client_auth::AgentClient, request::Request},
+        problem::Problem,
+        reply::Answer,
+        rules,
+        serving::serve,
+    },
+    domain::{GrantType, TokenFormat, TokenRequest, TokenSource},
+    limits,
+    oauth::{Bounds, Form},
+};
+
+/// Returns the part of the source that does not depend on the parameters of the grant.
+pub(super) fn source(request: &Request<'_>, client: &AgentClient, grant: GrantType) -> TokenSource {
+    let workload = client.workload.as_ref().map(|workload| workload.proof.clone());
+    TokenSource { workload, ..TokenSource::new(grant, client.auth, request.server.issuer.clone()) }
+}
+
+/// Returns the request for a token from `source`. `of_person` has the limits in an assertion about a person.
+pub(super) fn read(
+    request: &Request<'_>,
+    client: &AgentClient,
+    source: TokenSource,
+    of_person: Option<&Bounds>,
+) -> Answer<TokenRequest> {
+    let (form, agent) = (request.form, &client.agent);
+    let serving = serve(request.app)?;
+    let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
+    let exchange = source.parent.map(|id| state.exchange(now_s, agent, &id)).transpose()?;
+    let of_workload = client.workload.as_ref().map(|workload| &workload.bounds);
+    let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
+    let Access { target, scope } =
+        Access::read(state, request.server, form, agent, &bounds, exchange.as_ref())?;
+    let token = TokenRequest {
+        agent: agent.id,
+        scope,
+        source: TokenSource { may_act: parsed(form, "may_act", "an agent")?, ..source },
+        ttl_s: read_ttl(form.get("ttl"))?,
+        intent: form.get("intent").map(read_intent).transpose()?,
+        approval: parsed(form, "approval_id", "an approval")?,
+        signed: client.signed,
+        has_prefix: target.resource.is_some_and(|it| it.token_format == TokenFormat::Prefixed),
+        target_service: target.name,
+    };
+    token.check_size(state)?;
+    Ok(token)
+}
+
+fn read_ttl(text: Option<&str>) -> Answer<u64> {
+    match text.map(str::parse) {
+        None => Ok(limits::TTL_DEFAULT_S),
+        Some(Ok(ttl)) if (1..=limits::TTL_MAX_S).contains(&ttl) => Ok(ttl),
+        Some(_) => {
+            let message = format!("must be between 1 and {} seconds", limits::TTL_MAX_S);
+            Err(Problem::invalid_field("ttl", message))
+        }
+    }
+}
+
+fn read_intent(text: &str) -> Answer<String> {
+    rules::lines(0..=limits::INTENT_MAX_CHARS)(text.into()).map_err(|Faults(faults)| {
+        Problem::invalid_field("intent", faults.into_iter().map(|(_, why)| why).collect::<String>())
+    })
+}
+
+fn parsed<T: std::str::FromStr>(form: &Form, field: &'static str, what: &str) -> Answer<Option<T>> {
+    let parsed = form.get(field).map(str::parse).transpose();
+    parsed.map_err(|_| Problem::invalid_field(field, format!("must be the id of {what}")))
+}
