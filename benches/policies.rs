@@ -6,14 +6,14 @@
 
 use std::{collections::BTreeMap, hint::black_box, sync::Arc};
 
-use authrai::{
-    domain::{
-        Agent, AgentId, AgentStatus, DefaultEffect, Environment, OrgId, Policy, PolicyDecision,
-        PolicyId, SigningKeyId, Tenant,
-    },
-    policy::{CompiledPolicy, PolicyInput, PolicySet, RuleDraft, check},
-    token::{Claims, Prefix, Signer},
+use authrai_core::{
+    agent::{Agent, AgentStatus},
+    id::{AgentId, Environment, OrgId, PolicyId, SigningKeyId, Tenant},
+    organization::DefaultEffect,
+    policy::{Policy, PolicyDecision},
 };
+use authrai_policy::{CompiledPolicy, PolicyInput, PolicySet, RuleDraft, check};
+use authrai_token::{Claims, Prefix, Signer};
 use criterion::{Criterion, criterion_group, criterion_main};
 
 const RULES: usize = 10;
@@ -98,7 +98,7 @@ fn evaluate(criterion: &mut Criterion) {
         target_service: "billing",
         intent: Some("nightly report"),
         signed: false,
-        origin: &authrai::policy::RequestOrigin::default(),
+        origin: &authrai_policy::RequestOrigin::default(),
         now_ms: 1_780_000_000_000,
     };
     let mut group = criterion.benchmark_group("policies");

@@ -12,15 +12,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai::{
-    clock,
-    domain::{
-        Agent, AgentId, AgentStatus, Environment, Hash, LiveToken, OrgId, Origin, SigningKey,
-        SigningKeyId, State, Tenant, TokenDetails, TokenFingerprint, TokenId,
-    },
-    token::{self, Claims, Prefix, Signer},
+use authrai::sys::clock;
+use authrai_core::{
+    Hash, State,
+    agent::{Agent, AgentStatus},
+    id::{AgentId, Environment, OrgId, SigningKeyId, Tenant, TokenId},
+    signing_key::SigningKey,
+    token::{LiveToken, Origin, TokenDetails, TokenFingerprint},
     verify::{Reason, Verdict, VerifyRequest, View, Views, decide},
 };
+use authrai_token::{Claims, Prefix, Signer};
 use criterion::{Criterion, SamplingMode};
 use ed25519_dalek::{Signature, VerifyingKey};
 
@@ -110,7 +111,7 @@ impl Fixture {
         for number in 0..count {
             let agent = random.below(agents);
             let token = sign(number, agent);
-            records.push((token::hash(&token), live_token(number, agent, now_s)));
+            records.push((authrai_token::hash(&token), live_token(number, agent, now_s)));
             tokens.push(token);
         }
 

@@ -1,29 +1,27 @@
 //! The replicated state machine, which the cluster crate runs on every node.
 //!
-//! An entry of the log is one command, or a batch of token requests. For each command, [`crate::domain`] returns events or a refusal. The machine applies
-//! the events to the state, links them to the audit chain of their tenant ([`crate::audit::chain`])
-//! and publishes the result to readers ([`crate::verify::Views`]). A refused command changes
+//! An entry of the log is one command, or a batch of token requests. For each command, [`authrai_core`] returns events or a refusal. The machine applies
+//! the events to the state, links them to the audit chain of their tenant ([`authrai_core::audit::chain`])
+//! and publishes the result to readers ([`authrai_core::verify::Views`]). A refused command changes
 //! nothing. This module must not know the log or the disk.
 
-mod contents;
 mod log_events;
 mod relations;
-mod snapshot;
 #[cfg(feature = "skewed-clock")]
 mod test_version;
 
 use std::io;
 
 use authrai_cluster::{Applied, LogEvent, LogPosition, Machine, Record, Undecodable, Unproposable};
-
-use crate::{
+use authrai_core::{
+    Action, Actor, Command, Event, Head, Millis, Refusal, State, Version,
     audit::chain,
+    cluster::ClusterEvent,
     codec::{self, stored_enum},
-    domain::{
-        Action, Actor, ClusterEvent, Command, Event, Head, Millis, Outcome, Refusal, State, Tenant,
-        Version,
-    },
-    limits, rfc3339,
+    id::Tenant,
+    limits,
+    reply::Outcome,
+    rfc3339,
     verify::{View, Views},
 };
 
@@ -205,20 +203,20 @@ impl Machine for AuthMachine {
     }
 
     fn write_snapshot(frozen: &State, out: &mut dyn io::Write) -> io::Result<()> {
-        snapshot::write(frozen, out)
+        authrai_core::snapshot::write(frozen, out)
     }
 
     fn check_snapshot(frozen: &State, from: &mut dyn io::Read) -> Result<(), Undecodable> {
-        snapshot::check(frozen, from).map_err(undecodable)
+        authrai_core::snapshot::check(frozen, from).map_err(undecodable)
     }
 
     fn check_received(from: &mut dyn io::Read) -> Result<(), Undecodable> {
-        snapshot::read(from).map(drop).map_err(undecodable)
+        authrai_core::snapshot::read(from).map(drop).map_err(undecodable)
     }
 
     fn restore(&mut self, from: &mut dyn io::Read) -> Result<(), Undecodable> {
         let version = self.state.version;
-        self.state = State { version, ..snapshot::read(from).map_err(undecodable)? };
+        self.state = State { version, ..authrai_core::snapshot::read(from).map_err(undecodable)? };
         Ok(())
     }
 
@@ -255,7 +253,7 @@ fn is_bounded(batch: &[Command]) -> bool {
         |it: &Command| matches!(it.action, Action::IssueToken(_) | Action::DenyToken(_));
     match batch.len() {
         1 => true,
-        2..=limits::TOKEN_BATCH_MAX_REQUESTS => batch.iter().all(is_request),
+        2..=crate::limits::token_requests::TOKEN_BATCH_MAX_REQUESTS => batch.iter().all(is_request),
         _ => false,
     }
 }

@@ -1,13 +1,9 @@
 //! The context, the result and the errors of a command that this node proposes.
 
 use authrai_cluster::ProposeError;
+use authrai_core::{Actor, Credential, Hash, Refusal, id::OrgId};
 
-use crate::{
-    domain::{Actor, Credential, Hash, OrgId, Refusal},
-    fair::Full,
-    mint,
-    secrets::ReplayKey,
-};
+use crate::{fair::Full, secrets::ReplayKey, sys::mint};
 
 /// The origin of a command.
 #[derive(Debug, Clone)]
@@ -34,7 +30,7 @@ pub struct Lane {
     pub is_agent: bool,
     /// Whether the caller belongs to the test environment.
     pub is_test: bool,
-    /// Whether the request is for a command that is [urgent](crate::domain::Action::is_urgent).
+    /// Whether the request is for a command that is [urgent](authrai_core::Action::is_urgent).
     pub is_urgent: bool,
 }
 

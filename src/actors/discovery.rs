@@ -98,7 +98,7 @@ fn other_issuer(named: &str, trusted: &str) -> FetchFailure {
         _ if named.eq_ignore_ascii_case(trusted) => " (they differ in upper and lower case)",
         _ => "",
     };
-    let named: String = named.chars().take(limits::FETCHED_QUOTE_MAX_CHARS).collect();
+    let named: String = named.chars().take(limits::oauth::FETCHED_QUOTE_MAX_CHARS).collect();
     let detail = format!(
         "the discovery document names the issuer {named:?}, but the trusted issuer is {trusted:?}{hint}; \
          trust the exact `iss` of the tokens, and set jwks_uri if the document names another"

@@ -7,16 +7,20 @@
 
 use std::{sync::Arc, time::Duration};
 
+use authrai_core::{
+    Millis,
+    dns_domain::{DnsDomain, RecordDomainCheck, TxtLookup},
+    id::DomainId,
+    limits,
+};
 use futures_util::future::join_all;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tracing::{debug, warn};
 
 use super::{CommandError, Completed, NodeContext, RequestContext};
 use crate::{
-    clock,
     dns::{self, NoAnswer},
-    domain::{DnsDomain, DomainId, Millis, RecordDomainCheck, TxtLookup},
-    limits, mint,
+    sys::{clock, mint},
 };
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
@@ -147,7 +151,7 @@ impl RechecksState {
     fn next(&mut self, checked_by: Millis) -> Vec<Arc<DnsDomain>> {
         let view = self.node.views.load();
         let due = view.state.domains.to_recheck(self.pass.position, checked_by);
-        let next: Vec<_> = due.take(limits::DOMAIN_RECHECKS_AT_ONCE).collect();
+        let next: Vec<_> = due.take(crate::limits::DOMAIN_RECHECKS_AT_ONCE).collect();
         if let Some((position, _)) = next.last() {
             self.pass.position = *position;
         }

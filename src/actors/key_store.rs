@@ -18,9 +18,10 @@ use std::{
     sync::Arc,
 };
 
+use authrai_core::id::SigningKeyId;
 use zeroize::Zeroizing;
 
-use crate::{domain::SigningKeyId, secrets::KeyFile};
+use crate::secrets::KeyFile;
 
 /// The extension of checksum files.
 const SUM: &str = "sum";

@@ -9,6 +9,11 @@
 use std::{sync::Arc, time::Duration};
 
 use arc_swap::ArcSwapOption;
+use authrai_core::{
+    Actor as Author,
+    id::SigningKeyId,
+    signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey, SigningKey},
+};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -18,12 +23,8 @@ use super::{
     slot::{Slot, call},
 };
 use crate::{
-    clock,
-    domain::{
-        Actor as Author, RegisterSigningKey, RetireSigningKey, RevokeSigningKey, SigningKey,
-        SigningKeyId,
-    },
-    mint, secrets, token,
+    secrets,
+    sys::{clock, mint},
 };
 
 /// How often the actor checks the age and the status of its key.
@@ -35,7 +36,7 @@ const START_CHECKED_EVERY: Duration = Duration::from_millis(20);
 /// The key with which this node signs tokens.
 pub(super) struct NodeSigner {
     pub(super) id: SigningKeyId,
-    pub(super) signer: token::Signer,
+    pub(super) signer: authrai_token::Signer,
 }
 
 type Reply = oneshot::Sender<ProposalResult<Arc<SigningKey>>>;
@@ -177,7 +178,7 @@ impl KeysState {
         let seed = secrets::random();
         let saved = self.node.key_store.save(id, &seed);
         saved.map_err(|error| CommandError::Failed(error.to_string()))?;
-        let public_key = token::Signer::new("", &seed).public_key();
+        let public_key = authrai_token::Signer::new("", &seed).public_key();
         let author = Author::Node(self.node.id);
         let own_context = RequestContext { actor: author, idempotency: None, ..context.clone() };
         let register = RegisterSigningKey { id, public_key };
@@ -207,7 +208,7 @@ impl KeysState {
     }
 
     fn sign_with(&self, id: SigningKeyId, seed: &[u8; 32]) {
-        let signer = token::Signer::new(&id.to_string(), seed);
+        let signer = authrai_token::Signer::new(&id.to_string(), seed);
         self.signer.store(Some(Arc::new(NodeSigner { id, signer })));
     }
 

@@ -3,16 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use authrai_cluster::Handle;
+use authrai_core::{Action, Decide, billing::Plan, verify::Views};
 
 use super::{KeyStore, ProposalResult, Proposals, RequestContext};
 use crate::{
-    audit::AuditLog,
-    dns::Resolver,
-    domain::{Action, Decide, Plan},
-    machine::AuthMachine,
-    secrets::KeyFile,
-    verify::Views,
-    webhooks::Deliverer,
+    audit::AuditLog, dns::Resolver, machine::AuthMachine, secrets::KeyFile, webhooks::Deliverer,
 };
 
 /// The parts of a node that its actors share, and their configuration.

@@ -18,6 +18,19 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
+use authrai_core::{
+    Millis, Refusal,
+    agent::Agent,
+    id::{OrgId, PolicyId, Tenant},
+    organization::DefaultEffect,
+    policy::{ApplyPolicies, Evaluation, Policy, PolicyResult},
+    token::{Parties, TokenRequest},
+    verify::{View, Views},
+};
+use authrai_policy::{
+    CompiledPolicy, Explanation, FieldFault, PolicyInput, PolicySet, RequestOrigin,
+};
+use authrai_token::target;
 use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
@@ -28,18 +41,9 @@ use super::{
     slot::{Slot, call},
 };
 use crate::{
-    clock,
-    domain::{
-        Agent, ApplyPolicies, DefaultEffect, Evaluation, Millis, OrgId, Parties, Policy, PolicyId,
-        PolicyResult, Refusal, Tenant, TokenRequest,
-    },
     fair::{Capacity, Limiter, Permit},
     limits,
-    policy::{
-        self, CompiledPolicy, Explanation, FieldFault, PolicyInput, PolicySet, RequestOrigin,
-    },
-    token::target,
-    verify::{View, Views},
+    sys::clock,
 };
 
 /// An evaluation with the rules that matched, and the state that it used.
@@ -108,7 +112,7 @@ impl Policies {
         let resolved = self.resolve(request)?;
         let state = &resolved.view.state;
         let tenant = resolved.tenant;
-        let decision = policy::default_decision(resolved.default);
+        let decision = authrai_policy::default_decision(resolved.default);
         let evaluation = Evaluation {
             result: PolicyResult { throttles: Vec::new(), decision },
             policy_epoch: state.policies.epoch(tenant),
@@ -149,7 +153,8 @@ impl Policies {
             self.explain_draft(resolved, changes).await?
         };
         let _permit = self.resources.limiter.enter(org)?;
-        let cost = 1 + explained.explanation.matched.len() as u64 / limits::RULES_MAX as u64;
+        let cost =
+            1 + explained.explanation.matched.len() as u64 / authrai_core::limits::RULES_MAX as u64;
         self.resources.threads.run(org, cost, move || show(&explained)).await
     }
 
@@ -168,7 +173,7 @@ impl Policies {
             Cow::Owned(normal) => Some(normal),
         };
         // The cost of a condition is calculated for a target of this size.
-        let most = size_of::<char>() * limits::TARGET_SERVICE_MAX_CHARS;
+        let most = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
         if normal_target.as_ref().is_some_and(|normal| normal.len() > most) {
             let message = "is too long once it is percent-encoded; use a shorter URL".into();
             return Err(CommandError::Refused(Refusal::Invalid((
@@ -399,7 +404,7 @@ impl CompiledPolicies {
         };
         let active: Vec<_> = policies.filter(|policy| policy.is_active).collect();
         let all = || active.iter().map(|policy| (policy.id, compile(policy))).collect();
-        let by_id: BTreeMap<_, _> = policy::on_parser_stack(all).unwrap_or_else(all);
+        let by_id: BTreeMap<_, _> = authrai_policy::on_parser_stack(all).unwrap_or_else(all);
         Self { epoch, set: PolicySet::new(by_id.values()), by_id }
     }
 }
@@ -413,7 +418,7 @@ mod tests {
     fn the_cost_of_compiled_policies_is_bounded_and_the_newest_stay() {
         let resources = PolicyResources::new(Views::default()).expect("threads");
         let mut state = PoliciesState { resources, entries: OrdMap::new(), cost: 0, evicted: None };
-        let highest = cost_of(limits::POLICY_STEPS_PER_TENANT_MAX);
+        let highest = cost_of(authrai_core::limits::POLICY_STEPS_PER_TENANT_MAX);
         for number in 0..200 {
             let tenant = Tenant::live(OrgId::from_ulid(number % 50));
             let cost = if number % 3 == 0 { 1 } else { highest };

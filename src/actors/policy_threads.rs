@@ -7,9 +7,10 @@
 
 use std::{io, num::NonZeroUsize, thread::available_parallelism};
 
+use authrai_core::id::OrgId;
+
 use super::CommandError;
 use crate::{
-    domain::OrgId,
     fair::{Capacity, Threads},
     limits,
 };

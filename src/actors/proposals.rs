@@ -7,20 +7,22 @@
 use std::time::Duration;
 
 use authrai_cluster::{Committed, Handle};
+use authrai_core::{
+    Action, Command, Decide, Millis, Refusal, Repeat, Resource, State, Visible, codec,
+    id::OrgId,
+    idempotency::{IdempotencyClaim, StoredReply},
+    reply::{Deleted, Outcome, Reply},
+    verify::Views,
+};
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
 use super::{CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext};
 use crate::{
-    clock, codec,
-    domain::{
-        Action, Command, Decide, Deleted, IdempotencyClaim, Millis, OrgId, Outcome, Refusal,
-        Repeat, Reply, Resource, State, StoredReply, Visible,
-    },
     fair::{Capacity, FairQueue, Limiter, Permit},
     limits,
     machine::{AuthMachine, CommandResult},
-    verify::Views,
+    sys::clock,
 };
 
 const DEADLINE: Duration = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
@@ -293,11 +295,12 @@ fn replay(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::domain::{
+    use authrai_core::{
         ResourceKind,
-        tests::world::{World, key},
+        testing::world::{World, key},
     };
+
+    use super::*;
     use crate::fair::check::{assert_fair_limiter, assert_fair_queue};
 
     #[test]

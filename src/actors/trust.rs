@@ -12,15 +12,15 @@ use std::{
     time::Duration,
 };
 
+use authrai_core::{id::OrgId, trust::TrustedIssuer};
+use authrai_token::KeySet;
 use tokio::time::Instant;
 
 use super::discovery::{self, FetchFailure};
 use crate::{
-    domain::{OrgId, TrustedIssuer},
     fair::{Capacity, Full, Limiter},
     limits,
     outbound::Fetcher,
-    token::KeySet,
 };
 
 /// Why the keys of an issuer are missing.
@@ -42,7 +42,7 @@ pub struct TrustedKeys {
     cache: Arc<Mutex<Cache>>,
 }
 
-/// The keys of at most [`limits::FETCHED_ISSUERS_MAX`] sources.
+/// The keys of at most [`limits::oauth::FETCHED_ISSUERS_MAX`] sources.
 #[derive(Default)]
 struct Cache(HashMap<Source, Entry>);
 
@@ -80,8 +80,8 @@ struct Kept {
 impl TrustedKeys {
     /// Creates an empty store.
     pub fn new(fetcher: Fetcher) -> Self {
-        let of_one = limits::FETCHES_WAITING_PER_ORGANIZATION_MAX;
-        let waiting = Limiter::new(Capacity::new(limits::FETCHES_WAITING_MAX, of_one));
+        let of_one = limits::oauth::FETCHES_WAITING_PER_ORGANIZATION_MAX;
+        let waiting = Limiter::new(Capacity::new(limits::oauth::FETCHES_WAITING_MAX, of_one));
         Self { fetcher, waiting, cache: Arc::default() }
     }
 
@@ -152,9 +152,10 @@ impl TrustedKeys {
         let fetched = self.fetcher.get(&url).await;
         let fetched = fetched.map_err(|error| FetchFailure::of("the key set", &error))?;
         let keys = discovery::keys_of(&fetched.document)?;
-        let kept_s = fetched.max_age_s.unwrap_or(limits::FETCHED_KEPT_MIN_S);
-        let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
-        Ok((Arc::new(KeySet::read(keys, limits::FETCHED_KEYS_MAX)), kept_s))
+        let kept_s = fetched.max_age_s.unwrap_or(limits::oauth::FETCHED_KEPT_MIN_S);
+        let kept_s =
+            kept_s.clamp(limits::oauth::FETCHED_KEPT_MIN_S, limits::oauth::FETCHED_KEPT_MAX_S);
+        Ok((Arc::new(KeySet::read(keys, limits::oauth::FETCHED_KEYS_MAX)), kept_s))
     }
 }
 
@@ -170,7 +171,7 @@ impl Source {
 impl Cache {
     /// Returns the keys from a source that `org` trusts. A new source has none yet.
     fn keys(&mut self, source: Source, org: OrgId) -> Arc<Keys> {
-        if self.0.len() >= limits::FETCHED_ISSUERS_MAX && !self.0.contains_key(&source) {
+        if self.0.len() >= limits::oauth::FETCHED_ISSUERS_MAX && !self.0.contains_key(&source) {
             self.make_room();
         }
         let now = Instant::now();
@@ -214,7 +215,7 @@ impl Kept {
         let is_known = key_id.is_none_or(|id| {
             self.keys.iter().flat_map(|keys| keys.iter()).any(|key| key.id.as_deref() == Some(id))
         });
-        let pause = Duration::from_secs(limits::FETCH_AGAIN_S);
+        let pause = Duration::from_secs(limits::oauth::FETCH_AGAIN_S);
         let is_due = self.tried_at.is_none_or(|tried_at| now >= tried_at + pause);
         is_due && !(is_fresh && is_known)
     }
@@ -230,7 +231,7 @@ impl Kept {
             }
             Err(failure) => {
                 self.failure = Some(failure);
-                let grace = Duration::from_secs(limits::FETCHED_STALE_MAX_S);
+                let grace = Duration::from_secs(limits::oauth::FETCHED_STALE_MAX_S);
                 if self.fresh_until.is_none_or(|until| now >= until + grace) {
                     self.keys = None;
                 }
@@ -241,10 +242,10 @@ impl Kept {
 
 #[cfg(test)]
 mod tests {
+    use authrai_token::{NamedKey, PublicKey};
     use tokio::time::advance;
 
     use super::*;
-    use crate::domain::{NamedKey, PublicKey};
 
     fn one_key() -> Arc<KeySet> {
         let key = NamedKey { id: Some("1".into()), key: PublicKey::Ed25519([1; 32]) };
@@ -265,10 +266,10 @@ mod tests {
         let source = |n: usize| Source::Keys(n.to_string());
         let mut cache = Cache::default();
         let keys = cache.keys(source(0), other);
-        for n in 1..limits::FETCHED_ISSUERS_MAX + 10 {
+        for n in 1..limits::oauth::FETCHED_ISSUERS_MAX + 10 {
             cache.keys(source(n), attacker);
         }
-        assert_eq!(cache.0.len(), limits::FETCHED_ISSUERS_MAX);
+        assert_eq!(cache.0.len(), limits::oauth::FETCHED_ISSUERS_MAX);
         assert!(Arc::ptr_eq(&keys, &cache.keys(source(0), other)));
     }
 
@@ -279,7 +280,7 @@ mod tests {
         kept.update(Ok((one_key(), 60)));
         assert!(!kept.needs_fetch(Some("1")));
         assert!(!kept.needs_fetch(Some("2")), "a moment after the last time");
-        advance(Duration::from_secs(limits::FETCH_AGAIN_S)).await;
+        advance(Duration::from_secs(limits::oauth::FETCH_AGAIN_S)).await;
         assert!(kept.needs_fetch(Some("2")) && !kept.needs_fetch(Some("1")));
         advance(Duration::from_secs(60)).await;
         assert!(kept.needs_fetch(Some("1")));
@@ -287,11 +288,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn stale_keys_outlast_a_day_of_failed_fetches_however_long_they_were_fresh() {
-        for fresh_s in [limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S] {
+        for fresh_s in [limits::oauth::FETCHED_KEPT_MIN_S, limits::oauth::FETCHED_KEPT_MAX_S] {
             let mut kept = Kept::default();
             kept.update(Ok((one_key(), fresh_s)));
             for (later_s, has_keys) in
-                [(fresh_s, true), (limits::FETCHED_STALE_MAX_S - 1, true), (1, false)]
+                [(fresh_s, true), (limits::oauth::FETCHED_STALE_MAX_S - 1, true), (1, false)]
             {
                 advance(Duration::from_secs(later_s)).await;
                 kept.update(Err(FetchFailure::default()));

@@ -11,15 +11,12 @@ use std::{
     time::Duration,
 };
 
+use authrai_core::{Millis, Tick, api_key::TouchApiKeys, billing::SetPlans, id::ApiKeyId, limits};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tracing::warn;
 
 use super::{CommandError, NodeContext};
-use crate::{
-    clock,
-    domain::{ApiKeyId, Millis, SetPlans, Tick, TouchApiKeys},
-    limits,
-};
+use crate::sys::clock;
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 /// Rounds between two reports of the use of API keys.

@@ -3,28 +3,29 @@
 use std::{ops::Deref, sync::Arc};
 
 use authrai_cluster::Handle;
+use authrai_core::RootOrganization;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    auth_failures::AuthFailures,
-    budget::Budgets,
-    long_work::LongWork,
-    page_renderer::PageRenderer,
-    rate::{AddressRates, KeyRates},
-    refusals::Refusals,
-    rounds::ReadRounds,
-    signature_checks::SignatureChecks,
-    views::PublishedViews,
+    admission::{
+        auth_failures::AuthFailures,
+        budget::Budgets,
+        long_work::LongWork,
+        page_renderer::PageRenderer,
+        rate::{AddressRates, KeyRates},
+        refusals::Refusals,
+        signature_checks::SignatureChecks,
+    },
+    freshness::{rounds::ReadRounds, views::PublishedViews},
 };
 use crate::{
     actors::{KeyUse, Keys, Policies, TrustedKeys},
     audit::AuditLog,
-    domain::RootOrganization,
-    host::Host,
     machine::AuthMachine,
     requests::Requests,
     secrets::KeyFile,
+    sys::host::Host,
 };
 
 /// The parts of a node that the handlers use. Clones share them.

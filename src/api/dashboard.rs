@@ -15,7 +15,7 @@ use axum::{
 };
 use rust_embed::{Embed, EmbeddedFile};
 
-use super::{App, budget::Shared, problem};
+use super::{App, admission::budget::Shared, problem};
 use crate::secrets;
 
 /// The output of `scripts/dashboard`.

@@ -3,11 +3,10 @@
 //! The head is stored outside the journal, so a chain whose end was rewritten with new hashes
 //! fails. This module does not know HTTP.
 
+use authrai_core::{Hash, Head};
+
 use super::source::{AuditError, Chain, EventReader};
-use crate::{
-    domain::{Hash, Head},
-    limits::AUDIT_VERIFY_TURN_RECORDS,
-};
+use crate::limits::audit::AUDIT_VERIFY_TURN_RECORDS;
 
 /// The result of checking a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

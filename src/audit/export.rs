@@ -7,6 +7,8 @@
 
 use std::sync::Arc;
 
+use authrai_core::id::Tenant;
+
 use super::{
     offline::Format,
     query::{Filter, Search, SearchStep},
@@ -14,9 +16,8 @@ use super::{
     source::{AuditError, Chain, Records},
     table,
 };
-use crate::{
-    domain::Tenant,
-    limits::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS},
+use crate::limits::audit::{
+    AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS,
 };
 
 /// An export in progress.

@@ -6,6 +6,12 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    Hash, Head,
+    collections::Span,
+    id::{OrgId, Tenant},
+};
+
 use super::{
     check::{ChainCheck, Verdict},
     export::Export,
@@ -16,13 +22,15 @@ use super::{
     source::{AuditError, Chain, EventReader, Records},
 };
 use crate::{
-    domain::{Hash, Head, OrgId, Tenant, collections::Span},
     fair::{Capacity, FairQueue, Full, Limiter, Permit},
     limits::{
-        AUDIT_CHUNK_MAX_RECORDS, AUDIT_EXPORTS_MAX, AUDIT_EXPORTS_PER_ORGANIZATION_MAX,
-        AUDIT_READERS_MAX, AUDIT_READERS_PER_ORGANIZATION_MAX, AUDIT_SCAN_MAX_RECORDS,
-        AUDIT_STREAM_MAX_BYTES, AUDIT_STREAMS_MAX, AUDIT_STREAMS_PER_ORGANIZATION_MAX,
-        AUDIT_VERIFY_TURN_RECORDS, AUDIT_WAITING_MAX, AUDIT_WAITING_PER_ORGANIZATION_MAX,
+        audit::{
+            AUDIT_CHUNK_MAX_RECORDS, AUDIT_EXPORTS_MAX, AUDIT_EXPORTS_PER_ORGANIZATION_MAX,
+            AUDIT_READERS_MAX, AUDIT_READERS_PER_ORGANIZATION_MAX, AUDIT_SCAN_MAX_RECORDS,
+            AUDIT_STREAMS_MAX, AUDIT_STREAMS_PER_ORGANIZATION_MAX, AUDIT_VERIFY_TURN_RECORDS,
+            AUDIT_WAITING_MAX, AUDIT_WAITING_PER_ORGANIZATION_MAX,
+        },
+        connections::AUDIT_STREAM_MAX_BYTES,
     },
 };
 

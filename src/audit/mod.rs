@@ -3,7 +3,6 @@
 //! [`chain`] appends and checks without I/O. Queries and exports read the journal. This module does
 //! not know how a change was decided, and does not know HTTP.
 
-pub mod chain;
 mod check;
 mod export;
 mod log;

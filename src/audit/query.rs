@@ -6,16 +6,22 @@
 //! that ends early returns [`Page::next_seq`]; a client that continues there sees every match
 //! exactly once. An offset beyond the limit is refused. This module does not know HTTP.
 
+use authrai_core::{
+    audit::chain,
+    collections::Span,
+    id::{AgentId, TokenId},
+    limits::TTL_MAX_S,
+    rfc3339,
+};
+
 use super::{
-    chain,
     record::{Entry, EventFields},
     selection::{Order, Selection},
     source::{AuditError, Chain, EventReader},
 };
-use crate::{
-    domain::{AgentId, TokenId, collections::Span},
-    limits::{AUDIT_SCAN_MAX_RECORDS, AUDIT_TOKEN_SLACK_S, PAGE_MAX_BYTES, TTL_MAX_S},
-    rfc3339,
+use crate::limits::{
+    audit::{AUDIT_SCAN_MAX_RECORDS, AUDIT_TOKEN_SLACK_S},
+    pages::PAGE_MAX_BYTES,
 };
 
 /// Events that a descending scan reads at a time, because the journal is only fast to read upwards.

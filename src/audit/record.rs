@@ -4,10 +4,11 @@
 //! and `prev_hash`. The hash of the record before completes the event. This module does not know
 //! where records are stored.
 
+use authrai_core::{
+    Hash,
+    audit::chain::{self, ChainError},
+};
 use serde::Deserialize;
-
-use super::chain::{self, ChainError};
-use crate::domain::Hash;
 
 /// An event whose hash was checked against its text and the hash of its predecessor.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,7 +72,7 @@ pub struct EventFields {
 /// The actor that caused an event.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub struct ActorFields {
-    /// One of [`crate::domain::Actor::TYPES`].
+    /// One of [`authrai_core::Actor::TYPES`].
     #[serde(rename = "type")]
     pub kind: String,
     /// The id of the API key, operator key or node.

@@ -7,15 +7,16 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use authrai_cluster::{Journal, JournalError};
-
-use super::{
-    chain::{self, ChainError},
-    record::Entry,
+use authrai_core::{
+    Hash,
+    audit::chain::{self, ChainError},
+    id::Tenant,
 };
+
+use super::record::Entry;
 use crate::{
-    domain::{Hash, Tenant},
     fair::Full,
-    limits::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS},
+    limits::audit::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS},
 };
 
 /// Records with their positions.

@@ -3,13 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use authrai_core::Hash;
 use clap::{Subcommand, ValueEnum};
 
+use super::{
+    Exit, Failure,
+    output::{buffered, open, unreadable},
+    print,
+};
 use crate::audit::offline::{self, BadRow, Defect, Intact};
-use crate::domain::Hash;
-
-use super::output::{buffered, open, unreadable};
-use super::{Exit, Failure, print};
 
 /// `authrai audit`
 #[derive(Debug, Subcommand)]

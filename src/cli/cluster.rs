@@ -7,17 +7,21 @@ use authrai_cluster::JoinTarget;
 use clap::{Args, Subcommand};
 use tracing::info;
 
-use crate::config::{Config, Profile};
-use crate::secrets::Secret;
-use crate::server::{Founding, Server, plans};
-use crate::setup;
-
-use super::certs::{self, Certs};
-use super::node::{self, StopSignals};
-use super::output::print_once;
-use super::serve::{SkipEntries, has_no_node};
-use super::{Exit, Failure, Overrides, invocation, logging};
-use super::{operator, operator_key};
+use super::{
+    Exit, Failure, Overrides,
+    certs::{self, Certs},
+    invocation, logging,
+    node::{self, StopSignals},
+    operator, operator_key,
+    output::print_once,
+    serve::{SkipEntries, has_no_node},
+};
+use crate::{
+    config::{Config, Profile},
+    requests::setup,
+    secrets::Secret,
+    server::{Founding, Server, plans},
+};
 
 /// `authrai cluster`
 #[derive(Debug, Subcommand)]

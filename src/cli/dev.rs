@@ -2,19 +2,23 @@
 
 use std::path::Path;
 
+use authrai_core::Refusal;
 use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
-use crate::actors::CommandError;
-use crate::config::{Config, PlanName, Profile};
-use crate::domain::Refusal;
-use crate::secrets::{self, KeyKind, Secret};
-use crate::server::{Founding, Server, plans};
-use crate::setup::{self, DevKeys, DevSetup};
-
-use super::certificate;
-use super::node::{self, StopSignals};
-use super::{Exit, Failure, Overrides, invocation, logging, output::within_timeout, print};
+use super::{
+    Exit, Failure, Overrides, certificate, invocation, logging,
+    node::{self, StopSignals},
+    output::within_timeout,
+    print,
+};
+use crate::{
+    actors::CommandError,
+    config::{Config, PlanName, Profile},
+    requests::setup::{self, DevKeys, DevSetup},
+    secrets::{self, KeyKind, Secret},
+    server::{Founding, Server, plans},
+};
 
 /// `authrai dev`
 #[derive(Debug, Args)]

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use clap::Args;
 
 use super::{Exit, Failure, print};
-use crate::{api::Code, spelling::nearest};
+use crate::{api::Code, config::spelling::nearest};
 
 /// `authrai explain`
 #[derive(Debug, Args)]

@@ -8,16 +8,14 @@ use std::{
     time::Duration,
 };
 
+use authrai_token::json;
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Certificate, Client, ClientBuilder, Response, redirect::Policy};
 use serde_json::Value;
 use url::Url;
 
 use super::{Exit, Failure, output::unreadable};
-use crate::{
-    json,
-    outbound::{Fault, FetchError, fault},
-};
+use crate::outbound::{Fault, FetchError, fault};
 
 /// The longest wait for a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(20);

@@ -8,17 +8,16 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use authrai_core::{id::OperatorKeyId, operator_key::OperatorKey};
 use clap::Args;
 
-use crate::config::Profile;
-use crate::domain::{OperatorKey, OperatorKeyId};
-use crate::secrets::Secret;
-use crate::server::{Founding, Server};
-use crate::setup;
-
-use super::output::print_once;
-use super::serve::has_no_node;
-use super::{Exit, Failure, Overrides, logging};
+use super::{Exit, Failure, Overrides, logging, output::print_once, serve::has_no_node};
+use crate::{
+    config::Profile,
+    requests::setup,
+    secrets::Secret,
+    server::{Founding, Server},
+};
 
 /// Longer than an election takes.
 const TIMEOUT: Duration = Duration::from_secs(30);

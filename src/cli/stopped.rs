@@ -7,15 +7,13 @@ use authrai_cluster::{
     SkipEntry,
     backup::{Findings, StoppedError},
 };
+use authrai_core::rfc3339;
 use tempfile::TempDir;
 
 use super::{Exit, Failure, exit::exit_of};
-use crate::{
-    rfc3339,
-    server::{
-        StartError,
-        backup::{StoppedNode, read_stopped},
-    },
+use crate::server::{
+    StartError,
+    backup::{StoppedNode, read_stopped},
 };
 
 /// A stopped node, with the working copies of its files.

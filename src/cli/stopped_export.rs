@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 
+use authrai_core::id::{Environment, OrgId, Tenant};
 use clap::{Arg, ArgMatches, value_parser};
 use tempfile::NamedTempFile;
 
@@ -15,10 +16,7 @@ use super::{
     output::print,
     stopped::{Stopped, folder_of},
 };
-use crate::{
-    audit::{AuditError, Export, offline::Format},
-    domain::{Environment, OrgId, Tenant},
-};
+use crate::audit::{AuditError, Export, offline::Format};
 
 /// Returns the flags of `authrai audit export` for a stopped node.
 pub fn flags() -> [Arg; 3] {

@@ -6,7 +6,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
-use crate::spelling::nearest;
+use crate::config::spelling::nearest;
 
 /// Returns `error` with a suggestion from the groups of `program`, if one fits better than clap's.
 pub fn completed(mut error: Error, program: &Command) -> Error {

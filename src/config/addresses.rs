@@ -3,12 +3,12 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use authrai_core::limits;
 use ipnet::IpNet;
 use secrecy::SecretString;
 use url::Url;
 
 use super::setting::Setting;
-use crate::limits;
 
 /// Parses an http or https URL without a query and without a fragment.
 fn http_url(text: &str) -> Option<Url> {

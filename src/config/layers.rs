@@ -15,7 +15,7 @@ use super::{
     schema::{Config, KEYS},
     setting::Setting,
 };
-use crate::spelling::nearest;
+use crate::config::spelling::nearest;
 
 /// The command that the configuration is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,13 +13,17 @@ mod plans;
 mod schema;
 mod setting;
 mod show;
+pub mod spelling;
 
 pub use addresses::{HostPort, Hosts, Issuer, ProxyUrl, PublicUrl};
 pub use error::{ConfigError, Problem};
 pub use key::{Initial, Key, Origin};
 pub use layers::{Flag, Profile, Resolved, Sources};
 pub use plans::{OfferedPlan, OfferedPlans, PlanName};
-pub use schema::*;
+pub use schema::{
+    Config, Dev, Dns, KEYS, Lease, Log, Metrics, OAuth, Outbound, Peers, Plans, RateLimits,
+    Secrets, Server, Storage, Tls, Tokens, WebhooksConfig,
+};
 pub use setting::{
     DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, RetrySchedule, RootIssuer, Setting,
 };

@@ -1,7 +1,8 @@
 //! Plans in the configuration: one text, with the smallest plan first.
 
+use authrai_core::limits;
+
 use super::setting::Setting;
-use crate::limits;
 
 /// A configured plan.
 #[derive(Debug, Clone, PartialEq, Eq)]

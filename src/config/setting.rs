@@ -9,7 +9,10 @@ use serde::Deserialize;
 
 use crate::{
     dns::DnsServer,
-    limits::{self, WEBHOOK_RETRY_STEP_MAX_S, WEBHOOK_RETRY_STEPS_MAX},
+    limits::{
+        self,
+        webhooks::{WEBHOOK_RETRY_STEP_MAX_S, WEBHOOK_RETRY_STEPS_MAX},
+    },
 };
 
 /// The type of a configuration value.
@@ -178,7 +181,7 @@ impl Setting for Networks {
             text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
         };
         let networks: Vec<IpNet> = text.split(',').map(network).collect::<Option<_>>()?;
-        (networks.len() <= limits::TRUSTED_PROXIES_MAX).then_some(Self(networks))
+        (networks.len() <= limits::connections::TRUSTED_PROXIES_MAX).then_some(Self(networks))
     }
 }
 

@@ -2,9 +2,8 @@
 
 use std::net::IpAddr;
 
+use authrai_core::limits;
 use idna::uts46::{AsciiDenyList, DnsLength, Hyphens, Uts46};
-
-use crate::limits;
 
 /// Returns the domain name in lowercase ASCII, without a trailing dot. International labels become
 /// `xn--…` (UTS 46).

@@ -2,7 +2,7 @@
 
 use std::{fmt, net::SocketAddr};
 
-use crate::limits;
+use authrai_core::limits;
 
 const DNS_PORT: u16 = 53;
 

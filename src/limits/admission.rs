@@ -1,6 +1,6 @@
 //! Limits on what input can become, on work that nobody has paid for, and on urgent requests.
 
-use crate::json::Limits;
+use authrai_token::json::Limits;
 
 /// The limits on the JSON of any body. The schema of a route gives it lower ones.
 pub const BODY_JSON: Limits = Limits { values: 256 * 1024, depth: 32 };
@@ -42,8 +42,6 @@ pub const URGENT_PER_SECOND_MIN: u32 = 100;
 /// Urgent requests that a caller can send to a node in a minute while other callers of its tenant use
 /// up the common rate.
 pub const URGENT_RESERVED_PER_MINUTE: u32 = 100;
-/// Largest body that can make a request urgent. It holds the longest `allowed_scope`.
-pub const URGENT_BODY_MAX_BYTES: usize = 16 * 1024;
 /// Urgent requests that a node without a vote has forwarded and that are not answered yet. Further
 /// ones wait for their turn.
 pub const URGENT_FORWARDED_MAX: usize = 256;

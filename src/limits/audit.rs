@@ -34,11 +34,6 @@ pub const AUDIT_TOKEN_SLACK_S: u64 = 3_600;
 pub const AUDIT_STREAM_GATHER_MS: u64 = 20;
 /// `Retry-After` of a refused export, check or stream.
 pub const AUDIT_RETRY_AFTER_S: u64 = 10;
-/// Largest text of an audit event, envelope included. A command that would cause a larger one is
-/// refused. A journal record can be many times as large.
-pub const EVENT_MAX_BYTES: usize = 480 * 1024;
-/// Longest name of an audit event.
-pub const EVENT_NAME_MAX_BYTES: usize = 60;
 /// Largest sequence number in an audit chain: the largest integer that is exact in every JSON
 /// reader.
 pub const SEQ_MAX: u64 = (1 << 53) - 1;

@@ -8,8 +8,6 @@ pub const PAGE_MAX: u64 = 100;
 pub const OFFSET_MAX: u64 = 10_000_000;
 /// Largest page, unless its first result is larger.
 pub const PAGE_MAX_BYTES: usize = 1024 * 1024;
-/// Most items that a list with a filter examines for one page, and for its total.
-pub const SEARCHED_MAX_ITEMS: usize = 100_000;
 /// Threads of a node that create pages at the same time.
 pub const PAGE_RENDERERS_MAX: usize = 4;
 /// The same for one organisation.

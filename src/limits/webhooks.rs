@@ -1,36 +1,11 @@
 //! Limits on webhook endpoints and on their deliveries.
 
-/// Most webhook endpoints of one organisation, in both environments.
-pub const WEBHOOKS_PER_ORGANIZATION_MAX: usize = 100;
-/// Most webhook endpoints in the cluster. Each keeps a bounded number of deliveries.
-pub const WEBHOOKS_MAX: usize = 50_000;
-/// Longest URL of a webhook endpoint.
-pub const WEBHOOK_URL_MAX_BYTES: usize = 2_048;
-/// Longest encrypted signing secret.
-pub const WEBHOOK_SEALED_SECRET_MAX_BYTES: usize = 256;
-/// How long the old signing secret stays valid after a rotation that sets no time.
-pub const WEBHOOK_GRACE_DEFAULT_S: u64 = 86_400;
 /// Longest delivery attempt, from the lookup of the name to the end of the response.
 pub const WEBHOOK_TIMEOUT_S: u64 = 15;
 /// Longest wait for the body of a response, which does not change the result of the attempt.
 pub const WEBHOOK_BODY_WAIT_MS: u64 = 1_000;
-/// How much of a response body is read, and stored for a failed delivery.
-pub const WEBHOOK_BODY_KEPT_BYTES: usize = 1_024;
-/// Number of deliveries that are kept for each endpoint: the latest ones.
-pub const WEBHOOK_DELIVERIES_KEPT: usize = 100;
-/// Most events of one endpoint that wait for a retry. At the limit, no further event is sent for
-/// the first time.
-pub const WEBHOOK_OPEN_RETRIES_MAX: usize = 1_000;
-/// The same, including the attempts that were in progress when the limit was reached.
-pub const WEBHOOK_OPEN_RETRIES_HARD_MAX: usize = 1_200;
-/// How long an endpoint can fail without a success before it is disabled: five days.
-pub const WEBHOOK_FAILING_MAX_S: u64 = 5 * 86_400;
 /// How far ahead of the first unfinished event further events are sent.
 pub const WEBHOOK_AHEAD_MAX: u64 = 64;
-/// Changes of an endpoint's event filter that are remembered until all earlier events are sent.
-pub const WEBHOOK_PAST_CHOICES_MAX: usize = 16;
-/// Most finished events after the position of an endpoint that its outbox remembers.
-pub const WEBHOOK_AHEAD_KEPT_MAX: usize = 256;
 /// Concurrent attempts for one endpoint.
 pub const WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX: usize = 16;
 /// The same for first attempts alone and for retries alone, so that neither blocks the other.
@@ -44,8 +19,6 @@ pub const WEBHOOK_STRUGGLING_ATTEMPTS_MAX: usize = 256;
 pub const WEBHOOK_ATTEMPTS_SHARE: usize = 2;
 /// Response time from which an endpoint counts as slow.
 pub const WEBHOOK_SLOW_MS: u32 = 1_000;
-/// Most delivery results in one command.
-pub const WEBHOOK_RECORD_ATTEMPTS_MAX: usize = 256;
 /// How long delivery results are collected for one command.
 pub const WEBHOOK_GATHER_MS: u64 = 100;
 /// Most unrecorded results of one endpoint. At the limit, the endpoint waits.

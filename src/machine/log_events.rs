@@ -2,8 +2,7 @@
 //! machine.
 
 use authrai_cluster::LogEvent;
-
-use crate::domain::{Actor, ClusterEvent};
+use authrai_core::{Actor, cluster::ClusterEvent};
 
 /// Returns the author of a change, and its event.
 pub(super) fn to_cluster_event(event: &LogEvent) -> (Actor, ClusterEvent) {

@@ -8,12 +8,12 @@
 use authrai_cluster::limits::{
     COMMAND_MAX_BYTES, QUESTION_MAX_BYTES, RECORD_MAX_BYTES, REPLY_MAX_BYTES,
 };
-
-use crate::limits::{
-    AUDIT_ROW_MAX_BYTES, BODY_MAX_BYTES, EVENT_MAX_BYTES, FORWARDED_ANSWER_MAX_BYTES,
-    IDEMPOTENCY_REPLY_MAX_BYTES, ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES,
-    STORED_ITEM_MAX_BYTES,
+use authrai_core::limits::{
+    EVENT_MAX_BYTES, IDEMPOTENCY_REPLY_MAX_BYTES, ITEM_MAX_BYTES, POLICY_MAX_BYTES,
+    PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES,
 };
+
+use crate::limits::{BODY_MAX_BYTES, FORWARDED_ANSWER_MAX_BYTES, audit::AUDIT_ROW_MAX_BYTES};
 
 /// An upper bound for the headers of a forwarded request or response, and for the framing of an
 /// item.

@@ -4,7 +4,7 @@
 //! Its one rule marks the request id of every audit event. So the audit chains of two nodes differ
 //! unless both activate the version at the same log entry.
 
-use crate::domain::{State, Version};
+use authrai_core::{State, Version};
 
 const NEXT: Version = Version(Version::NEWEST.0 + 1);
 

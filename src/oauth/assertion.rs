@@ -4,7 +4,7 @@
 //! caller then finds the agent and checks the signature with [`Assertion::keys`]. The cluster
 //! accepts an assertion once, which the core decides.
 
-use crate::token::{Jws, NamedKey, PublicKey, thumbprint};
+use authrai_token::{Jws, NamedKey, PublicKey, thumbprint};
 
 /// The `client_assertion_type` of such an assertion.
 pub const CLIENT_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";

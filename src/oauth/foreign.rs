@@ -1,12 +1,12 @@
 //! The rules for the tokens of trusted issuers: those of workloads, and assertions about people.
 
+use authrai_core::{
+    limits::{FOREIGN_SKEW_S, SINGLE_USE_TTL_MAX_S, SUBJECT_MAX_BYTES},
+    trust::{IssuerKind, TrustedIssuer},
+};
 use serde_json::Value;
 
 use super::{Jws, read_scope_list};
-use crate::{
-    domain::{IssuerKind, TrustedIssuer},
-    limits::{FOREIGN_SKEW_S, SINGLE_USE_TTL_MAX_S, SUBJECT_MAX_BYTES},
-};
 
 /// The `typ` of an assertion about a person: an Identity Assertion JWT Authorization Grant
 /// (draft-ietf-oauth-identity-assertion-authz-grant).
@@ -206,11 +206,12 @@ impl PersonAssertion {
 
 #[cfg(test)]
 mod tests {
+    use authrai_core::id::{OrgId, Tenant, TrustedIssuerId};
+    use authrai_token::Algorithm;
     use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::domain::{Algorithm, OrgId, Tenant, TrustedIssuerId};
 
     const NOW: u64 = 1_782_914_400;
 

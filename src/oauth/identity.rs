@@ -2,9 +2,11 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+use authrai_core::trust::ClaimValue;
+use authrai_policy::Glob;
 use serde_json::{Map, Value};
 
-use crate::{domain::ClaimValue, limits, policy::Glob};
+use crate::limits;
 
 /// Returns whether a token with these claims has all `required` ones. A claim that is an array has each of its
 /// items.
@@ -15,7 +17,7 @@ pub fn matches(required: &BTreeMap<String, ClaimValue>, claims: &Map<String, Val
             Some(Value::Array(items)) => items.as_slice(),
             Some(one) => std::slice::from_ref(one),
         };
-        let mut found = found.iter().take(limits::CLAIM_ITEMS_MAX);
+        let mut found = found.iter().take(limits::oauth::CLAIM_ITEMS_MAX);
         match wanted {
             ClaimValue::Text(pattern) => {
                 let pattern = Glob::new(pattern);

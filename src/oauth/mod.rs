@@ -21,7 +21,7 @@ pub use scope_list::read_scope_list;
 pub use shared_issuers::SharedIssuer;
 pub use width::Customers;
 
-pub use crate::token::Jws;
+pub use authrai_token::Jws;
 
 /// Returns whether clients can find the authorization servers of a cluster. They compare the issuer with
 /// the URL at which they found it (RFC 8414, section 3.3).

@@ -1,8 +1,8 @@
 //! Resource indicators (RFC 8707, section 2): the URLs of the services for which tokens are intended.
 
+use authrai_core::limits;
+use authrai_token::target;
 use url::Url;
-
-use crate::{limits, token::target};
 
 /// Returns the [normal form](target::normalised) of a resource's URL. Returns `None` unless the text is
 /// an absolute URI without a fragment, of at most

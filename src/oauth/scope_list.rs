@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::limits::NAMED_SCOPES_MAX;
+use crate::limits::oauth::NAMED_SCOPES_MAX;
 
 /// Returns each scope of a list with spaces once, in the order of the list.
 ///

@@ -8,8 +8,9 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use authrai_core::trust::ClaimValue;
+
 use super::{SharedIssuer, identity::split};
-use crate::domain::ClaimValue;
 
 /// The start of the `sub` of a Kubernetes service account.
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:";

@@ -8,7 +8,7 @@ use rustls::{AlertDescription, CertificateError};
 
 use super::guard::Forbidden;
 use crate::dns::NoAddress;
-pub use crate::domain::DeliveryFault as Fault;
+pub use authrai_core::webhook::DeliveryFault as Fault;
 
 /// Returns the cause of an error of an HTTP client.
 pub fn of(error: &(dyn Error + 'static)) -> Fault {

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use authrai_token::json;
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode,
     header::{self, HeaderMap},
@@ -14,9 +15,9 @@ use super::{
     guard::{Guard, check_url},
     network::Network,
 };
-use crate::{json, limits};
+use crate::limits;
 
-const TIMEOUT: Duration = Duration::from_secs(limits::FETCH_TIMEOUT_S);
+const TIMEOUT: Duration = Duration::from_secs(limits::oauth::FETCH_TIMEOUT_S);
 
 /// Why a document was not fetched.
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +43,7 @@ pub enum FetchError {
     #[error("the answer has the Content-Encoding {0:?}, although none was requested")]
     Encoded(String),
     /// The document is too long.
-    #[error("the answer is larger than {} bytes", limits::FETCHED_MAX_BYTES)]
+    #[error("the answer is larger than {} bytes", limits::oauth::FETCHED_MAX_BYTES)]
     TooLarge,
     /// The document is not JSON, for this reason.
     #[error("the answer is not valid JSON: {0}")]
@@ -73,7 +74,7 @@ impl FetchError {
 /// Returns the beginning of a header, for a message.
 fn shown(headers: &HeaderMap, name: &header::HeaderName) -> Option<String> {
     let value = String::from_utf8_lossy(headers.get(name)?.as_bytes());
-    Some(value.chars().take(limits::FETCHED_QUOTE_MAX_CHARS).collect())
+    Some(value.chars().take(limits::oauth::FETCHED_QUOTE_MAX_CHARS).collect())
 }
 
 /// A document.
@@ -123,7 +124,7 @@ impl Fetcher {
         let max_age_s = cache_control.and_then(|value| max_age_s(value.to_str().ok()?));
         let body = tokio::time::timeout_at(deadline, read(&mut response)).await;
         let body = body.map_err(|_| FetchError::Request(Fault::Timeout))??;
-        let document = json::parse(&body, limits::FETCHED_JSON)
+        let document = json::parse(&body, limits::admission::FETCHED_JSON)
             .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))?;
         Ok(Fetched { document, max_age_s })
     }
@@ -134,7 +135,7 @@ async fn read(response: &mut Response) -> Result<Vec<u8>, FetchError> {
     let mut whole = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         whole.extend_from_slice(&chunk);
-        if whole.len() > limits::FETCHED_MAX_BYTES {
+        if whole.len() > limits::oauth::FETCHED_MAX_BYTES {
             return Err(FetchError::TooLarge);
         }
     }

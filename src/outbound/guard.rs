@@ -12,14 +12,12 @@ use std::{
     sync::Arc,
 };
 
+use authrai_core::limits;
 use ipnet::IpNet;
 use reqwest::dns::{Name, Resolve, Resolving};
 use url::{Host, Url};
 
-use crate::{
-    dns::{HostLookup, NoAddress},
-    limits,
-};
+use crate::dns::{HostLookup, NoAddress};
 
 const fn v4(a: u8, b: u8, c: u8, prefix: u8) -> IpNet {
     IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(a, b, c, 0)), prefix)

@@ -1,13 +1,16 @@
 //! Requests that create API keys, or replace their secrets.
 
+use authrai_core::{
+    Millis, Permissions,
+    api_key::{ApiKey, CreateApiKey, RotateApiKey},
+    id::{ApiKeyId, Environment, OrgId},
+};
+
 use super::{Requests, WithSecret};
 use crate::{
     actors::{ProposalResult, RequestContext},
-    domain::{
-        ApiKey, ApiKeyId, CreateApiKey, Environment, Millis, OrgId, Permissions, RotateApiKey,
-    },
-    mint,
     secrets::{KeyKind, Secret},
+    sys::mint,
 };
 
 #[derive(Debug, Clone)]

@@ -1,11 +1,16 @@
 //! Records operations on the cluster in its audit chain. The caller first records an operation, and
 //! starts it only if that succeeds.
 
+use authrai_core::{
+    Actor,
+    cluster::{ClusterOperation, RecordClusterOperation},
+    id::OrgId,
+};
+
 use super::Requests;
 use crate::{
     actors::{CommandError, RequestContext},
-    domain::{Actor, ClusterOperation, OrgId, RecordClusterOperation},
-    mint,
+    sys::mint,
 };
 
 impl Requests {

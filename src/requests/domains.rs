@@ -2,13 +2,19 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    Refusal, ResourceKind,
+    dns_domain::{CreateDomain, DnsDomain},
+    id::{DomainId, OrgId},
+};
+
 use super::Requests;
 use crate::{
     actors::{CommandError, Completed, LookupError, ProposalResult, RequestContext},
     dns::NoAnswer,
-    domain::{CreateDomain, DnsDomain, DomainId, OrgId, Refusal, ResourceKind},
     fair::{Capacity, Full, Limiter},
-    limits, mint, secrets,
+    limits, secrets,
+    sys::mint,
 };
 
 /// Why a domain was not checked.

@@ -11,16 +11,17 @@ mod operator_keys;
 mod organizations;
 mod policies;
 mod resources;
+pub mod setup;
 mod webhooks;
 
 use std::sync::Arc;
 
+use authrai_core::{Action, Decide, id::OrgId, verify::Views};
+
 use crate::{
     actors::{Actors, Agents, CommandError, ProposalResult, RequestContext},
-    domain::{Action, Decide, OrgId},
     fair::Limiter,
     secrets::Secret,
-    verify::Views,
     webhooks::SigningSecret,
 };
 
@@ -48,7 +49,7 @@ pub struct WithSecret<T, S = Secret> {
 }
 
 /// A webhook endpoint with its new signing secret.
-pub type WebhookWithSecret = WithSecret<crate::domain::Webhook, SigningSecret>;
+pub type WebhookWithSecret = WithSecret<authrai_core::webhook::Webhook, SigningSecret>;
 
 impl Requests {
     /// Creates the request handler of a node with these actors.

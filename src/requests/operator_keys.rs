@@ -1,11 +1,15 @@
 //! Requests that create operator keys.
 
+use authrai_core::{
+    id::OperatorKeyId,
+    operator_key::{CreateOperatorKey, OperatorKey},
+};
+
 use super::{Requests, WithSecret};
 use crate::{
     actors::{ProposalResult, RequestContext},
-    domain::{CreateOperatorKey, OperatorKey, OperatorKeyId},
-    mint,
     secrets::{KeyKind, Secret},
+    sys::mint,
 };
 
 /// Returns the command that creates an operator key with this secret.

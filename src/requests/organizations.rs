@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    id::OrgId,
+    organization::{CreateOrganization, Organization},
+};
+
 use super::Requests;
 use crate::{
     actors::{ProposalResult, RequestContext},
-    domain::{CreateOrganization, OrgId, Organization},
-    mint,
+    sys::mint,
 };
 
 impl Requests {

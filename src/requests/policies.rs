@@ -2,15 +2,20 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    id::{OrgId, PolicyId},
+    limits,
+    policy::{
+        ApplyPolicies, ChangeOfPolicy, CreatePolicy, DeletePolicy, Policy, PolicyChange,
+        UpdatePolicy,
+    },
+};
+use authrai_policy::{Effort, FieldFault, RuleDraft};
+
 use super::Requests;
 use crate::{
     actors::{CheckError, Completed, RequestContext},
-    domain::{
-        ApplyPolicies, ChangeOfPolicy, CreatePolicy, DeletePolicy, OrgId, Policy, PolicyChange,
-        PolicyId, UpdatePolicy,
-    },
-    limits, mint,
-    policy::{self, Effort, FieldFault, RuleDraft},
+    sys::mint,
 };
 
 /// A new policy whose rules are not checked yet.
@@ -133,7 +138,7 @@ type Checked<T> = Result<T, Vec<FieldFault>>;
 impl PolicyDraft {
     fn check(self) -> Checked<CreatePolicy> {
         let Self { name, description, priority, rules, is_active } = self;
-        let (id, rules) = (PolicyId::from_ulid(mint::ulid()), policy::check(&rules)?);
+        let (id, rules) = (PolicyId::from_ulid(mint::ulid()), authrai_policy::check(&rules)?);
         Ok(CreatePolicy { id, name, description, priority, rules, is_active })
     }
 }
@@ -141,7 +146,7 @@ impl PolicyDraft {
 impl PolicyPatch {
     fn check(self, id: PolicyId) -> Checked<UpdatePolicy> {
         let Self { name, description, priority, rules, is_active } = self;
-        let rules = rules.as_deref().map(policy::check).transpose()?;
+        let rules = rules.as_deref().map(authrai_policy::check).transpose()?;
         Ok(UpdatePolicy { id, name, description, priority, rules, is_active })
     }
 }

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    id::{IdentityId, ResourceId, TrustedIssuerId},
+    protected_resource::{CreateResource, ProtectedResource},
+    trust::{AddIdentity, CreateTrustedIssuer, Identity, TrustedIssuer},
+};
+
 use super::Requests;
 use crate::{
     actors::{ProposalResult, RequestContext},
-    domain::{
-        AddIdentity, CreateResource, CreateTrustedIssuer, Identity, IdentityId, ProtectedResource,
-        ResourceId, TrustedIssuer, TrustedIssuerId,
-    },
-    mint,
+    sys::mint,
 };
 
 impl Requests {

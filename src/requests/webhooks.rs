@@ -3,18 +3,20 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_core::{
+    Action, Decide, Refusal, ResourceKind,
+    id::{EventId, OrgId, Tenant, WebhookId},
+    rfc3339,
+    webhook::{CreateWebhook, RotateWebhookSecret, Webhook},
+};
 use serde_json::json;
 
 use super::{Requests, WebhookWithSecret, WithSecret};
 use crate::{
     actors::{CommandError, ProposalResult, RequestContext},
-    clock,
-    domain::{
-        Action, CreateWebhook, Decide, EventId, OrgId, Refusal, ResourceKind, RotateWebhookSecret,
-        Tenant, Webhook, WebhookId,
-    },
     fair::{Capacity, Limiter},
-    limits, mint, outbound, rfc3339,
+    limits, outbound,
+    sys::{clock, mint},
     webhooks::{Answer, Message, OutgoingMessage, SigningSecret},
 };
 
@@ -36,8 +38,8 @@ pub struct NewWebhook {
 
 /// Returns the limit of concurrent test messages on a node.
 pub(super) fn test_limiter() -> Limiter<OrgId> {
-    let of_one = limits::WEBHOOK_TESTS_PER_ORGANIZATION_MAX;
-    Limiter::new(Capacity::new(limits::WEBHOOK_TESTS_MAX, of_one))
+    let of_one = limits::webhooks::WEBHOOK_TESTS_PER_ORGANIZATION_MAX;
+    Limiter::new(Capacity::new(limits::webhooks::WEBHOOK_TESTS_MAX, of_one))
 }
 
 impl Requests {

@@ -9,17 +9,19 @@ use authrai_cluster::{
     ClusterId, SkipEntry,
     backup::{self, BackupError, Contents, StoppedError},
 };
+use authrai_core::{
+    Actor, Command, State,
+    cluster::{BackupOrigin, Restore},
+    verify::Views,
+};
 
 use super::{SIGNING_KEYS, StartError, permissions, storage};
 use crate::{
-    clock,
     config::Config,
-    domain::{Actor, BackupOrigin, Command, Restore, State},
     machine::AuthMachine,
-    mint,
     requests::new_operator_key,
     secrets::{KeyFile, KeyKind, Secret},
-    verify::Views,
+    sys::{clock, mint},
     webhooks::SigningSecret,
 };
 

@@ -1,9 +1,8 @@
 //! Converts the plans of the configuration to those of the state.
 
-use crate::{
-    config::{OfferedPlan, OfferedPlans},
-    domain::{Plan, PlanLimits},
-};
+use authrai_core::billing::{Plan, PlanLimits};
+
+use crate::config::{OfferedPlan, OfferedPlans};
 
 /// Returns the configured plans, each ranked above the previous one.
 pub fn plans(offered: &OfferedPlans) -> Vec<Plan> {

@@ -47,8 +47,8 @@ use crate::{
     limits,
 };
 
-const CLIENT_PAUSE: Duration = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
-const FOR_CLIENTS: Duration = Duration::from_millis(limits::STOP_FOR_CLIENTS_MS);
+const CLIENT_PAUSE: Duration = Duration::from_millis(limits::connections::CLIENT_PAUSE_MAX_MS);
+const FOR_CLIENTS: Duration = Duration::from_millis(limits::connections::STOP_FOR_CLIENTS_MS);
 
 /// The stages in which a listener shuts its connections down.
 #[derive(Debug, Clone, Default)]
@@ -96,18 +96,18 @@ impl ConnectionHandler {
         let mut http = Builder::new(TokioExecutor::new());
         http.http1()
             .timer(TokioTimer::new())
-            .header_read_timeout(Duration::from_secs(limits::HEADER_READ_TIMEOUT_S))
-            .max_buf_size(limits::HTTP1_BUFFER_MAX_BYTES);
-        let probe = Duration::from_secs(limits::HTTP2_PROBE_S);
+            .header_read_timeout(Duration::from_secs(limits::connections::HEADER_READ_TIMEOUT_S))
+            .max_buf_size(limits::connections::HTTP1_BUFFER_MAX_BYTES);
+        let probe = Duration::from_secs(limits::connections::HTTP2_PROBE_S);
         http.http2()
             .timer(TokioTimer::new())
             .keep_alive_interval(probe)
             .keep_alive_timeout(probe)
-            .max_concurrent_streams(limits::HTTP2_STREAMS_MAX)
-            .max_header_list_size(limits::HTTP2_HEADERS_MAX_BYTES)
-            .max_send_buf_size(limits::HTTP2_SEND_BUFFER_MAX_BYTES)
-            .initial_stream_window_size(limits::HTTP2_STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(limits::HTTP2_CONNECTION_WINDOW_BYTES);
+            .max_concurrent_streams(limits::connections::HTTP2_STREAMS_MAX)
+            .max_header_list_size(limits::connections::HTTP2_HEADERS_MAX_BYTES)
+            .max_send_buf_size(limits::connections::HTTP2_SEND_BUFFER_MAX_BYTES)
+            .initial_stream_window_size(limits::connections::HTTP2_STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(limits::connections::HTTP2_CONNECTION_WINDOW_BYTES);
         let (api, is_draining) = (OnceLock::new(), AtomicBool::new(false));
         Self { api, limiter: limiter.request_limiter(), tls, proxies, stages, http, is_draining }
     }
@@ -145,7 +145,7 @@ impl ConnectionHandler {
         let connection = self.http.serve_connection(io, service);
         let mut connection = pin!(connection);
         let state = &permit.state;
-        let end_max = Duration::from_millis(limits::EVICTION_MS);
+        let end_max = Duration::from_millis(limits::connections::EVICTION_MS);
         // Polls only the signals that have arrived, because every request wakes this task.
         let mut signals: FuturesUnordered<_> = [
             (&self.stages.draining, Signal::Draining),
@@ -236,7 +236,7 @@ impl ConnectionHandler {
             self.stages.closing.cancelled().await;
             sleep(FOR_CLIENTS).await;
         };
-        let time_max = Duration::from_secs(limits::FIRST_REQUEST_TIMEOUT_S);
+        let time_max = Duration::from_secs(limits::connections::FIRST_REQUEST_TIMEOUT_S);
         tokio::select! {
             biased;
             () = self.stages.cut.cancelled() => None,
@@ -282,7 +282,7 @@ impl ConnectionHandler {
     async fn answer(&self, request: Request<RequestBody>, refused: Option<Full>) -> Response<Body> {
         match (refused, self.api.get()) {
             (Some(full), _) => api::too_many_requests(&request, full),
-            _ if request.headers().len() > limits::HEADER_FIELDS_MAX => {
+            _ if request.headers().len() > limits::connections::HEADER_FIELDS_MAX => {
                 api::too_many_fields(&request)
             }
             (None, None) => api::starting(&request),

@@ -18,7 +18,8 @@ use std::{
 use super::{connection_state::ConnectionState, request_limiter::RequestLimiter};
 use crate::{
     api::{ShedReason, network},
-    config, descriptors,
+    config,
+    sys::descriptors,
 };
 
 #[derive(Debug)]

@@ -19,10 +19,10 @@ use tokio_util::sync::CancellationToken;
 use super::response_progress::Progress;
 use crate::limits;
 
-const FIRST_REQUEST: Duration = Duration::from_secs(limits::FIRST_REQUEST_TIMEOUT_S);
-const IDLE: Duration = Duration::from_secs(limits::CONNECTION_IDLE_MAX_S);
-const LOOK: Duration = Duration::from_secs(limits::CONNECTION_LOOK_EVERY_S);
-const PAUSE: Duration = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
+const FIRST_REQUEST: Duration = Duration::from_secs(limits::connections::FIRST_REQUEST_TIMEOUT_S);
+const IDLE: Duration = Duration::from_secs(limits::connections::CONNECTION_IDLE_MAX_S);
+const LOOK: Duration = Duration::from_secs(limits::connections::CONNECTION_LOOK_EVERY_S);
+const PAUSE: Duration = Duration::from_millis(limits::connections::CLIENT_PAUSE_MAX_MS);
 
 /// The limit that a request counts towards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,7 +125,7 @@ impl ConnectionState {
         if self.requests.fetch_add(1, Ordering::Relaxed) == 0 {
             self.is_http2.store(is_http2, Ordering::Relaxed);
         }
-        match others < limits::REQUESTS_OF_A_CONNECTION {
+        match others < limits::connections::REQUESTS_OF_A_CONNECTION {
             true => Quota::Connection,
             false => Quota::Address,
         }

@@ -28,8 +28,8 @@ use super::{
 };
 use crate::{
     api::{self, Api, ShedReason},
-    descriptors::{self, Spare},
     limits,
+    sys::descriptors::{self, Spare},
 };
 
 /// A listener that serves requests. Cuts its connections off when dropped.
@@ -80,7 +80,7 @@ impl Listener {
     pub async fn closed(mut self, grace: Duration, aborting: CancellationToken) {
         let aborted = async {
             aborting.cancelled().await;
-            sleep(Duration::from_millis(limits::ABORTED_ANSWERS_MS)).await;
+            sleep(Duration::from_millis(limits::connections::ABORTED_ANSWERS_MS)).await;
         };
         tokio::select! {
             biased;
@@ -171,7 +171,7 @@ impl Acceptor {
             return;
         }
         tracing::warn!(%error, "cannot accept a connection");
-        for _ in 0..limits::EVICTED_AT_ONCE {
+        for _ in 0..limits::connections::EVICTED_AT_ONCE {
             self.limiter.evict();
         }
         self.spare.release();
@@ -179,7 +179,7 @@ impl Acceptor {
             shed(ShedReason::Descriptors, peer);
         }
         self.spare = Spare::take();
-        let pause = Duration::from_millis(limits::ACCEPT_PAUSE_MS);
+        let pause = Duration::from_millis(limits::connections::ACCEPT_PAUSE_MS);
         let _ = timeout(pause, closing.cancelled()).await;
     }
 }
@@ -187,7 +187,7 @@ impl Acceptor {
 /// Limits the operating system's send buffer of each connection. By default, it grows to several
 /// MiB that do not count towards the limits of this node.
 fn bound_buffers(listener: &TcpListener) -> io::Result<()> {
-    SockRef::from(listener).set_send_buffer_size(limits::SEND_BUFFER_BYTES)
+    SockRef::from(listener).set_send_buffer_size(limits::connections::SEND_BUFFER_BYTES)
 }
 
 /// Makes the operating system drop the first packet of new connections, so that no client connects
@@ -238,6 +238,6 @@ mod tests {
         while let Ok(bytes) = stream.write(&[0; 4096]) {
             taken += bytes;
         }
-        assert!(taken <= 3 * limits::SEND_BUFFER_BYTES, "{taken} bytes");
+        assert!(taken <= 3 * limits::connections::SEND_BUFFER_BYTES, "{taken} bytes");
     }
 }

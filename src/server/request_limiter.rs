@@ -31,8 +31,9 @@ pub struct RequestPermit {
 impl RequestLimiter {
     /// Creates a limiter for this number of connections, in total and for each address.
     pub fn new(connections_max: usize, of_address_max: usize) -> Self {
-        let of_address = of_address_max.max(limits::REQUESTS_UNDER_WAY_PER_ADDRESS_MAX);
-        let refusals = limits::REFUSALS_UNREAD_MAX;
+        let of_address =
+            of_address_max.max(limits::connections::REQUESTS_UNDER_WAY_PER_ADDRESS_MAX);
+        let refusals = limits::connections::REFUSALS_UNREAD_MAX;
         Self {
             in_progress: Limiter::new(Capacity::new(connections_max + of_address, of_address)),
             refusals: Limiter::new(Capacity::new(refusals, refusals)),
@@ -94,7 +95,7 @@ mod tests {
             std::iter::from_fn(|| limiter.enter(address(1), Quota::Address).ok()).collect();
         let refused = permits.iter().filter(|permit| permit.refused.is_some()).count();
         // A limiter gives one key at most half of its permits.
-        assert_eq!(refused, limits::REFUSALS_UNREAD_MAX / 2);
+        assert_eq!(refused, limits::connections::REFUSALS_UNREAD_MAX / 2);
         assert!(limiter.enter(address(2), Quota::Address).expect("a permit").refused.is_none());
         drop(permits);
         assert!(limiter.enter(address(1), Quota::Address).expect("a permit").refused.is_none());

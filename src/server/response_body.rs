@@ -81,7 +81,7 @@ impl ActiveRequest {
         let Self(in_progress) = self;
         // In HTTP/1.1 a body of one piece goes to the socket at once. In HTTP/2 a client can hold
         // back any body.
-        let one_piece = limits::PIECE_MAX_BYTES as u64;
+        let one_piece = limits::connections::PIECE_MAX_BYTES as u64;
         let is_gone = match in_progress.state.is_http2() {
             true => body.is_end_stream(),
             false => body.size_hint().upper().is_some_and(|most| most <= one_piece),
@@ -143,7 +143,7 @@ impl HttpBody for ResponseBody {
                 Some(Ok(Ok(data))) => self.left = data,
             }
         }
-        let bytes = self.left.len().min(limits::PIECE_MAX_BYTES);
+        let bytes = self.left.len().min(limits::connections::PIECE_MAX_BYTES);
         let bytes = self.left.split_to(bytes);
         sending.progress.add(bytes.len());
         let piece = Bytes::from_owner(Piece { bytes, sending });
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
     use crate::server::connection_state::Liveness;
 
-    const MOST: Duration = Duration::from_secs(limits::READ_PROGRESS_TIMEOUT_S);
+    const MOST: Duration = Duration::from_secs(limits::connections::READ_PROGRESS_TIMEOUT_S);
 
     fn active(state: &Arc<ConnectionState>, is_http2: bool) -> ActiveRequest {
         ActiveRequest::new(state, is_http2, &RequestLimiter::new(1, 1)).expect("a permit")
@@ -195,13 +195,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_body_arrives_complete_and_then_its_request_ends() {
         let state = state();
-        let length = 5 * limits::PIECE_MAX_BYTES / 2;
+        let length = 5 * limits::connections::PIECE_MAX_BYTES / 2;
         let mut body = body_of(&state, length);
         assert_eq!(body.size_hint().exact(), Some(length as u64));
         let mut whole = 0;
         while let Some(frame) = body.frame().await {
             let data = frame.expect("fine").into_data().expect("data");
-            assert!(data.len() <= limits::PIECE_MAX_BYTES && data.iter().all(|byte| *byte == 7));
+            assert!(
+                data.len() <= limits::connections::PIECE_MAX_BYTES
+                    && data.iter().all(|byte| *byte == 7)
+            );
             whole += data.len();
         }
         assert_eq!(whole, length);
@@ -213,7 +216,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_nothing_is_stalled_and_a_slow_one_is_not() {
         let state = state();
-        let mut body = body_of(&state, 4 * limits::PIECE_MAX_BYTES);
+        let mut body = body_of(&state, 4 * limits::connections::PIECE_MAX_BYTES);
         for _ in 0..3 {
             let taken = piece(&mut body).await;
             tokio::time::advance(MOST / 2).await;
@@ -228,7 +231,7 @@ mod tests {
     /// In HTTP/2 a client can hold back even the smallest response, with a stream without a window.
     #[tokio::test(start_paused = true)]
     async fn a_response_that_the_client_holds_back_does_not_protect_its_connection() {
-        for bytes in [1, 4 * limits::PIECE_MAX_BYTES] {
+        for bytes in [1, 4 * limits::connections::PIECE_MAX_BYTES] {
             let state = state();
             let mut body = body_of(&state, bytes);
             let held = piece(&mut body).await;
@@ -246,11 +249,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_can_pause_for_a_moment() {
         let state = state();
-        let mut body = body_of(&state, 4 * limits::PIECE_MAX_BYTES);
+        let mut body = body_of(&state, 4 * limits::connections::PIECE_MAX_BYTES);
         drop(piece(&mut body).await);
         let _held = piece(&mut body).await;
         assert_eq!(state.waiting_since(), None);
-        tokio::time::advance(Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS)).await;
+        tokio::time::advance(Duration::from_millis(limits::connections::CLIENT_PAUSE_MAX_MS)).await;
         assert!(state.is_waiting_long());
     }
 
@@ -259,7 +262,8 @@ mod tests {
         let state = state();
         let limiter = RequestLimiter::new(1, 1);
         let active = ActiveRequest::new(&state, true, &limiter).expect("a permit");
-        let mut body = active.respond(Body::from(vec![7; 2 * limits::PIECE_MAX_BYTES]));
+        let mut body =
+            active.respond(Body::from(vec![7; 2 * limits::connections::PIECE_MAX_BYTES]));
         let held = [piece(&mut body).await, piece(&mut body).await];
         assert!(body.frame().await.is_none());
         drop(body);

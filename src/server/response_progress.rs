@@ -72,7 +72,7 @@ impl Progress {
     /// response. A client that has read a part can pause for a moment.
     pub fn waits_for_client(&self, now: Instant) -> bool {
         let inner = self.inner();
-        let pause = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
+        let pause = Duration::from_millis(limits::connections::CLIENT_PAUSE_MAX_MS);
         let pauses = inner.is_taken && now.saturating_duration_since(inner.moved) < pause;
         inner.waits() && !pauses
     }
@@ -80,7 +80,7 @@ impl Progress {
     /// Returns whether the client has read nothing for too long although data was waiting.
     pub fn is_stalled(&self, now: Instant) -> bool {
         let inner = self.inner();
-        let most = Duration::from_secs(limits::READ_PROGRESS_TIMEOUT_S);
+        let most = Duration::from_secs(limits::connections::READ_PROGRESS_TIMEOUT_S);
         inner.waits() && now.saturating_duration_since(inner.moved) >= most
     }
 }

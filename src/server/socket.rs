@@ -26,8 +26,8 @@ use tokio_util::either::Either;
 use super::{connection_state::ConnectionState, framing::Framing};
 use crate::limits;
 
-const PROGRESS: Duration = Duration::from_secs(limits::READ_PROGRESS_TIMEOUT_S);
-const LINGER: Duration = Duration::from_millis(limits::LINGER_MS);
+const PROGRESS: Duration = Duration::from_secs(limits::connections::READ_PROGRESS_TIMEOUT_S);
+const LINGER: Duration = Duration::from_millis(limits::connections::LINGER_MS);
 
 /// The stream of a client, encrypted or not.
 pub type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;

@@ -5,7 +5,7 @@ use std::{io, net::SocketAddr, path::PathBuf};
 use authrai_cluster::lease::InvalidParams;
 
 use crate::{
-    actors::KeyStoreError, handover::HandoverError, outbound::BadCaFile, secrets::KeyFileError,
+    actors::KeyStoreError, api::handover::HandoverError, outbound::BadCaFile, secrets::KeyFileError,
 };
 
 /// Why a node cannot start. Each message contains the cause and a remedy.

@@ -85,7 +85,7 @@ impl Tls {
 /// Replaces the configuration after each change of the files.
 async fn watch(files: config::Tls, mut known: [u8; 32], current: Arc<ArcSwap<ServerConfig>>) {
     loop {
-        sleep(Duration::from_secs(limits::TLS_FILES_LOOK_EVERY_S)).await;
+        sleep(Duration::from_secs(limits::connections::TLS_FILES_LOOK_EVERY_S)).await;
         let found = digest(&files);
         if found != known {
             reload(&files, &current);

@@ -10,18 +10,18 @@ use std::{
     time::Duration,
 };
 
+use authrai_core::webhook::DeliveryFault;
 use reqwest::{Method, RequestBuilder, Response, header};
 use tokio::time::Instant;
 
 use super::{SigningSecret, sign::signature};
 use crate::{
-    descriptors,
-    domain::DeliveryFault,
     limits,
     outbound::{Client, Connections, Guard, Network, check_url},
+    sys::descriptors,
 };
 
-const IDLE_FOR: Duration = Duration::from_secs(limits::WEBHOOK_IDLE_S);
+const IDLE_FOR: Duration = Duration::from_secs(limits::webhooks::WEBHOOK_IDLE_S);
 
 /// One delivery attempt.
 #[derive(Debug)]
@@ -107,7 +107,7 @@ impl KeptConnections {
             }
         }
         // The client closes idle connections only at this interval.
-        let longest = Duration::from_secs(limits::WEBHOOK_TIMEOUT_S) + 2 * IDLE_FOR;
+        let longest = Duration::from_secs(limits::webhooks::WEBHOOK_TIMEOUT_S) + 2 * IDLE_FOR;
         targets.insert(target.clone(), Target { until: now + longest, is_in_use: true });
         Some(KeepPermit { kept: self, target })
     }
@@ -124,14 +124,16 @@ impl Drop for KeepPermit<'_> {
 impl Deliverer {
     /// Creates a client that only connects to addresses that `guard` allows.
     pub fn new(guard: Guard, network: &Network) -> Self {
-        Self::with_timeout(guard, network, Duration::from_secs(limits::WEBHOOK_TIMEOUT_S))
+        Self::with_timeout(guard, network, Duration::from_secs(limits::webhooks::WEBHOOK_TIMEOUT_S))
     }
 
     fn with_timeout(guard: Guard, network: &Network, timeout: Duration) -> Self {
         let allow_private = guard.allows_private();
         let guard = Arc::new(guard);
         let client = |connections| Client::new(&guard, network, timeout, connections);
-        let kept = KeptConnections::new(descriptors::at_most(limits::WEBHOOK_IDLE_CONNECTIONS_MAX));
+        let kept = KeptConnections::new(descriptors::at_most(
+            limits::webhooks::WEBHOOK_IDLE_CONNECTIONS_MAX,
+        ));
         Self {
             pooled: client(Connections::KeptFor(IDLE_FOR)),
             unpooled: client(Connections::Closed),
@@ -178,7 +180,7 @@ impl Deliverer {
         };
         let response = client.send(Method::POST, &url, fill).await?;
         let status = response.status().as_u16();
-        let soon = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
+        let soon = Instant::now() + Duration::from_millis(limits::webhooks::WEBHOOK_BODY_WAIT_MS);
         Ok((status, excerpt(&beginning(response, deadline.min(soon)).await)))
     }
 }
@@ -187,7 +189,7 @@ impl Deliverer {
 async fn beginning(mut response: Response, deadline: Instant) -> Vec<u8> {
     let mut read = Vec::new();
     let reading = async {
-        while read.len() < limits::WEBHOOK_BODY_KEPT_BYTES
+        while read.len() < authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES
             && let Ok(Some(chunk)) = response.chunk().await
         {
             read.extend_from_slice(&chunk);
@@ -198,11 +200,11 @@ async fn beginning(mut response: Response, deadline: Instant) -> Vec<u8> {
     read
 }
 
-/// Returns the beginning of a body as text, with at most [`limits::WEBHOOK_BODY_KEPT_BYTES`] bytes.
+/// Returns the beginning of a body as text, with at most [`authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES`] bytes.
 fn excerpt(body: &[u8]) -> String {
-    let kept = &body[..body.len().min(limits::WEBHOOK_BODY_KEPT_BYTES)];
+    let kept = &body[..body.len().min(authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES)];
     let mut text = String::from_utf8_lossy(kept).into_owned();
-    text.truncate(text.floor_char_boundary(limits::WEBHOOK_BODY_KEPT_BYTES));
+    text.truncate(text.floor_char_boundary(authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES));
     text
 }
 

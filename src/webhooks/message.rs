@@ -3,10 +3,9 @@
 //! The same event always gives the same bytes, so all attempts send the same. This module does not
 //! know the recipients.
 
+use authrai_core::id::{EventId, NotAnId, Tenant};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-
-use crate::domain::{EventId, NotAnId, Tenant};
 
 /// The payload of a webhook.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -105,8 +104,9 @@ impl Message {
 
 #[cfg(test)]
 mod tests {
+    use authrai_core::id::OrgId;
+
     use super::*;
-    use crate::domain::OrgId;
 
     #[test]
     fn a_message_has_the_documented_members_and_the_ids_of_its_subjects() {

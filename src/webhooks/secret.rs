@@ -7,13 +7,14 @@
 
 use std::fmt;
 
+use authrai_core::{
+    id::{Tenant, WebhookId},
+    webhook::SealedSecret,
+};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use zeroize::Zeroizing;
 
-use crate::{
-    domain::{SealedSecret, Tenant, WebhookId},
-    secrets::{self, KeyFile, OpenError},
-};
+use crate::secrets::{self, KeyFile, OpenError};
 
 const PREFIX: &str = "whsec_";
 const SECRET_BYTES: usize = 32;
@@ -108,8 +109,9 @@ impl fmt::Debug for SigningSecret {
 
 #[cfg(test)]
 mod tests {
+    use authrai_core::id::OrgId;
+
     use super::*;
-    use crate::domain::OrgId;
 
     #[test]
     fn a_secret_is_bound_to_its_endpoint_version_and_key_file() {

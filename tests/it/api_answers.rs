@@ -258,7 +258,7 @@ async fn a_reached_limit_is_a_429_with_retry_after() {
         }
         made += 1;
     };
-    assert_eq!(made, authrai::limits::OPERATOR_KEYS_MAX);
+    assert_eq!(made, authrai_core::limits::OPERATOR_KEYS_MAX);
     answer.expect_problem(429, "limit_reached");
     assert!(answer.header("retry-after").is_some());
     node.stop().await;
@@ -312,16 +312,25 @@ fn check_limits(document: &Value) {
     let schemas = "/components/schemas";
     let parameters = document["paths"]["/v1/agents"]["get"]["parameters"].clone();
     for (found, limit) in [
-        (document.pointer(&format!("{schemas}/Name/maxLength")), limits::NAME_MAX_CHARS as u64),
-        (document.pointer(&format!("{schemas}/TtlSeconds/maximum")), limits::TTL_MAX_S),
-        (document.pointer(&format!("{schemas}/Scopes/maxItems")), limits::SCOPES_MAX as u64),
+        (
+            document.pointer(&format!("{schemas}/Name/maxLength")),
+            authrai_core::limits::NAME_MAX_CHARS as u64,
+        ),
+        (
+            document.pointer(&format!("{schemas}/TtlSeconds/maximum")),
+            authrai_core::limits::TTL_MAX_S,
+        ),
+        (
+            document.pointer(&format!("{schemas}/Scopes/maxItems")),
+            authrai_core::limits::SCOPES_MAX as u64,
+        ),
         (
             document.pointer(&format!("{schemas}/VerifyBatch/properties/tokens/maxItems")),
-            limits::VERIFY_BATCH_MAX as u64,
+            limits::verification::VERIFY_BATCH_MAX as u64,
         ),
-        (parameters.pointer("/0/schema/maximum"), limits::PAGE_MAX),
-        (parameters.pointer("/0/schema/default"), limits::PAGE_DEFAULT),
-        (parameters.pointer("/2/schema/maximum"), limits::OFFSET_MAX),
+        (parameters.pointer("/0/schema/maximum"), limits::pages::PAGE_MAX),
+        (parameters.pointer("/0/schema/default"), limits::pages::PAGE_DEFAULT),
+        (parameters.pointer("/2/schema/maximum"), limits::pages::OFFSET_MAX),
     ] {
         assert_eq!(found.and_then(Value::as_f64), Some(limit as f64));
     }

@@ -251,7 +251,7 @@ async fn an_operator_key_deleted_during_its_request_admits_no_node() {
 #[tokio::test]
 async fn a_download_ends_early_when_its_key_is_deleted() {
     let node = TestNode::start().await;
-    for _ in 0..limits::AUDIT_CHUNK_MAX_RECORDS {
+    for _ in 0..limits::audit::AUDIT_CHUNK_MAX_RECORDS {
         node.api.agent("a").await;
     }
     let api_key = json!({"name": "k", "environment": "live"});

@@ -351,7 +351,7 @@ async fn streams_end_with_their_key_and_are_limited_per_organisation() {
     let reader = node.key("live", &["audit:read"]).await;
     let key = text(&all_events(&node.api, "").await[1]["data"], "api_key_id");
     let mut streams = Vec::new();
-    for _ in 0..authrai::limits::AUDIT_STREAMS_PER_ORGANIZATION_MAX {
+    for _ in 0..authrai::limits::audit::AUDIT_STREAMS_PER_ORGANIZATION_MAX {
         streams.push(Stream::open(&reader, "", None).await);
     }
     let refused = reader.get("/v1/audit/stream").await;

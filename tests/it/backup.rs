@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use authrai::domain::CredentialKind;
+use authrai_core::cluster::CredentialKind;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 

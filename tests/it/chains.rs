@@ -3,7 +3,7 @@
 //!
 //! Two variables make a longer run: `AUTHRAI_LEAVES=1000 AUTHRAI_RACES=100000 cargo test --test it chains::`.
 
-use authrai::limits::DERIVED_COUNTED_MAX;
+use authrai_core::limits::DERIVED_COUNTED_MAX;
 use futures_util::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -9,8 +9,8 @@ use std::{
 
 use authrai::{
     config::{Config, Flag, PlanName, Profile, Sources},
+    requests::setup::{self, DevSetup},
     server::{Founding, Server, plans},
-    setup::{self, DevSetup},
 };
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};

@@ -140,12 +140,12 @@ impl Callers {
             Kind::Organization => (&self.operator, "/v1/organizations", json!({"name": "o"})),
             Kind::Policy => (&self.api, "/v1/policies", json!({"name": "p", "rules": rules})),
             Kind::Resource => {
-                let url = format!("https://{}.example", authrai::mint::ulid());
+                let url = format!("https://{}.example", authrai::sys::mint::ulid());
                 let body = json!({"identifier": url, "name": "r", "scopes": [{"name": "a"}]});
                 (&self.api, "/v1/resources", body)
             }
             Kind::TrustedIssuer => {
-                let url = format!("https://{}.example", authrai::mint::ulid());
+                let url = format!("https://{}.example", authrai::sys::mint::ulid());
                 let body =
                     json!({"issuer": url, "name": "i", "kind": "workload", "dedicated": true});
                 (&self.api, "/v1/trusted-issuers", body)

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai::domain::{Action, Visible};
+use authrai_core::{Action, Visible};
 use futures_util::future::join_all;
 use reqwest::Method;
 use serde_json::{Value, json};

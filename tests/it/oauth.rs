@@ -2,7 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use authrai::{oauth::CLIENT_ASSERTION, token::thumbprint};
+use authrai::oauth::CLIENT_ASSERTION;
+use authrai_token::thumbprint;
 use base64::{
     Engine,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},

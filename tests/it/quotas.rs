@@ -1,7 +1,7 @@
 //! The quotas in bytes: stored data, and audit events per day. Exceeding either is reported, and
 //! does not prevent the revocation of rights.
 
-use authrai::limits;
+use authrai_core::limits;
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, Caller, TestNode, assert_fields, text};

@@ -59,7 +59,7 @@ impl Machine for Poisoner {
     }
 
     fn newest_version(&self) -> u32 {
-        authrai::domain::Version::NEWEST.0
+        authrai_core::Version::NEWEST.0
     }
 
     fn publish(&mut self, _: u64) {}

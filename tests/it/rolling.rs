@@ -6,7 +6,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use authrai::domain::Version;
+use authrai_core::Version;
 use reqwest::Method;
 use serde_json::json;
 

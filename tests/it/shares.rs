@@ -31,7 +31,7 @@ use crate::{
 /// The number of requests that the attacker always has in the queue.
 const BACKLOG: usize = 48;
 /// The number of requests of the attacker that occupy a place: more than there are places.
-const HOLDERS: usize = limits::WEBHOOK_TESTS_MAX + 16;
+const HOLDERS: usize = limits::webhooks::WEBHOOK_TESTS_MAX + 16;
 /// The number of requests of the other organisation.
 const TIMES: usize = 15;
 /// The number of the attacker's own requests that are measured.
@@ -247,7 +247,7 @@ async fn a_request_is_served_before_the_backlog_of_another_organisation() {
 async fn one_organisation_cannot_occupy_all_places() {
     let mut setup = Setup::new("unlimited", "0").await;
     for (queue, share) in [
-        (Queue::WebhookTests, limits::WEBHOOK_TESTS_PER_ORGANIZATION_MAX),
+        (Queue::WebhookTests, limits::webhooks::WEBHOOK_TESTS_PER_ORGANIZATION_MAX),
         (Queue::Dns, limits::DOMAIN_CHECKS_PER_ORGANIZATION_MAX),
     ] {
         let mut holders = JoinSet::new();

@@ -111,7 +111,7 @@ async fn the_first_key_of_a_tenant_can_change_the_plan_only_if_the_operator_says
         node.operator.post(&path, &body).await.expect(201)
     };
     let by_default = create(None).await["permissions"].as_array().expect("a list").len();
-    assert_eq!(by_default, authrai::domain::Permission::ALL.len() - 1);
+    assert_eq!(by_default, authrai_core::Permission::ALL.len() - 1);
     let named = create(Some(json!(["billing:write", "billing:read"]))).await;
     let named = node.api.with_key(Some(&text(&named, "key")));
     assert_eq!(named.put("/v1/billing/plan", &change).await.expect(200)["plan"], "team");

@@ -1,6 +1,6 @@
 //! Limits on the fields of a token request: the size of the token, and the characters of scopes.
 
-use authrai::limits::TOKEN_MAX_BYTES;
+use authrai_core::limits::TOKEN_MAX_BYTES;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
 

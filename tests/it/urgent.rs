@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use authrai::{domain::Action, limits};
+use authrai_core::{Action, limits};
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -306,7 +306,11 @@ async fn exactly_the_urgent_commands_of_the_table_use_the_rate_for_urgent_reques
     for (command, method, path, body) in requests {
         let answer = node.api.send(method, &path, Some(&body).filter(|it| !it.is_null())).await;
         assert!(answer.status.is_success(), "{command}: {}", answer.text);
-        assert_eq!(rate_of(&answer), limits::URGENT_PER_SECOND_MIN, "{command}");
+        assert_eq!(
+            rate_of(&answer),
+            authrai::limits::admission::URGENT_PER_SECOND_MIN,
+            "{command}"
+        );
     }
     node.stop().await;
 }

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai::limits;
+use authrai_core::limits;
 use futures_util::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};

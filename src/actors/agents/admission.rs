@@ -11,8 +11,9 @@ use std::{
     time::Duration,
 };
 
+use authrai_core::id::OrgId;
+
 use crate::{
-    domain::OrgId,
     fair::{Capacity, Full, Limiter, Permit},
     limits,
 };
@@ -36,7 +37,10 @@ pub(in crate::actors) struct Admission {
 
 impl Default for Admission {
     fn default() -> Self {
-        let capacity = Capacity::new(limits::TOKEN_REQUESTS_MAX, limits::TOKEN_REQUESTS_MAX);
+        let capacity = Capacity::new(
+            limits::token_requests::TOKEN_REQUESTS_MAX,
+            limits::token_requests::TOKEN_REQUESTS_MAX,
+        );
         Self { requests: Limiter::new(capacity), has_verified: Arc::default() }
     }
 }
@@ -54,8 +58,8 @@ impl Admission {
     /// Returns how long an admitted request can wait before it is shed.
     pub(super) fn wait_max(&self) -> Duration {
         Duration::from_millis(match self.requests.is_half_full() {
-            true => limits::TOKEN_WAIT_MAX_MS,
-            false => limits::TOKEN_WAIT_BEHIND_FEW_MAX_MS,
+            true => limits::token_requests::TOKEN_WAIT_MAX_MS,
+            false => limits::token_requests::TOKEN_WAIT_BEHIND_FEW_MAX_MS,
         })
     }
 

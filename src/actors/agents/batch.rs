@@ -5,6 +5,15 @@
 
 use std::{sync::Arc, time::Instant};
 
+use authrai_core::{
+    Action, Millis, State,
+    approval::Approval,
+    codec,
+    id::{ApprovalId, TokenId},
+    policy::{Evaluation, PolicyDecision, RuleRef},
+    reply::{Throttled, TokenReply},
+    token::{ClientAuth, DenyToken, IssueToken, Parties, TokenDetails, TokenRequest},
+};
 use tokio::{sync::oneshot, task::yield_now};
 use zeroize::Zeroizing;
 
@@ -15,13 +24,8 @@ use crate::{
         keys::NodeSigner,
         proposals::{Proposal, ReplySecret, typed},
     },
-    codec,
-    domain::{
-        Action, Approval, ApprovalId, ClientAuth, DenyToken, Evaluation, IssueToken, Millis,
-        Parties, PolicyDecision, RuleRef, State, Throttled, TokenDetails, TokenId, TokenReply,
-        TokenRequest,
-    },
-    limits, mint, token,
+    limits,
+    sys::mint,
 };
 
 /// The reply to a token request.
@@ -53,7 +57,7 @@ pub(in crate::actors) struct Waiting {
 }
 
 impl Waiting {
-    /// Returns the size that counts towards [`limits::TOKEN_BATCH_MAX_BYTES`].
+    /// Returns the size that counts towards [`limits::token_requests::TOKEN_BATCH_MAX_BYTES`].
     pub(super) fn bytes(&self) -> usize {
         codec::encoded_len(&(&*self.request, &self.evaluation))
     }
@@ -66,7 +70,7 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) 
     let mut proposals = Vec::with_capacity(batch.len());
     let mut handlers = Vec::with_capacity(batch.len());
     for (count, waiting) in batch.into_iter().enumerate() {
-        if count > 0 && count % limits::TOKENS_SIGNED_AT_ONCE == 0 {
+        if count > 0 && count % limits::token_requests::TOKENS_SIGNED_AT_ONCE == 0 {
             yield_now().await;
         }
         let Waiting { permit, context, request, evaluation, parties, reply, .. } = waiting;
@@ -124,7 +128,7 @@ fn command(
     if !request.has_prefix {
         token.drain(..prefix.as_str().len());
     }
-    let (hash, signing_key) = (token::hash(&token), signer.id);
+    let (hash, signing_key) = (authrai_token::hash(&token), signer.id);
     let issue = IssueToken { request, evaluation, id, hash, signing_key, issued_at, expires_at };
     Ok((issue.into(), Some(token.into())))
 }

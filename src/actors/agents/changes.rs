@@ -5,6 +5,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use authrai_core::{
+    Action, Decide,
+    agent::{Agent, ClientSettings, CreateAgent, RotateAgentKey},
+    id::{AgentId, Environment, Tenant},
+};
 use ed25519_dalek::SigningKey;
 use tokio::sync::oneshot;
 use tracing::{Instrument, Span};
@@ -17,12 +22,8 @@ use crate::{
         proposals::{Admitted, ReplySecret, Untyped, typed},
         slot::call,
     },
-    domain::{
-        Action, Agent, AgentId, ClientSettings, CreateAgent, Decide, Environment, RotateAgentKey,
-        Tenant,
-    },
-    mint,
     secrets::{self, KeyKind, Secret},
+    sys::mint,
 };
 
 /// An admitted change.

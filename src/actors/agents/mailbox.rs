@@ -101,17 +101,18 @@ impl Actor for AgentsActor {
 
 impl AgentsState {
     fn has_room(&self) -> bool {
-        let gap_max = Duration::from_millis(limits::TOKEN_BATCH_GAP_MAX_MS);
+        let gap_max = Duration::from_millis(limits::token_requests::TOKEN_BATCH_GAP_MAX_MS);
         self.in_flight < self.pace.in_flight
-            && (self.batches < limits::TOKEN_BATCHES_IN_FLIGHT
+            && (self.batches < limits::token_requests::TOKEN_BATCHES_IN_FLIGHT
                 || self.last_batch_at.elapsed() >= gap_max)
     }
 
     fn start_batch(&mut self, actor: ActorRef<AgentsMessage>) {
-        let most = (self.pace.in_flight - self.in_flight).min(limits::TOKEN_BATCH_MAX_REQUESTS);
+        let most = (self.pace.in_flight - self.in_flight)
+            .min(limits::token_requests::TOKEN_BATCH_MAX_REQUESTS);
         let (mut requests, mut bytes) = (Vec::new(), 0);
         while requests.len() < most
-            && bytes < limits::TOKEN_BATCH_MAX_BYTES
+            && bytes < limits::token_requests::TOKEN_BATCH_MAX_BYTES
             && let Some(waiting) = self.queue.pop()
         {
             bytes += waiting.bytes();
@@ -139,7 +140,7 @@ impl AgentsState {
     fn adapt(&mut self, task_wait: Duration) {
         let Some((since, completed)) = self.measurement.take() else { return };
         let rate = completed as f64 / since.elapsed().as_secs_f64();
-        let is_slow = task_wait > Duration::from_micros(limits::TASK_WAIT_MAX_US);
+        let is_slow = task_wait > Duration::from_micros(limits::token_requests::TASK_WAIT_MAX_US);
         let delays_verifications = self.admission.take_has_verified() && is_slow;
         self.pace = self.pace.next(delays_verifications, (!self.queue.is_empty()).then_some(rate));
         self.admission.resize(self.pace.requests());
@@ -169,7 +170,7 @@ impl Drop for InFlight {
 
 /// Tells the actor, after a pause, how long a task waits for a thread.
 async fn measure(actor: ActorRef<AgentsMessage>) {
-    sleep(Duration::from_millis(limits::PACE_MEASURED_EVERY_MS)).await;
+    sleep(Duration::from_millis(limits::token_requests::PACE_MEASURED_EVERY_MS)).await;
     let ready = Instant::now();
     yield_now().await;
     // Fails if the actor has stopped.

@@ -26,14 +26,14 @@ pub(super) use mailbox::{AgentsActor, AgentsMessage};
 
 use std::{sync::Arc, time::Instant};
 
+use authrai_core::{Refusal, id::OrgId, token::TokenRequest};
+
 use super::{
     CommandError, NodeContext, Policies, ProposalResult, RequestContext,
     slot::{Slot, call},
 };
-use crate::{
-    domain::{OrgId, Refusal, TokenRequest},
-    limits,
-};
+use crate::limits;
+
 use batch::Waiting;
 
 /// A handle of the agents actor.

@@ -6,7 +6,7 @@
 //! constant and shrinks by a factor, as the window of TCP does (Chiu and Jain, 1989).
 //!
 //! By Little's law, a request waits for as long as the node needs for all that are in front of it.
-//! So the node admits only as many as it completes in [`limits::TOKEN_WAIT_MAX_MS`]. This module must
+//! So the node admits only as many as it completes in [`limits::token_requests::TOKEN_WAIT_MAX_MS`]. This module must
 //! not know how the node measures.
 
 use crate::limits;
@@ -25,8 +25,9 @@ pub(super) struct Pace {
 
 impl Pace {
     pub(super) const MOST: Self = Self {
-        in_flight: limits::TOKENS_IN_FLIGHT_MAX,
-        per_second: limits::TOKEN_REQUESTS_MAX as f64 * 1000.0 / limits::TOKEN_WAIT_MAX_MS as f64,
+        in_flight: limits::token_requests::TOKENS_IN_FLIGHT_MAX,
+        per_second: limits::token_requests::TOKEN_REQUESTS_MAX as f64 * 1000.0
+            / limits::token_requests::TOKEN_WAIT_MAX_MS as f64,
     };
 
     /// Returns the capacity after a measurement. `rate` is the number of requests that were completed in a
@@ -34,18 +35,24 @@ impl Pace {
     pub(super) fn next(self, delays_verifications: bool, rate: Option<f64>) -> Self {
         let in_flight = match delays_verifications {
             true => self.in_flight / 2,
-            false => self.in_flight + limits::TOKENS_IN_FLIGHT_STEP,
+            false => self.in_flight + limits::token_requests::TOKENS_IN_FLIGHT_STEP,
         };
         Self {
-            in_flight: in_flight.clamp(limits::TOKENS_IN_FLIGHT_MIN, limits::TOKENS_IN_FLIGHT_MAX),
+            in_flight: in_flight.clamp(
+                limits::token_requests::TOKENS_IN_FLIGHT_MIN,
+                limits::token_requests::TOKENS_IN_FLIGHT_MAX,
+            ),
             per_second: self.per_second + rate.map_or(0.0, |it| NEWEST * (it - self.per_second)),
         }
     }
 
     /// Returns the number of requests that can be in progress or wait.
     pub(super) fn requests(self) -> usize {
-        let most = self.per_second * limits::TOKEN_WAIT_MAX_MS as f64 / 1000.0;
-        (most as usize).clamp(limits::TOKEN_REQUESTS_MIN, limits::TOKEN_REQUESTS_MAX)
+        let most = self.per_second * limits::token_requests::TOKEN_WAIT_MAX_MS as f64 / 1000.0;
+        (most as usize).clamp(
+            limits::token_requests::TOKEN_REQUESTS_MIN,
+            limits::token_requests::TOKEN_REQUESTS_MAX,
+        )
     }
 }
 
@@ -60,21 +67,21 @@ mod tests {
     #[test]
     fn fewer_tokens_are_in_flight_while_verifications_wait() {
         let verifying = after(Pace::MOST, 100, true, None);
-        assert_eq!(verifying.in_flight, limits::TOKENS_IN_FLIGHT_MIN);
+        assert_eq!(verifying.in_flight, limits::token_requests::TOKENS_IN_FLIGHT_MIN);
         assert_eq!(after(verifying, 10_000, false, None), Pace::MOST);
     }
 
     #[test]
     fn as_many_requests_are_admitted_as_the_node_completes_in_the_longest_wait() {
         for (rate, expected) in [
-            (1e9, limits::TOKEN_REQUESTS_MAX),
-            (4_000.0, 4 * limits::TOKEN_WAIT_MAX_MS as usize),
-            (0.0, limits::TOKEN_REQUESTS_MIN),
+            (1e9, limits::token_requests::TOKEN_REQUESTS_MAX),
+            (4_000.0, 4 * limits::token_requests::TOKEN_WAIT_MAX_MS as usize),
+            (0.0, limits::token_requests::TOKEN_REQUESTS_MIN),
         ] {
             let admitted = after(Pace::MOST, 2_000, false, Some(rate)).requests();
             assert!(admitted.abs_diff(expected) <= 1, "{rate}: {admitted}");
         }
         let idle = after(Pace::MOST, 2_000, false, None);
-        assert_eq!(idle.requests(), limits::TOKEN_REQUESTS_MAX);
+        assert_eq!(idle.requests(), limits::token_requests::TOKEN_REQUESTS_MAX);
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::domain::OrgId;
+use authrai_core::id::OrgId;
 
 pub(super) struct Queue<T> {
     /// No list is empty.

@@ -3,16 +3,22 @@
 
 use std::sync::{Arc, PoisonError};
 
+use authrai_core::{
+    Command, codec,
+    id::OrgId,
+    limits,
+    policy::ApplyPolicies,
+    reply::{PoliciesApplied, Reply},
+    verify::View,
+};
+use authrai_policy::{Effort, FieldFault, on_parser_stack};
+
 use super::{
     CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, evaluate,
 };
 use crate::{
     actors::{CommandError, Completed, ProposalResult, RequestContext},
-    clock, codec,
-    domain::{ApplyPolicies, Command, OrgId, PoliciesApplied, Reply},
-    limits,
-    policy::{Effort, FieldFault, on_parser_stack},
-    verify::View,
+    sys::clock,
 };
 
 /// Changes of policies that take as long to decide as one unit of the queue for the policy threads.

@@ -6,18 +6,19 @@
 
 use std::{mem, sync::Arc};
 
+use authrai_core::{
+    Millis,
+    id::{Tenant, WebhookId},
+    webhook::{AttemptResult, DeliveryAttempt, DeliveryFault, FailedAttempt, Webhook},
+};
 use metrics::{counter, histogram};
 use tracing::error;
 
 use super::{context::DeliveryContext, queue::PlannedAttempt};
 use crate::{
     actors::NodeContext,
-    clock,
-    domain::{
-        AttemptResult, DeliveryAttempt, DeliveryFault, FailedAttempt, Millis, Tenant, Webhook,
-        WebhookId,
-    },
     secrets,
+    sys::clock,
     webhooks::{Answer, Message, OutgoingMessage, SigningSecret},
 };
 

@@ -2,6 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use authrai_core::{
+    State,
+    id::OrgId,
+    webhook::{Outbox, Webhook},
+};
 use tokio::{sync::watch, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::warn;
@@ -9,10 +14,9 @@ use tracing::warn;
 use super::recorder;
 use crate::{
     actors::NodeContext,
-    descriptors,
-    domain::{OrgId, Outbox, State, Webhook},
     fair::{Capacity, FairQueue, Slot},
     limits,
+    sys::descriptors,
 };
 
 /// The context that the endpoints of a node share. It survives a restart of the webhooks actor.
@@ -46,7 +50,7 @@ impl DeliveryContext {
     pub(in crate::actors) async fn drain(&self) {
         self.draining.cancel();
         self.in_progress.close();
-        let wait_max = Duration::from_millis(limits::WEBHOOK_DRAIN_MS);
+        let wait_max = Duration::from_millis(limits::webhooks::WEBHOOK_DRAIN_MS);
         if timeout(wait_max, self.in_progress.wait()).await.is_err() {
             warn!("some webhook deliveries were still in progress and will be repeated");
         }
@@ -94,11 +98,14 @@ pub(super) struct AttemptSlots {
 
 impl Default for AttemptSlots {
     fn default() -> Self {
-        let slots =
-            |total| FairQueue::new(Capacity::new(total, total / limits::WEBHOOK_ATTEMPTS_SHARE));
+        let slots = |total| {
+            FairQueue::new(Capacity::new(total, total / limits::webhooks::WEBHOOK_ATTEMPTS_SHARE))
+        };
         Self {
-            healthy: slots(descriptors::at_most(limits::WEBHOOK_ATTEMPTS_MAX)),
-            struggling: slots(descriptors::at_most(limits::WEBHOOK_STRUGGLING_ATTEMPTS_MAX)),
+            healthy: slots(descriptors::at_most(limits::webhooks::WEBHOOK_ATTEMPTS_MAX)),
+            struggling: slots(descriptors::at_most(
+                limits::webhooks::WEBHOOK_STRUGGLING_ATTEMPTS_MAX,
+            )),
         }
     }
 }

@@ -7,6 +7,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use authrai_core::{
+    id::{OrgId, WebhookId},
+    webhook::{AttemptResult, DeliveryAttempt},
+};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::{
     sync::mpsc,
@@ -22,15 +26,12 @@ use super::{
     queue::{DeliveryQueue, PlannedAttempt},
     recorder::Report,
 };
-use crate::{
-    clock,
-    domain::{AttemptResult, DeliveryAttempt, OrgId, WebhookId},
-    limits, webhooks,
-};
+use crate::{limits, sys::clock, webhooks};
 
-const PAUSE: Duration = Duration::from_millis(limits::WEBHOOK_PAUSE_MS);
+const PAUSE: Duration = Duration::from_millis(limits::webhooks::WEBHOOK_PAUSE_MS);
 /// The pause after an event or a signing secret could not be read.
-const PAUSE_UNREADABLE: Duration = Duration::from_millis(limits::WEBHOOK_PAUSE_UNREADABLE_MS);
+const PAUSE_UNREADABLE: Duration =
+    Duration::from_millis(limits::webhooks::WEBHOOK_PAUSE_UNREADABLE_MS);
 /// The longest timer. It bounds the delay of a retry after the wall clock was changed.
 const TIMER_MAX: Duration = Duration::from_secs(60);
 
@@ -160,7 +161,10 @@ impl EndpointState {
         view: &EndpointView,
     ) -> Result<(), ActorProcessingErr> {
         let EndpointView { chain_end, webhook, outbox } = view;
-        let (records, bytes) = (limits::WEBHOOK_QUEUE_MAX_RECORDS, limits::WEBHOOK_QUEUE_MAX_BYTES);
+        let (records, bytes) = (
+            limits::webhooks::WEBHOOK_QUEUE_MAX_RECORDS,
+            limits::webhooks::WEBHOOK_QUEUE_MAX_BYTES,
+        );
         let after = self.queue.last_read();
         let audit = &self.context.node.audit;
         let found = audit.few_after(webhook.tenant, after, records, bytes).await;
@@ -188,7 +192,7 @@ impl EndpointState {
             myself.send_message(EndpointMessage::Check)?;
         }
         let unreported = self.queue.position().saturating_sub(self.reported);
-        if unreported >= limits::WEBHOOK_UNREPORTED_EVENTS_MAX {
+        if unreported >= limits::webhooks::WEBHOOK_UNREPORTED_EVENTS_MAX {
             self.report(myself, None, None).await?;
         }
         Ok(())
@@ -230,7 +234,7 @@ impl EndpointState {
             }
         };
         let has_failed = matches!(attempt.result, AttemptResult::Failed(_));
-        self.is_struggling = has_failed || attempt.latency_ms >= limits::WEBHOOK_SLOW_MS;
+        self.is_struggling = has_failed || attempt.latency_ms >= limits::webhooks::WEBHOOK_SLOW_MS;
         self.queue.end(planned.seq, has_failed);
         self.report(myself, Some(attempt), Some(in_progress)).await
     }

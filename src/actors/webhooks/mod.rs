@@ -33,7 +33,10 @@ use tracing::warn;
 pub use attempt::{ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC};
 pub(super) use context::DeliveryContext;
 
-use crate::{domain::WebhookId, limits};
+use authrai_core::id::WebhookId;
+
+use crate::limits;
+
 use context::EndpointView;
 use endpoint::{EndpointActor, EndpointMessage};
 use recorder::Report;
@@ -81,7 +84,7 @@ impl Actor for WebhooksActor {
     ) -> Result<WebhooksState, ActorProcessingErr> {
         attempt::register_metrics();
         myself.send_interval(ROUND_EVERY, || WebhooksMessage::RunRound);
-        let (reports, received) = mpsc::channel(limits::WEBHOOK_REPORTS_WAITING_MAX);
+        let (reports, received) = mpsc::channel(limits::webhooks::WEBHOOK_REPORTS_WAITING_MAX);
         let mut helpers = JoinSet::new();
         helpers.spawn(recorder::run(Arc::clone(&context.node), received));
         helpers.spawn(watch_changes(context.applied.clone(), myself));
@@ -137,7 +140,7 @@ async fn watch_changes(mut applied: watch::Receiver<u64>, webhooks: ActorRef<Web
                 return;
             }
         }
-        sleep(Duration::from_millis(limits::WEBHOOK_NUDGE_MS)).await;
+        sleep(Duration::from_millis(limits::webhooks::WEBHOOK_NUDGE_MS)).await;
     }
 }
 

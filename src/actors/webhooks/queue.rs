@@ -7,10 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
-    domain::{Millis, Outbox},
-    limits,
-};
+use authrai_core::{Millis, webhook::Outbox};
+
+use crate::limits;
 
 /// An attempt that starts now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,14 +83,14 @@ impl DeliveryQueue {
     /// in order.
     pub(super) fn start(&mut self, outbox: &Outbox, now: Millis) -> Vec<PlannedAttempt> {
         let mut started = Vec::new();
-        if self.unrecorded.len() >= limits::WEBHOOK_UNRECORDED_MAX {
+        if self.unrecorded.len() >= limits::webhooks::WEBHOOK_UNRECORDED_MAX {
             return started;
         }
         if self.has_slot(self.retries.len()) {
             self.start_retries(outbox, now, &mut started);
         }
         while self.has_slot(self.first_attempts.len()) && self.has_room_for_failures(outbox) {
-            let last = self.position().saturating_add(limits::WEBHOOK_AHEAD_MAX);
+            let last = self.position().saturating_add(limits::webhooks::WEBHOOK_AHEAD_MAX);
             let Some(seq) = self.waiting.first().copied().filter(|seq| *seq <= last) else {
                 break;
             };
@@ -121,9 +120,9 @@ impl DeliveryQueue {
     /// Returns whether one more attempt can start. `of_this_kind` is the number of retries or of
     /// first attempts in progress.
     fn has_slot(&self, of_this_kind: usize) -> bool {
-        of_this_kind < limits::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX
+        of_this_kind < limits::webhooks::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX
             && self.first_attempts.len() + self.retries.len()
-                < limits::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX
+                < limits::webhooks::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX
     }
 
     /// Returns whether the outbox has room for one more retry, even if all attempts in progress
@@ -131,7 +130,7 @@ impl DeliveryQueue {
     fn has_room_for_failures(&self, outbox: &Outbox) -> bool {
         let failed = self.unrecorded.values().filter(|has_failed| **has_failed).count();
         let retries = outbox.open.len() + self.first_attempts.len() + failed;
-        retries < limits::WEBHOOK_OPEN_RETRIES_MAX
+        retries < authrai_core::limits::WEBHOOK_OPEN_RETRIES_MAX
     }
 
     /// Returns an event to the queue, because its attempt was not made.
@@ -163,8 +162,9 @@ impl DeliveryQueue {
 
 #[cfg(test)]
 mod tests {
+    use authrai_core::webhook::OpenRetry;
+
     use super::*;
-    use crate::domain::OpenRetry;
 
     const NOW: Millis = 1_000;
 
@@ -214,8 +214,8 @@ mod tests {
         let started = queue.start(&outbox, NOW);
         let (retries, first): (Vec<&PlannedAttempt>, Vec<&PlannedAttempt>) =
             started.iter().partition(|attempt| attempt.number == 3);
-        assert_eq!(retries.len(), limits::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX);
-        assert_eq!(started.len(), limits::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX);
+        assert_eq!(retries.len(), limits::webhooks::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX);
+        assert_eq!(started.len(), limits::webhooks::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX);
         assert!(first.iter().all(|attempt| attempt.number == 1));
         assert_eq!(queue.start(&outbox, NOW), []);
     }
@@ -234,8 +234,9 @@ mod tests {
 
     #[test]
     fn no_new_event_is_sent_at_the_limit_of_open_retries() {
-        let full: Vec<_> =
-            (1..=limits::WEBHOOK_OPEN_RETRIES_MAX as u64).map(|seq| (seq, 1, NOW + 9)).collect();
+        let full: Vec<_> = (1..=authrai_core::limits::WEBHOOK_OPEN_RETRIES_MAX as u64)
+            .map(|seq| (seq, 1, NOW + 9))
+            .collect();
         let full_outbox = outbox(2_000, &full);
         let mut one_free = queue(&outbox(2_000, &full[1..]), 2_010);
         assert_eq!(seqs(&queue(&full_outbox, 2_010).start(&full_outbox, NOW)), [0; 0]);
@@ -263,7 +264,7 @@ mod tests {
                 queue.end(attempt.seq, false);
             }
         }
-        assert_eq!(furthest, limits::WEBHOOK_AHEAD_MAX);
+        assert_eq!(furthest, limits::webhooks::WEBHOOK_AHEAD_MAX);
     }
 
     #[test]

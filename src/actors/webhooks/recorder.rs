@@ -8,6 +8,11 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use authrai_core::{
+    id::{OrgId, WebhookId},
+    limits,
+    webhook::{DeliveryAttempt, EndpointProgress, RecordDeliveries},
+};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep, timeout_at},
@@ -17,9 +22,7 @@ use tracing::warn;
 
 use crate::{
     actors::NodeContext,
-    domain::{DeliveryAttempt, EndpointProgress, OrgId, RecordDeliveries, WebhookId},
     fair::{Capacity, FairQueue, Slot},
-    limits,
 };
 
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(500);
@@ -40,14 +43,15 @@ pub(super) struct Report {
 /// Returns the slots for results that wait. One organisation gets as many as fit into one command.
 pub(super) fn result_slots() -> FairQueue<OrgId> {
     let of_one = limits::WEBHOOK_RECORD_ATTEMPTS_MAX;
-    FairQueue::new(Capacity::new(limits::WEBHOOK_REPORTS_WAITING_MAX, of_one))
+    FairQueue::new(Capacity::new(crate::limits::webhooks::WEBHOOK_REPORTS_WAITING_MAX, of_one))
 }
 
 /// Records the received reports until the channel is closed.
 pub(super) async fn run(node: Arc<NodeContext>, mut received: mpsc::Receiver<Report>) {
     while let Some(first) = received.recv().await {
         let mut reports = vec![first];
-        let until = Instant::now() + Duration::from_millis(limits::WEBHOOK_GATHER_MS);
+        let until =
+            Instant::now() + Duration::from_millis(crate::limits::webhooks::WEBHOOK_GATHER_MS);
         while reports.len() < limits::WEBHOOK_RECORD_ATTEMPTS_MAX
             && let Ok(Some(report)) = timeout_at(until, received.recv()).await
         {

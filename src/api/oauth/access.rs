@@ -6,13 +6,20 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_core::{
+    State,
+    agent::{Agent, ClientSettings},
+    id::OrgId,
+    limits,
+    protected_resource::ProtectedResource,
+    token::{ANY_TARGET, Exchange},
+};
+use authrai_token::{scope, target::is_same};
+
 use super::server::Server;
 use crate::{
-    api::{problem::Problem, rules::check_line, wire::token::check_scope},
-    domain::{ANY_TARGET, Agent, ClientSettings, Exchange, OrgId, ProtectedResource, State},
-    limits,
+    api::{extract::rules::check_line, problem::Problem, wire::token::check_scope},
     oauth::{Bounds, Form, read_scope_list, resource_key},
-    token::{scope, target::is_same},
 };
 
 /// The access that a token gives.

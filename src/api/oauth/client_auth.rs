@@ -7,6 +7,14 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    Actor, Credential, Refusal, State,
+    agent::{Agent, AgentStatus},
+    id::{AgentId, Environment},
+    limits,
+    organization::OrganizationStatus,
+    token::{ClientAuth, SignedRequest, UseAssertion},
+};
 use axum::http::{HeaderMap, HeaderValue, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::SigningKey;
@@ -22,19 +30,14 @@ use super::{
 use crate::{
     actors::{CommandError, Lane, RequestContext},
     api::{
-        caller_rate::{self, Rated},
-        catch_up::find,
-        error::organization_suspended,
-        problem::{Code, Problem},
-        purpose::Purpose,
-        request_id::RequestId,
-        serving::serve,
+        admission::{
+            caller_rate::{self, Rated},
+            purpose::Purpose,
+        },
+        freshness::{catch_up::find, serving::serve},
+        layers::request_id::RequestId,
+        problem::{Code, Problem, error::organization_suspended},
     },
-    domain::{
-        Actor, Agent, AgentId, AgentStatus, ClientAuth, Credential, Environment,
-        OrganizationStatus, Refusal, SignedRequest, State, UseAssertion,
-    },
-    limits,
     oauth::{Assertion, CLIENT_ASSERTION, Jws},
     secrets::{self, KeyKind},
 };
@@ -252,7 +255,7 @@ impl Request<'_> {
             let detail = format!("The client_assertion is not valid: {why}.");
             as_error(Code::INVALID_API_KEY.problem(detail), 401, "invalid_client")
         };
-        let jws = Jws::read(text, limits::ASSERTION_MAX_BYTES);
+        let jws = Jws::read(text, crate::limits::oauth::ASSERTION_MAX_BYTES);
         let jws = jws.ok_or_else(|| not_valid(&"it is not a signed JWT"))?;
         let is_own = jws.text("iss").is_some_and(|issuer| issuer.parse::<AgentId>().is_ok());
         if !is_own {

@@ -3,9 +3,8 @@
 //! They take forms, and answer with the errors of RFC 6749, so they share little with the routes below `/v1`.
 //! This module must not know how they work.
 
+use authrai_core::{limits, token::GrantType};
 use serde_json::{Value, json};
-
-use crate::{domain::GrantType, limits};
 
 /// Adds the endpoints to the paths, and their error to the schemas.
 pub fn describe(document: &mut Value) {

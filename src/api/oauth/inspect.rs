@@ -4,6 +4,12 @@
 //! them. The agent of a service also sees the tokens for that service. Everything else is "not active" to
 //! introspection, so it tells a stranger nothing.
 
+use authrai_core::{
+    Refusal,
+    id::AgentId,
+    token::{ANY_TARGET, Lineage, RevokeToken, TokenFingerprint},
+    verify::{Reason, Valid, Verdict},
+};
 use axum::{
     Json,
     extract::{FromRequestParts, Request, State},
@@ -23,18 +29,18 @@ use crate::{
     actors::{CommandError, RequestContext},
     api::{
         app::App,
-        auth::{Caller, Requires, perm},
-        body::receive,
-        catch_up::catch_up_for_min_index,
-        client::Client,
+        extract::{
+            auth::{Caller, Requires, perm},
+            body::receive,
+            client::Client,
+            reply::{Answer, LOG_INDEX},
+        },
+        freshness::catch_up::catch_up_for_min_index,
         problem::{Code, Problem},
-        reply::{Answer, LOG_INDEX},
-        verify::verdict_on,
-        wire::{revocation::TokenName, verdict::VerifyToken},
+        routes::verify::verdict_on,
+        wire::token::{revocation::TokenName, verdict::VerifyToken},
     },
-    domain::{self, ANY_TARGET, AgentId, Lineage, Refusal, RevokeToken, TokenFingerprint},
     oauth::Form,
-    verify::{Reason, Valid, Verdict},
 };
 
 /// The refusals of an assertion that the cluster has no room to remember.
@@ -91,9 +97,9 @@ async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answ
 
 /// Returns whether the agent can see the token: its own, one that derives from its own, or one that is
 /// for its service.
-fn sees(state: &domain::State, agent: AgentId, valid: &Valid) -> bool {
+fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid) -> bool {
     let holders = valid.lineage.iter().flat_map(|lineage| &lineage.holders);
-    let target = &*crate::token::target::normalised(&valid.access.target_service);
+    let target = &*authrai_token::target::normalised(&valid.access.target_service);
     let is_for_service = state.is_service_at(valid.agent.tenant, target, agent)
         || target == ANY_TARGET && state.is_service(valid.agent.tenant, agent);
     valid.agent.id == agent || holders.into_iter().any(|holder| *holder == agent) || is_for_service

@@ -4,6 +4,12 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    limits,
+    token::GrantType,
+    trust::{IssuerKind, TrustedIssuer},
+};
+use authrai_token::Algorithm;
 use axum::{
     Json,
     extract::State,
@@ -13,14 +19,10 @@ use axum::{
 use serde_json::{Value, json};
 
 use super::server::Server;
-use crate::{
-    api::{
-        app::App,
-        last_known::Stale,
-        problem::{Code, Problem},
-    },
-    domain::{Algorithm, GrantType, IssuerKind, TrustedIssuer},
-    limits,
+use crate::api::{
+    app::App,
+    freshness::last_known::Stale,
+    problem::{Code, Problem},
 };
 
 /// `GET /.well-known/oauth-authorization-server/…`

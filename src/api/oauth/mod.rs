@@ -19,6 +19,7 @@ mod token;
 mod try_token;
 mod workload;
 
+use authrai_core::id::Tenant;
 use axum::{
     Router,
     extract::Request,
@@ -29,7 +30,6 @@ use axum::{
 };
 
 use super::app::App;
-use crate::domain::Tenant;
 
 pub(super) use access::is_of_another;
 pub(super) use client_auth::bearer_of_basic;

@@ -6,14 +6,17 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    State,
+    agent::{Agent, AgentStatus},
+    id::{AgentId, IdentityId, TrustedIssuerId},
+    trust::{Identity, TrustedIssuer},
+};
+use authrai_token::PublicKey;
 use serde_json::{Map, Value};
 
 use crate::{
-    api::{app::App, client::Payer, problem::Problem, serving::serve},
-    domain::{
-        Agent, AgentId, AgentStatus, Identity, IdentityId, PublicKey, State, TrustedIssuer,
-        TrustedIssuerId,
-    },
+    api::{app::App, extract::client::Payer, freshness::serving::serve, problem::Problem},
     limits,
     oauth::{Jws, matches},
 };
@@ -29,8 +32,8 @@ pub async fn is_signed_by_any(
     jws: &Jws<'_>,
     keys: Vec<PublicKey>,
 ) -> Result<bool, Problem> {
-    let is_short =
-        keys.is_empty() || keys.len() <= limits::SHORT_KEYS_MAX && jws.is_quick_to_check();
+    let is_short = keys.is_empty()
+        || keys.len() <= limits::admission::SHORT_KEYS_MAX && jws.is_quick_to_check();
     let check = move |jws: &Jws<'_>| keys.iter().any(|key| jws.is_signed_by(key));
     if is_short {
         return app.signature_checks.run(payer, || check(jws)).await;
@@ -57,7 +60,7 @@ pub async fn identified(
     serve(app)?;
     let (view, issuer) = (app.views.without_lease(), issuer.id);
     // Each claim of an identity can be compared with an array that fills the token.
-    let few = limits::SHORT_MATCH_MAX_BYTES / jws.compact.len();
+    let few = limits::admission::SHORT_MATCH_MAX_BYTES / jws.compact.len();
     let first = candidates(&view.state, issuer, agent, few + 1);
     if first.iter().map(|identity| identity.claims.len()).sum::<usize>() <= few {
         return app

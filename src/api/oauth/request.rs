@@ -1,17 +1,20 @@
 //! A request to an authorization server: its form, and the parts of HTTP that matter.
 
+use authrai_token::json;
 use axum::http::{Extensions, HeaderMap, header, request::Parts};
 
 use super::{error::invalid_request, server::Server};
 use crate::{
     api::{
+        admission::purpose::Purpose,
         app::App,
-        client::{Client, Payer},
-        notes::Notes,
+        extract::{
+            client::{Client, Payer},
+            notes::Notes,
+        },
         problem::{Code, Problem},
-        purpose::Purpose,
     },
-    json, limits,
+    limits,
     oauth::Form,
 };
 
@@ -99,10 +102,10 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
     if parts.headers.get_all(header::AUTHORIZATION).iter().nth(1).is_some() {
         return Err(invalid_request("There is more than one Authorization header. Send one."));
     }
-    if body.len() > limits::FORM_MAX_BYTES {
+    if body.len() > limits::oauth::FORM_MAX_BYTES {
         return Err(invalid_request(format!(
             "The form has more than {} bytes.",
-            limits::FORM_MAX_BYTES
+            limits::oauth::FORM_MAX_BYTES
         )));
     }
     if let Some(why) = why_not_form(body) {
@@ -110,7 +113,7 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
             "The body is not a form: {why}. Send application/x-www-form-urlencoded, in UTF-8."
         )));
     }
-    let most = limits::PARAMETERS_MAX;
+    let most = limits::admission::PARAMETERS_MAX;
     if body.split(|byte| *byte == b'&').nth(most).is_some() {
         return Err(invalid_request(format!("The form has more than {most} parameters.")));
     }

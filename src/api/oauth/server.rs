@@ -2,6 +2,10 @@
 
 use std::collections::HashMap;
 
+use authrai_core::{
+    State,
+    id::{Environment, Tenant},
+};
 use axum::{
     extract::{FromRequestParts, Path},
     http::request::Parts,
@@ -10,11 +14,10 @@ use axum::{
 use crate::{
     api::{
         app::App,
-        catch_up::find,
-        client::Client,
+        extract::client::Client,
+        freshness::catch_up::find,
         problem::{Problem, no_such_route},
     },
-    domain::{Environment, State, Tenant},
     oauth::can_be_found,
 };
 

@@ -4,6 +4,13 @@
 //! as for `POST /v1/tokens`. While a person has to approve the request, the agent repeats it, as a device
 //! does (RFC 8628, section 3.5).
 
+use authrai_core::{
+    Credential, Refusal,
+    approval::{Approval, ApprovalStatus},
+    id::AgentId,
+    limits,
+    token::{GrantType, TokenRequest},
+};
 use axum::{
     Json,
     extract::{Request as HttpRequest, State},
@@ -22,14 +29,16 @@ use crate::{
     actors::{CommandError, RequestContext, SignedToken, TokenAnswer, TokenPermit},
     api::{
         app::App,
-        body::receive,
-        catch_up::catch_up_for_min_index,
-        error::{policy_denied, policy_throttled},
-        problem::{Code, Extension, OAuthError, Problem},
-        reply::{Answer, LOG_INDEX},
+        extract::{
+            body::receive,
+            reply::{Answer, LOG_INDEX},
+        },
+        freshness::catch_up::catch_up_for_min_index,
+        problem::{
+            Code, Extension, OAuthError, Problem,
+            error::{policy_denied, policy_throttled},
+        },
     },
-    domain::{AgentId, Approval, ApprovalStatus, Credential, GrantType, Refusal, TokenRequest},
-    limits,
     oauth::resource_key,
 };
 
@@ -145,7 +154,7 @@ fn with_advice(problem: Problem, has_named_it: bool) -> Problem {
 
 fn waits(approval: &Approval) -> Problem {
     let problem = as_error(Code::APPROVAL_PENDING.problem(WAITS), 400, "authorization_pending");
-    let expires_in_s = approval.expires_at.saturating_sub(crate::clock::now_ms()) / 1000;
+    let expires_in_s = approval.expires_at.saturating_sub(crate::sys::clock::now_ms()) / 1000;
     problem.with(Extension::OAuth(OAuthError {
         error: "authorization_pending",
         approval: Some((approval.id.to_string(), INTERVAL_S, expires_in_s)),

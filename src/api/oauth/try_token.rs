@@ -5,6 +5,11 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    agent::{Agent, AgentStatus},
+    id::IdentityId,
+    trust::{IssuerKind, TrustedIssuer},
+};
 use serde_json::Map;
 
 use super::{
@@ -14,10 +19,9 @@ use super::{
 use crate::{
     actors::KeysError,
     api::{
-        app::App, client::Client, problem::Problem, schema, serving::serve,
-        wire::trust::CheckedToken,
+        app::App, extract::client::Client, freshness::serving::serve, openapi::schema,
+        problem::Problem, wire::trust::CheckedToken,
     },
-    domain::{Agent, AgentStatus, IdentityId, IssuerKind, TrustedIssuer},
     limits,
     oauth::{Bounds, Jws, PersonAssertion, problems, type_mismatch},
 };
@@ -29,7 +33,7 @@ pub async fn try_token(
     issuer: &TrustedIssuer,
     text: &str,
 ) -> Result<CheckedToken, Problem> {
-    let Some(jws) = Jws::read(text, limits::ASSERTION_MAX_BYTES) else {
+    let Some(jws) = Jws::read(text, limits::oauth::ASSERTION_MAX_BYTES) else {
         let problems = vec!["it is not a signed JWT".to_owned()];
         return Ok(CheckedToken { ok: false, claims: Map::new(), agent_id: None, problems });
     };
@@ -108,7 +112,8 @@ async fn of_workload(
         None => {
             let none = || "no identity of an agent matches its claims".into();
             problems.push(too_wide.unwrap_or_else(none));
-            let mut identities = state.identities.at(issuer.id).take(limits::PAGE_MAX as usize);
+            let mut identities =
+                state.identities.at(issuer.id).take(limits::pages::PAGE_MAX as usize);
             problems.extend(identities.find_map(|it| type_mismatch(&it.claims, &jws.claims)));
         }
         Some((first, _)) if found.iter().any(|(other, _)| other.id != first.id) => {

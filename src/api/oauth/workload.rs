@@ -5,6 +5,13 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    Hash, State,
+    agent::Agent,
+    id::{IdentityId, Tenant},
+    trust::{ForeignProof, IssuerKind, TrustedIssuer},
+};
+use authrai_token::NamedKey;
 use sha2::{Digest, Sha256};
 
 use super::{
@@ -16,13 +23,12 @@ use crate::{
     actors::{CommandError, KeysError},
     api::{
         app::App,
-        catch_up::{catch_up, find},
-        client::Payer,
+        extract::client::Payer,
+        freshness::{
+            catch_up::{catch_up, find},
+            serving::serve,
+        },
         problem::{Code, Problem},
-        serving::serve,
-    },
-    domain::{
-        Agent, ForeignProof, Hash, IdentityId, IssuerKind, NamedKey, State, Tenant, TrustedIssuer,
     },
     oauth::{Bounds, Customers, Jws, PersonAssertion, is_workload_grant, problems},
 };

@@ -1,19 +1,21 @@
 //! DTOs of API keys.
 
+use authrai_core::{
+    Millis, Permission, Permissions,
+    id::{Environment, OrgId},
+    limits, rfc3339,
+};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{NOT_A_TIME, environment, name, schema, time};
 use crate::{
-    api::{
+    api::extract::{
         fields::{Checked, request_body},
         rules,
     },
-    domain::{self, Environment, Millis, OrgId, Permission, Permissions},
-    limits,
     requests::{NewApiKey, WithSecret, api_key_kind},
-    rfc3339,
 };
 
 request_body! {
@@ -43,7 +45,7 @@ fn permissions(value: Value) -> Checked<Permissions> {
 /// A rule: an RFC 3339 time. Returns milliseconds since the Unix epoch.
 fn timestamp(value: Value) -> Checked<Millis> {
     let text = rules::string(value)?;
-    let at = rfc3339::parse_ms(&text).filter(|_| text.len() <= limits::TIMESTAMP_MAX_BYTES);
+    let at = rfc3339::parse_ms(&text).filter(|_| text.len() <= crate::limits::TIMESTAMP_MAX_BYTES);
     at.ok_or_else(|| NOT_A_TIME.into())
 }
 
@@ -117,17 +119,17 @@ pub struct ApiKey {
 
 impl ApiKey {
     /// Returns the key without its secret.
-    pub fn masked(key: &domain::ApiKey) -> Self {
+    pub fn masked(key: &authrai_core::api_key::ApiKey) -> Self {
         let prefix = api_key_kind(key.tenant.environment).prefix();
         Self::new(key, format!("{prefix}…{}", key.last_four))
     }
 
     /// Returns a new or rotated key with its secret.
-    pub fn with_secret(key: &WithSecret<domain::ApiKey>) -> Self {
+    pub fn with_secret(key: &WithSecret<authrai_core::api_key::ApiKey>) -> Self {
         Self::new(&key.value, key.secret.expose().to_owned())
     }
 
-    fn new(key: &domain::ApiKey, text: String) -> Self {
+    fn new(key: &authrai_core::api_key::ApiKey, text: String) -> Self {
         let permissions = key.permissions.iter().map(Permission::as_str);
         Self {
             id: schema::ApiKeyId(key.id.to_string()),
@@ -149,12 +151,12 @@ impl ApiKey {
 mod tests {
     use std::sync::Arc;
 
+    use authrai_core::id::{ApiKeyId, Tenant};
     use serde_json::json;
 
     use super::*;
     use crate::{
-        api::fields,
-        domain::{ApiKeyId, Tenant},
+        api::extract::fields,
         secrets::{KeyKind, Secret},
     };
 
@@ -177,7 +179,7 @@ mod tests {
     #[test]
     fn a_masked_key_shows_only_its_kind_and_its_last_four_characters() {
         let secret = Secret::mint(KeyKind::ApiLive);
-        let key = domain::ApiKey {
+        let key = authrai_core::api_key::ApiKey {
             id: ApiKeyId::from_ulid(1),
             tenant: Tenant::live(OrgId::SYSTEM),
             name: "a".into(),

@@ -1,15 +1,13 @@
 //! DTOs of approvals.
 
+use authrai_core::{Millis, State, agent::Agent, approval::ApprovalStatus};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{description, schema, time};
-use crate::{
-    api::{
-        fields::request_body,
-        query::{FromQuery, Parameters},
-    },
-    domain::{self, Agent, ApprovalStatus, Millis, State},
+use crate::api::extract::{
+    fields::request_body,
+    query::{FromQuery, Parameters},
 };
 
 /// A token request that needs an approval.
@@ -25,8 +23,8 @@ pub struct PendingApproval {
     pub expires_at: schema::Timestamp,
 }
 
-impl From<&domain::Approval> for PendingApproval {
-    fn from(approval: &domain::Approval) -> Self {
+impl From<&authrai_core::approval::Approval> for PendingApproval {
+    fn from(approval: &authrai_core::approval::Approval) -> Self {
         Self {
             status: "pending_approval",
             approval_id: schema::ApprovalId(approval.id.to_string()),
@@ -66,7 +64,7 @@ pub struct ApprovalRequest {
 }
 
 impl ApprovalRequest {
-    fn new(approval: &domain::Approval) -> Self {
+    fn new(approval: &authrai_core::approval::Approval) -> Self {
         let agent = approval.agent.to_string();
         let source = approval.source.as_ref();
         let parent = source.and_then(|source| source.parent);
@@ -151,7 +149,7 @@ pub struct Approval {
 
 impl Approval {
     /// Returns the approval with its status at `at` and the current data of its agent.
-    pub fn new(state: &State, approval: &domain::Approval, at: Millis) -> Self {
+    pub fn new(state: &State, approval: &authrai_core::approval::Approval, at: Millis) -> Self {
         let agent = state.agents.get(&approval.agent);
         let asked_by = approval.asked_by.iter().map(|key| schema::ApiKeyId(key.to_string()));
         Self {

@@ -3,16 +3,20 @@
 //! The API returns an event as the text that was hashed, with its two hashes added, so that a
 //! client can check it. [`AuditEvent`] describes this text.
 
+use authrai_core::{
+    collections::Span,
+    id::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, TokenId},
+    rfc3339,
+};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, AN_ORGANIZATION_ID, NOT_A_TIME, schema};
 use crate::{
-    api::query::{FromQuery, Parameters},
+    api::extract::query::{FromQuery, Parameters},
     audit::{self, Filter, Order, Verdict, offline::Format},
-    domain::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, TokenId, collections::Span},
-    limits, rfc3339,
+    limits,
 };
 
 /// An event of the audit log.
@@ -117,7 +121,7 @@ impl AuditPage {
     /// Returns the result of a query for `span`.
     pub fn new(order: Order, span: Span<u64>, found: &audit::Page) -> serde_json::Result<Self> {
         let bytes: usize = found.events.iter().map(|event| event.text.len()).sum();
-        let is_full = bytes >= limits::PAGE_MAX_BYTES;
+        let is_full = bytes >= limits::pages::PAGE_MAX_BYTES;
         let events = found.events.iter().map(|event| RawValue::from_string(event.json()));
         Ok(Self {
             data: events.collect::<Result<_, _>>()?,
@@ -202,7 +206,9 @@ impl FromQuery for Filter {
             actor: parameters.read_with("actor", actor_id),
             from_ms: parameters.read_with("from", time),
             to_ms: parameters.read_with("to", time),
-            after_seq: parameters.integer("after_seq", 0..=limits::SEQ_MAX).unwrap_or_default(),
+            after_seq: parameters
+                .integer("after_seq", 0..=limits::audit::SEQ_MAX)
+                .unwrap_or_default(),
         }
     }
 }
@@ -245,7 +251,7 @@ fn event_name(text: &str) -> Result<String, String> {
     let is_word = |word: &str| {
         !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')
     };
-    let fits = text.len() <= limits::EVENT_NAME_MAX_BYTES;
+    let fits = text.len() <= authrai_core::limits::EVENT_NAME_MAX_BYTES;
     match text.split_once('.') {
         Some((noun, verb)) if fits && is_word(noun) && is_word(verb) => Ok(text.to_owned()),
         _ => Err("must be the name of an event, such as token.issued".into()),
@@ -319,17 +325,20 @@ pub struct StreamQuery {
 
 impl FromQuery for StreamQuery {
     fn read(parameters: &mut Parameters) -> Self {
-        Self { after_seq: parameters.integer("after_seq", 0..=limits::SEQ_MAX) }
+        Self { after_seq: parameters.integer("after_seq", 0..=limits::audit::SEQ_MAX) }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::{
+    use authrai_core::{
+        Actor, Event, Head,
         audit::chain,
-        domain::{Actor, Environment, Event, Head, OrgId, Organization, OrganizationEvent, Tenant},
+        id::{Environment, OrgId, Tenant},
+        organization::{Organization, OrganizationEvent},
     };
+
+    use super::*;
 
     #[test]
     fn the_description_of_an_event_matches_a_linked_event() {

@@ -1,17 +1,18 @@
 //! DTOs of plans and usage.
 
+use authrai_core::{
+    billing::{Period, Usage},
+    id::OrgId,
+    limits,
+};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{schema, time};
-use crate::{
-    api::{
-        fields::{Checked, request_body},
-        rules,
-    },
-    domain::{self, OrgId, Period, Usage},
-    limits,
+use crate::api::extract::{
+    fields::{Checked, request_body},
+    rules,
 };
 
 /// The rule for the names of plans. The state machine checks whether the plan exists.
@@ -51,8 +52,8 @@ pub struct PlanLimits {
     pub event_bytes_per_day: u64,
 }
 
-impl From<&domain::PlanLimits> for PlanLimits {
-    fn from(limits: &domain::PlanLimits) -> Self {
+impl From<&authrai_core::billing::PlanLimits> for PlanLimits {
+    fn from(limits: &authrai_core::billing::PlanLimits) -> Self {
         Self {
             agents: limits.agents,
             tokens_per_month: limits.tokens_per_month,
@@ -81,7 +82,7 @@ pub struct Plan {
 
 impl Plan {
     /// Returns the plan as tenants see it.
-    pub fn new(plan: &domain::Plan) -> Self {
+    pub fn new(plan: &authrai_core::billing::Plan) -> Self {
         Self {
             name: schema::PlanName(plan.name.clone()),
             price: plan.price.clone(),
@@ -149,7 +150,12 @@ pub struct Billing {
 
 impl Billing {
     /// Returns the data of an organisation with this plan.
-    pub fn of(org: OrgId, plan: &domain::Plan, usage: Usage, period: Period) -> Self {
+    pub fn of(
+        org: OrgId,
+        plan: &authrai_core::billing::Plan,
+        usage: Usage,
+        period: Period,
+    ) -> Self {
         Self {
             organization_id: schema::OrganizationId(org.to_string()),
             plan: schema::PlanName(plan.name.clone()),

@@ -1,16 +1,16 @@
 //! DTOs of verified domains.
 
+use authrai_core::dns_domain::DnsDomain;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{schema, time};
 use crate::{
-    api::{
+    api::extract::{
         fields::{Checked, request_body},
         rules,
     },
     dns,
-    domain::{self, DnsDomain},
 };
 
 request_body! {
@@ -82,7 +82,7 @@ impl From<&DnsDomain> for Domain {
                 kind: "TXT",
                 value: domain.txt_value(),
             },
-            seen: domain.seen.as_ref().map(domain::TxtLookup::lines),
+            seen: domain.seen.as_ref().map(authrai_core::dns_domain::TxtLookup::lines),
             last_checked_at: domain.last_checked_at.map(time),
             verified_at: domain.verified_at.map(time),
             lost_at: domain.lost_at.map(time),

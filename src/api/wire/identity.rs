@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use authrai_core::{id::TrustedIssuerId, limits, trust::ClaimValue};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
 use super::{schema, time};
-use crate::{
-    api::{
-        fields::{Checked, request_body},
-        rules,
-    },
-    domain::{self, ClaimValue, TrustedIssuerId},
-    limits,
+use crate::api::extract::{
+    fields::{Checked, request_body},
+    rules,
 };
 
 request_body! {
@@ -69,8 +66,8 @@ pub struct AgentIdentity {
     pub created_at: schema::Timestamp,
 }
 
-impl From<&domain::Identity> for AgentIdentity {
-    fn from(identity: &domain::Identity) -> Self {
+impl From<&authrai_core::trust::Identity> for AgentIdentity {
+    fn from(identity: &authrai_core::trust::Identity) -> Self {
         let claims = identity.claims.iter().map(|(name, claim)| (name.clone(), claim.to_json()));
         Self {
             id: schema::IdentityId(identity.id.to_string()),

@@ -1,13 +1,11 @@
 //! JWK Sets (RFC 7517, section 5) in requests and answers.
 
+use authrai_token::{KeySet, NamedKey, check_public};
 use serde_json::{Value, json};
 
-use crate::{
-    api::{
-        fields::{Checked, Faults, a_kind},
-        rules,
-    },
-    token::{KeySet, NamedKey, check_public},
+use crate::api::extract::{
+    fields::{Checked, Faults, a_kind},
+    rules,
 };
 
 /// The rule for a JWK Set with 1 to `most` public keys, of which at least one is usable. The others are

@@ -1,11 +1,10 @@
 //! DTOs: the JSON types that the API reads and writes, one file for each noun.
 //!
 //! They are separate from the domain types and converted field by field, so that no change on one
-//! side reaches the other by accident. The rules of [`super::rules`] validate requests. Responses
+//! side reaches the other by accident. The rules of [`super::extract::rules`] validate requests. Responses
 //! contain a secret only when it is created.
 
 pub mod agent;
-pub mod agent_filter;
 pub mod api_key;
 pub mod approval;
 pub mod audit;
@@ -16,28 +15,23 @@ pub mod identity;
 mod jwks;
 pub mod organization;
 pub mod policy;
-pub mod policy_change;
 mod public_key;
 pub mod resource;
-pub mod revocation;
 mod round_trip;
 pub mod session;
 pub mod settings;
-pub mod simulation;
-pub mod suspension;
 pub mod token;
 pub mod trust;
-pub mod verdict;
 pub mod webhook;
 
+use authrai_core::{Millis, Seconds, id::Environment, limits, rfc3339};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{fields::Checked, rules, schema};
-use crate::{
-    domain::{Environment, Millis, Seconds},
-    limits, rfc3339,
+use super::{
+    extract::{fields::Checked, rules},
+    openapi::schema,
 };
 
 /// A deleted resource.

@@ -1,16 +1,14 @@
 //! DTOs of organisations.
 
+use authrai_core::organization::OrganizationStatus;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{billing::plan_name, name, schema, time};
-use crate::{
-    api::{
-        fields::{Checked, Fields, FromFields, request_body},
-        rules,
-    },
-    domain::{self, OrganizationStatus},
+use crate::api::extract::{
+    fields::{Checked, Fields, FromFields, request_body},
+    rules,
 };
 
 /// A rule: the status of an organisation. Returns whether it is suspended.
@@ -75,7 +73,7 @@ pub struct Organization {
 
 impl Organization {
     /// Returns the organisation as the API shows it.
-    pub fn new(organization: &domain::Organization) -> Self {
+    pub fn new(organization: &authrai_core::organization::Organization) -> Self {
         Self {
             id: schema::OrganizationId(organization.id.to_string()),
             name: organization.name.clone(),

@@ -1,12 +1,13 @@
 //! Ed25519 public keys in requests and responses: 32 bytes in base64url, without padding (RFC
 //! 8037).
 
+use authrai_token::strong_ed25519;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::Value;
 
-use crate::{
-    api::{fields::Checked, rules, schema},
-    token::strong_ed25519,
+use crate::api::{
+    extract::{fields::Checked, rules},
+    openapi::schema,
 };
 
 /// Returns a key in the format of the API.
@@ -30,7 +31,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::api::fields::Faults;
+    use crate::api::extract::fields::Faults;
 
     #[test]
     fn a_public_key_is_a_strong_point_on_ed25519() {

@@ -1,19 +1,22 @@
 //! DTOs of protected resources.
 
+use authrai_core::{
+    id::AgentId,
+    limits,
+    protected_resource::{ProtectedResource, TokenFormat, UpdateResource},
+};
+use authrai_token::scope;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{AN_AGENT_ID, description, name, schema, time, token::scopes};
 use crate::{
-    api::{
+    api::extract::{
         fields::{Checked, object, request_body},
         rules,
     },
-    domain::{self, AgentId, ProtectedResource, TokenFormat, UpdateResource},
-    limits,
     oauth::resource_key,
-    token::scope,
 };
 
 request_body! {
@@ -35,11 +38,13 @@ fn scope_name(value: Value) -> Checked<String> {
     }
 }
 
-fn resource_scopes(value: Value) -> Checked<Vec<domain::ResourceScope>> {
+fn resource_scopes(value: Value) -> Checked<Vec<authrai_core::protected_resource::ResourceScope>> {
     let scopes = rules::array(1..=limits::RESOURCE_SCOPES_MAX, object::<ResourceScope>)(value)?;
     let scopes = scopes.into_iter();
     Ok(scopes
-        .map(|ResourceScope { name, description }| domain::ResourceScope { name, description })
+        .map(|ResourceScope { name, description }| {
+            authrai_core::protected_resource::ResourceScope { name, description }
+        })
         .collect())
 }
 
@@ -76,7 +81,7 @@ request_body! {
         required name: String as schema::Name = name,
         /// The scopes of the service.
         #[schema(min_items = 1, max_items = 100)]
-        required scopes: Vec<domain::ResourceScope> as Vec<ResourceScope> = resource_scopes,
+        required scopes: Vec<authrai_core::protected_resource::ResourceScope> as Vec<ResourceScope> = resource_scopes,
         /// The scopes of a request that names none.
         optional default_scope: Vec<String> as schema::Scopes = scopes(1),
         /// The form of its tokens: `jwt`, the default, or `prefixed` with `rai_live_` or
@@ -98,7 +103,7 @@ request_body! {
         changeable name: String as schema::Name = name,
         /// The scopes of the service, instead of all old ones.
         #[schema(min_items = 1, max_items = 100)]
-        changeable scopes: Vec<domain::ResourceScope> as Vec<ResourceScope> = resource_scopes,
+        changeable scopes: Vec<authrai_core::protected_resource::ResourceScope> as Vec<ResourceScope> = resource_scopes,
         /// The scopes of a request that names none.
         clearable default_scope: Vec<String> as schema::Scopes = scopes(1),
         /// The form of its tokens.
@@ -112,7 +117,7 @@ request_body! {
 
 impl PatchResource {
     /// Returns the command for the resource with this id.
-    pub fn into_update(self, id: domain::ResourceId) -> UpdateResource {
+    pub fn into_update(self, id: authrai_core::id::ResourceId) -> UpdateResource {
         let Self { name, scopes, default_scope, token_format, agent_id, documentation } = self;
         UpdateResource {
             id,
@@ -156,7 +161,7 @@ pub struct Resource {
 
 impl From<&ProtectedResource> for Resource {
     fn from(resource: &ProtectedResource) -> Self {
-        let scope = |scope: &domain::ResourceScope| ResourceScope {
+        let scope = |scope: &authrai_core::protected_resource::ResourceScope| ResourceScope {
             name: scope.name.clone(),
             description: scope.description.clone(),
         };

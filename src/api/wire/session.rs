@@ -1,10 +1,10 @@
 //! DTOs of sessions.
 
+use authrai_core::{Permission, api_key::ApiKey, operator_key::OperatorKey};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{schema, time};
-use crate::domain::{ApiKey, OperatorKey, Permission};
 
 /// A key and its rights.
 #[derive(Debug, Serialize, ToSchema)]

@@ -1,13 +1,14 @@
 //! DTOs of the settings of an environment.
 
+use authrai_core::{
+    id::Environment,
+    organization::{DefaultEffect, UpdateSettings},
+};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::schema;
-use crate::{
-    api::{fields::request_body, rules},
-    domain::{self, DefaultEffect, Environment, UpdateSettings},
-};
+use crate::api::extract::{fields::request_body, rules};
 
 request_body! {
     /// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.
@@ -52,7 +53,11 @@ pub struct Settings {
 
 impl Settings {
     /// Returns the settings of an environment whose tokens have this issuer.
-    pub fn new(settings: domain::Settings, environment: Environment, issuer: String) -> Self {
+    pub fn new(
+        settings: authrai_core::organization::Settings,
+        environment: Environment,
+        issuer: String,
+    ) -> Self {
         Self {
             environment: schema::Environment(environment.as_str()),
             issuer,

@@ -1,5 +1,11 @@
 //! DTOs of trusted issuers.
 
+use authrai_core::{
+    id::TrustedIssuerId,
+    limits,
+    trust::{IssuerKind, UpdateTrustedIssuer},
+};
+use authrai_token::{Algorithm, KeySet};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use utoipa::ToSchema;
@@ -8,14 +14,9 @@ use super::{
     jwks::{key_set, to_jwks},
     name, schema, time,
 };
-use crate::{
-    api::{
-        fields::{Checked, request_body},
-        rules,
-    },
-    domain::{self, Algorithm, IssuerKind, TrustedIssuerId, UpdateTrustedIssuer},
-    limits,
-    token::KeySet,
+use crate::api::extract::{
+    fields::{Checked, request_body},
+    rules,
 };
 
 fn kind(value: Value) -> Checked<IssuerKind> {
@@ -81,9 +82,9 @@ impl CreateTrustedIssuer {
         self,
         id: TrustedIssuerId,
         audience: String,
-    ) -> domain::CreateTrustedIssuer {
+    ) -> authrai_core::trust::CreateTrustedIssuer {
         let KeySet { keys, skipped } = self.jwks.unwrap_or_default();
-        domain::CreateTrustedIssuer {
+        authrai_core::trust::CreateTrustedIssuer {
             id,
             name: self.name,
             kind: self.kind,
@@ -202,14 +203,14 @@ pub struct SkippedKey {
     pub reason: String,
 }
 
-impl From<&domain::SkippedKey> for SkippedKey {
-    fn from(key: &domain::SkippedKey) -> Self {
+impl From<&authrai_token::SkippedKey> for SkippedKey {
+    fn from(key: &authrai_token::SkippedKey) -> Self {
         Self { kid: key.id.clone(), reason: key.reason.clone() }
     }
 }
 
-impl From<&domain::TrustedIssuer> for TrustedIssuer {
-    fn from(issuer: &domain::TrustedIssuer) -> Self {
+impl From<&authrai_core::trust::TrustedIssuer> for TrustedIssuer {
+    fn from(issuer: &authrai_core::trust::TrustedIssuer) -> Self {
         let algorithms = issuer.algorithms.iter().map(|algorithm| algorithm.as_str());
         Self {
             id: schema::TrustedIssuerId(issuer.id.to_string()),

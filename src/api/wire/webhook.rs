@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use authrai_core::{
+    event_names, limits,
+    webhook::{DeliveryFault, EVERY_EVENT},
+};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -9,12 +13,12 @@ use utoipa::ToSchema;
 use super::{description, schema, time};
 use crate::{
     api::{
-        fields::{Checked, request_body},
+        extract::{
+            fields::{Checked, request_body},
+            rules,
+        },
         problem::TargetAnswer,
-        rules,
     },
-    domain::{self, DeliveryFault, EVERY_EVENT, event_names},
-    limits,
     outbound::fault,
     requests::WebhookWithSecret,
     webhooks::Answer,
@@ -44,7 +48,7 @@ fn events(value: Value) -> Checked<BTreeSet<String>> {
 
 fn event_name(value: Value) -> Checked<String> {
     let name = rules::string(value)?;
-    if name == EVERY_EVENT || domain::is_event_name(&name) {
+    if name == EVERY_EVENT || authrai_core::is_event_name(&name) {
         return Ok(name);
     }
     Err(format!("must be \"*\" or the name of an event: {}", event_names().join(", ")).into())
@@ -115,8 +119,8 @@ pub struct Webhook {
     pub updated_at: schema::Timestamp,
 }
 
-impl From<&domain::Webhook> for Webhook {
-    fn from(webhook: &domain::Webhook) -> Self {
+impl From<&authrai_core::webhook::Webhook> for Webhook {
+    fn from(webhook: &authrai_core::webhook::Webhook) -> Self {
         let enabled = webhook.disabled.is_none();
         Self {
             id: schema::WebhookId(webhook.id.to_string()),
@@ -177,8 +181,8 @@ pub struct Delivery {
     pub error_detail: Option<String>,
 }
 
-impl From<&domain::Delivery> for Delivery {
-    fn from(delivery: &domain::Delivery) -> Self {
+impl From<&authrai_core::webhook::Delivery> for Delivery {
+    fn from(delivery: &authrai_core::webhook::Delivery) -> Self {
         Self {
             id: schema::DeliveryId(delivery.id.to_string()),
             event_id: schema::EventId(delivery.event.to_string()),
@@ -238,7 +242,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::api::fields;
+    use crate::api::extract::fields;
 
     #[test]
     fn a_webhook_has_known_events_or_all_events() {

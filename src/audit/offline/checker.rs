@@ -2,8 +2,9 @@
 //!
 //! The state does not grow with the length of the chain. This module does not know the formats.
 
+use authrai_core::{Hash, audit::chain};
+
 use super::{BadRow, Defect, Failure, Intact};
-use crate::{audit::chain, domain::Hash};
 
 /// Parses a hash from 64 lowercase hexadecimal digits.
 pub fn hash_from_hex(text: &str) -> Option<Hash> {

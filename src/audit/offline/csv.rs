@@ -5,6 +5,7 @@
 
 use std::io::{BufRead, Read};
 
+use authrai_core::Hash;
 use csv::StringRecord;
 
 use super::{
@@ -13,8 +14,7 @@ use super::{
 };
 use crate::{
     audit::{record::EventFields, table},
-    domain::Hash,
-    limits::AUDIT_ROW_MAX_BYTES,
+    limits::audit::AUDIT_ROW_MAX_BYTES,
 };
 
 const PREV_HASH_COLUMN: usize = table::COLUMNS - 3;

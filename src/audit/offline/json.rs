@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, fmt, io, rc::Rc};
 
+use authrai_token::json::Strict;
 use serde::{
     Deserializer as _,
     de::{Error as _, SeqAccess, Visitor},
@@ -12,7 +13,7 @@ use super::{
     Defect, Failure,
     checker::{ChainChecker, Row},
 };
-use crate::{audit::record::EventFields, json::Strict, limits::AUDIT_ROW_MAX_BYTES};
+use crate::{audit::record::EventFields, limits::audit::AUDIT_ROW_MAX_BYTES};
 
 /// Checks every element of the array.
 pub fn read(file: impl io::BufRead, checker: &mut ChainChecker) -> Result<(), Failure> {

@@ -16,7 +16,8 @@ mod tests;
 
 use std::io;
 
-use crate::domain::Hash;
+use authrai_core::Hash;
+
 use checker::ChainChecker;
 
 pub use checker::hash_from_hex;

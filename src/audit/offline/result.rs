@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use crate::domain::Hash;
+use authrai_core::Hash;
 
 /// The result of a check that found no bad row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -130,7 +130,7 @@ fn a_rewritten_row_with_a_valid_hash_does_not_continue_the_chain() {
         let mut rows = rows(format);
         let link = sample::links(5).last().unwrap();
         let text = link.text.replace("plain", "other");
-        let hash = crate::audit::chain::event_hash(&link.prev_hash, text.as_bytes());
+        let hash = authrai_core::audit::chain::event_hash(&link.prev_hash, text.as_bytes());
         rows[4] = row(&sample::Link { text, hash, ..link }, 5, format);
         let bad = bad_row(&file(&rows, format), None);
         assert_eq!((bad.row, bad.defect), (6, Defect::NotLinked));

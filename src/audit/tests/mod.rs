@@ -4,9 +4,8 @@ pub mod sample;
 
 use std::sync::{Arc, atomic::Ordering};
 
+use authrai_core::{Head, collections::Span, id::Tenant};
 use proptest::prelude::*;
-
-use sample::{AGENTS, Memory, NAMES};
 
 use super::{
     check::ChainCheck,
@@ -16,10 +15,9 @@ use super::{
     selection::Order,
     source::{AuditError, Chain, Records},
 };
-use crate::{
-    domain::{Head, Tenant, collections::Span},
-    limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS},
-};
+use crate::limits::audit::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS};
+
+use sample::{AGENTS, Memory, NAMES};
 
 fn chain(records: impl Records + 'static) -> Chain {
     Chain::new(Arc::new(records), Tenant::SYSTEM)
@@ -55,7 +53,7 @@ fn some_filter(length: u64) -> impl Strategy<Value = Filter> {
     (
         prop::option::of(prop::sample::select(names.collect::<Vec<_>>())),
         prop::option::of((0..AGENTS + 1).prop_map(|seq| match seq {
-            AGENTS => crate::domain::AgentId::from_ulid(999),
+            AGENTS => authrai_core::id::AgentId::from_ulid(999),
             seq => sample::agent(seq),
         })),
         prop::option::of((1..=length).prop_map(sample::token)),

@@ -9,15 +9,17 @@ use std::{
     },
 };
 
+use authrai_core::{
+    Hash,
+    audit::chain,
+    id::{AgentId, EventId, TokenId},
+    rfc3339,
+};
 use serde_json::{Value, json};
 
-use crate::{
-    audit::{
-        Records, chain,
-        source::{Positions, RecordsRead},
-    },
-    domain::{AgentId, EventId, Hash, TokenId},
-    rfc3339,
+use crate::audit::{
+    Records,
+    source::{Positions, RecordsRead},
 };
 
 /// Time of the first event of a sample chain, in milliseconds since the Unix epoch.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::identity::Identity;
-use crate::{cli::certs, clock};
+use crate::{cli::certs, sys::clock};
 
 /// The file for the token of one request.
 pub struct Cache {

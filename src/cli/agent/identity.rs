@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path};
 
+use authrai_token::thumbprint;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer, SigningKey};
 use serde_json::{Value, json};
@@ -9,10 +10,9 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     cli::{Exit, Failure, http, output::unreadable},
-    clock,
     oauth::CLIENT_ASSERTION,
     secrets::{self, KeyKind},
-    token::thumbprint,
+    sys::clock,
 };
 
 /// Seconds for which an assertion is valid.

@@ -6,17 +6,22 @@ use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use authrai_cluster::backup::{Origin, check_frames};
+use authrai_core::rfc3339;
 use clap::Args;
 use tempfile::NamedTempFile;
 
-use crate::cli::operator::{Target, connect};
-use crate::cli::output::buffered;
-use crate::cli::remote::{Client, Request};
-use crate::cli::serve::SkipEntries;
-use crate::cli::stopped::{Stopped, folder_of};
-use crate::cli::{Exit, Failure, print, progress};
-use crate::outbound::fault;
-use crate::rfc3339;
+use crate::{
+    cli::{
+        Exit, Failure,
+        operator::{Target, connect},
+        output::buffered,
+        print, progress,
+        remote::{Client, Request},
+        serve::SkipEntries,
+        stopped::{Stopped, folder_of},
+    },
+    outbound::fault,
+};
 
 /// `authrai backup create`
 #[derive(Debug, Args)]

@@ -1,12 +1,15 @@
 //! `authrai backup suspended` and `lift`: lists and lifts the suspensions that a restore made.
 
+use authrai_core::cluster::CredentialKind;
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::operator::{Target, connect, suspensions, texts};
-use crate::cli::remote::Request;
-use crate::cli::{Failure, print};
-use crate::domain::CredentialKind;
+use crate::cli::{
+    Failure,
+    operator::{Target, connect, suspensions, texts},
+    print,
+    remote::Request,
+};
 
 /// `authrai backup suspended`
 #[derive(Debug, Args)]

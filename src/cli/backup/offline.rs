@@ -3,14 +3,19 @@
 use std::path::{Path, PathBuf};
 
 use authrai_cluster::backup::{self, BackupError};
+use authrai_core::rfc3339;
 use clap::Args;
 
 use super::lift::effects;
-use crate::cli::output::{open, print_once};
-use crate::cli::{Exit, Failure, Overrides, invocation, logging, print};
-use crate::config::{Config, Profile};
-use crate::rfc3339;
-use crate::server::backup::{Inventory, RestoreError, Restored, inspect, restore as restore_from};
+use crate::{
+    cli::{
+        Exit, Failure, Overrides, invocation, logging,
+        output::{open, print_once},
+        print,
+    },
+    config::{Config, Profile},
+    server::backup::{Inventory, RestoreError, Restored, inspect, restore as restore_from},
+};
 
 /// `authrai backup verify`
 #[derive(Debug, Args)]

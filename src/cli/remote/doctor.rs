@@ -3,14 +3,12 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use authrai_cluster::limits::ROUND_TRIP_MAX;
+use authrai_core::rfc3339;
 use clap::{ArgMatches, Command};
 use serde_json::Value;
 
 use super::{client::Client, flags::with_flags, render::text, request::Request};
-use crate::{
-    cli::{Exit, Failure, print},
-    rfc3339,
-};
+use crate::cli::{Exit, Failure, print};
 
 /// Largest difference between two clocks that needs no attention.
 const CLOCK_OFF_MAX_S: u64 = 2;

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use authrai_core::id::{Environment, Tenant};
 use clap::{Arg, ArgMatches, Command};
 use futures_util::StreamExt;
 use serde_json::Value;
@@ -13,8 +14,7 @@ use super::{
 };
 use crate::{
     cli::{Exit, Failure, http, print, progress, stopped_export, untrusted::shortened},
-    clock,
-    domain::{Environment, Tenant},
+    sys::clock,
     webhooks::{Message, SigningSecret, signature},
 };
 

@@ -29,12 +29,13 @@ pub use self::{
     render::text,
     request::Request,
 };
+use authrai_core::id::TokenId;
+
 use self::{
     operations::{OPERATIONS, Operation},
     render::Format,
 };
 use super::{Exit, Failure};
-use crate::domain::TokenId;
 
 /// A noun, and the function that returns one of its commands.
 type Combined = (&'static str, fn() -> Command);

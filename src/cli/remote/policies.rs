@@ -4,6 +4,7 @@
 //! set, so these commands never touch policies of other files, or those that people have created.
 //! All changes of a file take effect together, or none does. Applying a file twice changes nothing.
 
+use authrai_core::limits;
 use clap::{ArgMatches, Command};
 use serde_json::{Map, Value, json};
 
@@ -13,10 +14,7 @@ use super::{
     render::text,
     request::Request,
 };
-use crate::{
-    cli::{Exit, Failure, print},
-    limits,
-};
+use crate::cli::{Exit, Failure, print};
 
 const EXAMPLE: &str = "\
 The file names its set of policies. Policies of other sets, and those without one, stay as they are:

@@ -9,15 +9,13 @@ use std::{
     time::Duration,
 };
 
+use authrai_token::target::normalised;
 use clap::{ArgMatches, Command};
 use rustix::termios::{QueueSelector, tcflush};
 use serde_json::{Value, json};
 
 use super::{client::Client, render::text, request::Request};
-use crate::{
-    cli::{Exit, Failure, output, print, untrusted},
-    token::target::normalised,
-};
+use crate::cli::{Exit, Failure, output, print, untrusted};
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// Columns of untrusted text in a line. With its label, the line fits a terminal of 80 columns, so no

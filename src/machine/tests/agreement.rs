@@ -3,6 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_core::{
+    agent::*, api_key::*, audit::chain, dns_domain::*, id::*, person::*, reply::*, signing_key::*,
+    testing::world::*, token::*, *,
+};
 use proptest::{collection::vec, prelude::*};
 
 use super::{
@@ -10,10 +14,6 @@ use super::{
     restoration_commands::assert_suspensions_are_valid,
     webhook_commands::assert_outboxes_are_valid,
     *,
-};
-use crate::{
-    audit::chain,
-    domain::{tests::world::*, *},
 };
 
 /// Three machines that apply the same log, and the ends of the audit chains that they wrote.
@@ -61,7 +61,7 @@ impl Replicas {
         }
         for record in &applied.records {
             let bytes = record.bytes.len();
-            assert!(bytes <= crate::limits::EVENT_MAX_BYTES, "{bytes} bytes: {command:?}");
+            assert!(bytes <= authrai_core::limits::EVENT_MAX_BYTES, "{bytes} bytes: {command:?}");
         }
         let bytes = AuthMachine::encode_reply(&vec![applied.reply.clone()]);
         assert_eq!(AuthMachine::decode_reply(&bytes), Ok(vec![applied.reply.clone()]));
@@ -270,7 +270,7 @@ fn run(steps: &[(Step, u8)]) {
         for hash in &revoked {
             assert!(!is_live(state, hash), "a revoked token is live again");
         }
-        let memory_ms = crate::limits::RETIRED_SECRET_MEMORY_S * 1000;
+        let memory_ms = authrai_core::limits::RETIRED_SECRET_MEMORY_S * 1000;
         for (secret, since) in &ended {
             let is_remembered = state.clock < since.saturating_add(memory_ms);
             let authenticates = state.api_keys.authenticate(secret, state.clock).is_some();
@@ -338,7 +338,7 @@ fn random_commands_reach_every_event_and_every_refusal() {
         }
         let mut at = T0;
         for step in steps {
-            at = step.jump.from(at).min(crate::rfc3339::LAST_MS);
+            at = step.jump.from(at).min(authrai_core::rfc3339::LAST_MS);
             world.state.clock = at.max(world.state.clock);
             match world.run(&step.command_in(&world.state, at)) {
                 Ok((_, names)) => events.extend(names),

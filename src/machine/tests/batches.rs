@@ -1,13 +1,15 @@
 //! Tests of entries that contain several token requests.
 
 use authrai_cluster::Unproposable;
+use authrai_core::{
+    Refusal, Tick, codec,
+    idempotency::IdempotencyClaim,
+    limits,
+    policy::RuleRef,
+    testing::{samples::*, world::*},
+};
 
 use super::*;
-use crate::{
-    codec,
-    domain::{IdempotencyClaim, Refusal, RuleRef, Tick, tests::world::*},
-    limits,
-};
 
 fn machine() -> AuthMachine {
     let mut machine = AuthMachine::default();
@@ -42,7 +44,7 @@ fn a_batch_has_the_effect_of_its_commands_in_their_order() {
 
 #[test]
 fn only_a_limited_number_of_token_requests_can_share_an_entry() {
-    let most = limits::TOKEN_BATCH_MAX_REQUESTS;
+    let most = crate::limits::token_requests::TOKEN_BATCH_MAX_REQUESTS;
     for (batch, is_proposable) in [
         (vec![request(2); most], true),
         (vec![request(2); most + 1], false),
@@ -71,8 +73,9 @@ fn a_full_batch_can_be_proposed_whatever_its_requests_contain() {
             idempotency: Some(IdempotencyClaim { record: hash(1), request: hash(2), sealed }),
             ..command(ALICE, token.into())
         };
-        let count = limits::TOKEN_BATCH_MAX_BYTES.div_ceil(bytes);
-        let batch = vec![largest; count.min(limits::TOKEN_BATCH_MAX_REQUESTS)];
+        let count = crate::limits::token_requests::TOKEN_BATCH_MAX_BYTES.div_ceil(bytes);
+        let batch =
+            vec![largest; count.min(crate::limits::token_requests::TOKEN_BATCH_MAX_REQUESTS)];
         let checked = AuthMachine::check_command(&AuthMachine::encode_command(&batch));
         assert_eq!(checked.err(), None, "{scopes} scopes");
     }

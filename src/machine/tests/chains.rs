@@ -1,13 +1,18 @@
 //! Random commands on chains of tokens. A snapshot omits the origins of tokens that have ended, so no decision
 //! can depend on them: a machine that is restored after every command must agree with one that never is.
 
+use authrai_core::{
+    agent::*,
+    testing::{client_samples::*, world::*},
+    token::*,
+    *,
+};
 use proptest::{collection::vec, option, prelude::*};
 
 use super::{
     agreement::Replicas,
     commands::{Jump, Step},
 };
-use crate::domain::{tests::world::*, *};
 
 const AGENTS: std::ops::Range<u8> = 4..7;
 

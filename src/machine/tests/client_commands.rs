@@ -3,10 +3,19 @@
 
 use std::sync::Arc;
 
+use authrai_core::{
+    agent::*,
+    id::*,
+    person::*,
+    protected_resource::*,
+    testing::{client_samples::*, world::*},
+    token::*,
+    trust::*,
+    *,
+};
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use super::commands::text;
-use crate::domain::{tests::world::*, *};
 
 /// Makes the source of a token fit the state: an exchange of an existing token by its holder or by the
 /// agent that it names, and proofs at the present epochs. Random epochs leave some of them outdated.

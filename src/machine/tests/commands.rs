@@ -3,12 +3,25 @@
 
 use std::collections::BTreeMap;
 
+use authrai_core::{
+    agent::*,
+    api_key::*,
+    approval::*,
+    id::*,
+    operator_key::*,
+    organization::*,
+    policy::*,
+    signing_key::*,
+    testing::{client_samples::*, samples::*, world::*},
+    token::*,
+    trust::*,
+    *,
+};
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use super::{
     client_commands, domain_commands, plan_commands, restoration_commands, webhook_commands,
 };
-use crate::domain::{tests::world::*, *};
 
 /// A command, and the jump of the leader's clock before it.
 #[derive(Debug, Clone)]

@@ -1,10 +1,10 @@
 //! Random commands on domains: with few names, so that organisations compete for them, and lookups
 //! of which most are current.
 
+use authrai_core::{dns_domain::*, id::*, *};
 use proptest::{collection::vec, prelude::*};
 
 use super::commands::text;
-use crate::domain::*;
 
 /// Makes a lookup fit the state: of an existing domain, mostly at its present epoch. A lookup that
 /// found TXT records finds the right one too.

@@ -4,17 +4,25 @@
 
 mod client_fill;
 
+use authrai_core::{
+    agent::*,
+    billing::*,
+    codec,
+    dns_domain::*,
+    limits,
+    policy::*,
+    testing::{client_samples::*, samples::*, world::*},
+    token::*,
+    trust::*,
+    webhook::*,
+    *,
+};
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::{
     agreement::Replicas,
     commands::{Step, policy_setup, step},
     *,
-};
-use crate::{
-    codec,
-    domain::{tests::world::*, *},
-    limits,
 };
 
 /// The character that fills texts, and by how much they exceed their limits.
@@ -234,7 +242,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
 
 /// Returns the lengths of a snapshot's records.
 fn record_lengths(bytes: &[u8]) -> Vec<usize> {
-    let mut rest = &bytes[crate::machine::snapshot::MAGIC.len()..];
+    let mut rest = &bytes[authrai_core::snapshot::MAGIC.len()..];
     let mut lengths = Vec::new();
     while let Some((length, behind)) = rest.split_first_chunk::<4>() {
         let length = u32::from_be_bytes(*length) as usize;

@@ -1,8 +1,9 @@
 //! Measures the memory of a live token. Run by hand:
 //! `cargo test --release --lib -- --ignored --nocapture bytes_per_live_token`.
 
+use authrai_core::{Action, State, signing_key::RevokeSigningKey, testing::world::*};
+
 use super::*;
-use crate::domain::{Action, RevokeSigningKey, State, tests::world::*};
 
 const TOKENS: u64 = 1_000_000;
 const AGENTS: u8 = 50;

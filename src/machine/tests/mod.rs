@@ -6,9 +6,7 @@ mod batches;
 mod chains;
 mod client_commands;
 mod commands;
-mod cost;
 mod domain_commands;
-mod golden;
 mod largest;
 mod memory;
 mod plan_commands;
@@ -19,9 +17,10 @@ mod seeds;
 mod webhook_commands;
 
 use authrai_cluster::{Applied, LogPosition, Machine, Record};
+use authrai_core::Command;
 
 use super::AuthMachine;
-use crate::{domain::Command, machine::CommandResult};
+use crate::machine::CommandResult;
 
 /// Applies a command as the log does: through its stored form.
 fn apply(

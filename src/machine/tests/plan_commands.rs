@@ -1,8 +1,12 @@
 //! Random commands on plans, and random claims to idempotency records.
 
+use authrai_core::{
+    Action,
+    billing::{ChangePlan, Plan, SetPlans},
+    idempotency::IdempotencyClaim,
+    testing::world::*,
+};
 use proptest::{collection::vec, option, prelude::*, sample::select};
-
-use crate::domain::{Action, ChangePlan, IdempotencyClaim, Plan, SetPlans, tests::world::*};
 
 pub(super) fn plans() -> impl Strategy<Value = Action> {
     let name = || select(vec!["tiny", "small", "big", "other", "No Name"]);
@@ -24,7 +28,7 @@ pub(super) fn plans() -> impl Strategy<Value = Action> {
 }
 
 pub(super) fn claim() -> impl Strategy<Value = IdempotencyClaim> {
-    let large = crate::limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize;
+    let large = authrai_core::limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize;
     let sealed = prop_oneof![20 => vec(any::<u8>(), 0..4), 1 => Just(vec![0; large])];
     (0u8..24, 0u8..3, sealed).prop_map(|(record, request, sealed)| IdempotencyClaim {
         record: hash(record),

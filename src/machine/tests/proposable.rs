@@ -2,12 +2,13 @@
 //! bytes and its parts are counted. Other commands are refused before they are appended to the log.
 
 use authrai_cluster::{Machine, Unproposable, limits::COMMAND_MAX_BYTES};
+use authrai_core::{
+    Action, Command,
+    limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES},
+    testing::world::*,
+};
 
 use super::{AuthMachine, encoded};
-use crate::{
-    domain::{Action, Command, tests::world::*},
-    limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES},
-};
 
 fn with_scope(scope: Vec<String>) -> Command {
     let new = new_token(1, 1, S0, 300);

@@ -1,8 +1,13 @@
 //! Random restorations, liftings of suspensions, and operations on the cluster.
 
+use authrai_core::{
+    agent::*,
+    cluster::*,
+    testing::{client_samples::*, samples::*, world::*},
+    webhook::*,
+    *,
+};
 use proptest::{prelude::*, sample::select};
-
-use crate::domain::{tests::world::*, *};
 
 /// Generates the commands. A restoration keeps the id of the operator key, so that operators can
 /// give commands afterwards.

@@ -2,14 +2,19 @@
 
 use std::sync::Arc;
 
-use super::*;
-use crate::{
-    domain::{
-        Action, ApiKey, DeleteApiKey, IdempotencyClaim, OrgId, Organization, Plans, RevokeToken,
-        State, Tick, TokenRef, tests::world::*,
-    },
+use authrai_core::{
+    Action, State, Tick,
+    api_key::{ApiKey, DeleteApiKey},
+    billing::Plans,
+    id::OrgId,
+    idempotency::IdempotencyClaim,
     limits,
+    organization::Organization,
+    testing::{samples::*, world::*},
+    token::{RevokeToken, TokenRef},
 };
+
+use super::*;
 
 fn machine() -> AuthMachine {
     let mut machine = AuthMachine::default();
@@ -131,7 +136,7 @@ fn a_snapshot_is_written_in_small_parts() {
     }
     let mut largest = Largest(0);
     AuthMachine::write_snapshot(&machine.freeze(), &mut largest).expect("written");
-    assert!(largest.0 <= super::super::snapshot::BUFFER_BYTES, "a write of {} bytes", largest.0);
+    assert!(largest.0 <= authrai_core::snapshot::BUFFER_BYTES, "a write of {} bytes", largest.0);
 }
 
 #[test]
@@ -139,7 +144,7 @@ fn the_machine_reports_the_head_of_every_chain() {
     let machine = machine();
     let heads = machine.heads();
     assert_eq!(heads.len(), machine.state().chains.len());
-    let system = crate::domain::Tenant::live(OrgId::SYSTEM).chain_key();
+    let system = authrai_core::id::Tenant::live(OrgId::SYSTEM).chain_key();
     assert!(
         heads.contains(&(system, 5)),
         "the events of an operator key, plans, two organisations and a signing key"
@@ -148,7 +153,7 @@ fn the_machine_reports_the_head_of_every_chain() {
 
 #[test]
 fn a_published_view_has_the_applied_state() {
-    let views = crate::verify::Views::default();
+    let views = authrai_core::verify::Views::default();
     let mut machine = AuthMachine::new(views.clone());
     for (index, command) in (1..).zip(genesis()) {
         apply(&mut machine, index, T0, &command).reply.expect("a valid command");
@@ -175,8 +180,8 @@ fn the_time_of_the_log_never_decreases_and_ends_with_the_year_9999() {
         (T0 + 500, T0 + 500),
         (T0 - 9_000, T0 + 500),
         (0, T0 + 500),
-        (u64::MAX, crate::rfc3339::LAST_MS),
-        (T0, crate::rfc3339::LAST_MS),
+        (u64::MAX, authrai_core::rfc3339::LAST_MS),
+        (T0, authrai_core::rfc3339::LAST_MS),
     ] {
         apply(&mut machine, 200, stamp, &tick).reply.expect("accepted");
         assert_eq!(machine.state().clock, clock, "timestamp {stamp}");

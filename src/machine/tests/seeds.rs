@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
+use authrai_core::testing::world::genesis;
 use proptest::{collection::vec, prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
 use super::{
@@ -10,7 +11,6 @@ use super::{
     commands::{policy_setup, step},
     *,
 };
-use crate::domain::tests::world::genesis;
 
 const RUNS: usize = 6;
 const STEPS: usize = 150;

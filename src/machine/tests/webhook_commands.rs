@@ -3,9 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use authrai_core::{id::*, testing::world::*, webhook::*, *};
 use proptest::{collection::vec, option, prelude::*, sample::select};
-
-use crate::domain::{tests::world::*, *};
 
 fn id() -> impl Strategy<Value = WebhookId> {
     (1u128..5).prop_map(WebhookId::from_ulid)
@@ -133,7 +132,7 @@ pub(super) fn fit_to_state(state: &State, action: &mut Action) {
 
 /// Asserts the rules that every outbox follows after any command.
 pub(super) fn assert_outboxes_are_valid(state: &State) {
-    use crate::limits;
+    use authrai_core::limits;
     assert!(state.webhooks.outboxes.keys().eq(state.webhooks.values().map(|webhook| &webhook.id)));
     for (id, outbox) in &state.webhooks.outboxes {
         let progress = &outbox.progress;

@@ -72,7 +72,7 @@ async fn the_result_has_the_status_and_the_first_kibibyte_of_the_body() {
         let result = post(&deliverer, &format!("http://{address}/")).await;
         assert_eq!((result.status, result.fault), (Some(status), fault));
         assert!(body.starts_with(result.body.trim_end_matches('\u{fffd}')));
-        assert!(result.body.len() <= limits::WEBHOOK_BODY_KEPT_BYTES);
+        assert!(result.body.len() <= authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES);
         assert!(status == 204 || result.body.len() > 1_000);
     }
 }
@@ -186,7 +186,8 @@ async fn the_number_of_targets_with_open_connections_is_limited() {
     let may_keep = |target: &str| kept.keep(target.to_owned()).is_some();
     assert_eq!(["a", "b", "c", "a"].map(may_keep), [true, true, false, true]);
     // Until the earlier connections must be closed.
-    tokio::time::advance(Duration::from_secs(limits::WEBHOOK_TIMEOUT_S) + 2 * IDLE_FOR).await;
+    tokio::time::advance(Duration::from_secs(limits::webhooks::WEBHOOK_TIMEOUT_S) + 2 * IDLE_FOR)
+        .await;
     assert_eq!(["c", "d", "e"].map(may_keep), [true, true, false]);
     let one = kept.keep("c".into());
     assert!(one.is_some() && !may_keep("c"), "only one delivery at a time");

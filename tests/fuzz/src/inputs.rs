@@ -4,9 +4,10 @@
 
 use std::io::Cursor;
 
-use authrai::audit::{chain, offline};
+use authrai::audit::offline;
 use authrai::machine::AuthMachine;
 use authrai_cluster::{LogPosition, Machine};
+use authrai_core::audit::chain;
 
 /// The limit on commands that are applied from one input.
 const COMMANDS_MAX: usize = 64;

@@ -1,12 +1,11 @@
 //! The client credentials grant (RFC 6749, section 4.4): an agent requests a token for itself.
 
+use authrai_core::token::{GrantType, TokenRequest};
+
 use super::parameters;
-use crate::{
-    api::{
-        oauth::{client_auth::AgentClient, request::Request},
-        reply::Answer,
-    },
-    domain::{GrantType, TokenRequest},
+use crate::api::{
+    extract::reply::Answer,
+    oauth::{client_auth::AgentClient, request::Request},
 };
 
 /// Returns the request for the token. The authentication of the client is the whole grant.

@@ -1,9 +1,12 @@
 //! The JWT bearer grant (RFC 7523, section 2.1). The assertion is the token of the platform on which an
 //! agent runs, or that of an identity provider about the person on whose behalf the agent acts.
 
+use authrai_core::token::{GrantType, TokenRequest, TokenSource};
+
 use super::parameters;
 use crate::{
     api::{
+        extract::reply::Answer,
         oauth::{
             client_auth::AgentClient,
             error::{as_error, invalid_request},
@@ -11,9 +14,7 @@ use crate::{
             workload,
         },
         problem::Code,
-        reply::Answer,
     },
-    domain::{GrantType, TokenRequest, TokenSource},
     limits,
     oauth::{Form, ID_JAG, Jws},
 };
@@ -37,7 +38,7 @@ pub(super) async fn read(
 /// Reads the assertion that is the grant, without checking it.
 pub(super) fn read_assertion(form: &Form) -> Answer<Jws<'_>> {
     let text = form.get("assertion").ok_or_else(|| invalid_request("assertion is missing."))?;
-    Jws::read(text, limits::ASSERTION_MAX_BYTES).ok_or_else(|| {
+    Jws::read(text, limits::oauth::ASSERTION_MAX_BYTES).ok_or_else(|| {
         let problem = Code::ASSERTION_REFUSED.problem("The assertion is no signed JWT.");
         as_error(problem, 400, "invalid_grant")
     })

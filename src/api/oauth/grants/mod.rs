@@ -6,14 +6,15 @@ mod jwt_bearer;
 mod parameters;
 mod token_exchange;
 
+use authrai_core::token::{GrantType, TokenRequest};
+
 use super::{
     client_auth::AgentClient,
     error::{as_error, invalid_request},
     request::Request,
 };
 use crate::{
-    api::{problem::Code, reply::Answer},
-    domain::{GrantType, TokenRequest},
+    api::{extract::reply::Answer, problem::Code},
     oauth::{Form, ID_JAG, Jws},
 };
 

@@ -1,16 +1,18 @@
 //! The parameters that all grants share: the access, the lifetime, the intent and the approval.
 
+use authrai_core::{
+    limits,
+    protected_resource::TokenFormat,
+    token::{GrantType, TokenRequest, TokenSource},
+};
+
 use crate::{
     api::{
-        fields::Faults,
+        extract::{fields::Faults, reply::Answer, rules},
+        freshness::serving::serve,
         oauth::{access::Access, client_auth::AgentClient, request::Request},
         problem::Problem,
-        reply::Answer,
-        rules,
-        serving::serve,
     },
-    domain::{GrantType, TokenFormat, TokenRequest, TokenSource},
-    limits,
     oauth::{Bounds, Form},
 };
 

@@ -1,17 +1,16 @@
 //! The token exchange (RFC 8693, section 2.1): an agent derives a token from one that it has received.
 
+use authrai_core::{
+    agent::Agent,
+    id::TokenId,
+    token::{Exchange, GrantType, OriginStatus, TokenFingerprint, TokenRequest, TokenSource},
+};
+
 use super::parameters;
-use crate::{
-    api::{
-        catch_up::catch_up,
-        oauth::{client_auth::AgentClient, error::invalid_request, request::Request},
-        reply::Answer,
-        serving::serve,
-    },
-    domain::{
-        Agent, Exchange, GrantType, OriginStatus, TokenFingerprint, TokenId, TokenRequest,
-        TokenSource,
-    },
+use crate::api::{
+    extract::reply::Answer,
+    freshness::{catch_up::catch_up, serving::serve},
+    oauth::{client_auth::AgentClient, error::invalid_request, request::Request},
 };
 
 /// The types of tokens that can be exchanged: all of ours are both.

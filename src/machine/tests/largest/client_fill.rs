@@ -1,7 +1,9 @@
 //! The largest commands on OAuth clients, resources and trusted issuers, and the largest sources of tokens.
 
+use authrai_core::{agent::*, limits, protected_resource::*, token::*, trust::*};
+use authrai_token::{NamedKey, PublicKey, RsaKey, SkippedKey};
+
 use super::Fill;
-use crate::{domain::*, limits};
 
 /// Returns as many keys as there can be, each as large as it can be.
 fn keys(fill: Fill, most: usize) -> Vec<NamedKey> {

@@ -1,0 +1,375 @@
+//! Commands on agents.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use super::{ClientChanges, ClientSettings, client};
+use crate::{
+    Decide, Decided, Decision, Fact, Hash, Millis, Permission, Refusal, ResourceKind, State,
+    agent::{Agent, AgentEvent, AgentStatus},
+    api_key::check_retired_secrets,
+    audited::set,
+    billing::{self, Quota},
+    caller::Caller,
+    id::AgentId,
+    limits,
+    reply::AgentTokensRevoked,
+    text,
+};
+
+const KIND: ResourceKind = ResourceKind::Agent(());
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateAgent {
+    pub id: AgentId,
+    /// 1 to 100 characters.
+    pub name: String,
+    /// 1 to 100 characters.
+    pub owner: String,
+    /// Up to 1,000 characters.
+    pub description: Option<String>,
+    /// Up to 1,000 characters.
+    pub model_provider: Option<String>,
+    /// Up to 1,000 characters.
+    pub model_name: Option<String>,
+    /// Up to 1,000 characters.
+    pub framework: Option<String>,
+    /// Up to 20 entries, with keys of up to 40 characters and values of up to 500.
+    pub metadata: BTreeMap<String, String>,
+    /// The public half of the agent's Ed25519 key.
+    pub public_key: [u8; 32],
+    /// Whether the agent must sign its token requests.
+    pub require_signature: bool,
+    /// SHA-256 of the secret key; `None` if the agent has supplied `public_key`.
+    pub secret_hash: Option<Hash>,
+    /// The settings for OAuth.
+    pub client: ClientSettings,
+}
+
+impl Decide for CreateAgent {
+    type Reply = Arc<Agent>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let tenant = caller.tenant()?;
+        let known = state.agents.get(&self.id);
+        let created_at = known.map_or(at, |known| known.created_at);
+        let agent = Agent {
+            id: self.id,
+            tenant,
+            name: self.name.clone(),
+            owner: self.owner.clone(),
+            description: self.description.clone(),
+            model_provider: self.model_provider.clone(),
+            model_name: self.model_name.clone(),
+            framework: self.framework.clone(),
+            metadata: self.metadata.clone(),
+            public_key: self.public_key,
+            require_signature: self.require_signature,
+            status: AgentStatus::Active,
+            token_epoch: 0,
+            key_epoch: 0,
+            created_at,
+            updated_at: created_at,
+            revoked_at: None,
+            secret_hash: self.secret_hash,
+            client: self.client.clone(),
+        };
+        check_texts(&agent)?;
+        check_metadata(&agent.metadata)?;
+        client::check(&agent.client)?;
+        if let Some(known) = known {
+            let changed_since = known.updated_at != created_at;
+            let is_same = known.tenant == tenant && (changed_since || **known == agent);
+            return Decision::repeated(known, is_same, KIND);
+        }
+        let most = limits::AGENTS_PER_TENANT_MAX;
+        if state.agents.count_of(tenant) >= most {
+            return Err(Refusal::too_many("agents in this environment", most as u64));
+        }
+        billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)?;
+        let agent = Arc::new(agent);
+        Ok(Decision::one(tenant, AgentEvent::Created(Arc::clone(&agent)), agent))
+    }
+}
+
+fn check_texts(agent: &Agent) -> Result<(), Refusal> {
+    text::name("name", &agent.name)?;
+    text::name("owner", &agent.owner)?;
+    text::description(agent.description.as_deref())?;
+    text::model("model_provider", agent.model_provider.as_deref())?;
+    text::model("model_name", agent.model_name.as_deref())?;
+    text::model("framework", agent.framework.as_deref())
+}
+
+fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
+    let (number, most) = (metadata.len(), limits::METADATA_ENTRIES_MAX);
+    if number > most {
+        let message = format!("has {number} entries, at most {most} fit");
+        return Err(text::invalid("metadata", message));
+    }
+    metadata.iter().try_for_each(|(key, value)| text::metadata_entry(key, value))
+}
+
+/// Returns the agent if the caller's tenant has it.
+pub(crate) fn find<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: AgentId,
+) -> Result<&'a Arc<Agent>, Refusal> {
+    let tenant = caller.tenant()?;
+    state.agents.get(&id).filter(|agent| agent.tenant == tenant).ok_or(Refusal::NotFound(KIND))
+}
+
+fn find_unrevoked<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: AgentId,
+) -> Result<&'a Arc<Agent>, Refusal> {
+    let agent = find(state, caller, id)?;
+    match agent.status {
+        AgentStatus::Revoked => Err(Refusal::AgentNotActive(agent.status)),
+        AgentStatus::Active | AgentStatus::Paused => Ok(agent),
+    }
+}
+
+/// Changes, pauses or activates an agent. `None` leaves a field as it is, `Some(None)` clears it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateAgent {
+    pub id: AgentId,
+    pub name: Option<String>,
+    pub owner: Option<String>,
+    pub description: Option<Option<String>>,
+    pub model_provider: Option<Option<String>>,
+    pub model_name: Option<Option<String>>,
+    pub framework: Option<Option<String>>,
+    /// Metadata entries to set, or to remove if `None` (RFC 7396); `Some(None)` clears all entries.
+    pub metadata: Option<Option<BTreeMap<String, Option<String>>>>,
+    /// Whether the agent must sign its token requests.
+    pub require_signature: Option<bool>,
+    /// `Some(true)` pauses the agent, `Some(false)` activates it.
+    pub paused: Option<bool>,
+    /// Changes to the settings for OAuth.
+    pub client: ClientChanges,
+}
+
+impl UpdateAgent {
+    /// Returns a command that changes nothing.
+    pub fn nothing(id: AgentId) -> Self {
+        Self {
+            id,
+            name: None,
+            owner: None,
+            description: None,
+            model_provider: None,
+            model_name: None,
+            framework: None,
+            metadata: None,
+            require_signature: None,
+            paused: None,
+            client: ClientChanges::default(),
+        }
+    }
+
+    /// Returns whether the command can give the agent a right: it activates the agent, lifts the
+    /// signature requirement, or changes the settings for OAuth.
+    pub(crate) fn gives_right(&self) -> bool {
+        self.paused == Some(false)
+            || self.require_signature == Some(false)
+            || !self.client.is_empty()
+    }
+
+    /// Returns whether the command does nothing but pause the agent or require its signature.
+    pub(crate) fn only_restricts(&self) -> bool {
+        self.client.is_empty() && self.only_sets_limits()
+    }
+
+    /// Returns whether the command changes nothing but the keys and limits of the agent, or restricts it.
+    pub(crate) fn only_sets_limits(&self) -> bool {
+        let paused = self.paused.filter(|paused| *paused);
+        let require_signature = self.require_signature.filter(|required| *required);
+        let client = self.client.clone();
+        *self == Self { paused, require_signature, client, ..Self::nothing(self.id) }
+    }
+}
+
+impl Decide for UpdateAgent {
+    type Reply = Arc<Agent>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find_unrevoked(state, caller, self.id)?;
+        if self.require_signature == Some(false) {
+            check_credentials(caller, old)?;
+        }
+        let mut agent = Agent::clone(old);
+        let mut facts: Vec<Fact> = Vec::new();
+        let changed = self.change_fields(&mut agent);
+        check_texts(&agent)?;
+        // The old metadata was checked when it was set, and can be far larger than the rest.
+        if self.metadata.is_some() {
+            check_metadata(&agent.metadata)?;
+        }
+        if !self.client.is_empty() {
+            client::check(&agent.client)?;
+        }
+        if changed.contains(&"jwks") {
+            check_credentials(caller, &agent)?;
+            agent.key_epoch = next_epoch(agent.key_epoch)?;
+        }
+        if !changed.is_empty() {
+            agent.updated_at = at;
+            facts.push(AgentEvent::Updated(Arc::new(agent.clone()), changed).into());
+        }
+        let is_paused = agent.status == AgentStatus::Paused;
+        if let Some(paused) = self.paused.filter(|paused| *paused != is_paused) {
+            agent.updated_at = at;
+            agent.status = if paused { AgentStatus::Paused } else { AgentStatus::Active };
+            let event = if paused { AgentEvent::Paused } else { AgentEvent::Activated };
+            facts.push(event(Arc::new(agent.clone())).into());
+        }
+        Ok(Decision::all(agent.tenant, facts, Arc::new(agent)))
+    }
+}
+
+impl UpdateAgent {
+    /// Changes all fields but the status, and returns the names of those that are different now.
+    fn change_fields(&self, agent: &mut Agent) -> Vec<&'static str> {
+        let mut names = Vec::new();
+        set(&mut agent.name, &self.name, "name", &mut names);
+        set(&mut agent.owner, &self.owner, "owner", &mut names);
+        set(&mut agent.description, &self.description, "description", &mut names);
+        set(&mut agent.model_provider, &self.model_provider, "model_provider", &mut names);
+        set(&mut agent.model_name, &self.model_name, "model_name", &mut names);
+        set(&mut agent.framework, &self.framework, "framework", &mut names);
+        let merged = self.metadata.as_ref().map(|patch| merge_metadata(&agent.metadata, patch));
+        set(&mut agent.metadata, &merged, "metadata", &mut names);
+        set(&mut agent.require_signature, &self.require_signature, "require_signature", &mut names);
+        names.extend(self.client.apply(&mut agent.client));
+        names
+    }
+}
+
+/// Merges as RFC 7396 specifies: an entry is set, or removed if it is null. Null instead of entries
+/// clears all.
+fn merge_metadata(
+    old: &BTreeMap<String, String>,
+    patch: &Option<BTreeMap<String, Option<String>>>,
+) -> BTreeMap<String, String> {
+    let Some(patch) = patch else { return BTreeMap::new() };
+    let mut merged = old.clone();
+    for (key, value) in patch {
+        match value {
+            Some(value) => merged.insert(key.clone(), value.clone()),
+            None => merged.remove(key),
+        };
+    }
+    merged
+}
+
+/// Requires the permission to write API keys from a caller that lifts the signature requirement of
+/// an agent, or replaces the key that signs. The requirement protects the agent from API keys that
+/// can only change agents and issue tokens.
+fn check_credentials(caller: Caller<'_>, agent: &Agent) -> Result<(), Refusal> {
+    let has_right = caller.holds([Permission::ApiKeysWrite].into_iter().collect());
+    if has_right || !agent.require_signature {
+        return Ok(());
+    }
+    Err(Refusal::forbidden(
+        "this agent must sign its token requests; lifting that, or replacing its key, takes the \
+         permission api_keys:write too",
+    ))
+}
+
+/// Replaces an agent's key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RotateAgentKey {
+    pub id: AgentId,
+    /// The public half of the new key.
+    pub public_key: [u8; 32],
+    /// SHA-256 of the secret key.
+    pub secret_hash: Hash,
+}
+
+impl Decide for RotateAgentKey {
+    type Reply = Arc<Agent>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find_unrevoked(state, caller, self.id)?;
+        if old.public_key == self.public_key {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        check_credentials(caller, old)?;
+        if state.retired_secrets.contains(&self.public_key) {
+            return Err(text::invalid("public_key", "was replaced a short while ago"));
+        }
+        check_retired_secrets(state, old.tenant.org)?;
+        let agent = Arc::new(Agent {
+            public_key: self.public_key,
+            secret_hash: Some(self.secret_hash),
+            key_epoch: next_epoch(old.key_epoch)?,
+            updated_at: at,
+            ..Agent::clone(old)
+        });
+        let event = AgentEvent::KeyRotated(Arc::clone(&agent), old.public_key);
+        Ok(Decision::one(agent.tenant, event, agent))
+    }
+}
+
+fn next_epoch(epoch: u32) -> Result<u32, Refusal> {
+    epoch
+        .checked_add(1)
+        .ok_or_else(|| Refusal::too_many("key or token changes of this agent", u32::MAX.into()))
+}
+
+/// Revokes all live tokens of an agent. Changes nothing if there are none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokeAgentTokens(pub AgentId);
+
+impl Decide for RevokeAgentTokens {
+    type Reply = AgentTokensRevoked;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.0)?;
+        let tokens_invalidated = state.count_revocable(old, at / 1000);
+        let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated };
+        if state.tokens.lists.live_of_agent(self.0) == 0 {
+            return Ok(Decision::unchanged(reply));
+        }
+        let agent = Arc::new(Agent {
+            token_epoch: next_epoch(old.token_epoch)?,
+            updated_at: at,
+            ..Agent::clone(old)
+        });
+        let event = AgentEvent::TokensRevoked(agent, tokens_invalidated);
+        Ok(Decision::one(old.tenant, event, reply))
+    }
+}
+
+/// Revokes an agent and all its tokens, for good.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokeAgent(pub AgentId);
+
+impl Decide for RevokeAgent {
+    type Reply = AgentTokensRevoked;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.0)?;
+        if old.status == AgentStatus::Revoked {
+            let at = old.revoked_at.unwrap_or(old.updated_at);
+            let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated: 0 };
+            return Ok(Decision::unchanged(reply));
+        }
+        let tokens_invalidated = state.count_revocable(old, at / 1000);
+        let agent = Arc::new(Agent {
+            status: AgentStatus::Revoked,
+            // Revoked is final, so an epoch that cannot advance does no harm.
+            token_epoch: old.token_epoch.saturating_add(1),
+            updated_at: at,
+            revoked_at: Some(at),
+            ..Agent::clone(old)
+        });
+        let event = AgentEvent::Revoked(agent, tokens_invalidated);
+        let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated };
+        Ok(Decision::one(old.tenant, event, reply))
+    }
+}

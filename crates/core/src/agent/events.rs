@@ -1,0 +1,130 @@
+//! Events of agents.
+
+use std::sync::Arc;
+
+use authrai_token::PublicKey;
+use serde_json::json;
+
+use crate::{
+    Data, State,
+    agent::{Agent, AgentStatus},
+    audited::{events, object, only},
+    id::AgentId,
+    jwk,
+    stored::Size,
+};
+
+events! {
+    /// An event of an agent, which it holds as it is after the event.
+    pub enum AgentEvent {
+        /// The agent was created.
+        Created(agent: Arc<Agent>) = "agent.created" about agent.id, data(agent);
+        /// The named fields were changed.
+        Updated(agent: Arc<Agent>, changed: Vec<&'static str>) =
+            "agent.updated" about agent.id, only(data(agent), changed, "agent_id");
+        /// The agent was paused.
+        Paused(agent: Arc<Agent>) = "agent.paused" about agent.id, status(agent);
+        /// The agent was activated.
+        Activated(agent: Arc<Agent>) = "agent.activated" about agent.id, status(agent);
+        /// The agent's key was replaced; the event holds the old public key.
+        KeyRotated(agent: Arc<Agent>, old_key: [u8; 32]) = "agent.key_rotated" about agent.id,
+            rotation(agent);
+        /// So many live tokens of the agent were revoked.
+        TokensRevoked(agent: Arc<Agent>, tokens: u64) =
+            "agent.tokens_revoked" about agent.id, revocation(agent, *tokens);
+        /// The agent was revoked, and so many live tokens with it.
+        Revoked(agent: Arc<Agent>, tokens: u64) =
+            "agent.revoked" about agent.id, revocation(agent, *tokens);
+        /// An operator lifted the agent's suspension.
+        SuspensionLifted(agent: Arc<Agent>) =
+            "agent.suspension_lifted" about agent.id, status(agent);
+    }
+    bookkeeping {
+        /// The state no longer needs the revoked agent.
+        Forgotten(AgentId);
+    }
+}
+
+fn data(agent: &Agent) -> Data {
+    object(json!({
+        "name": agent.name,
+        "owner": agent.owner,
+        "description": agent.description,
+        "model_provider": agent.model_provider,
+        "model_name": agent.model_name,
+        "framework": agent.framework,
+        "metadata": agent.metadata,
+        "key_thumbprint": PublicKey::Ed25519(agent.public_key).thumbprint(),
+        "require_signature": agent.require_signature,
+        "status": agent.status.as_str(),
+        "jwks": jwk::audited(&agent.client.keys),
+        "allowed_scope": agent.client.allowed_scope,
+        "default_scope": agent.client.default_scope,
+        "max_delegation_depth": agent.client.max_delegation_depth,
+    }))
+}
+
+fn rotation(agent: &Agent) -> Data {
+    let mut data = only(data(agent), &["key_thumbprint"], "name");
+    data.insert("key_epoch".into(), agent.key_epoch.into());
+    data
+}
+
+fn status(agent: &Agent) -> Data {
+    object(json!({ "name": agent.name, "status": agent.status.as_str() }))
+}
+
+fn revocation(agent: &Agent, tokens: u64) -> Data {
+    let mut data = status(agent);
+    data.insert("tokens_invalidated".into(), tokens.into());
+    data
+}
+
+impl AgentEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(agent) => Size::new("metadata", agent),
+            Self::Updated(agent, _) => {
+                Size::changed("metadata", agent, state.agents.get(&agent.id))
+            }
+            Self::Paused(_)
+            | Self::Activated(_)
+            | Self::Forgotten(_)
+            | Self::KeyRotated(..)
+            | Self::TokensRevoked(..)
+            | Self::Revoked(..)
+            | Self::SuspensionLifted(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(agent) | Self::Paused(agent) | Self::Activated(agent) => {
+                state.agents.insert(Arc::clone(agent));
+            }
+            Self::Updated(agent, changed) => {
+                // An evaluation can have granted a token because the agent had an `allowed_scope`.
+                if changed.contains(&"allowed_scope") && agent.client.allowed_scope.is_none() {
+                    state.policies.advance_epoch(agent.tenant);
+                }
+                state.agents.insert(Arc::clone(agent));
+            }
+            Self::KeyRotated(agent, old_key) => {
+                state.agents.insert(Arc::clone(agent));
+                state.retire_secret(*old_key, agent.updated_at, agent.tenant.org);
+            }
+            Self::TokensRevoked(agent, _) | Self::Revoked(agent, _) => {
+                if agent.status == AgentStatus::Revoked {
+                    state.agents.suspended.remove(&agent.id);
+                }
+                state.agents.insert(Arc::clone(agent));
+                state.tokens.lists.remove_agent(agent.tenant, agent.id);
+                state.recount_revoked(agent.id);
+            }
+            Self::Forgotten(id) => state.forget_agent(*id),
+            Self::SuspensionLifted(agent) => {
+                state.agents.suspended.remove(&agent.id);
+            }
+        }
+    }
+}

@@ -1,0 +1,306 @@
+//! Commands on API keys.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Decide, Decided, Decision, Event, Hash, Millis, Permissions, Refusal, ResourceKind, State,
+    api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
+    audited::set,
+    caller::Caller,
+    id::{ApiKeyId, Environment, OrgId, Tenant},
+    limits,
+    reply::Deleted,
+    rfc3339,
+    shares::{self, Bound},
+    text,
+};
+
+const KIND: ResourceKind = ResourceKind::ApiKey(());
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateApiKey {
+    pub id: ApiKeyId,
+    /// The organisation. An API key creates keys of its own organisation only.
+    pub org: OrgId,
+    /// The environment to which the key gives access.
+    pub environment: Environment,
+    /// 1 to 100 characters.
+    pub name: String,
+    /// The permissions, all of which a creating API key must hold.
+    pub permissions: Permissions,
+    /// SHA-256 of the secret.
+    pub secret_hash: Hash,
+    /// The secret's last four characters.
+    pub last_four: String,
+    /// The time from which the key no longer authenticates.
+    pub expires_at: Option<Millis>,
+}
+
+impl Decide for CreateApiKey {
+    type Reply = Arc<ApiKey>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        if !caller.sees(self.org) {
+            return Err(Refusal::NotFound(ResourceKind::Organization(())));
+        }
+        state.organizations.open(self.org)?;
+        text::name("name", &self.name)?;
+        text::last_four(&self.last_four)?;
+        let creator = caller.api_key();
+        let inherited = creator.and_then(|creator| state.api_keys.expiry(creator));
+        let expires_at = self.expires_at.or(inherited);
+        if let Some(key) = state.api_keys.get(&self.id) {
+            return Decision::repeated(key, self.created(key, expires_at), KIND);
+        }
+        check_grant(caller, self.permissions)?;
+        if let Some(creator) = creator {
+            self.check_creator(state, creator)?;
+        }
+        check_new_secret(state, self.org, &self.secret_hash)?;
+        if let Some(end) = self.expires_at
+            && !(at.saturating_add(1)..=rfc3339::LAST_MS).contains(&end)
+        {
+            let message = "must lie in the future, before the year 10000";
+            return Err(text::invalid("expires_at", message));
+        }
+        let most = limits::API_KEYS_PER_ORGANIZATION_MAX;
+        if state.api_keys.count_of(self.org) >= most {
+            return Err(Refusal::too_many("API keys of this organization", most as u64));
+        }
+        let key = Arc::new(ApiKey {
+            id: self.id,
+            tenant: Tenant { org: self.org, environment: self.environment },
+            name: self.name.clone(),
+            permissions: self.permissions,
+            secret_hash: self.secret_hash,
+            last_four: self.last_four.clone(),
+            previous: None,
+            enabled: true,
+            created_at: at,
+            expires_at,
+            last_used_at: None,
+            created_by: creator.map(|creator| creator.id),
+        });
+        let event = ApiKeyEvent::Created(Arc::clone(&key));
+        Ok(Decision::one(Tenant::live(self.org), event, key))
+    }
+}
+
+impl CreateApiKey {
+    /// Returns whether this command created `key`: compares the secret and all that no later
+    /// command can change.
+    fn created(&self, key: &ApiKey, expires_at: Option<Millis>) -> bool {
+        key.tenant == (Tenant { org: self.org, environment: self.environment })
+            && key.permissions == self.permissions
+            && key.expires_at == expires_at
+            && key.secret_hash == self.secret_hash
+    }
+
+    /// Keeps the new key within the environment and the lifetime of its creator.
+    fn check_creator(&self, state: &State, creator: &ApiKey) -> Result<(), Refusal> {
+        let environment = creator.tenant.environment;
+        if environment == Environment::Test && self.environment != Environment::Test {
+            return Err(Refusal::forbidden(
+                "a test key creates test keys only; create this one with a live key",
+            ));
+        }
+        if !state.api_keys.can_create(creator.id) {
+            let most = limits::API_KEY_GENERATIONS_MAX;
+            return Err(Refusal::forbidden(format!(
+                "this key is the last of a line of {most} keys, each created by the one before, \
+                 and no line is longer; use a key further up"
+            )));
+        }
+        if let Some(own) = state.api_keys.expiry(creator)
+            && self.expires_at.is_some_and(|requested| requested > own)
+        {
+            let own = rfc3339::seconds(own / 1000);
+            let reason = format!("must be no later than the end of the key that creates it, {own}");
+            return Err(text::invalid("expires_at", reason));
+        }
+        Ok(())
+    }
+}
+
+/// Refuses to grant permissions that the caller does not hold.
+fn check_grant(caller: Caller<'_>, granted: Permissions) -> Result<(), Refusal> {
+    if caller.holds(granted) {
+        return Ok(());
+    }
+    Err(Refusal::forbidden("an API key cannot grant permissions that it does not hold"))
+}
+
+/// Refuses to change or delete a key with permissions that the caller does not hold.
+fn check_control(caller: Caller<'_>, key: &ApiKey) -> Result<(), Refusal> {
+    if caller.holds(key.permissions) {
+        return Ok(());
+    }
+    Err(Refusal::forbidden(
+        "an API key cannot change a key that holds permissions which it does not hold",
+    ))
+}
+
+fn check_new_secret(state: &State, org: OrgId, hash: &Hash) -> Result<(), Refusal> {
+    if state.api_keys.by_secret(hash).is_some() || state.retired_secrets.contains(hash) {
+        return Err(Refusal::IdTaken(KIND));
+    }
+    check_retired_secrets(state, org)
+}
+
+fn find<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: ApiKeyId,
+) -> Result<&'a Arc<ApiKey>, Refusal> {
+    let is_seen = |key: &ApiKey| match caller.api_key() {
+        Some(own) => key.is_seen_from(own.tenant),
+        None => caller.sees(key.tenant.org),
+    };
+    state.api_keys.get(&id).filter(|key| is_seen(key)).ok_or(Refusal::NotFound(KIND))
+}
+
+/// Renames, enables or disables an API key. `None` leaves a field as it is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateApiKey {
+    pub id: ApiKeyId,
+    pub name: Option<String>,
+    /// Whether the key authenticates.
+    pub enabled: Option<bool>,
+}
+
+impl UpdateApiKey {
+    /// Returns whether the command does nothing but disable the key.
+    pub(crate) fn only_disables(&self) -> bool {
+        *self == Self { id: self.id, name: None, enabled: Some(false) }
+    }
+}
+
+impl Decide for UpdateApiKey {
+    type Reply = Arc<ApiKey>;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.id)?;
+        check_control(caller, old)?;
+        let mut new = ApiKey::clone(old);
+        let mut changed = Vec::new();
+        if let Some(name) = &self.name {
+            text::name("name", name)?;
+        }
+        set(&mut new.name, &self.name, "name", &mut changed);
+        set(&mut new.enabled, &self.enabled, "enabled", &mut changed);
+        if changed.is_empty() {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if new.enabled && !old.enabled {
+            check_grant(caller, new.permissions)?;
+        }
+        let key = Arc::new(new);
+        let event = ApiKeyEvent::Updated(Arc::clone(&key), changed);
+        Ok(Decision::one(Tenant::live(key.tenant.org), event, key))
+    }
+}
+
+/// Gives an API key a new secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RotateApiKey {
+    pub id: ApiKeyId,
+    /// SHA-256 of the new secret.
+    pub secret_hash: Hash,
+    /// The new secret's last four characters.
+    pub last_four: String,
+    /// Seconds for which the old secret still works; 0 ends it at once.
+    pub grace_s: u64,
+}
+
+impl Decide for RotateApiKey {
+    type Reply = Arc<ApiKey>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.id)?;
+        if old.secret_hash == self.secret_hash {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        text::last_four(&self.last_four)?;
+        text::grace(self.grace_s)?;
+        check_takeover(state, caller, old.id)?;
+        check_new_secret(state, old.tenant.org, &self.secret_hash)?;
+        let previous = (self.grace_s > 0).then(|| PreviousSecret {
+            hash: old.secret_hash,
+            works_until: at.saturating_add(self.grace_s * 1000),
+        });
+        let key = Arc::new(ApiKey {
+            secret_hash: self.secret_hash,
+            last_four: self.last_four.clone(),
+            previous,
+            ..ApiKey::clone(old)
+        });
+        let event = ApiKeyEvent::Rotated(Arc::clone(&key), old.secret_hash, at);
+        Ok(Decision::one(Tenant::live(key.tenant.org), event, key))
+    }
+}
+
+/// Refuses to rotate a key that is neither the caller's own nor a descendant of it. A rotation returns
+/// the new secret, with which the caller could continue after its own key has ended.
+fn check_takeover(state: &State, caller: Caller<'_>, id: ApiKeyId) -> Result<(), Refusal> {
+    if caller.api_key().is_none_or(|own| own.id == id || state.api_keys.descends_from(id, own.id)) {
+        return Ok(());
+    }
+    Err(Refusal::forbidden(
+        "an API key can rotate only itself and its descendants: the keys that it created, and the \
+         keys that those created. Nothing was done. Rotate the key with the key itself, or delete \
+         it and create a new one",
+    ))
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeleteApiKey(pub ApiKeyId);
+
+impl Decide for DeleteApiKey {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let key = find(state, caller, self.0)?;
+        check_control(caller, key)?;
+        let event = ApiKeyEvent::Deleted(Arc::clone(key), at);
+        Ok(Decision::one(Tenant::live(key.tenant.org), event, Deleted))
+    }
+}
+
+/// Records when API keys were last used.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TouchApiKeys(pub Vec<(ApiKeyId, Millis)>);
+
+impl Decide for TouchApiKeys {
+    type Reply = ();
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
+        let is_news = |(id, used_at): &(ApiKeyId, Millis)| {
+            state.api_keys.get(id).is_some_and(|key| key.last_used_at < Some(*used_at))
+        };
+        let used = self.0.iter().map(|(id, used_at)| (*id, (*used_at).min(at)));
+        let events = used.filter(is_news).map(|(id, used_at)| Event {
+            chain: Tenant::SYSTEM,
+            fact: ApiKeyEvent::Used(id, used_at).into(),
+        });
+        Ok(Decision::of(events.collect(), ()))
+    }
+}
+
+/// Refuses a new secret to `org` while the state remembers too many of its old ones. The new secret
+/// will have to be remembered too.
+pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Refusal> {
+    let retired = &state.retired_secrets;
+    let own = Bound {
+        used: retired.of_org.get(&org),
+        most: limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX,
+        what: "secrets of this organisation that were replaced or deleted in the last minute",
+    };
+    let all = Bound {
+        used: retired.secrets.len() as u64,
+        most: limits::RETIRED_SECRETS_MAX,
+        what: "secrets in the cluster that were replaced or deleted in the last minute",
+    };
+    shares::check(1, &own, &all)
+}

@@ -1,0 +1,108 @@
+//! Events of API keys.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use crate::{
+    Data, Hash, Millis, Permission, State,
+    api_key::ApiKey,
+    audited::{events, object, only, time},
+    id::{ApiKeyId, OrgId},
+    limits,
+    stored::Size,
+};
+
+events! {
+    /// An event of an API key. Audited events hold the key as it is after the event; a deleted key
+    /// as it was last.
+    pub enum ApiKeyEvent {
+        /// The key was created.
+        Created(key: Arc<ApiKey>) = "api_key.created", data(key);
+        /// The named fields were changed.
+        Updated(key: Arc<ApiKey>, changed: Vec<&'static str>) =
+            "api_key.updated", only(data(key), changed, "api_key_id");
+        /// The secret with this hash was replaced at this time.
+        Rotated(key: Arc<ApiKey>, old_hash: Hash, at: Millis) = "api_key.rotated", rotation(key);
+        /// The key was deleted at this time.
+        Deleted(key: Arc<ApiKey>, at: Millis) = "api_key.deleted", data(key);
+        /// An operator lifted the key's suspension.
+        SuspensionLifted(key: Arc<ApiKey>) = "api_key.suspension_lifted", data(key);
+    }
+    bookkeeping {
+        /// The key was last used at this time.
+        Used(ApiKeyId, Millis);
+        /// The grace period of the old secret has ended.
+        PreviousSecretForgotten(ApiKeyId);
+        /// A retired secret is no longer remembered.
+        RetiredSecretForgotten(Hash);
+    }
+}
+
+fn data(key: &ApiKey) -> Data {
+    object(json!({
+        "api_key_id": key.id.to_string(),
+        "name": key.name,
+        "environment": key.tenant.environment.as_str(),
+        "permissions": key.permissions.iter().map(Permission::as_str).collect::<Vec<_>>(),
+        "last_four": key.last_four,
+        "enabled": key.enabled,
+        "expires_at": key.expires_at.map(time),
+    }))
+}
+
+fn rotation(key: &ApiKey) -> Data {
+    object(json!({
+        "api_key_id": key.id.to_string(),
+        "name": key.name,
+        "last_four": key.last_four,
+        "old_secret_works_until": key.previous.as_ref().map(|old| time(old.works_until)),
+    }))
+}
+
+impl ApiKeyEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::Created(key) => Size::new("name", key),
+            Self::Updated(key, _) | Self::Rotated(key, ..) => Size::uncounted("name", key),
+            Self::Deleted(..)
+            | Self::SuspensionLifted(_)
+            | Self::Used(..)
+            | Self::PreviousSecretForgotten(_)
+            | Self::RetiredSecretForgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        let keys = &mut state.api_keys;
+        match self {
+            Self::Created(key) | Self::Updated(key, _) => keys.insert(Arc::clone(key)),
+            Self::Rotated(key, old_hash, at) => {
+                keys.insert(Arc::clone(key));
+                state.retire_secret(*old_hash, *at, key.tenant.org);
+            }
+            Self::Deleted(key, at) => {
+                keys.remove(key.id);
+                state.retire_secret(key.secret_hash, *at, key.tenant.org);
+            }
+            Self::SuspensionLifted(key) => {
+                keys.suspended.remove(&key.id);
+            }
+            Self::Used(id, at) => keys.note_use(*id, *at),
+            Self::PreviousSecretForgotten(id) => {
+                if let Some(key) = keys.get(id) {
+                    keys.insert(Arc::new(ApiKey { previous: None, ..ApiKey::clone(key) }));
+                }
+            }
+            Self::RetiredSecretForgotten(secret) => state.retired_secrets.remove(secret),
+        }
+    }
+}
+
+impl State {
+    /// Remembers a secret that stopped working at `at`.
+    pub(crate) fn retire_secret(&mut self, secret: Hash, at: Millis, org: OrgId) {
+        let until = at.saturating_add(limits::RETIRED_SECRET_MEMORY_S * 1000);
+        self.retired_secrets.insert(secret, org, until);
+    }
+}

@@ -1,0 +1,97 @@
+//! Events of approvals.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use crate::{
+    Data, State, Subject,
+    approval::Approval,
+    audited::{events, object, time, without_secrets},
+    id::ApprovalId,
+    stored::Size,
+};
+
+events! {
+    /// An event of an approval, which it holds as it is after the event.
+    pub enum ApprovalEvent {
+        /// A token request needs an approval.
+        Requested(approval: Arc<Approval>) =
+            "approval.requested" about resource(approval), request(approval);
+        /// The request was approved.
+        Approved(approval: Arc<Approval>) =
+            "approval.approved" about resource(approval), data(approval);
+        /// The request was denied.
+        Denied(approval: Arc<Approval>) =
+            "approval.denied" about resource(approval), denial(approval);
+        /// The token was issued.
+        Consumed(approval: Arc<Approval>) =
+            "approval.consumed" about resource(approval), data(approval);
+    }
+    bookkeeping {
+        /// Another API key made the same request.
+        Joined(Arc<Approval>);
+        /// The approval has expired.
+        Expired(Arc<Approval>);
+        /// The state no longer needs the approval.
+        Forgotten(ApprovalId);
+    }
+}
+
+fn resource(approval: &Approval) -> Subject {
+    Subject {
+        agent: Some(approval.agent),
+        token: approval.token,
+        policy: Some(approval.rule.policy),
+    }
+}
+
+fn data(approval: &Approval) -> Data {
+    object(json!({
+        "approval_id": approval.id.to_string(),
+        "status": approval.status.as_str(),
+        "scope": approval.scope,
+        "ttl": approval.ttl_s,
+        "target_service": without_secrets(&approval.target_service),
+        "intent": approval.intent,
+        "rule": approval.rule.rule,
+        "expires_at": time(approval.expires_at),
+    }))
+}
+
+fn denial(approval: &Approval) -> Data {
+    let mut data = data(approval);
+    data.insert("reason".into(), json!(approval.reason));
+    data
+}
+
+fn request(approval: &Approval) -> Data {
+    let (mut data, source) = (data(approval), approval.source.as_ref());
+    let subject = source.map_or_else(|| approval.agent.to_string(), |it| it.subject.clone());
+    data.insert("subject".into(), json!(subject));
+    data.insert("may_act".into(), json!(source.and_then(|it| it.may_act).map(|id| id.to_string())));
+    data
+}
+
+impl ApprovalEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::Requested(approval) | Self::Joined(approval) => Size::new("scope", approval),
+            Self::Denied(approval) => Size::uncounted("reason", approval),
+            Self::Approved(_) | Self::Consumed(_) | Self::Expired(_) | Self::Forgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        let approvals = &mut state.approvals;
+        match self {
+            Self::Requested(approval)
+            | Self::Approved(approval)
+            | Self::Denied(approval)
+            | Self::Consumed(approval)
+            | Self::Joined(approval)
+            | Self::Expired(approval) => approvals.insert(Arc::clone(approval)),
+            Self::Forgotten(id) => approvals.remove(*id),
+        }
+    }
+}

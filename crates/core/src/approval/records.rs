@@ -1,0 +1,262 @@
+//! Approvals as the state keeps them.
+
+use std::{
+    collections::BTreeSet,
+    ops::{Deref, RangeInclusive},
+    sync::Arc,
+};
+
+use imbl::OrdSet;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use crate::{
+    Hash, Millis, Seconds,
+    codec::{self, stored_tags},
+    collections::{Found, Record, Span, Table},
+    id::{AgentId, ApiKeyId, ApprovalId, OrgId, Tenant, TokenId},
+    limits,
+    policy::RuleRef,
+};
+
+stored_tags! {
+    pub enum ApprovalStatus {
+        /// The approval waits for an answer.
+        1 => Pending = "pending",
+        /// The request is approved, and the token can be collected.
+        2 => Approved = "approved",
+        /// The request is denied.
+        3 => Denied = "denied",
+        /// The approval expired before it was answered, or before the token was collected.
+        4 => Expired = "expired",
+        /// The token was issued.
+        5 => Consumed = "consumed",
+    }
+}
+
+impl ApprovalStatus {
+    /// Returns whether the request can still lead to a token.
+    pub(crate) const fn is_open(self) -> bool {
+        matches!(self, Self::Pending | Self::Approved)
+    }
+}
+
+/// The part of a request that shows on whose behalf the agent asks. An approval is bound to it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApprovalSource {
+    /// The token to exchange.
+    pub parent: Option<TokenId>,
+    /// The `sub` of the token.
+    pub subject: String,
+    /// An agent that can exchange the token.
+    pub may_act: Option<AgentId>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Approval {
+    pub id: ApprovalId,
+    /// The tenant to which the approval belongs.
+    pub tenant: Tenant,
+    /// The agent for which the token was requested.
+    pub agent: AgentId,
+    /// The requested scopes.
+    pub scope: Vec<String>,
+    /// The requested lifetime.
+    pub ttl_s: Seconds,
+    /// The requested target.
+    pub target_service: String,
+    /// The stated purpose.
+    pub intent: Option<String>,
+    /// The rule that requires the approval.
+    pub rule: RuleRef,
+    /// [`crate::policy::Rule::digest`] of that rule.
+    pub rule_digest: Hash,
+    /// The API keys that requested the token. None of them can approve it.
+    pub asked_by: BTreeSet<ApiKeyId>,
+    /// The status. After [`Approval::expires_at`], use [`Approval::status_at`].
+    pub status: ApprovalStatus,
+    /// The time of the request.
+    pub created_at: Millis,
+    /// The time at which the approval expires unless the token was collected.
+    pub expires_at: Millis,
+    /// The API key that answered.
+    pub answered_by: Option<ApiKeyId>,
+    /// The time of the answer.
+    pub answered_at: Option<Millis>,
+    /// The issued token.
+    pub token: Option<TokenId>,
+    /// The reason for the denial.
+    pub reason: Option<String>,
+    /// A digest of the agent as the approver sees it, and of its credentials.
+    pub agent_digest: Hash,
+    /// The source of the request, if the token would have an origin.
+    pub source: Option<ApprovalSource>,
+}
+
+impl Approval {
+    /// Returns the status at `at`: an approval expires before the tick that records it.
+    pub fn status_at(&self, at: Millis) -> ApprovalStatus {
+        match self.status.is_open() && at >= self.expires_at {
+            true => ApprovalStatus::Expired,
+            false => self.status,
+        }
+    }
+
+    fn request(&self) -> impl Serialize + PartialEq {
+        (self.agent, &self.scope, self.ttl_s, &self.target_service, &self.intent, &self.source)
+    }
+
+    /// Returns a digest of the request, of the rule and of the agent. Equal requests have equal digests.
+    fn digest(&self) -> Hash {
+        let all = (self.request(), self.rule, self.rule_digest, self.agent_digest);
+        Sha256::digest(codec::encode(&all)).into()
+    }
+
+    /// Returns whether both approvals are for the same request.
+    pub(super) fn has_request_of(&self, other: &Self) -> bool {
+        self.tenant == other.tenant && self.request() == other.request()
+    }
+
+    /// Returns when the approval expires, or when the state forgets it.
+    fn due(&self) -> Millis {
+        if self.status.is_open() {
+            return self.expires_at;
+        }
+        let ended_at = self.expires_at.max(self.answered_at.unwrap_or(0));
+        ended_at.saturating_add(limits::APPROVAL_RETENTION_S * 1000)
+    }
+}
+
+impl Record for Approval {
+    type Id = ApprovalId;
+    type List = (Tenant, ApprovalStatus);
+
+    fn id(&self) -> ApprovalId {
+        self.id
+    }
+
+    fn list(&self) -> (Tenant, ApprovalStatus) {
+        (self.tenant, self.status)
+    }
+
+    fn due_at(&self) -> Option<Millis> {
+        Some(self.due())
+    }
+
+    fn quota(&self) -> (OrgId, u64) {
+        (self.tenant.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Approvals {
+    pub(crate) table: Table<Approval>,
+    /// Open approvals by [`Approval::digest`].
+    open: OrdSet<(Tenant, Hash, ApprovalId)>,
+    /// Denied and expired approvals in the same way.
+    refused: OrdSet<(Tenant, Hash, ApprovalId)>,
+    /// Approvals that are no longer open, in the order in which the state forgets them: those of
+    /// each tenant, and all under `None`.
+    pub(crate) ended: OrdSet<(Option<Tenant>, Millis, ApprovalId)>,
+}
+
+impl Deref for Approvals {
+    type Target = Table<Approval>;
+
+    fn deref(&self) -> &Table<Approval> {
+        &self.table
+    }
+}
+
+impl Approvals {
+    /// Returns the approval if `tenant` has it.
+    pub fn find(&self, tenant: Tenant, id: ApprovalId) -> Option<&Arc<Approval>> {
+        self.get(&id).filter(|approval| approval.tenant == tenant)
+    }
+
+    /// Returns a page of a tenant's approvals, the newest first, of one status or of all.
+    pub fn page_of(
+        &self,
+        tenant: Tenant,
+        status: Option<ApprovalStatus>,
+        span: Span<ApprovalId>,
+    ) -> Found<ApprovalId, Arc<Approval>> {
+        let statuses = status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
+        let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
+        self.page(&lists, span)
+    }
+
+    /// Returns the number of a tenant's approvals.
+    pub(super) fn count_of(&self, tenant: Tenant) -> usize {
+        ApprovalStatus::ALL.iter().map(|status| self.count(&(tenant, *status))).sum()
+    }
+
+    /// Returns the approval of a tenant, or of all, that the state forgets first.
+    pub(super) fn oldest_ended(&self, of: Option<Tenant>) -> Option<&Arc<Approval>> {
+        let first = (of, 0, ApprovalId([0; 16]));
+        let last = (of, Millis::MAX, ApprovalId([u8::MAX; 16]));
+        let (_, _, id) = self.ended.range(first..=last).next()?;
+        self.get(id)
+    }
+
+    /// Returns the open approvals with the digest of `new`: at most one of each status, unless an expired
+    /// one waits for a tick.
+    pub(super) fn open_like(
+        &self,
+        new: &Approval,
+    ) -> impl Iterator<Item = &Arc<Approval>> + use<'_> {
+        let equal = self.open.range(like(new));
+        equal.filter_map(|(_, _, id)| self.get(id))
+    }
+
+    /// Returns the newest denied or expired approval with the digest of `new`.
+    pub(super) fn refused_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
+        let (_, _, id) = self.refused.range(like(new)).next_back()?;
+        self.get(id)
+    }
+
+    /// Returns the index that has approvals of this status.
+    fn index(&mut self, status: ApprovalStatus) -> Option<&mut OrdSet<(Tenant, Hash, ApprovalId)>> {
+        match status {
+            ApprovalStatus::Pending | ApprovalStatus::Approved => Some(&mut self.open),
+            ApprovalStatus::Denied | ApprovalStatus::Expired => Some(&mut self.refused),
+            ApprovalStatus::Consumed => None,
+        }
+    }
+
+    pub(crate) fn insert(&mut self, approval: Arc<Approval>) {
+        self.unlist(approval.id);
+        if let Some(index) = self.index(approval.status) {
+            index.insert(entry(&approval));
+        }
+        if !approval.status.is_open() {
+            self.ended.insert((None, approval.due(), approval.id));
+            self.ended.insert((Some(approval.tenant), approval.due(), approval.id));
+        }
+        self.table.insert(approval);
+    }
+
+    pub(super) fn remove(&mut self, id: ApprovalId) {
+        self.unlist(id);
+        self.table.remove(&id);
+    }
+
+    fn unlist(&mut self, id: ApprovalId) {
+        let Some(old) = self.get(&id).cloned() else { return };
+        if let Some(index) = self.index(old.status) {
+            index.remove(&entry(&old));
+        }
+        self.ended.remove(&(None, old.due(), id));
+        self.ended.remove(&(Some(old.tenant), old.due(), id));
+    }
+}
+
+/// Returns the range of an index with the digest of `new`.
+fn like(new: &Approval) -> RangeInclusive<(Tenant, Hash, ApprovalId)> {
+    let (tenant, digest, _) = entry(new);
+    (tenant, digest, ApprovalId([0; 16]))..=(tenant, digest, ApprovalId([u8::MAX; 16]))
+}
+
+fn entry(approval: &Approval) -> (Tenant, Hash, ApprovalId) {
+    (approval.tenant, approval.digest(), approval.id)
+}

@@ -1,0 +1,309 @@
+//! The hash chain: links events and checks links.
+//!
+//! The text of an event is the RFC 8785 (JCS) form of the event without its two hashes. The hash of
+//! an event is the SHA-256 of the previous hash (32 bytes) and the text. A journal record contains
+//! hash and text. This module must not know the reason for a change, or the storage of records.
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+
+use crate::{
+    Actor, Event, Hash, Head, Millis, Text,
+    id::{AgentId, EventId, PolicyId, Tenant, TokenId},
+    rfc3339,
+};
+
+/// An event that was linked to its chain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Linked {
+    /// The id of the event, which is the same on every node.
+    pub id: EventId,
+    /// The journal record of the event.
+    pub record: Row,
+}
+
+/// A journal record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Row {
+    /// The sequence number of the event in its chain, from 1.
+    pub seq: u64,
+    /// The index entries: [`name_tag`], and [`agent_tag`] if the event concerns an agent.
+    pub tags: Vec<Vec<u8>>,
+    /// The hash (32 bytes), followed by the text.
+    pub bytes: Vec<u8>,
+}
+
+/// The reason why a journal record does not continue its chain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum ChainError {
+    /// The record is not a hash followed by a JSON object in UTF-8.
+    #[error("the record is not a hash and a JSON object")]
+    NotARecord,
+    /// The hash is not that of the previous hash and the text.
+    #[error("the hash does not follow from the event and the one before it")]
+    WrongHash,
+}
+
+/// Returns the tag of all events with this name.
+pub fn name_tag(name: &str) -> Vec<u8> {
+    [b"e:", name.as_bytes()].concat()
+}
+
+/// Returns the tag of all events that concern this agent.
+pub fn agent_tag(agent: AgentId) -> Vec<u8> {
+    [b"a:", agent.0.as_slice()].concat()
+}
+
+/// Links `event` to the chain that ends at `head`, and returns the new head. Returns `None` for
+/// bookkeeping, which no chain contains.
+pub fn link(
+    head: Head,
+    at: Millis,
+    actor: &Actor,
+    request_id: &str,
+    event: &Event,
+) -> Option<(Head, Linked)> {
+    let name = event.fact.name()?;
+    let seq = head.seq.saturating_add(1);
+    let subject = event.fact.subject();
+    let id = event_id(event.chain, &head.hash, seq, at);
+    let content = Content {
+        actor: actor.to_json(),
+        agent_id: subject.agent.map(Text),
+        at: rfc3339::millis(at),
+        data: event.fact.data(),
+        event: name,
+        id: Text(id),
+        policy_id: subject.policy.map(Text),
+        request_id,
+        seq,
+        token_id: subject.token.map(Text),
+    };
+    // The hash takes the place of these zeros.
+    let mut bytes = Vec::with_capacity(USUAL_RECORD_BYTES);
+    bytes.resize(size_of::<Hash>(), 0);
+    serde_json::to_writer(&mut bytes, &content).expect("strings and integers have a JSON form");
+    let (start, text) = bytes.split_at_mut(size_of::<Hash>());
+    let hash = event_hash(&head.hash, text);
+    start.copy_from_slice(&hash);
+    let mut tags = vec![name_tag(name)];
+    tags.extend(subject.agent.map(agent_tag));
+    Some((Head { seq, hash }, Linked { id, record: Row { seq, tags, bytes } }))
+}
+
+/// More than the record of most events needs, so that its memory is allocated once.
+const USUAL_RECORD_BYTES: usize = 1_024;
+
+/// An event without its hashes. The fields are in alphabetical order, so its JSON form is canonical.
+#[derive(Serialize)]
+struct Content<'a, A> {
+    actor: A,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    agent_id: Option<Text<AgentId>>,
+    at: String,
+    data: Box<RawValue>,
+    event: &'static str,
+    id: Text<EventId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy_id: Option<Text<PolicyId>>,
+    request_id: &'a str,
+    seq: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token_id: Option<Text<TokenId>>,
+}
+
+/// Returns a ULID of the event's time and position, so that every node generates the same id.
+fn event_id(chain: Tenant, prev: &Hash, seq: u64, at: Millis) -> EventId {
+    let digest = Sha256::new()
+        .chain_update(chain.chain_key())
+        .chain_update(prev)
+        .chain_update(seq.to_be_bytes())
+        .finalize();
+    let mut id = [0; 16];
+    id[..6].copy_from_slice(&at.to_be_bytes()[2..]);
+    id[6..].copy_from_slice(&digest[..10]);
+    EventId(id)
+}
+
+/// Returns the hash of the event with the text `jcs`. `prev` is the hash of the previous event.
+pub fn event_hash(prev: &Hash, jcs: &[u8]) -> Hash {
+    Sha256::new().chain_update(prev).chain_update(jcs).finalize().into()
+}
+
+/// Splits a journal record into the hash and the text of the event.
+///
+/// # Errors
+///
+/// [`ChainError::NotARecord`].
+pub fn split(record: &[u8]) -> Result<(Hash, &str), ChainError> {
+    let (hash, text) = record.split_first_chunk::<32>().ok_or(ChainError::NotARecord)?;
+    let text = std::str::from_utf8(text).map_err(|_| ChainError::NotARecord)?;
+    if !(text.len() > 2 && text.starts_with('{') && text.ends_with('}')) {
+        return Err(ChainError::NotARecord);
+    }
+    Ok((*hash, text))
+}
+
+/// Checks that a journal record continues the event with the hash `prev`. Returns the hash of the
+/// record's event.
+///
+/// # Errors
+///
+/// If the record is damaged, or continues another event.
+pub fn check(prev: &Hash, record: &[u8]) -> Result<Hash, ChainError> {
+    let (hash, text) = split(record)?;
+    if event_hash(prev, text.as_bytes()) == hash { Ok(hash) } else { Err(ChainError::WrongHash) }
+}
+
+/// Returns the JSON text of an event: the object `jcs` with the two hashes added.
+pub fn full_json(prev: &Hash, hash: &Hash, jcs: &str) -> String {
+    let open = jcs.strip_suffix('}').unwrap_or(jcs);
+    format!(r#"{open},"prev_hash":"{}","hash":"{}"}}"#, hex::encode(prev), hex::encode(hash))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::{Map, Value};
+
+    use super::*;
+    use crate::{
+        api_key::ApiKeyEvent,
+        id::{ApiKeyId, OrgId},
+        organization::{Organization, OrganizationEvent},
+        token::TokenEvent,
+    };
+
+    /// The examples of RFC 8785, and further I-JSON texts.
+    #[test]
+    fn canonical_json_conforms_to_rfc_8785() {
+        // The examples of sections 3.2.2 and 3.2.3.
+        let literals = r#"{
+            "numbers": [333333333.33333329, 1E30, 4.50, 2e-3, 0.000000000000000000000000001],
+            "string": "\u20ac$\u000F\u000aA'\u0042\u0022\u005c\\\"\/",
+            "literals": [null, true, false]
+        }"#;
+        let sorting = r#"{
+            "\u20ac": "Euro Sign", "\r": "Carriage Return",
+            "\ufb33": "Hebrew Letter Dalet With Dagesh", "1": "One",
+            "\ud83d\ude00": "Emoji: Grinning Face", "\u0080": "Control",
+            "\u00f6": "Latin Small Letter O With Diaeresis"
+        }"#;
+        for (text, canonical) in [
+            (
+                literals,
+                "{\"literals\":[null,true,false],\
+                 \"numbers\":[333333333.3333333,1e+30,4.5,0.002,1e-27],\
+                 \"string\":\"\u{20ac}$\\u000f\\nA'B\\\"\\\\\\\\\\\"/\"}",
+            ),
+            (
+                sorting,
+                "{\"\\r\":\"Carriage Return\",\"1\":\"One\",\"\u{80}\":\"Control\",\
+                 \"\u{f6}\":\"Latin Small Letter O With Diaeresis\",\"\u{20ac}\":\"Euro Sign\",\
+                 \"\u{1f600}\":\"Emoji: Grinning Face\",\
+                 \"\u{fb33}\":\"Hebrew Letter Dalet With Dagesh\"}",
+            ),
+            (r#"{"a":9007199254740991,"b":0}"#, r#"{"a":9007199254740991,"b":0}"#),
+            (r#"{ "a" : "\u202e\u0000\u001f\u007f" }"#, "{\"a\":\"\u{202e}\\u0000\\u001f\u{7f}\"}"),
+        ] {
+            let value: Value = serde_json::from_str(text).expect("JSON");
+            let got = serde_json_canonicalizer::to_string(&value).expect("canonical");
+            assert_eq!(got, canonical);
+        }
+    }
+
+    fn revoked(n: u128) -> Event {
+        Event {
+            chain: Tenant::live(OrgId::from_ulid(1)),
+            fact: TokenEvent::Revoked(
+                TokenId::from_ulid(n),
+                AgentId::from_ulid(2),
+                1_782_914_400_123,
+            )
+            .into(),
+        }
+    }
+
+    fn linked(head: Head, event: &Event) -> (Head, Linked) {
+        let actor = Actor::ApiKey(ApiKeyId::from_ulid(4));
+        link(head, 1_782_914_400_123, &actor, "req \"1\" é", event).expect("audited")
+    }
+
+    #[test]
+    fn the_text_of_an_event_has_the_documented_form_and_its_hash_covers_all_of_it() {
+        let (head, first) = linked(Head::START, &revoked(7));
+        let text = "{\"actor\":{\"id\":\"key_00000000000000000000000004\",\"type\":\"api_key\"},\
+            \"agent_id\":\"agent_00000000000000000000000002\",\
+            \"at\":\"2026-07-01T14:00:00.123Z\",\
+            \"data\":{\"revoked_at\":\"2026-07-01T14:00:00Z\"},\
+            \"event\":\"token.revoked\",\
+            \"id\":\"ID\",\
+            \"request_id\":\"req \\\"1\\\" é\",\"seq\":1,\
+            \"token_id\":\"tok_00000000000000000000000007\"}"
+            .replace("ID", &first.id.to_string());
+        // According to the documentation: the SHA-256 of 32 zero bytes and the text.
+        let hash = Sha256::new().chain_update([0; 32]).chain_update(&text).finalize();
+        assert_eq!(first.record.bytes, [hash.as_slice(), text.as_bytes()].concat());
+        assert_eq!(first.record.seq, 1);
+        let agent = [b"a:".as_slice(), &AgentId::from_ulid(2).0].concat();
+        assert_eq!(first.record.tags, [b"e:token.revoked".to_vec(), agent]);
+        assert_eq!(head, Head { seq: 1, hash: hash.into() });
+        assert_eq!(first.id.minted_at_ms(), 1_782_914_400_123);
+
+        let (_, second) = linked(head, &revoked(7));
+        assert_ne!(first.id, second.id, "the id depends on the position");
+        let (own, text) = split(&second.record.bytes).expect("a record");
+        let whole = full_json(&head.hash, &own, text);
+        let whole: Map<String, Value> = serde_json::from_str(&whole).expect("JSON");
+        assert_eq!(whole["prev_hash"], hex::encode(hash));
+        assert_eq!(whole["seq"], 2);
+        assert_eq!(whole.len(), 11);
+    }
+
+    #[test]
+    fn an_event_without_a_subject_has_no_members_for_it() {
+        let org = Organization {
+            id: OrgId::from_ulid(1),
+            name: "A".into(),
+            plan: "free".into(),
+            status: Default::default(),
+            created_at: 0,
+            updated_at: 0,
+        };
+        let fact = OrganizationEvent::Created(Arc::new(org)).into();
+        let (_, only) = linked(Head::START, &Event { chain: Tenant::SYSTEM, fact });
+        let (_, text) = split(&only.record.bytes).expect("a record");
+        let event: Map<String, Value> = serde_json::from_str(text).expect("JSON");
+        let members: Vec<&String> = event.keys().collect();
+        assert_eq!(members, ["actor", "at", "data", "event", "id", "request_id", "seq"]);
+        assert_eq!(only.record.tags, [b"e:organization.created".to_vec()]);
+    }
+
+    #[test]
+    fn no_chain_contains_bookkeeping() {
+        let fact = ApiKeyEvent::RetiredSecretForgotten([1; 32]).into();
+        let event = Event { chain: Tenant::SYSTEM, fact };
+        assert_eq!(link(Head::START, 1, &Actor::Node(1), "", &event), None);
+    }
+
+    #[test]
+    fn any_changed_byte_breaks_the_chain() {
+        let (head, first) = linked(Head::START, &revoked(7));
+        let (next, second) = linked(head, &revoked(8));
+        assert_eq!(check(&[0; 32], &first.record.bytes), Ok(head.hash));
+        assert_eq!(check(&head.hash, &second.record.bytes), Ok(next.hash));
+        // The first row is missing.
+        assert_eq!(check(&[0; 32], &second.record.bytes), Err(ChainError::WrongHash));
+        for place in 0..second.record.bytes.len() {
+            let mut changed = second.record.bytes.clone();
+            changed[place] ^= 1;
+            assert!(check(&head.hash, &changed).is_err(), "byte {place}");
+        }
+        for cut in [0, 31, 32, 33, second.record.bytes.len() - 1] {
+            let checked = check(&head.hash, &second.record.bytes[..cut]);
+            assert_eq!(checked, Err(ChainError::NotARecord), "cut at {cut}");
+        }
+    }
+}

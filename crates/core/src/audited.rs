@@ -1,0 +1,229 @@
+//! The declaration of events, each with its name, subject and data in the audit log.
+//!
+//! The hash chain covers all three, so the same event must always have the same text. An event must
+//! not contain a secret or the hash of one.
+
+use std::fmt::Display;
+
+use serde::{Serialize, Serializer};
+use serde_json::{
+    Map, Value,
+    value::{RawValue, to_raw_value},
+};
+
+use super::{
+    Millis,
+    id::{AgentId, PolicyId, TokenId},
+};
+use crate::rfc3339;
+
+/// The members of a JSON object.
+pub type Data = Map<String, Value>;
+
+/// The data of an event, whose numbers are integers.
+pub(super) trait Canonical {
+    /// Returns the RFC 8785 form.
+    fn canonical(&self) -> serde_json::Result<Box<RawValue>>;
+}
+
+/// The two libraries write an object alike, except that `serde_json` sorts names by their bytes and
+/// the RFC by their UTF-16 code units. The order is the same for names in ASCII, and `serde_json` is
+/// seven times as fast.
+impl Canonical for Data {
+    fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
+        match has_ascii_names(self) {
+            true => to_raw_value(self),
+            false => RawValue::from_string(serde_json_canonicalizer::to_string(self)?),
+        }
+    }
+}
+
+fn has_ascii_names(object: &Data) -> bool {
+    fn inside(value: &Value) -> bool {
+        match value {
+            Value::Object(object) => has_ascii_names(object),
+            Value::Array(items) => items.iter().all(inside),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
+        }
+    }
+    object.iter().all(|(name, value)| name.is_ascii() && inside(value))
+}
+
+/// A struct that declares its fields in alphabetical order, so that its JSON form is canonical. It is
+/// much faster to write than [`Data`].
+pub(super) trait SortedFields: Serialize {}
+
+impl<T: SortedFields> Canonical for T {
+    fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
+        to_raw_value(self)
+    }
+}
+
+/// Serialises a value as its text. An id is otherwise serialised as bytes.
+pub(crate) struct Text<T>(pub(crate) T);
+
+impl<T: Display> Serialize for Text<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
+    }
+}
+
+/// The resources that an event is about, for the audit log's columns and filters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Subject {
+    /// The agent concerned.
+    pub agent: Option<AgentId>,
+    /// The token concerned.
+    pub token: Option<TokenId>,
+    /// The policy concerned.
+    pub policy: Option<PolicyId>,
+}
+
+impl From<AgentId> for Subject {
+    fn from(id: AgentId) -> Self {
+        Self { agent: Some(id), ..Self::default() }
+    }
+}
+
+impl From<PolicyId> for Subject {
+    fn from(id: PolicyId) -> Self {
+        Self { policy: Some(id), ..Self::default() }
+    }
+}
+
+/// Declares an enum of events. Each audited event is followed by its name, its [`Subject`] if it
+/// has one, and its [`Data`]; the latter two can use the fields. The other events are bookkeeping:
+/// no audit log and no webhook shows them.
+macro_rules! events {
+    (@subject) => { $crate::Subject::default() };
+    (@subject $subject:expr) => { $subject.into() };
+    (
+        $(#[$meta:meta])*
+        pub enum $name:ident {
+            $(
+                $(#[$audited_meta:meta])*
+                $audited:ident($($field:ident: $type:ty),+) =
+                    $text:literal $(about $subject:expr)?, $data:expr;
+            )*
+        }
+        bookkeeping {
+            $( $(#[$other_meta:meta])* $other:ident($($other_type:ty),+); )*
+        }
+    ) => {
+        $(#[$meta])*
+        #[derive(Debug, Clone, PartialEq, Eq)]
+        pub enum $name {
+            $( $(#[$audited_meta])* $audited($($type),+), )*
+            $( $(#[$other_meta])* $other($($other_type),+), )*
+        }
+
+        #[allow(unused_variables, reason = "a subject or data need not use every field")]
+        impl $name {
+            /// The names of all audited events of this kind.
+            pub(crate) const NAMES: &[&str] = &[$($text),*];
+
+            pub(crate) fn name(&self) -> Option<&'static str> {
+                match self {
+                    $( Self::$audited(..) => Some($text), )*
+                    $( Self::$other(..) => None, )*
+                }
+            }
+
+            pub(crate) fn subject(&self) -> $crate::Subject {
+                match self {
+                    $( Self::$audited($($field),+) => events!(@subject $($subject)?), )*
+                    $( Self::$other(..) => $crate::Subject::default(), )*
+                }
+            }
+
+            pub(crate) fn data(&self) -> serde_json::Result<Box<serde_json::value::RawValue>> {
+                use $crate::audited::Canonical;
+                match self {
+                    $( Self::$audited($($field),+) => $data.canonical(), )*
+                    $( Self::$other(..) => $crate::Data::new().canonical(), )*
+                }
+            }
+        }
+    };
+}
+
+pub(super) use events;
+
+/// Returns `members`, which is an object.
+pub(super) fn object(members: Value) -> Data {
+    match members {
+        Value::Object(members) => members,
+        _ => Data::new(),
+    }
+}
+
+/// Sets `field` to `value` if there is one, and adds `name` to `changed` if the field had another
+/// value. So an event lists exactly the changed fields.
+pub(super) fn set<T: PartialEq + Clone>(
+    field: &mut T,
+    value: &Option<T>,
+    name: &'static str,
+    changed: &mut Vec<&'static str>,
+) {
+    if let Some(value) = value
+        && field != value
+    {
+        field.clone_from(value);
+        changed.push(name);
+    }
+}
+
+/// Returns the members that are named in `changed`, and the member `id`.
+pub(super) fn only(mut all: Data, changed: &[&'static str], id: &str) -> Data {
+    all.retain(|name, _| name == id || changed.contains(&name.as_str()));
+    all
+}
+
+/// Returns a URL without its user and password, its query and its fragment: with many services they hold a
+/// secret. A name that is no URL stays as it is.
+pub(super) fn without_secrets(text: &str) -> String {
+    let start = text.split(['?', '#']).next().unwrap_or_default();
+    let Some((scheme, rest)) = start.split_once("://") else {
+        return if start.contains(':') { start } else { text }.to_owned();
+    };
+    let authority = rest.split(['/', '\\']).next().unwrap_or_default();
+    format!("{scheme}://{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
+}
+
+pub(super) fn time(at: Millis) -> String {
+    rfc3339::seconds(at / 1000)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection::vec, prelude::*};
+    use serde_json::json;
+
+    use super::*;
+
+    proptest! {
+        /// The chain covers the texts, so both libraries must write the same.
+        #[test]
+        fn an_object_with_names_in_ascii_has_the_same_text_in_both_libraries(
+            members in vec(("[ -~]{0,9}", "(?s).{0,40}", any::<u64>()), 0..20),
+        ) {
+            let inner = members.iter().map(|(name, text, number)| {
+                (name.clone(), json!([text, null, true, number >> 11]))
+            });
+            let inner: Map<String, Value> = inner.collect();
+            let mut object = inner.clone();
+            object.insert("inner".into(), inner.into());
+            let canonical = serde_json_canonicalizer::to_string(&object).expect("canonical");
+            prop_assert_eq!(object.canonical().expect("canonical").to_string(), canonical);
+        }
+    }
+
+    #[test]
+    fn other_names_have_the_order_of_their_utf_16_code_units() {
+        let object =
+            Map::from_iter([("\u{ffff}".into(), json!(1)), ("\u{10000}".into(), json!(2))]);
+        let text = "{\"inner\":{\"\u{10000}\":2,\"\u{ffff}\":1}}";
+        let outer = Map::from_iter([("inner".into(), object.into())]);
+        assert_eq!(outer.canonical().expect("canonical").get(), text);
+    }
+}

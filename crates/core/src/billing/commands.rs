@@ -1,0 +1,148 @@
+//! Commands on plans.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use super::{Excess, Period, Plan, PlanTooSmall, Quota};
+use crate::{
+    Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
+    billing::BillingEvent,
+    caller::Caller,
+    id::{OrgId, Tenant},
+    limits,
+    organization::Organization,
+    text::{self, invalid},
+};
+
+/// Replaces all offered plans.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetPlans(pub Vec<Plan>);
+
+impl Decide for SetPlans {
+    type Reply = ();
+
+    fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
+        let mut plans: BTreeMap<String, Arc<Plan>> = BTreeMap::new();
+        for plan in &self.0 {
+            check(plan)?;
+            let plan = Plan { is_offered: true, ..plan.clone() };
+            if plans.insert(plan.name.clone(), Arc::new(plan)).is_some() {
+                return Err(invalid("plans", "names one plan twice"));
+            }
+        }
+        for (name, old) in &state.plans.by_name {
+            if !plans.contains_key(name) && state.organizations.are_on_plan(name) {
+                let kept = Plan { is_offered: false, ..Plan::clone(old) };
+                plans.insert(name.clone(), Arc::new(kept));
+            }
+        }
+        if !(1..=limits::PLANS_MAX).contains(&plans.len()) {
+            return Err(Refusal::too_many("plans", limits::PLANS_MAX as u64));
+        }
+        let plans: OrdMap<String, Arc<Plan>> = plans.into_iter().collect();
+        if plans == state.plans.by_name {
+            return Ok(Decision::unchanged(()));
+        }
+        Ok(Decision::one(Tenant::SYSTEM, BillingEvent::PlansSet(plans), ()))
+    }
+}
+
+fn check(plan: &Plan) -> Result<(), Refusal> {
+    check_plan_name(&plan.name)?;
+    text::name("plans", &plan.price)?;
+    let is_too_large =
+        |quota: &Quota| plan.limits.of(*quota).is_some_and(|limit| limit > limits::PLAN_LIMIT_MAX);
+    if let Some(quota) = Quota::ALL.into_iter().find(is_too_large) {
+        return Err(invalid("plans", format!("{} of {} is too large", quota.as_str(), plan.name)));
+    }
+    if !(1..=limits::REQUESTS_PER_SECOND_MAX).contains(&plan.limits.requests_per_second) {
+        let message = format!("requests_per_second of {} is out of bounds", plan.name);
+        return Err(invalid("plans", message));
+    }
+    Ok(())
+}
+
+fn check_plan_name(text: &str) -> Result<(), Refusal> {
+    let most = limits::PLAN_NAME_MAX_BYTES;
+    let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
+    if (1..=most).contains(&text.len()) && text.chars().all(fits) {
+        return Ok(());
+    }
+    Err(invalid(
+        "plans",
+        format!("{text:?} is no name of a plan: 1 to {most} lowercase letters, digits, - and _"),
+    ))
+}
+
+/// Changes the plan of an organisation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangePlan {
+    /// The organisation. An API key can change the plan of its own organisation only.
+    pub org: OrgId,
+    /// The name of an offered plan.
+    pub plan: String,
+}
+
+impl Decide for ChangePlan {
+    type Reply = Arc<Organization>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        if !caller.sees(self.org) {
+            return Err(Refusal::NotFound(ResourceKind::Organization(())));
+        }
+        let mut org = Arc::clone(state.organizations.open(self.org)?);
+        let event = change_plan(state, at, caller, &mut org, &self.plan)?;
+        Ok(Decision::of(event.into_iter().collect(), org))
+    }
+}
+
+/// Moves `org` to the plan of this name, and returns the event unless it is on that plan already.
+pub(crate) fn change_plan(
+    state: &State,
+    at: Millis,
+    caller: Caller<'_>,
+    org: &mut Arc<Organization>,
+    plan: &str,
+) -> Result<Option<Event>, Refusal> {
+    if org.plan == plan {
+        return Ok(None);
+    }
+    let to = state.plans.offered(plan).ok_or_else(|| unknown_plan(state))?;
+    if caller.api_key().is_some() && !to.self_service {
+        return Err(Refusal::PlanNotSelfService(to.name.clone()));
+    }
+    check_usage(state, at, org.id, to)?;
+    let from = org.plan.clone();
+    *org = Arc::new(Organization {
+        plan: to.name.clone(),
+        updated_at: at,
+        ..Organization::clone(org)
+    });
+    let is_upgrade = state.plans.get(&from).is_none_or(|from| to.rank >= from.rank);
+    let event = if is_upgrade { BillingEvent::PlanUpgraded } else { BillingEvent::PlanDowngraded };
+    let fact = event(Arc::clone(org), from, Arc::clone(to)).into();
+    Ok(Some(Event { chain: Tenant::live(org.id), fact }))
+}
+
+fn check_usage(state: &State, at: Millis, org: OrgId, to: &Plan) -> Result<(), Refusal> {
+    let usage = state.usage_of(org, at);
+    let excess = Quota::ALL.into_iter().filter_map(|quota| {
+        let (limit, usage) = (to.limits.of(quota)?, usage.of(quota));
+        (usage > limit).then_some(Excess { quota, limit, usage })
+    });
+    let excess: Vec<Excess> = excess.collect();
+    if excess.is_empty() {
+        return Ok(());
+    }
+    let period_ends_at = Period::of(at).ends_at();
+    Err(Refusal::PlanTooSmall(PlanTooSmall { plan: to.name.clone(), excess, period_ends_at }))
+}
+
+/// Returns the refusal of an unknown plan, which names the offered ones.
+pub(crate) fn unknown_plan(state: &State) -> Refusal {
+    let offered = state.plans.all_offered();
+    let names: Vec<&str> = offered.iter().map(|plan| plan.name.as_str()).collect();
+    invalid("plan", format!("must be one of the plans on offer: {}", names.join(", ")))
+}

@@ -1,0 +1,78 @@
+//! Events of plans.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use serde_json::{Value, json};
+
+use super::{Plan, PlanLimits};
+use crate::{
+    Data, State,
+    audited::{events, object},
+    organization::Organization,
+    stored::Size,
+};
+
+events! {
+    /// An event of plans.
+    pub enum BillingEvent {
+        /// All plans were replaced by these.
+        PlansSet(plans: OrdMap<String, Arc<Plan>>) = "plans.updated", catalogue(plans);
+        /// The organisation changed from the plan of this name to a higher one.
+        PlanUpgraded(org: Arc<Organization>, from: String, to: Arc<Plan>) =
+            "billing.plan_upgraded", change(from, to);
+        /// The organisation changed from the plan of this name to a lower one.
+        PlanDowngraded(org: Arc<Organization>, from: String, to: Arc<Plan>) =
+            "billing.plan_downgraded", change(from, to);
+    }
+    bookkeeping {}
+}
+
+fn catalogue(plans: &OrdMap<String, Arc<Plan>>) -> Data {
+    let mut plans: Vec<_> = plans.values().collect();
+    plans.sort_by_key(|plan| plan.rank);
+    let plan = |plan: &Arc<Plan>| {
+        json!({
+            "name": plan.name,
+            "price": plan.price,
+            "is_offered": plan.is_offered,
+            "self_service": plan.self_service,
+            "limits": limits(&plan.limits),
+        })
+    };
+    object(json!({ "plans": plans.into_iter().map(plan).collect::<Vec<_>>() }))
+}
+
+fn change(from: &str, to: &Plan) -> Data {
+    object(json!({ "from": from, "to": to.name, "limits": limits(&to.limits) }))
+}
+
+fn limits(limits: &PlanLimits) -> Value {
+    json!({
+        "agents": limits.agents,
+        "tokens_per_month": limits.tokens_per_month,
+        "webhooks": limits.webhooks,
+        "requests_per_second": limits.requests_per_second,
+    })
+}
+
+impl BillingEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            // Each plan is a record of its own, and the event shows all of them.
+            Self::PlansSet(plans) => {
+                Size::of_bytes("plans", plans.values().map(crate::codec::encoded_len).sum(), false)
+            }
+            Self::PlanUpgraded(..) | Self::PlanDowngraded(..) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::PlansSet(plans) => state.plans.by_name.clone_from(plans),
+            Self::PlanUpgraded(org, ..) | Self::PlanDowngraded(org, ..) => {
+                state.organizations.insert(Arc::clone(org));
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Plans as the state keeps them. A plan that is no longer offered stays while organisations are on
+//! it.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use crate::{Millis, codec::stored_tags, limits};
+
+stored_tags! {
+    /// A quantity that a plan limits.
+    pub enum Quota {
+        /// Agents that are not revoked.
+        1 => Agents = "agents",
+        /// Tokens issued in a calendar month, UTC.
+        2 => TokensPerMonth = "tokens_per_month",
+        /// Webhook endpoints.
+        3 => Webhooks = "webhooks",
+        /// Bytes of all records of the organisation.
+        4 => StateBytes = "state_bytes",
+    }
+}
+
+/// The limits of a plan. The environments of an organisation share them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanLimits {
+    /// Agents that are not revoked; `None` is unlimited.
+    pub agents: Option<u64>,
+    /// Tokens issued in a calendar month; `None` is unlimited.
+    pub tokens_per_month: Option<u64>,
+    /// Webhook endpoints; `None` is unlimited.
+    pub webhooks: Option<u64>,
+    /// Requests of one API key in a second, on one node.
+    pub requests_per_second: u32,
+}
+
+impl PlanLimits {
+    /// Returns the limit of `quota`; `None` if it is unlimited.
+    pub fn of(&self, quota: Quota) -> Option<u64> {
+        match quota {
+            Quota::Agents => self.agents,
+            Quota::TokensPerMonth => self.tokens_per_month,
+            Quota::Webhooks => self.webhooks,
+            Quota::StateBytes => Some(self.state_bytes()),
+        }
+    }
+
+    /// Returns the limit of the bytes of all records, which follows from the other limits.
+    pub fn state_bytes(&self) -> u64 {
+        let (Some(agents), Some(tokens)) = (self.agents, self.tokens_per_month) else {
+            return limits::STATE_BYTES_PER_ORGANIZATION_MAX;
+        };
+        let webhooks = self.webhooks.unwrap_or(limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64);
+        limits::STATE_BYTES_BASE
+            .saturating_add(agents.saturating_mul(limits::STATE_BYTES_PER_AGENT))
+            .saturating_add(tokens.saturating_mul(limits::STATE_BYTES_PER_TOKEN))
+            .saturating_add(webhooks.saturating_mul(limits::OUTBOX_BYTES))
+            .min(limits::STATE_BYTES_PER_ORGANIZATION_MAX)
+    }
+
+    /// Returns the limit of the bytes of audit events in a day, UTC, which follows from the other
+    /// limits.
+    pub fn event_bytes_per_day(&self) -> u64 {
+        let Some(tokens) = self.tokens_per_month else { return limits::EVENT_BYTES_PER_DAY_MAX };
+        limits::EVENT_BYTES_PER_DAY_BASE
+            .saturating_add(tokens.saturating_mul(limits::EVENT_BYTES_PER_DAY_PER_TOKEN))
+            .min(limits::EVENT_BYTES_PER_DAY_MAX)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    pub name: String,
+    /// The price in words.
+    pub price: String,
+    /// Orders the plans: a higher rank is an upgrade.
+    pub rank: u16,
+    pub limits: PlanLimits,
+    /// Whether organisations can change to the plan.
+    pub is_offered: bool,
+    /// Whether an organisation can choose the plan itself. Otherwise only an operator can assign it.
+    pub self_service: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Plans {
+    pub(crate) by_name: OrdMap<String, Arc<Plan>>,
+}
+
+impl Plans {
+    /// Returns the plan of this name, offered or not.
+    pub fn get(&self, name: &str) -> Option<&Arc<Plan>> {
+        self.by_name.get(name)
+    }
+
+    /// Returns the offered plan of this name.
+    pub fn offered(&self, name: &str) -> Option<&Arc<Plan>> {
+        self.get(name).filter(|plan| plan.is_offered)
+    }
+
+    /// Returns the offered plans, the lowest rank first.
+    pub fn all_offered(&self) -> Vec<&Arc<Plan>> {
+        let mut plans: Vec<_> = self.by_name.values().filter(|plan| plan.is_offered).collect();
+        plans.sort_by_key(|plan| plan.rank);
+        plans
+    }
+
+    /// Returns whether exactly these plans are offered.
+    pub fn are_offered(&self, plans: &[Plan]) -> bool {
+        let is_offered =
+            |plan: &Plan| self.offered(&plan.name).is_some_and(|known| **known == *plan);
+        self.all_offered().len() == plans.len() && plans.iter().all(is_offered)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanLimitReached {
+    /// The quantity.
+    pub quota: Quota,
+    pub limit: u64,
+    pub usage: u64,
+    /// The name of the plan.
+    pub plan: String,
+    /// The name of the lowest offered plan whose limit is high enough.
+    pub upgrade_to: Option<String>,
+}
+
+/// A plan whose limits are below the usage.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanTooSmall {
+    /// The name of the plan.
+    pub plan: String,
+    /// The quantities that exceed it.
+    pub excess: Vec<Excess>,
+    /// The end of the month, after which its tokens no longer count.
+    pub period_ends_at: Millis,
+}
+
+/// A quantity that exceeds a plan.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Excess {
+    /// The quantity.
+    pub quota: Quota,
+    pub limit: u64,
+    pub usage: u64,
+}

@@ -1,0 +1,357 @@
+//! Tests of the quotas in bytes: the commands that they refuse, and the records that count.
+
+use crate::{
+    agent::*,
+    api_key::*,
+    billing::*,
+    id::*,
+    idempotency::*,
+    limits,
+    policy::*,
+    reply::*,
+    testing::{client_samples::*, samples::*, world::*},
+    token::*,
+    trust::*,
+    webhook::*,
+    *,
+};
+
+const DAY_MS: u64 = 86_400_000;
+
+fn on_tiny() -> World {
+    let mut world = World::new();
+    let plan = ChangePlan { org: org(1), plan: "tiny".into() };
+    world.run_as(OPERATOR, Action::ChangePlan(plan)).expect("accepted");
+    world
+}
+
+fn limits_of(world: &World) -> PlanLimits {
+    world.state.plan_of(org(1)).expect("a plan").limits.clone()
+}
+
+fn large_policy(n: u128) -> Action {
+    let condition = Some("x".repeat(limits::CONDITION_MAX_BYTES));
+    let rule = Rule { condition, ..rule(Effect::Deny(())) };
+    Action::CreatePolicy(new_policy(n, vec![rule; 60]))
+}
+
+/// Returns the command that issues token `n`, with a current evaluation of the policies.
+fn issue(world: &World, n: u128) -> IssueToken {
+    let evaluation = world.evaluate(1, Vec::new(), PolicyDecision::Allow(None));
+    hashed(IssueToken { evaluation, ..new_token(n, 1, S0, 300) })
+}
+
+fn rename() -> Action {
+    Action::UpdateAgent(UpdateAgent { name: Some("a much longer name".into()), ..update_agent(1) })
+}
+
+/// Returns commands that take a right away, in an order in which each can succeed.
+fn security_actions() -> Vec<Action> {
+    vec![
+        Action::UpdatePolicy(UpdatePolicy { is_active: Some(false), ..update_policy(1) }),
+        update_key(4, None, Some(false)),
+        Action::UpdateWebhook(UpdateWebhook { enabled: Some(false), ..update_webhook(1) }),
+        RevokeToken(TokenRef::Id(tok(1))).into(),
+        Action::UpdateAgent(UpdateAgent { paused: Some(true), ..update_agent(1) }),
+        RevokeAgentTokens(agent(1)).into(),
+        RevokeAgent(agent(1)).into(),
+        DeletePolicy(pol(1)).into(),
+        DeleteWebhook(wh(1)).into(),
+        DeleteApiKey(key(4)).into(),
+    ]
+}
+
+#[test]
+fn a_full_state_quota_refuses_only_commands_that_add_records() {
+    let mut world = on_tiny();
+    world.events(ALICE, Action::CreateWebhook(new_webhook(1)));
+    let limit = limits_of(&world).state_bytes();
+    let mut policies = 0;
+    for n in 1..1_000 {
+        // Resets the events of the day, so that only the quota of records applies.
+        world.state.usage.events.clear();
+        match world.run_as(ALICE, large_policy(n)) {
+            Ok(_) => policies = n,
+            Err(refusal) => {
+                assert_eq!(quota_of(&refusal), Some(Quota::StateBytes), "{refusal:?}");
+                break;
+            }
+        }
+    }
+    let used = world.state.usage_of(org(1), T0).state_bytes;
+    assert!(used >= limit && used < limit + limits::ITEM_MAX_BYTES as u64, "{used} of {limit}");
+    assert!(policies > 200, "{policies} policies");
+    let adding = [
+        large_policy(1_000),
+        Action::IssueToken(issue(&world, 20)),
+        rename(),
+        Action::CreateApiKey(new_key(9, 1, Environment::Live)),
+    ];
+    for action in adding {
+        let refusal = world.run_as(ALICE, action.clone()).expect_err("the quota is full");
+        assert_eq!(quota_of(&refusal), Some(Quota::StateBytes), "{action:?}");
+    }
+    world.run_as(BOB, large_policy(2_000)).expect("another organisation");
+    let create_key = Action::CreateApiKey(new_key(8, 1, Environment::Live));
+    world.run_as(OPERATOR, create_key).expect("an operator");
+    world.events(ALICE, rotate_key(4, 77, 0));
+    for action in security_actions() {
+        let result = world.run_as(ALICE, action.clone());
+        assert!(result.is_ok_and(|(_, events)| !events.is_empty() || is_repeat(&action)));
+    }
+    for n in 2..6 {
+        world.events(ALICE, DeletePolicy(pol(n)).into());
+    }
+    world.run_as(ALICE, large_policy(3_000)).expect("deleted policies do not count");
+}
+
+/// Returns whether an earlier command of [`security_actions`] took the same right away.
+fn is_repeat(action: &Action) -> bool {
+    matches!(action, Action::RevokeAgentTokens(_))
+}
+
+fn quota_of(refusal: &Refusal) -> Option<Quota> {
+    match refusal {
+        Refusal::PlanLimitReached(reached) => Some(reached.quota),
+        _ => None,
+    }
+}
+
+#[test]
+fn deleted_records_do_not_count() {
+    let mut world = World::new();
+    let before = world.state.state_bytes(org(1));
+    world.events(ALICE, large_policy(1));
+    world.events(ALICE, Action::CreateWebhook(new_webhook(1)));
+    let with_both = world.state.state_bytes(org(1));
+    let least = 60 * limits::CONDITION_MAX_BYTES as u64 + limits::OUTBOX_BYTES;
+    assert!(with_both > before + least, "{before} {with_both}");
+    let new = issue(&world, 20);
+    world.events(ALICE, Action::IssueToken(new));
+    assert!(world.state.state_bytes(org(1)) > with_both + limits::TOKEN_RECORD_BYTES);
+    world.events(ALICE, DeletePolicy(pol(1)).into());
+    world.events(ALICE, DeleteWebhook(wh(1)).into());
+    // The tick removes the token of the initial state too.
+    let mut world = world.at(T0 + 400_000);
+    world.events(NODE, Tick.into());
+    world.events(NODE, Tick.into());
+    let after = world.state.state_bytes(org(1));
+    assert!(after < before && after > before - 1_024, "{before} {after}");
+}
+
+#[test]
+fn a_revoked_agent_frees_its_bytes_at_once_and_is_forgotten_later() {
+    let mut world = World::new().at(T0 + 400_000);
+    world.events(NODE, Tick.into());
+    world.events(ALICE, new_issuer(1, IssuerKind::Workload).into());
+    let before = world.state.clone();
+    world.events(ALICE, new_client(4).into());
+    world.events(ALICE, new_identity(1, 4, 1).into());
+    world.events(ALICE, RevokeAgent(agent(4)).into());
+    assert_eq!(world.state.state_bytes(org(1)), before.state_bytes(org(1)));
+
+    let due_at = world.state.clock + limits::REVOKED_AGENT_RETENTION_S * 1000;
+    world.state.nonces.insert(ALICE_TENANT, agent(4), hash(1), due_at + 1);
+    for (at, is_kept) in
+        [(due_at - 1, true), (due_at, true), (due_at + 1, true), (due_at + 1, false)]
+    {
+        world = world.at(at);
+        world.events(NODE, Tick.into());
+        assert_eq!(world.state.agents.contains(&agent(4)), is_kept, "{at}");
+    }
+    assert_eq!(
+        (&world.state.agents, &world.state.identities),
+        (&before.agents, &before.identities)
+    );
+}
+
+#[test]
+fn revoked_agents_count_beyond_an_allowance_as_large_as_the_quota() {
+    let mut world = on_tiny();
+    let (before, quota) = (world.state.state_bytes(org(1)), limits_of(&world).state_bytes());
+    let large = Agent {
+        id: agent(9),
+        description: Some("x".repeat(quota as usize + 5_000)),
+        status: AgentStatus::Revoked,
+        ..Agent::clone(&world.state.agents[&agent(1)])
+    };
+    world.state.agents.insert(large.into());
+    world.state.recount_revoked(agent(9));
+    assert!((5_000..6_000).contains(&(world.state.state_bytes(org(1)) - before)));
+}
+
+/// Returns the state in which the events of organisation 1 have this many bytes today.
+fn with_event_bytes(bytes: u64) -> World {
+    let mut world = on_tiny();
+    world.events(ALICE, Action::CreateWebhook(new_webhook(1)));
+    world.events(ALICE, large_policy(1));
+    world.state.usage.events.insert(org(1), EventDay { day: T0 / DAY_MS, bytes });
+    world
+}
+
+#[test]
+fn a_full_event_quota_refuses_audited_commands_but_none_that_takes_a_right_away() {
+    let limit = limits_of(&on_tiny()).event_bytes_per_day();
+    let world = with_event_bytes(limit);
+    let retry_after_s = (DAY_MS - T0 % DAY_MS) / 1000;
+    let refusal = |usage| {
+        Refusal::EventsSpent(EventsSpent { limit, usage, plan: "tiny".into(), retry_after_s })
+    };
+    let audited = [
+        Action::IssueToken(issue(&world, 20)),
+        rename(),
+        large_policy(2),
+        update_key(4, Some("n"), None),
+    ];
+    for action in audited {
+        world.refuses("the quota is full", ALICE, action, refusal(limit));
+    }
+    let repeated = Action::CreateAgent(new_agent(1));
+    let decision = world.state.decide(T0, &command(ALICE, repeated)).expect("no event");
+    assert_eq!(decision.events, []);
+    // Commands that an emergency can require succeed up to twice the quota.
+    let plan = Action::ChangePlan(ChangePlan { org: org(1), plan: "big".into() });
+    for action in [rotate_key(4, 77, 0), plan.clone()] {
+        world.clone().events(ALICE, action.clone());
+        let world = with_event_bytes(2 * limit);
+        world.refuses("twice the quota", ALICE, action, refusal(2 * limit));
+    }
+    world.clone().run_as(OPERATOR, plan).expect("an operator");
+    let mut far_above = with_event_bytes(100 * limit);
+    for action in security_actions() {
+        let result = far_above.run_as(ALICE, action.clone());
+        assert!(result.is_ok_and(|(_, events)| !events.is_empty() || is_repeat(&action)));
+    }
+    // The quota is that of a day.
+    let mut tomorrow = with_event_bytes(limit).at(T0 + DAY_MS);
+    assert_eq!(tomorrow.events(ALICE, rename()), ["agent.updated"]);
+    let counted = tomorrow.state.usage_of(org(1), T0 + DAY_MS).event_bytes_today;
+    assert!(counted > 0 && counted < 10_000, "{counted}");
+}
+
+#[test]
+fn test_keys_can_use_only_half_of_each_quota() {
+    let limits = limits_of(&on_tiny());
+    let (state, day) = (limits.state_bytes() / 2, limits.event_bytes_per_day() / 2);
+    let world = with_event_bytes(day);
+    let retry_after_s = (DAY_MS - T0 % DAY_MS) / 1000;
+    let refusal = Refusal::EventsSpent(EventsSpent {
+        limit: day,
+        usage: day,
+        plan: "tiny".into(),
+        retry_after_s,
+    });
+    let rotate = Action::RotateAgentKey(RotateAgentKey {
+        id: agent(2),
+        public_key: [9; 32],
+        secret_hash: [9; 32],
+    });
+    for action in [large_policy(2), rotate] {
+        world.refuses("half of the quota is used", ALICE_TEST, action, refusal.clone());
+    }
+    let revoke = RevokeAgent(agent(2)).into();
+    assert_eq!(world.clone().events(ALICE_TEST, revoke), ["agent.revoked"]);
+    assert_eq!(world.clone().events(ALICE, large_policy(2)), ["policy.created"]);
+
+    let mut world = on_tiny();
+    world.state.replies.bytes.add(org(1), state);
+    match world.run_as(ALICE_TEST, large_policy(2)) {
+        Err(Refusal::PlanLimitReached(reached)) => assert_eq!(reached.limit, state),
+        other => panic!("half of the quota is used: {other:?}"),
+    }
+    assert_eq!(world.events(ALICE, large_policy(2)), ["policy.created"]);
+}
+
+#[test]
+fn kept_replies_count_and_a_rotation_succeeds_up_to_twice_the_quota() {
+    let limit = limits_of(&on_tiny()).state_bytes();
+    let once = |action| {
+        let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![] };
+        Command { idempotency: Some(claim), ..command(ALICE, action) }
+    };
+    let rotate = Action::RotateAgentKey(RotateAgentKey {
+        id: agent(1),
+        public_key: [9; 32],
+        secret_hash: [9; 32],
+    });
+    for (bytes, is_refused) in [(limit, false), (2 * limit, true)] {
+        let mut world = on_tiny();
+        world.state.replies.bytes.add(org(1), bytes);
+        let result = world.clone().run(&once(rotate.clone()));
+        let exceeded = result.as_ref().err().and_then(quota_of);
+        assert_eq!(exceeded, is_refused.then_some(Quota::StateBytes), "{bytes} {result:?}");
+        let events = world.events(ALICE, rotate.clone());
+        assert_eq!(events, ["agent.key_rotated"], "without an idempotency key");
+    }
+}
+
+#[test]
+fn a_signed_request_that_a_quota_refuses_uses_up_its_nonce() {
+    let limit = limits_of(&on_tiny()).event_bytes_per_day();
+    let mut world = with_event_bytes(limit);
+    let issue = issue(&world, 20).with(|it| it.signed = Some(signed(1, S0)));
+    let issue = Action::IssueToken(issue);
+    let (outcome, events) = world.run_as(ALICE, issue.clone()).expect("decided");
+    assert!(matches!(outcome, Outcome::Refused(Refusal::EventsSpent(_))), "{outcome:?}");
+    assert_eq!(events, ["-"]);
+    world.state.usage.events.clear();
+    assert_eq!(world.run_as(ALICE, issue), Err(Refusal::NonceUsed(())), "a replayed request");
+}
+
+#[test]
+fn quotas_follow_from_the_limits_of_a_plan() {
+    let plan = |agents, tokens_per_month, webhooks| PlanLimits {
+        agents,
+        tokens_per_month,
+        webhooks,
+        requests_per_second: 1,
+    };
+    for (limits, state, events) in [
+        (plan(Some(25), Some(10_000), Some(2)), 22_495_232, 37_257_216),
+        (plan(Some(500), Some(1_000_000), Some(20)), 536_805_376, 2_064_777_216),
+        (plan(Some(100_000), Some(100_000_000), Some(500)), 4 << 30, 64 << 30),
+        (plan(None, None, None), 4 << 30, 64 << 30),
+    ] {
+        assert_eq!((limits.state_bytes(), limits.event_bytes_per_day()), (state, events));
+    }
+}
+
+#[test]
+fn windows_and_nonces_are_limited_for_each_tenant() {
+    let mut world = World::new();
+    world.events(ALICE, Action::CreatePolicy(new_policy(1, vec![throttle(9, Per::Agent)])));
+    let throttled_token = |world: &World, n: u128| {
+        let throttles = vec![RuleRef { policy: pol(1), rule: 0 }];
+        let evaluation = world.evaluate(1, throttles, PolicyDecision::Allow(None));
+        Action::IssueToken(hashed(IssueToken { evaluation, ..new_token(n, 1, S0, 300) }))
+    };
+    let issue_throttled = throttled_token(&world, 20);
+    let most = limits::THROTTLE_WINDOWS_PER_TENANT_MAX;
+    world.state.policies.windows.of_tenant.add(ALICE_TENANT, most);
+    let refusal = Refusal::too_many("windows of throttles in this environment", most);
+    world.refuses("full", ALICE, issue_throttled.clone(), refusal);
+    world.state.policies.windows.of_tenant.subtract(ALICE_TENANT, 1);
+    world.events(ALICE, issue_throttled);
+    assert_eq!(world.state.policies.windows.of_tenant.get(&ALICE_TENANT), most);
+    let second_in_window = throttled_token(&world, 21);
+    world.events(ALICE, second_in_window);
+    // Ticks remove the windows of a deleted policy.
+    world.state.policies.windows.of_tenant.subtract(ALICE_TENANT, most - 1);
+    world.events(ALICE, DeletePolicy(pol(1)).into());
+    assert_eq!(world.state.policies.windows.of_tenant.get(&ALICE_TENANT), 0);
+    assert_eq!(world.state.policies.windows().count(), 1);
+    assert!(world.state.is_tick_due(T0));
+    assert_eq!(world.events(NODE, Tick.into()), ["-"]);
+    assert_eq!(world.state.policies.windows, Default::default());
+    assert!(!world.state.is_tick_due(T0));
+
+    let most = limits::NONCES_PER_TENANT_MAX;
+    world.state.nonces.of_tenant.add(ALICE_TENANT, most);
+    let issue = issue(&world, 30).with(|it| it.signed = Some(signed(1, S0)));
+    let issue = Action::IssueToken(issue);
+    let what = "signed requests of this environment in the last minutes";
+    world.refuses("full", ALICE, issue.clone(), Refusal::too_many(what, most));
+    world.state.nonces.of_tenant.subtract(ALICE_TENANT, most);
+    world.events(ALICE, issue);
+    assert_eq!(world.state.nonces.of_tenant.get(&ALICE_TENANT), 1);
+}

@@ -1,0 +1,155 @@
+//! The usage of an organisation, and the checks against its plan.
+//!
+//! Every number is kept in the step that changes it, so reading it costs the same for any amount of
+//! data. Bytes are those of stored forms, with an allowance for indexes, and not those of a node's
+//! memory.
+
+use std::sync::Arc;
+
+use super::{Period, Plan, PlanLimitReached, Quota};
+use crate::{
+    Millis, Refusal, State,
+    agent::AgentStatus,
+    id::{OrgId, Tenant},
+    limits,
+};
+
+/// The usage of an organisation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Usage {
+    /// Agents that are not revoked.
+    pub agents: u64,
+    /// Tokens issued in this calendar month, revoked and expired ones included.
+    pub tokens_this_month: u64,
+    /// Webhook endpoints.
+    pub webhooks: u64,
+    /// Bytes of all records.
+    pub state_bytes: u64,
+    /// Bytes of the audit events of this day, UTC.
+    pub event_bytes_today: u64,
+}
+
+impl Usage {
+    /// Returns the usage of `quota`.
+    pub fn of(&self, quota: Quota) -> u64 {
+        match quota {
+            Quota::Agents => self.agents,
+            Quota::TokensPerMonth => self.tokens_this_month,
+            Quota::Webhooks => self.webhooks,
+            Quota::StateBytes => self.state_bytes,
+        }
+    }
+}
+
+impl State {
+    /// Returns the plan of an organisation. A plan in use is never deleted.
+    pub fn plan_of(&self, org: OrgId) -> Option<&Arc<Plan>> {
+        self.plans.get(&self.organizations.get(&org)?.plan)
+    }
+
+    /// Returns the usage of `org` at `at`, in both environments.
+    pub fn usage_of(&self, org: OrgId, at: Millis) -> Usage {
+        let unrevoked = |tenant: Tenant| {
+            [AgentStatus::Active, AgentStatus::Paused].map(|status| (tenant, status))
+        };
+        let lists = org.tenants().into_iter().flat_map(unrevoked);
+        Usage {
+            agents: lists.map(|list| self.agents.count(&list) as u64).sum(),
+            tokens_this_month: self.usage.tokens_in(org, Period::of(at)),
+            webhooks: self.webhooks.count_of(org) as u64,
+            state_bytes: self.state_bytes(org),
+            event_bytes_today: self.usage.event_bytes(org, at),
+        }
+    }
+
+    /// Returns the bytes of all records of `org`, in both environments. Revoked agents have an allowance
+    /// of their own, as large as the quota, and count only beyond it.
+    pub fn state_bytes(&self, org: OrgId) -> u64 {
+        let of_tenant = |tenant| {
+            [
+                (self.tokens.lists.bytes_of_tenant(tenant), 1),
+                (self.tokens.counts.get(&tenant), limits::TOKEN_RECORD_BYTES),
+                (self.nonces.of_tenant.get(&tenant), limits::NONCE_BYTES),
+                (self.policies.windows.of_tenant.get(&tenant), limits::THROTTLE_WINDOW_BYTES),
+            ]
+        };
+        let of_org = [
+            (self.api_keys.bytes_of(org), 1),
+            (self.agents.bytes_of(org), 1),
+            (self.policies.bytes_of(org), 1),
+            (self.approvals.bytes_of(org), 1),
+            (self.webhooks.bytes_of(org), 1),
+            (self.domains.bytes_of(org), 1),
+            (self.resources.bytes_of(org), 1),
+            (self.trusted_issuers.bytes_of(org), 1),
+            (self.identities.bytes_of(org), 1),
+            (self.replies.bytes_of(org), 1),
+        ];
+        let all = org.tenants().into_iter().flat_map(of_tenant).chain(of_org);
+        let all =
+            all.fold(0, |sum: u64, (number, each)| sum.saturating_add(number.saturating_mul(each)));
+        let allowance = self.plan_of(org).map_or(0, |plan| plan.limits.state_bytes());
+        all.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
+    }
+
+    /// Counts the bytes of an audit event at `at`.
+    pub fn count_event_bytes(&mut self, chain: Tenant, at: Millis, bytes: u64) {
+        if self.organizations.contains(&chain.org) {
+            self.usage.count_event_bytes(chain.org, at, bytes);
+        }
+    }
+}
+
+/// The part of a plan's limit that a caller can use.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Allowance {
+    /// Divides the limit.
+    pub(crate) divisor: u64,
+    /// Multiplies the divided limit.
+    pub(crate) factor: u64,
+}
+
+impl Allowance {
+    pub(crate) const WHOLE: Self = Self { divisor: 1, factor: 1 };
+
+    pub(crate) fn limit(self, of_plan: u64) -> u64 {
+        of_plan / self.divisor.max(1)
+    }
+
+    /// Returns the usage from which the caller is refused.
+    pub(crate) fn most(self, of_plan: u64) -> u64 {
+        self.limit(of_plan).saturating_mul(self.factor)
+    }
+}
+
+/// Checks that the plan of `org` allows one more of `quota`, for a caller that can use `allowance`.
+///
+/// # Errors
+///
+/// [`Refusal::PlanLimitReached`] if it does not.
+pub(crate) fn check(
+    state: &State,
+    at: Millis,
+    org: OrgId,
+    quota: Quota,
+    allowance: Allowance,
+) -> Result<(), Refusal> {
+    let Some(plan) = state.plan_of(org) else { return Ok(()) };
+    let Some(of_plan) = plan.limits.of(quota) else { return Ok(()) };
+    let usage = state.usage_of(org, at).of(quota);
+    if usage < allowance.most(of_plan) {
+        return Ok(());
+    }
+    let is_enough = |other: &&&Arc<Plan>| {
+        let most = other.limits.of(quota).map(|of_plan| allowance.most(of_plan));
+        other.rank > plan.rank && most.is_none_or(|most| usage < most)
+    };
+    let offered = state.plans.all_offered();
+    Err(Refusal::PlanLimitReached(PlanLimitReached {
+        quota,
+        limit: allowance.limit(of_plan),
+        usage,
+        plan: plan.name.clone(),
+        upgrade_to: offered.iter().find(is_enough).map(|other| other.name.clone()),
+    }))
+}

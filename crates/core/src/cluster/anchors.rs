@@ -1,0 +1,117 @@
+//! Trust anchors after a restore: which are suspended, what they give meanwhile, and their return.
+//!
+//! The event that deletes an anchor also ends its suspension.
+
+use std::sync::Arc;
+
+use super::TrustAnchor;
+use crate::{
+    Refusal, ResourceKind, State,
+    id::{AgentId, OrgId, Tenant},
+    protected_resource::ProtectedResource,
+    webhook::DisabledReason,
+};
+
+impl State {
+    /// Returns whether a restore has suspended `anchor`, and no operator has lifted that.
+    pub fn is_suspended(&self, anchor: TrustAnchor) -> bool {
+        self.suspended_anchors.contains(&anchor)
+    }
+
+    /// Returns the tenant of a trust anchor, and a name for people.
+    ///
+    /// # Errors
+    ///
+    /// [`Refusal::NotFound`] if there is no such anchor.
+    pub fn find_anchor(&self, anchor: TrustAnchor) -> Result<(Tenant, String), Refusal> {
+        let (found, kind) = match anchor {
+            TrustAnchor::Issuer(id) => (
+                self.trusted_issuers.get(&id).map(|it| (it.tenant, it.issuer.clone())),
+                ResourceKind::TrustedIssuer(()),
+            ),
+            TrustAnchor::Identity(id) => (
+                self.identities
+                    .get(&id)
+                    .map(|it| (it.tenant, format!("{} at {}", it.agent, it.issuer))),
+                ResourceKind::Identity(()),
+            ),
+            TrustAnchor::Resource(id) => (
+                self.resources.get(&id).map(|it| (it.tenant, it.identifier.to_string())),
+                ResourceKind::ProtectedResource(()),
+            ),
+            TrustAnchor::Domain(id) => (
+                self.domains.get(&id).map(|it| (it.chain(), it.name.to_string())),
+                ResourceKind::Domain(()),
+            ),
+            // The path and the query of the URL can hold a secret.
+            TrustAnchor::Webhook(id) => (
+                self.webhooks.get(&id).map(|it| (it.tenant, host_of(&it.url).to_owned())),
+                ResourceKind::Webhook(()),
+            ),
+        };
+        found.ok_or(Refusal::NotFound(kind))
+    }
+
+    /// Returns whether the service with this identifier is that of `agent`.
+    pub fn is_service_at(&self, tenant: Tenant, identifier: &str, agent: AgentId) -> bool {
+        self.resources.named(tenant, identifier).is_some_and(|it| self.serves(agent, it))
+    }
+
+    /// Returns whether `agent` is that of any service of `tenant`.
+    pub fn is_service(&self, tenant: Tenant, agent: AgentId) -> bool {
+        self.resources.names_agent(agent)
+            && (self.suspended_anchors.is_empty()
+                || self.resources.list(&tenant).any(|it| self.serves(agent, it)))
+    }
+
+    fn serves(&self, agent: AgentId, resource: &ProtectedResource) -> bool {
+        resource.agent == Some(agent) && !self.is_suspended(TrustAnchor::Resource(resource.id))
+    }
+
+    /// Returns the sorted names of the domains that verdicts show for `org`; `None` if there are none.
+    pub fn shown_domains(&self, org: OrgId) -> Option<Arc<[Arc<str>]>> {
+        let verified = self.domains.verified(org)?;
+        if self.suspended_anchors.is_empty() {
+            return Some(Arc::clone(verified));
+        }
+        let is_shown = |name: &&Arc<str>| {
+            let holder = self.domains.holders.get(*name);
+            holder.is_some_and(|id| !self.is_suspended(TrustAnchor::Domain(*id)))
+        };
+        let shown: Arc<[Arc<str>]> = verified.iter().filter(is_shown).cloned().collect();
+        (!shown.is_empty()).then_some(shown)
+    }
+
+    /// Returns every anchor that a restore suspends. A webhook that was disabled for another reason
+    /// stays disabled.
+    pub(super) fn anchors(&self) -> impl Iterator<Item = TrustAnchor> {
+        let services = self.resources.values().filter(|resource| resource.agent.is_some());
+        let webhooks = self.webhooks.values().filter(|webhook| {
+            webhook.disabled.is_none_or(|(reason, _)| reason == DisabledReason::Restored)
+        });
+        (self.trusted_issuers.values().map(|it| TrustAnchor::Issuer(it.id)))
+            .chain(self.identities.values().map(|it| TrustAnchor::Identity(it.id)))
+            .chain(services.map(|it| TrustAnchor::Resource(it.id)))
+            .chain(self.domains.values().map(|it| TrustAnchor::Domain(it.id)))
+            .chain(webhooks.map(|it| TrustAnchor::Webhook(it.id)))
+    }
+
+    /// Ends the suspension of `anchor`.
+    pub(super) fn reinstate(&mut self, anchor: TrustAnchor) {
+        self.suspended_anchors.remove(&anchor);
+        let TrustAnchor::Webhook(id) = anchor else { return };
+        let (Some(webhook), Some(outbox)) = (self.webhooks.get(&id), self.webhooks.outbox(&id))
+        else {
+            return;
+        };
+        let (webhook, outbox) = webhook.enabled(outbox, self.clock, self.chain_end(webhook.tenant));
+        self.webhooks.insert(Arc::new(webhook));
+        self.webhooks.insert_outbox(id, Arc::new(outbox));
+    }
+}
+
+/// Returns the host and the port of a URL.
+fn host_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.split(['/', '?', '#']).next().unwrap_or_default()
+}

@@ -1,0 +1,147 @@
+//! Events of the cluster.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::{Restoration, RestoreSummary, TrustAnchor};
+use crate::{
+    Data, Hash, State,
+    audited::{events, object, time},
+    limits,
+    stored::Size,
+};
+
+/// The id of an operation on the cluster.
+type OperationId = [u8; 16];
+
+events! {
+    pub enum ClusterEvent {
+        /// An operator admitted a node: the id, the SHA-256 of its certificate, the number of its
+        /// data directory, and whether it gets a vote.
+        NodeAdmitted(node: u64, fingerprint: Hash, directory: u64, voter: bool) =
+            "cluster.node_admitted", object(json!({
+                "node_id": node,
+                "fingerprint": hex::encode(fingerprint),
+                "directory": format!("{directory:016x}"),
+                "role": if *voter { "voter" } else { "learner" },
+            }));
+        /// An operator withdrew the admission of a node.
+        AdmissionWithdrawn(node: u64) = "cluster.admission_withdrawn", of_node(*node);
+        /// A node became a member without a vote, at this address.
+        NodeJoined(node: u64, address: String) =
+            "cluster.node_joined", object(json!({ "node_id": node, "address": address }));
+        /// A member got a vote, and access to the key file.
+        NodePromoted(node: u64) = "cluster.node_promoted", of_node(*node);
+        /// A member moved to this address.
+        NodeMoved(node: u64, address: String) =
+            "cluster.node_moved", object(json!({ "node_id": node, "address": address }));
+        /// A node is no longer a member, for good.
+        NodeRemoved(node: u64) = "cluster.node_removed", of_node(*node);
+        /// This version of the state machine is active.
+        VersionActivated(version: u32) =
+            "cluster.version_raised", object(json!({ "version": version }));
+        /// An operator ordered that a node leads.
+        LeaderChangeOrdered(operation: OperationId, node: u64) =
+            "cluster.leader_change_ordered", of_node(*node);
+        /// An operator ordered the removal of a node.
+        NodeRemovalOrdered(operation: OperationId, node: u64) =
+            "cluster.node_removal_ordered", of_node(*node);
+        /// An operator ordered that the newest version becomes active.
+        VersionActivationOrdered(operation: OperationId) =
+            "cluster.version_raise_ordered", Data::new();
+        /// An operator confirmed the clock of a node.
+        ClockConfirmed(operation: OperationId, node: u64) =
+            "cluster.clock_confirmed", of_node(*node);
+        /// An operator ordered a backup from a node.
+        BackupOrdered(operation: OperationId, node: u64) = "cluster.backup_ordered", of_node(*node);
+        /// A node got the key file.
+        KeyFileGiven(operation: OperationId, node: u64) = "cluster.key_file_given", of_node(*node);
+        /// An operator had every node skip the command at this log index, whose stored form has
+        /// this SHA-256, because no node could apply it.
+        EntrySkipped(index: u64, sha256: Hash) = "cluster.entry_skipped",
+            object(json!({ "index": index, "sha256": hex::encode(sha256) }));
+        /// The cluster was restored. The event belongs to the cluster's own chain.
+        Restored(restoration: Arc<Restoration>, summary: RestoreSummary) =
+            "cluster.restored", restored(restoration, summary);
+        /// The cluster was restored, so the events after the previous one in this chain are lost.
+        ChainRestored(restoration: Arc<Restoration>) =
+            "cluster.restored", chain_restored(restoration);
+        /// An operator lifted the suspensions of all API keys, agents and trust anchors, so many of
+        /// each.
+        SuspensionsLifted(api_keys: u64, agents: u64, anchors: u64) = "cluster.suspensions_lifted",
+            object(json!({ "api_keys": api_keys, "agents": agents, "trust_anchors": anchors }));
+        /// An operator lifted the suspension of one trust anchor.
+        AnchorReinstated(anchor: TrustAnchor) = "trust_anchor.suspension_lifted",
+            object(json!({ "trust_anchor_id": anchor.to_string() }));
+    }
+    bookkeeping {}
+}
+
+fn of_node(node: u64) -> Data {
+    object(json!({ "node_id": node }))
+}
+
+fn chain_restored(restoration: &Restoration) -> Data {
+    let backup = &restoration.backup;
+    object(json!({ "backup_index": backup.index, "backup_made_at": time(backup.at) }))
+}
+
+fn restored(restoration: &Restoration, summary: &RestoreSummary) -> Data {
+    let mut data = chain_restored(restoration);
+    data.extend(object(json!({
+        "cluster_id": hex::encode(restoration.cluster),
+        "backup_cluster_id": hex::encode(restoration.backup.cluster),
+        "backup_sha256": hex::encode(restoration.backup.sha256),
+        "api_keys_suspended": summary.api_keys,
+        "agents_suspended": summary.agents,
+        "trust_anchors_suspended": summary.trust_anchors,
+        "webhooks_disabled": summary.webhooks,
+        "approvals_expired": summary.approvals,
+    })));
+    data
+}
+
+impl ClusterEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        None
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::LeaderChangeOrdered(operation, _)
+            | Self::NodeRemovalOrdered(operation, _)
+            | Self::VersionActivationOrdered(operation)
+            | Self::ClockConfirmed(operation, _)
+            | Self::BackupOrdered(operation, _)
+            | Self::KeyFileGiven(operation, _) => state.note_operation(*operation),
+            Self::Restored(restoration, _) => state.restart_from_backup(restoration),
+            Self::SuspensionsLifted(..) => {
+                state.api_keys.suspended.clear();
+                state.agents.suspended.clear();
+                state.suspended_anchors.clone().into_iter().for_each(|it| state.reinstate(it));
+            }
+            Self::AnchorReinstated(anchor) => state.reinstate(*anchor),
+            // The log holds these changes, or the event only informs.
+            Self::NodeAdmitted(..)
+            | Self::AdmissionWithdrawn(_)
+            | Self::NodeJoined(..)
+            | Self::NodePromoted(_)
+            | Self::NodeMoved(..)
+            | Self::NodeRemoved(_)
+            | Self::VersionActivated(_)
+            | Self::EntrySkipped(..)
+            | Self::ChainRestored(_) => {}
+        }
+    }
+}
+
+impl State {
+    /// Remembers the id of a recorded operation, and forgets the oldest id at the limit.
+    pub(crate) fn note_operation(&mut self, id: OperationId) {
+        self.recent_operations.push_back(id);
+        while self.recent_operations.len() > limits::CLUSTER_OPERATIONS_REMEMBERED_MAX {
+            self.recent_operations.pop_front();
+        }
+    }
+}

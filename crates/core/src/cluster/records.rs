@@ -1,0 +1,90 @@
+//! The restoration in which a cluster was founded, and the trust anchors that it suspends.
+
+use std::{fmt, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Hash, Millis,
+    codec::stored_enum,
+    id::{DomainId, IdentityId, ResourceId, TrustedIssuerId, WebhookId},
+};
+
+/// The backup from which a cluster was founded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupOrigin {
+    /// The id of the old cluster.
+    pub cluster: [u8; 16],
+    /// The log index of the backup.
+    pub index: u64,
+    /// The time of the backup.
+    pub at: Millis,
+    /// SHA-256 of the file.
+    pub sha256: Hash,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restoration {
+    /// The id of the new cluster.
+    pub cluster: [u8; 16],
+    pub backup: BackupOrigin,
+    /// The time of the restoration.
+    pub at: Millis,
+}
+
+/// The number of rights that a restoration took away.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RestoreSummary {
+    /// Suspended API keys.
+    pub api_keys: u64,
+    /// Suspended agents.
+    pub agents: u64,
+    /// Suspended trust anchors, including the webhooks.
+    pub trust_anchors: u64,
+    /// Disabled webhooks.
+    pub webhooks: u64,
+    /// Expired approvals.
+    pub approvals: u64,
+}
+
+stored_enum! {
+    /// A record that is no caller itself, but gives somebody else a right. Its text is its id.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum TrustAnchor {
+        /// A trusted issuer, whose tokens identify agents or people.
+        1 => Issuer(TrustedIssuerId),
+        /// An identity, which makes a workload an agent.
+        2 => Identity(IdentityId),
+        /// A protected resource whose agent can exchange and inspect the tokens for it.
+        3 => Resource(ResourceId),
+        /// A domain, which verdicts show while it is verified.
+        4 => Domain(DomainId),
+        /// A webhook endpoint, which receives events.
+        5 => Webhook(WebhookId),
+    }
+}
+
+impl fmt::Display for TrustAnchor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Issuer(id) => id.fmt(f),
+            Self::Identity(id) => id.fmt(f),
+            Self::Resource(id) => id.fmt(f),
+            Self::Domain(id) => id.fmt(f),
+            Self::Webhook(id) => id.fmt(f),
+        }
+    }
+}
+
+impl FromStr for TrustAnchor {
+    type Err = ();
+
+    fn from_str(id: &str) -> Result<Self, ()> {
+        (id.parse().map(Self::Issuer))
+            .or_else(|_| id.parse().map(Self::Identity))
+            .or_else(|_| id.parse().map(Self::Resource))
+            .or_else(|_| id.parse().map(Self::Domain))
+            .or_else(|_| id.parse().map(Self::Webhook))
+            .map_err(drop)
+    }
+}

@@ -1,0 +1,240 @@
+//! Restoration: founding a new cluster from a backup.
+//!
+//! The backup lacks every revocation that happened after it was made. So the first command of the
+//! new cluster takes away every right, as [`super::CredentialKind`] lists them. An operator lifts the
+//! suspensions among these. This module must not know the format of a backup.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{BackupOrigin, Restoration, RestoreSummary, TrustAnchor};
+use crate::{
+    Decide, Decided, Decision, Event, Fact, Millis, Refusal, ResourceKind, State,
+    agent::{AgentEvent, AgentStatus},
+    api_key::ApiKeyEvent,
+    approval::{Approval, ApprovalStatus},
+    caller::Caller,
+    cluster::ClusterEvent,
+    codec::stored_enum,
+    dns_domain::DnsDomain,
+    id::{AgentId, ApiKeyId, Tenant},
+    idempotency::IdempotencyRecords,
+    operator_key::{CreateOperatorKey, OperatorKeyEvent},
+    reply::SuspensionsLifted,
+    signing_key::{SigningKey, SigningKeyEvent},
+    webhook::{DisabledReason, Webhook},
+};
+
+/// Founds a cluster from a backup. The first command of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restore {
+    /// The id of the new cluster.
+    pub cluster: [u8; 16],
+    pub backup: BackupOrigin,
+    /// The only operator key of the new cluster.
+    pub operator_key: CreateOperatorKey,
+}
+
+impl Decide for Restore {
+    type Reply = Arc<Restoration>;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
+        if let Some(known) = state.restored.as_ref().filter(|known| known.cluster == self.cluster) {
+            return Ok(Decision::unchanged(Arc::clone(known)));
+        }
+        self.operator_key.check_texts()?;
+        self.operator_key.check_secret(state)?;
+        let restoration =
+            Arc::new(Restoration { cluster: self.cluster, backup: self.backup.clone(), at });
+        let summary = state.restore_summary();
+        let mut facts: Vec<Fact> =
+            vec![ClusterEvent::Restored(Arc::clone(&restoration), summary).into()];
+        let signing = state.signing_keys.values().filter(|key| key.revoked_at.is_none());
+        facts.extend(signing.map(|key| {
+            let revoked = SigningKey { revoked_at: Some(at), ..SigningKey::clone(key) };
+            Fact::from(SigningKeyEvent::Revoked(Arc::new(revoked)))
+        }));
+        let operators = state.operator_keys.values();
+        facts.extend(
+            operators.map(|key| Fact::from(OperatorKeyEvent::Deleted(Arc::clone(key), at))),
+        );
+        facts.push(OperatorKeyEvent::Created(self.operator_key.key(at)).into());
+        let system = facts.into_iter().map(|fact| Event { chain: Tenant::SYSTEM, fact });
+        let others = state.chains.keys().filter(|chain| **chain != Tenant::SYSTEM);
+        let others = others.map(|chain| Event {
+            chain: *chain,
+            fact: ClusterEvent::ChainRestored(Arc::clone(&restoration)).into(),
+        });
+        Ok(Decision::of(system.chain(others).collect(), restoration))
+    }
+}
+
+stored_enum! {
+    /// The suspensions to lift.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum Suspension {
+        1 => All(()),
+        /// The suspension of one API key.
+        2 => ApiKey(ApiKeyId),
+        /// The suspension of one agent.
+        3 => Agent(AgentId),
+        /// The suspension of one trust anchor.
+        4 => Anchor(TrustAnchor),
+    }
+}
+
+/// Lifts suspensions that a restoration caused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LiftSuspension(pub Suspension);
+
+impl Decide for LiftSuspension {
+    type Reply = SuspensionsLifted;
+
+    fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
+        let (api_keys, agents) = state.suspended();
+        let anchors = state.suspended_anchors.len() as u64;
+        let lifted =
+            |lifted_keys: u64, lifted_agents: u64, lifted_anchors: u64| SuspensionsLifted {
+                api_keys: lifted_keys,
+                agents: lifted_agents,
+                trust_anchors: lifted_anchors,
+                api_keys_left: api_keys.saturating_sub(lifted_keys),
+                agents_left: agents.saturating_sub(lifted_agents),
+                trust_anchors_left: anchors.saturating_sub(lifted_anchors),
+            };
+        match self.0 {
+            Suspension::All(()) if api_keys + agents + anchors == 0 => {
+                Ok(Decision::unchanged(lifted(0, 0, 0)))
+            }
+            Suspension::All(()) => {
+                let event = ClusterEvent::SuspensionsLifted(api_keys, agents, anchors);
+                Ok(Decision::one(Tenant::SYSTEM, event, lifted(api_keys, agents, anchors)))
+            }
+            Suspension::Anchor(anchor) => {
+                let (tenant, _) = state.find_anchor(anchor)?;
+                if !state.is_suspended(anchor) {
+                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
+                }
+                Ok(Decision::one(tenant, ClusterEvent::AnchorReinstated(anchor), lifted(0, 0, 1)))
+            }
+            Suspension::ApiKey(id) => {
+                let key =
+                    state.api_keys.get(&id).ok_or(Refusal::NotFound(ResourceKind::ApiKey(())))?;
+                if !state.api_keys.suspended.contains(&id) {
+                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
+                }
+                let event = ApiKeyEvent::SuspensionLifted(Arc::clone(key));
+                Ok(Decision::one(Tenant::live(key.tenant.org), event, lifted(1, 0, 0)))
+            }
+            Suspension::Agent(id) => {
+                let agent =
+                    state.agents.get(&id).ok_or(Refusal::NotFound(ResourceKind::Agent(())))?;
+                if !state.agents.suspended.contains(&id) {
+                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
+                }
+                let event = AgentEvent::SuspensionLifted(Arc::clone(agent));
+                Ok(Decision::one(agent.tenant, event, lifted(0, 1, 0)))
+            }
+        }
+    }
+}
+
+impl State {
+    /// Returns the number of suspended API keys and agents.
+    pub fn suspended(&self) -> (u64, u64) {
+        (self.api_keys.suspended.len() as u64, self.agents.suspended.len() as u64)
+    }
+
+    fn restore_summary(&self) -> RestoreSummary {
+        let active = self.agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
+        let enabled = self.webhooks.values().filter(|webhook| webhook.disabled.is_none());
+        let open = self.approvals.values().filter(|approval| approval.status.is_open());
+        RestoreSummary {
+            api_keys: self.api_keys.len() as u64,
+            agents: active.count() as u64,
+            trust_anchors: self.anchors().count() as u64,
+            webhooks: enabled.count() as u64,
+            approvals: open.count() as u64,
+        }
+    }
+
+    /// Applies [`ClusterEvent::Restored`].
+    pub(super) fn restart_from_backup(&mut self, restoration: &Arc<Restoration>) {
+        // The pattern names every part of the state. If a new part gives a right, take it away here,
+        // and add it to the table of credentials.
+        let Self {
+            api_keys,
+            agents,
+            replies,
+            restored,
+            // The further events of the command end these.
+            signing_keys: _,
+            tokens: _,
+            operator_keys: _,
+            // The calls below end or suspend these.
+            approvals: _,
+            trusted_issuers: _,
+            identities: _,
+            resources: _,
+            domains: _,
+            webhooks: _,
+            suspended_anchors: _,
+            // `restored` refuses every proof whose use the backup can lack.
+            nonces: _,
+            // These give no right to anybody who has none of the above.
+            version: _,
+            clock: _,
+            chains: _,
+            organizations: _,
+            plans: _,
+            usage: _,
+            retired_secrets: _,
+            policies: _,
+            denials: _,
+            persons: _,
+            recent_operations: _,
+        } = self;
+        api_keys.suspended = api_keys.values().map(|key| key.id).collect();
+        let active = agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
+        agents.suspended = active.map(|agent| agent.id).collect();
+        *replies = IdempotencyRecords::default();
+        *restored = Some(Arc::clone(restoration));
+        self.suspended_anchors = self.anchors().collect();
+        self.expire_approvals();
+        self.disable_webhooks(restoration.at);
+        self.recheck_domains();
+    }
+
+    fn expire_approvals(&mut self) {
+        let open = self.approvals.values().filter(|approval| approval.status.is_open());
+        let expired: Vec<_> = open
+            .map(|known| Approval { status: ApprovalStatus::Expired, ..Approval::clone(known) })
+            .collect();
+        expired.into_iter().for_each(|approval| self.approvals.insert(Arc::new(approval)));
+    }
+
+    /// Disables all webhooks: one that was deleted after the backup was made must receive nothing.
+    fn disable_webhooks(&mut self, at: Millis) {
+        let enabled = self.webhooks.values().filter(|webhook| webhook.disabled.is_none());
+        let disabled = enabled.map(|known| {
+            let outbox = self.webhooks.outbox(&known.id);
+            let position = outbox.map_or(0, |outbox| outbox.progress.position);
+            let mut webhook = Webhook::clone(known);
+            webhook.disable(DisabledReason::Restored, at, self.chain_end(known.tenant), position);
+            Arc::new(webhook)
+        });
+        let disabled: Vec<_> = disabled.collect();
+        disabled.into_iter().for_each(|webhook| self.webhooks.insert(webhook));
+    }
+
+    /// Makes all domains due for a lookup, which finds those that were lost after the backup was
+    /// made.
+    fn recheck_domains(&mut self) {
+        let checked = self.domains.values().filter(|domain| domain.last_checked_at.is_some());
+        let due: Vec<_> = checked
+            .map(|domain| Arc::new(DnsDomain { last_checked_at: None, ..DnsDomain::clone(domain) }))
+            .collect();
+        due.into_iter().for_each(|domain| self.domains.insert(domain));
+    }
+}

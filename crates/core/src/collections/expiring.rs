@@ -1,0 +1,100 @@
+//! Values that expire, and the order in which they do.
+
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+
+use crate::Millis;
+
+/// A value with a time of expiry.
+pub trait Expires {
+    /// Returns the time from which the value has expired.
+    fn expires_at(&self) -> Millis;
+}
+
+impl Expires for Millis {
+    fn expires_at(&self) -> Millis {
+        *self
+    }
+}
+
+impl<T> Expires for (T, Millis) {
+    fn expires_at(&self) -> Millis {
+        self.1
+    }
+}
+
+impl<T: Expires> Expires for Arc<T> {
+    fn expires_at(&self) -> Millis {
+        self.as_ref().expires_at()
+    }
+}
+
+/// A map whose entries expire.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Expiring<K: Ord, V> {
+    values: OrdMap<K, V>,
+    by_expiry: OrdSet<(Millis, K)>,
+}
+
+impl<K: Ord, V> Default for Expiring<K, V> {
+    fn default() -> Self {
+        Self { values: OrdMap::new(), by_expiry: OrdSet::new() }
+    }
+}
+
+impl<K: Ord + Clone, V: Expires + Clone> Expiring<K, V> {
+    /// Returns the value of `key`, expired or not.
+    pub fn get(&self, key: &K) -> Option<&V> {
+        self.values.get(key)
+    }
+
+    /// Returns the number of entries.
+    pub fn len(&self) -> usize {
+        self.values.len()
+    }
+
+    /// Returns whether there are no entries.
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// Returns every entry, in the order of the keys.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.values.iter()
+    }
+
+    /// Returns the entries from `first` to `last`, both included.
+    pub(crate) fn range(&self, first: K, last: K) -> impl Iterator<Item = (&K, &V)> {
+        self.values.range(first..=last)
+    }
+
+    /// Returns the keys whose values have expired at `at`, the earliest first.
+    pub(crate) fn expired(&self, at: Millis) -> impl Iterator<Item = &K> {
+        let expired = self.by_expiry.iter().take_while(move |(expires_at, _)| *expires_at <= at);
+        expired.map(|(_, key)| key)
+    }
+
+    /// Inserts a value and returns the one that it replaces.
+    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
+        let old = self.remove(&key);
+        self.by_expiry.insert((value.expires_at(), key.clone()));
+        self.values.insert(key, value);
+        old
+    }
+
+    /// Removes and returns the value of `key`.
+    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+        let old = self.values.remove(key)?;
+        self.by_expiry.remove(&(old.expires_at(), key.clone()));
+        Some(old)
+    }
+}
+
+#[cfg(test)]
+impl<K: Ord + Clone, V: Clone> Expiring<K, V> {
+    /// Inserts `value` under many keys, which never expire.
+    pub(crate) fn fill(&mut self, keys: impl Iterator<Item = K>, value: &V) {
+        self.values.extend(keys.map(|key| (key, value.clone())));
+    }
+}

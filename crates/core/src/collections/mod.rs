@@ -1,0 +1,16 @@
+//! The collections that the state is made of: persistent, ordered, and equal on every replica that
+//! applied the same events. Each keeps its own indexes.
+
+mod counts;
+mod expiring;
+mod merge;
+mod span;
+mod table;
+mod tree;
+
+pub use counts::Counts;
+pub use expiring::{Expires, Expiring};
+pub(crate) use merge::merge;
+pub use span::{Found, Span};
+pub use table::{Record, Table};
+pub use tree::Tree;

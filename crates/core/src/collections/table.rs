@@ -1,0 +1,224 @@
+//! Records by id, with the indexes that most kinds of records need: lists for pages, the order in
+//! which records are due, secrets, and the bytes that count towards an organisation's quota.
+
+use std::{fmt::Debug, ops::Bound, sync::Arc};
+
+use imbl::{OrdMap, OrdSet};
+
+use super::{Counts, Found, Span, merge};
+use crate::{
+    Hash, Millis,
+    id::{OrgId, Tenant},
+};
+
+/// A record of a [`Table`].
+pub trait Record {
+    /// The type of the id. Ids sort by time of creation.
+    type Id: Ord + Copy + Debug;
+    /// Names a list of records that the API pages through, such as the agents of one tenant and
+    /// status.
+    type List: Ord + Copy + Debug;
+
+    fn id(&self) -> Self::Id;
+
+    /// Returns the list that contains the record.
+    fn list(&self) -> Self::List;
+
+    /// Returns the time at which the record is due for a tick or a lookup, if there is one.
+    fn due_at(&self) -> Option<Millis> {
+        None
+    }
+
+    /// Returns the hashes of the secrets that belong to the record.
+    fn secrets(&self) -> [Option<Hash>; 2] {
+        [None; 2]
+    }
+
+    /// Returns the organisation whose quota includes the record, and the bytes that count.
+    fn quota(&self) -> (OrgId, u64) {
+        (OrgId::SYSTEM, 0)
+    }
+}
+
+/// Records by id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Table<R: Record> {
+    records: OrdMap<R::Id, Arc<R>>,
+    lists: OrdMap<R::List, OrdSet<R::Id>>,
+    pub(crate) due: OrdSet<(Millis, R::Id)>,
+    by_secret: OrdMap<Hash, R::Id>,
+    bytes: Counts<OrgId>,
+}
+
+impl<R: Record> Default for Table<R> {
+    fn default() -> Self {
+        Self {
+            records: OrdMap::new(),
+            lists: OrdMap::new(),
+            due: OrdSet::new(),
+            by_secret: OrdMap::new(),
+            bytes: Counts::default(),
+        }
+    }
+}
+
+impl<R: Record> Table<R> {
+    /// Returns the record with this id.
+    pub fn get(&self, id: &R::Id) -> Option<&Arc<R>> {
+        self.records.get(id)
+    }
+
+    /// Returns the record of `list` with this id.
+    pub fn find(&self, list: R::List, id: R::Id) -> Option<&Arc<R>> {
+        self.get(&id).filter(|record| record.list() == list)
+    }
+
+    /// Returns the record to which a secret with this hash belongs.
+    pub fn by_secret(&self, hash: &Hash) -> Option<&Arc<R>> {
+        self.get(self.by_secret.get(hash)?)
+    }
+
+    /// Returns whether there is a record with this id.
+    pub fn contains(&self, id: &R::Id) -> bool {
+        self.records.contains_key(id)
+    }
+
+    /// Returns the number of records.
+    pub fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    /// Returns whether there are no records.
+    pub fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    /// Returns every record, the oldest first.
+    pub fn values(&self) -> impl DoubleEndedIterator<Item = &Arc<R>> {
+        self.records.values()
+    }
+
+    /// Returns the bytes that the records of `org` count towards its quota.
+    pub fn bytes_of(&self, org: OrgId) -> u64 {
+        self.bytes.get(&org)
+    }
+
+    /// Returns the number of records in `list`.
+    pub fn count(&self, list: &R::List) -> usize {
+        self.lists.get(list).map_or(0, OrdSet::len)
+    }
+
+    /// Returns the records of `list`, the oldest first.
+    pub fn list(&self, list: &R::List) -> impl DoubleEndedIterator<Item = &Arc<R>> {
+        let ids = self.lists.get(list).into_iter().flat_map(OrdSet::iter);
+        ids.filter_map(|id| self.records.get(id))
+    }
+
+    /// Returns a page of the union of `lists`, the newest record first.
+    pub fn page(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
+        let total = lists.iter().map(|list| self.count(list) as u64).sum();
+        let ids = self.newest(lists, span.after).skip(span.offset);
+        let records = ids.filter_map(|id| Some((id, Arc::clone(self.get(&id)?))));
+        Span { offset: 0, ..span }.cut(records, total)
+    }
+
+    /// Returns a page of the records in the union of `lists` that are wanted, the newest first.
+    /// Examines `most` records for the page, and as many for the total.
+    pub fn search(
+        &self,
+        lists: &[R::List],
+        most: usize,
+        span: Span<R::Id>,
+        is_wanted: impl Fn(&R) -> bool,
+    ) -> Found<R::Id, Arc<R>> {
+        let find = |id: &R::Id| self.get(id).filter(|record| is_wanted(record)).cloned();
+        span.search(|after| self.newest(lists, after), most, find)
+    }
+
+    /// Returns the ids in the union of `lists` that are older than `after`, the newest first.
+    fn newest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
+        let older = (Bound::Unbounded, after.map_or(Bound::Unbounded, Bound::Excluded));
+        let lists = lists.iter().filter_map(|list| self.lists.get(list));
+        let lists = lists.map(move |ids| ids.range::<_, R::Id>(older).rev().map(|id| (*id, ())));
+        merge(lists).map(|(id, ())| id)
+    }
+
+    /// Returns the records that are due at `at`, the earliest first.
+    pub(crate) fn due(&self, at: Millis) -> impl Iterator<Item = &Arc<R>> {
+        let due = self.due.iter().take_while(move |(due_at, _)| *due_at <= at);
+        due.filter_map(|(_, id)| self.records.get(id))
+    }
+
+    /// Inserts a record and returns the one that it replaces.
+    pub(crate) fn insert(&mut self, record: Arc<R>) -> Option<Arc<R>> {
+        let id = record.id();
+        let old = self.remove(&id);
+        self.lists.entry(record.list()).or_default().insert(id);
+        self.due.extend(record.due_at().map(|due_at| (due_at, id)));
+        self.by_secret.extend(record.secrets().into_iter().flatten().map(|secret| (secret, id)));
+        let (org, bytes) = record.quota();
+        self.bytes.add(org, bytes);
+        self.records.insert(id, record);
+        old
+    }
+
+    /// Changes a record in place. The change must not affect the indexes.
+    pub(crate) fn amend(&mut self, id: &R::Id, change: impl FnOnce(&mut R))
+    where
+        R: Clone,
+    {
+        if let Some(record) = self.records.get_mut(id) {
+            change(Arc::make_mut(record));
+        }
+    }
+
+    /// Removes and returns the record with this id.
+    pub(crate) fn remove(&mut self, id: &R::Id) -> Option<Arc<R>> {
+        let old = self.records.remove(id)?;
+        let list = old.list();
+        if let Some(ids) = self.lists.get_mut(&list) {
+            ids.remove(id);
+            if ids.is_empty() {
+                self.lists.remove(&list);
+            }
+        }
+        if let Some(due_at) = old.due_at() {
+            self.due.remove(&(due_at, *id));
+        }
+        for secret in old.secrets().iter().flatten() {
+            self.by_secret.remove(secret);
+        }
+        let (org, bytes) = old.quota();
+        self.bytes.subtract(org, bytes);
+        Some(old)
+    }
+}
+
+impl<R: Record<List = Tenant>> Table<R> {
+    /// Returns the number of records of `org`, in both environments.
+    pub(crate) fn count_of(&self, org: OrgId) -> usize {
+        org.tenants().iter().map(|tenant| self.count(tenant)).sum()
+    }
+}
+
+#[cfg(test)]
+impl<R: Record> Table<R> {
+    /// Inserts `record` under many ids, without listing it.
+    pub(crate) fn fill(&mut self, ids: impl Iterator<Item = R::Id>, record: &Arc<R>) {
+        self.records.extend(ids.map(|id| (id, Arc::clone(record))));
+    }
+
+    /// Lists many ids that have no record.
+    pub(crate) fn fill_list(&mut self, list: R::List, ids: impl Iterator<Item = R::Id>) {
+        self.lists.entry(list).or_default().extend(ids);
+    }
+}
+
+#[cfg(test)]
+impl<R: Record> std::ops::Index<&R::Id> for Table<R> {
+    type Output = Arc<R>;
+
+    fn index(&self, id: &R::Id) -> &Arc<R> {
+        &self.records[id]
+    }
+}

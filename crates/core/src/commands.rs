@@ -1,0 +1,314 @@
+//! The table of all commands. Each row states the callers that can give the command, whether every
+//! node must see the effect before the caller gets the reply, the effect of applying the command
+//! again after its reply was lost, and how the quota of the caller's organisation limits the command.
+//!
+//! Tags and field order are the stored form of the log, which golden vectors pin.
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Decide, Decided, Millis, Permission, State, Tick,
+    agent::{CreateAgent, RevokeAgent, RevokeAgentTokens, RotateAgentKey, UpdateAgent},
+    api_key::{CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey},
+    approval::{Approve, DenyApproval},
+    billing::{ChangePlan, SetPlans},
+    caller::{Actor, Caller, Callers, agent, api_key, node, operator, setup},
+    cluster::{LiftSuspension, RecordClusterOperation, Restore},
+    credential::Credential,
+    dns_domain::{CreateDomain, DeleteDomain, RecordDomainCheck},
+    id::{
+        ApiKeyId, DomainId, IdentityId, OperatorKeyId, PolicyId, ResourceId, TrustedIssuerId,
+        WebhookId,
+    },
+    idempotency::IdempotencyClaim,
+    operator_key::{CreateOperatorKey, DeleteOperatorKey, ReplaceOperatorKey},
+    organization::{CreateOrganization, DeleteOrganization, UpdateOrganization, UpdateSettings},
+    person::RevokePerson,
+    policy::{ApplyPolicies, CreatePolicy, DeletePolicy, UpdatePolicy},
+    protected_resource::{CreateResource, DeleteResource, UpdateResource},
+    reply::Outcome,
+    signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey},
+    token::{DenyToken, IssueToken, RevokeToken, UseAssertion},
+    trust::{
+        AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
+    },
+    webhook::{
+        CreateWebhook, DeleteWebhook, RecordDeliveries, RetryDelivery, RotateWebhookSecret,
+        UpdateWebhook,
+    },
+};
+use crate::codec::stored_enum;
+
+/// A command in the log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Command {
+    /// The caller.
+    pub actor: Actor,
+    /// The `X-Request-Id` of the request, for the audit log.
+    pub request_id: String,
+    /// The command itself.
+    pub action: Action,
+    /// The claim to an idempotency record, if the request has an `Idempotency-Key`.
+    pub idempotency: Option<IdempotencyClaim>,
+    /// The credential of an API key or an agent, unless the action contains it.
+    pub credential: Option<Credential>,
+}
+
+/// When the caller gets the reply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Visible {
+    /// Once no node can answer from an earlier state: the command takes a right away, or creates a
+    /// secret that the caller can use at any node at once.
+    Everywhere,
+    /// Once the command is committed.
+    Committed,
+}
+
+/// The effect of applying a command again, after other commands, because its reply was lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Repeat {
+    /// None, or that of a new command with the same content.
+    Harmless,
+    /// The command could restore a right that another command took away in between. So it is never
+    /// proposed again.
+    RestoresRight,
+    /// The second application finds nothing to delete. If the resource is gone, the deletion
+    /// succeeded.
+    Deletes(Resource),
+}
+
+/// A resource that a command deletes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    ApiKey(ApiKeyId),
+    OperatorKey(OperatorKeyId),
+    Policy(PolicyId),
+    /// A webhook endpoint.
+    Webhook(WebhookId),
+    Domain(DomainId),
+    ProtectedResource(ResourceId),
+    TrustedIssuer(TrustedIssuerId),
+    /// An identity of an agent.
+    Identity(IdentityId),
+}
+
+impl Resource {
+    /// Returns whether `state` has the resource.
+    pub fn exists(self, state: &State) -> bool {
+        match self {
+            Self::ApiKey(id) => state.api_keys.contains(&id),
+            Self::OperatorKey(id) => state.operator_keys.contains(&id),
+            Self::Policy(id) => state.policies.contains(&id),
+            Self::Webhook(id) => state.webhooks.contains(&id),
+            Self::Domain(id) => state.domains.contains(&id),
+            Self::ProtectedResource(id) => state.resources.contains(&id),
+            Self::TrustedIssuer(id) => state.trusted_issuers.contains(&id),
+            Self::Identity(id) => state.identities.contains(&id),
+        }
+    }
+}
+
+/// How a quota limits a command of an API key. A command that is not stopped at the quota is urgent:
+/// it also has rates and queues that other commands cannot use up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Limited {
+    /// Not at all: the command takes a right away, once for each resource, or no API key can give
+    /// it.
+    Never,
+    /// At twice the quota: a caller can repeat the command at will, and can need it in an
+    /// emergency.
+    AtDouble,
+    AtQuota,
+}
+
+/// A row of the table.
+pub(super) struct CommandRules {
+    pub(super) callers: Callers,
+    visible: Visible,
+    repeat: Repeat,
+    pub(super) limited: Limited,
+}
+
+macro_rules! commands {
+    ($command:ident; $(
+        $tag:literal $name:ident: $callers:expr, $visible:ident, $repeat:expr, $limited:expr;
+    )+) => {
+        stored_enum! {
+            /// Any command.
+            #[derive(Debug, Clone, PartialEq, Eq)]
+            pub enum Action {
+                $(
+                    #[doc = concat!("See [`", stringify!($name), "`].")]
+                    $tag => $name($name),
+                )+
+            }
+        }
+
+        $(
+            impl From<$name> for Action {
+                fn from(command: $name) -> Self {
+                    Self::$name(command)
+                }
+            }
+        )+
+
+
+        impl Action {
+            /// The name of each command, and when its caller gets the reply.
+            pub const VISIBLE: &[(&str, Visible)] =
+                &[$( (stringify!($name), Visible::$visible) ),+];
+
+            /// Returns the names of the commands of API keys that are urgent in at least one form.
+            pub fn urgent_for_api_keys() -> impl Iterator<Item = &'static str> {
+                [$( (stringify!($name), stringify!($callers), stringify!($limited)) ),+]
+                    .into_iter()
+                    .filter(|(_, callers, limited)| callers.contains("api_key") && *limited != "AtQuota")
+                    .map(|(name, ..)| name)
+            }
+
+            #[allow(unused_variables, reason = "most rows are the same for every command of their kind")]
+            pub(super) fn rules(&self) -> CommandRules {
+                match self {
+                    $( Self::$name($command) => CommandRules {
+                        callers: $callers,
+                        visible: Visible::$visible,
+                        repeat: $repeat,
+                        limited: $limited,
+                    }, )+
+                }
+            }
+
+            pub(super) fn decide(
+                &self,
+                state: &State,
+                at: Millis,
+                caller: Caller<'_>,
+            ) -> Decided<Outcome> {
+                match self {
+                    $( Self::$name(command) => {
+                        command.decide(state, at, caller).map(|decision| decision.stored())
+                    } )+
+                }
+            }
+        }
+    };
+}
+
+use Limited::{AtDouble, AtQuota, Never};
+use Permission::{
+    AgentsWrite, ApiKeysWrite, ApprovalsWrite, AuditRead, BillingWrite, DomainsWrite,
+    PoliciesWrite, ResourcesWrite, TokensIssue, TokensRevoke, TrustedIssuersWrite, WebhooksWrite,
+};
+use Repeat::{Deletes, Harmless, RestoresRight};
+
+commands! { command;
+    // Command: callers, visible, effect of a repeat, limited by a quota.
+    1   CreateOrganization: operator() | setup(), Committed, Harmless, Never;
+    2   UpdateOrganization: operator(), Everywhere,
+            if command.suspended == Some(false) { RestoresRight } else { Harmless }, Never;
+    3   DeleteOrganization: operator(), Everywhere, Harmless, Never;
+    4   UpdateSettings: api_key(PoliciesWrite), Everywhere,
+            if command.gives_right() { RestoresRight } else { Harmless },
+            if command.gives_right() { AtQuota } else { AtDouble };
+    10  CreateApiKey: api_key(ApiKeysWrite) | operator() | setup(), Everywhere, Harmless, AtQuota;
+    11  UpdateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere,
+            if command.enabled == Some(true) { RestoresRight } else { Harmless },
+            if command.only_disables() { Never } else { AtQuota };
+    12  RotateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere, Harmless, AtDouble;
+    13  DeleteApiKey: api_key(ApiKeysWrite) | operator(), Everywhere,
+            Deletes(Resource::ApiKey(command.0)), Never;
+    14  TouchApiKeys: node(), Committed, Harmless, Never;
+    20  CreateAgent: api_key(AgentsWrite), Committed, Harmless, AtQuota;
+    21  UpdateAgent: api_key(AgentsWrite), Everywhere,
+            if command.gives_right() { RestoresRight } else { Harmless },
+            if command.only_restricts() { Never }
+            else if command.only_sets_limits() { AtDouble } else { AtQuota };
+    22  RotateAgentKey: api_key(AgentsWrite), Everywhere, RestoresRight, AtDouble;
+    23  RevokeAgentTokens: api_key(AgentsWrite), Everywhere, Harmless, Never;
+    24  RevokeAgent: api_key(AgentsWrite), Everywhere, Harmless, Never;
+    30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota;
+    31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never;
+    32  DenyToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota;
+    35  RevokePerson: api_key(TokensRevoke), Everywhere, Harmless, Never;
+    36  UseAssertion: agent(), Committed, Harmless, AtQuota;
+    40  RegisterSigningKey: node(), Everywhere, Harmless, Never;
+    41  RetireSigningKey: operator() | node(), Committed, Harmless, Never;
+    42  RevokeSigningKey: operator(), Everywhere, Harmless, Never;
+    50  CreateOperatorKey: operator() | setup(), Everywhere, Harmless, Never;
+    51  DeleteOperatorKey: operator(), Everywhere,
+            Deletes(Resource::OperatorKey(command.0)), Never;
+    52  ReplaceOperatorKey: setup(), Everywhere, Harmless, Never;
+    60  Tick: node(), Committed, Harmless, Never;
+    70  CreatePolicy: api_key(PoliciesWrite), Committed, Harmless,
+            if command.rules.is_short_denial() { AtDouble } else { AtQuota };
+    71  UpdatePolicy: api_key(PoliciesWrite), Committed, Harmless,
+            if command.only_deactivates() { Never }
+            else if command.only_switches_or_denies() { AtDouble } else { AtQuota };
+    72  DeletePolicy: api_key(PoliciesWrite), Committed,
+            Deletes(Resource::Policy(command.0)), Never;
+    73  ApplyPolicies: api_key(PoliciesWrite), Committed, Harmless, AtQuota;
+    80  Approve: api_key(ApprovalsWrite), Committed, Harmless, AtQuota;
+    81  DenyApproval: api_key(ApprovalsWrite), Committed, Harmless, Never;
+    // A webhook receives the audit log.
+    100 CreateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless, AtQuota;
+    101 UpdateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless,
+            if command.only_disables() { Never } else { AtQuota };
+    102 DeleteWebhook: api_key(WebhooksWrite), Committed,
+            Deletes(Resource::Webhook(command.0)), Never;
+    103 RotateWebhookSecret: api_key(WebhooksWrite), Committed, Harmless, AtDouble;
+    104 RecordDeliveries: node(), Committed, Harmless, Never;
+    105 RetryDelivery: api_key(WebhooksWrite), Committed, Harmless, AtQuota;
+    120 CreateDomain: api_key(DomainsWrite), Committed, Harmless, AtQuota;
+    121 DeleteDomain: api_key(DomainsWrite), Committed,
+            Deletes(Resource::Domain(command.0)), Never;
+    122 RecordDomainCheck: api_key(DomainsWrite) | node(), Committed, Harmless, AtQuota;
+    130 SetPlans: node() | setup(), Committed, Harmless, Never;
+    // A higher plan is the way out of a full quota.
+    131 ChangePlan: api_key(BillingWrite) | operator() | setup(), Committed, Harmless, AtDouble;
+    150 Restore: setup(), Committed, Harmless, Never;
+    151 LiftSuspension: operator(), Everywhere, Harmless, Never;
+    // A resource limits the scopes of its tokens, and only the node applies that limit.
+    160 CreateResource: api_key(ResourcesWrite), Everywhere, Harmless, AtQuota;
+    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight,
+            if command.only_sets_limits() { AtDouble } else { AtQuota };
+    162 DeleteResource: api_key(ResourcesWrite), Everywhere,
+            Deletes(Resource::ProtectedResource(command.0)), Never;
+    // The keys of an issuer are a credential of every agent behind it.
+    170 CreateTrustedIssuer: api_key(TrustedIssuersWrite).with(AgentsWrite),
+            Committed, Harmless, AtQuota;
+    // For introspection, only the node checks the token of a workload.
+    171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight,
+            if command.only_disables() { Never }
+            else if command.only_sets_limits() { AtDouble } else { AtQuota };
+    172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
+            Deletes(Resource::TrustedIssuer(command.0)), Never;
+    175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota;
+    176 RemoveIdentity: api_key(AgentsWrite), Everywhere,
+            Deletes(Resource::Identity(command.id)), Never;
+    220 RecordClusterOperation: if command.operation.is_of_a_node() { node() } else { operator() },
+            Committed, Harmless, Never;
+}
+
+impl Action {
+    /// Returns when the caller gets the reply.
+    pub fn visible(&self) -> Visible {
+        self.rules().visible
+    }
+
+    /// Returns whether the command takes a right away, or can be needed in an emergency for another
+    /// reason.
+    pub fn is_urgent(&self) -> bool {
+        self.rules().limited != AtQuota
+    }
+}
+
+impl Command {
+    /// Returns the effect of applying the command again. With a claim, the second application only
+    /// reads the kept reply.
+    pub fn repeat(&self) -> Repeat {
+        match self.action.rules().repeat {
+            RestoresRight if self.idempotency.is_some() => Harmless,
+            repeat => repeat,
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Deciding a command: the caller and its credential, the idempotency record, the command itself,
+//! and the limits on its result.
+
+use super::{
+    Action, Actor, Command, Decided, EventsSpent, Millis, Refusal, State,
+    billing::{self, Allowance, Quota},
+    caller,
+    commands::Limited,
+    id::Environment,
+    idempotency,
+    reply::Outcome,
+    sizes, text,
+};
+use crate::limits;
+
+impl State {
+    /// Returns the effect of `command` at `at`, a time no earlier than [`State::clock`]. Changes
+    /// nothing.
+    ///
+    /// # Errors
+    ///
+    /// The [`Refusal`] of a command that has no effect.
+    pub fn decide(&self, at: Millis, command: &Command) -> Decided<Outcome> {
+        text::request_id(&command.request_id)?;
+        let callers = command.action.rules().callers;
+        let caller = caller::admit(self, at, command.actor, callers)?;
+        let (credential, action) = (command.credential.as_ref(), &command.action);
+        let rotation = if let Action::RotateApiKey(it) = action { Some(it) } else { None };
+        let gets_secret = rotation.is_some() || matches!(action, Action::CreateApiKey(_));
+        credential.map_or(Ok(()), |it| it.check(self, at, caller, rotation))?;
+        let decide = || {
+            // The repetition of a request passes, because it only returns the first answer.
+            if let Some(credential) = credential.filter(|_| gets_secret) {
+                credential.check_can_get_secret(caller, rotation)?;
+            }
+            action.decide(self, at, caller)
+        };
+        let decision = match &command.idempotency {
+            Some(claim) => idempotency::decide_once(self, at, caller, claim, decide),
+            None => decide(),
+        }?;
+        let checked = sizes::check(self, &decision.events).and_then(|grows| {
+            let is_audited = decision.events.iter().any(|event| event.fact.name().is_some());
+            check_quotas(self, at, command, grows, is_audited)
+        });
+        match checked {
+            Ok(()) => Ok(decision),
+            Err(refusal) => decision.refuse(refusal),
+        }
+    }
+}
+
+/// Checks the two quotas in bytes: of all records, and of a day's audit events. A repeated command
+/// changes nothing, so a full quota does not stop it.
+///
+/// # Errors
+///
+/// [`Refusal::PlanLimitReached`] for records, [`Refusal::EventsSpent`] for events.
+fn check_quotas(
+    state: &State,
+    at: Millis,
+    command: &Command,
+    grows: bool,
+    is_audited: bool,
+) -> Result<(), Refusal> {
+    let tenant = match command.actor {
+        Actor::ApiKey(id) => state.api_keys.get(&id).map(|key| key.tenant),
+        Actor::Agent(id) => state.agents.tenant_of(id),
+        Actor::Operator(_) | Actor::Node(_) | Actor::Setup(()) => None,
+    };
+    let Some(tenant) = tenant else { return Ok(()) };
+    let Some(allowance) = allowance(tenant.environment, &command.action) else { return Ok(()) };
+    let org = tenant.org;
+    if grows {
+        billing::check(state, at, org, Quota::StateBytes, allowance)?;
+    }
+    let Some(plan) = state.plan_of(org).filter(|_| is_audited) else { return Ok(()) };
+    let of_plan = plan.limits.event_bytes_per_day();
+    let usage = state.usage.event_bytes(org, at);
+    if usage < allowance.most(of_plan) {
+        return Ok(());
+    }
+    Err(Refusal::EventsSpent(EventsSpent {
+        limit: allowance.limit(of_plan),
+        usage,
+        plan: plan.name.clone(),
+        retry_after_s: billing::rest_of_day_s(at),
+    }))
+}
+
+/// Returns the part of a quota that an API key of `environment` can use up with the command; `None`
+/// if no quota limits it. Test keys leave a part to live keys.
+fn allowance(environment: Environment, action: &Action) -> Option<Allowance> {
+    let factor = match action.rules().limited {
+        Limited::Never => return None,
+        Limited::AtDouble => 2,
+        Limited::AtQuota => 1,
+    };
+    Some(match environment {
+        Environment::Live => Allowance { divisor: 1, factor },
+        Environment::Test => Allowance { divisor: limits::TEST_BYTES_PART, factor: 1 },
+    })
+}

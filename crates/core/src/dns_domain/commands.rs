@@ -1,0 +1,165 @@
+//! Commands on domains.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Decide, Decided, Decision, Millis, Refusal, ResourceKind, State,
+    caller::Caller,
+    dns_domain::{DnsDomain, DomainEvent, DomainStatus, TxtLookup},
+    id::DomainId,
+    limits,
+    reply::Deleted,
+    text::invalid,
+};
+
+const KIND: ResourceKind = ResourceKind::Domain(());
+
+/// Adds a domain to the caller's organisation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateDomain {
+    pub id: DomainId,
+    /// The name in lowercase ASCII, with at least two labels and without a final dot.
+    pub name: String,
+    /// Random bytes.
+    pub challenge: [u8; 32],
+}
+
+/// Checks a name. A node has normalised it: the rules of Unicode change over the years, and
+/// replicas must agree.
+fn check_name(name: &str) -> Result<(), Refusal> {
+    let is_label = |label: &str| {
+        let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        (1..=limits::DOMAIN_LABEL_MAX_BYTES).contains(&label.len())
+            && label.bytes().all(inner)
+            && !label.starts_with('-')
+            && !label.ends_with('-')
+    };
+    let last = name.rsplit('.').next().unwrap_or_default();
+    let is_name = name.len() <= limits::DOMAIN_NAME_MAX_BYTES
+        && name.contains('.')
+        && name.split('.').all(is_label)
+        && !last.bytes().all(|byte| byte.is_ascii_digit());
+    if is_name { Ok(()) } else { Err(invalid("domain", "is not a domain name")) }
+}
+
+impl Decide for CreateDomain {
+    type Reply = Arc<DnsDomain>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let org = caller.tenant()?.org;
+        check_name(&self.name)?;
+        if let Some(known) = state.domains.get(&self.id) {
+            let same =
+                known.org == org && *known.name == *self.name && known.challenge == self.challenge;
+            return Decision::repeated(known, same, KIND);
+        }
+        if let Some(known) = state.domains.list(&org).find(|known| *known.name == *self.name) {
+            return Err(Refusal::DomainListed(known.id));
+        }
+        let most = limits::DOMAINS_PER_ORGANIZATION_MAX;
+        if state.domains.count(&org) >= most {
+            return Err(Refusal::too_many("domains of one organization", most as u64));
+        }
+        let domain = Arc::new(DnsDomain {
+            id: self.id,
+            org,
+            name: self.name.as_str().into(),
+            challenge: self.challenge,
+            status: DomainStatus::Pending,
+            seen: None,
+            last_check: None,
+            last_checked_at: None,
+            epoch: 0,
+            created_at: at,
+            verified_at: None,
+            lost_at: None,
+        });
+        Ok(Decision::one(domain.chain(), DomainEvent::Created(Arc::clone(&domain)), domain))
+    }
+}
+
+/// Returns the domain if the caller's organisation has it. A node can name any domain.
+fn find<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: DomainId,
+) -> Result<&'a Arc<DnsDomain>, Refusal> {
+    let domain = state.domains.get(&id).filter(|domain| caller.sees(domain.org));
+    domain.ok_or(Refusal::NotFound(KIND))
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeleteDomain(pub DomainId);
+
+impl Decide for DeleteDomain {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let domain = find(state, caller, self.0)?;
+        Ok(Decision::one(domain.chain(), DomainEvent::Deleted(Arc::clone(domain)), Deleted))
+    }
+}
+
+/// Reports a lookup of a domain's TXT record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordDomainCheck {
+    /// A new id of the lookup.
+    pub id: [u8; 16],
+    pub domain: DomainId,
+    /// The challenge that the node looked for.
+    pub challenge: [u8; 32],
+    /// The domain's epoch when the lookup began.
+    pub epoch: u64,
+    /// The result.
+    pub seen: TxtLookup,
+}
+
+impl Decide for RecordDomainCheck {
+    type Reply = Arc<DnsDomain>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.domain)?;
+        if old.last_check == Some(self.id) {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if self.challenge != old.challenge || self.epoch != old.epoch {
+            return Err(Refusal::DomainCheckStale(()));
+        }
+        if !self.seen.is_bounded() {
+            return Err(invalid("seen", "has more or longer texts than are kept"));
+        }
+        let is_proved = self.seen.has_record(&old.txt_value());
+        let holder = state.domains.holders.get(&old.name);
+        if is_proved && holder.is_some_and(|holder| *holder != old.id) {
+            return Err(Refusal::DomainHeld(()));
+        }
+        let mut new = DnsDomain {
+            seen: Some(self.seen.clone()),
+            last_check: Some(self.id),
+            last_checked_at: Some(at),
+            epoch: old.epoch + 1,
+            ..DnsDomain::clone(old)
+        };
+        let event: fn(Arc<DnsDomain>) -> DomainEvent = match (old.status, is_proved) {
+            (DomainStatus::Verified, true) | (DomainStatus::Failed, false) => DomainEvent::Checked,
+            (DomainStatus::Pending | DomainStatus::Failed, true) => {
+                new.status = DomainStatus::Verified;
+                (new.verified_at, new.lost_at) = (Some(at), None);
+                DomainEvent::Verified
+            }
+            (DomainStatus::Verified, false) => {
+                new.status = DomainStatus::Failed;
+                (new.verified_at, new.lost_at) = (None, Some(at));
+                DomainEvent::Lost
+            }
+            (DomainStatus::Pending, false) => {
+                new.status = DomainStatus::Failed;
+                DomainEvent::Failed
+            }
+        };
+        let new = Arc::new(new);
+        Ok(Decision::one(new.chain(), event(Arc::clone(&new)), new))
+    }
+}

@@ -1,0 +1,77 @@
+//! Events of domains.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::TxtLookup;
+use crate::{
+    Data, State,
+    audited::{events, object},
+    cluster::TrustAnchor,
+    dns_domain::DnsDomain,
+    stored::Size,
+};
+
+events! {
+    /// An event of a domain. Audited events hold the domain as it is after the event; a deleted
+    /// domain as it was last.
+    pub enum DomainEvent {
+        /// The domain was added.
+        Created(domain: Arc<DnsDomain>) = "domain.created", data(domain);
+        /// A lookup found the record, which was missing before.
+        Verified(domain: Arc<DnsDomain>) = "domain.verified", data(domain);
+        /// The first lookup did not find the record.
+        Failed(domain: Arc<DnsDomain>) = "domain.failed", data_with_seen(domain);
+        /// A lookup did not find the record of a verified domain.
+        Lost(domain: Arc<DnsDomain>) = "domain.lost", data_with_seen(domain);
+        /// The domain was deleted.
+        Deleted(domain: Arc<DnsDomain>) = "domain.deleted", data(domain);
+    }
+    bookkeeping {
+        /// A lookup did not change the status.
+        Checked(Arc<DnsDomain>);
+    }
+}
+
+fn data(domain: &DnsDomain) -> Data {
+    object(json!({
+        "domain_id": domain.id.to_string(),
+        "domain": domain.name.as_ref(),
+        "status": domain.status.as_str(),
+    }))
+}
+
+fn data_with_seen(domain: &DnsDomain) -> Data {
+    let mut data = data(domain);
+    let seen = domain.seen.as_ref().map(TxtLookup::lines);
+    data.insert("seen".into(), json!(seen.unwrap_or_default()));
+    data
+}
+
+impl DomainEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::Created(domain) => Size::new("domain", domain),
+            Self::Verified(domain)
+            | Self::Failed(domain)
+            | Self::Lost(domain)
+            | Self::Checked(domain) => Size::uncounted("domain", domain),
+            Self::Deleted(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(domain)
+            | Self::Verified(domain)
+            | Self::Failed(domain)
+            | Self::Lost(domain)
+            | Self::Checked(domain) => state.domains.insert(Arc::clone(domain)),
+            Self::Deleted(domain) => {
+                state.domains.remove(domain.id);
+                state.suspended_anchors.remove(&TrustAnchor::Domain(domain.id));
+            }
+        }
+    }
+}

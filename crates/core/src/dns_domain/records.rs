@@ -1,0 +1,205 @@
+//! Domains as the state keeps them.
+
+use std::{ops::Deref, sync::Arc};
+
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Millis,
+    codec::{self, stored_enum, stored_tags},
+    collections::{Record, Table},
+    id::{DomainId, OrgId, Tenant},
+    limits,
+};
+
+stored_tags! {
+    pub enum DomainStatus {
+        /// No node has looked the record up yet.
+        1 => Pending = "pending",
+        /// The latest lookup found the record.
+        2 => Verified = "verified",
+        /// The latest lookup did not find the record.
+        3 => Failed = "failed",
+    }
+}
+
+stored_enum! {
+    /// The result of a TXT lookup.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum TxtLookup {
+        /// TXT records: at most [`limits::DOMAIN_SEEN_MAX`], each with at most
+        /// [`limits::DOMAIN_SEEN_MAX_CHARS`] characters.
+        1 => Texts(Vec<String>),
+        /// The name exists and has no TXT record.
+        2 => NoTexts(()),
+        /// The name does not exist.
+        3 => NoName(()),
+    }
+}
+
+impl TxtLookup {
+    /// Returns the result for people, one line for each record.
+    pub fn lines(&self) -> Vec<String> {
+        match self {
+            Self::Texts(texts) => texts.clone(),
+            Self::NoTexts(()) => vec!["NOERROR: the name exists and has no TXT record".to_owned()],
+            Self::NoName(()) => vec!["NXDOMAIN: the name does not exist".to_owned()],
+        }
+    }
+
+    fn texts(&self) -> &[String] {
+        match self {
+            Self::Texts(texts) => texts,
+            Self::NoTexts(()) | Self::NoName(()) => &[],
+        }
+    }
+
+    pub(super) fn has_record(&self, value: &str) -> bool {
+        self.texts().iter().any(|text| text == value)
+    }
+
+    pub(super) fn is_bounded(&self) -> bool {
+        let fits = |text: &String| {
+            text.chars().count() <= limits::DOMAIN_SEEN_MAX_CHARS
+                && !text.chars().any(char::is_control)
+        };
+        self.texts().len() <= limits::DOMAIN_SEEN_MAX && self.texts().iter().all(fits)
+    }
+}
+
+/// A domain of an organisation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DnsDomain {
+    pub id: DomainId,
+    /// The organisation that claims the domain.
+    pub org: OrgId,
+    /// The name in lowercase ASCII, with international labels as `xn--…`, without a final dot.
+    pub name: Arc<str>,
+    /// The challenge, which [`DnsDomain::txt_value`] spells.
+    pub challenge: [u8; 32],
+    pub status: DomainStatus,
+    /// The result of the latest lookup.
+    pub seen: Option<TxtLookup>,
+    /// The id of the latest lookup.
+    pub last_check: Option<[u8; 16]>,
+    /// The time of the latest lookup.
+    pub last_checked_at: Option<Millis>,
+    /// The number of lookups.
+    pub epoch: u64,
+    /// The time of creation.
+    pub created_at: Millis,
+    /// The time since which the domain is verified.
+    pub verified_at: Option<Millis>,
+    /// The time since which the record is missing, after the domain was verified.
+    pub lost_at: Option<Millis>,
+}
+
+/// The label of the TXT record.
+const CHALLENGE_LABEL: &str = "_authrai-challenge";
+
+impl DnsDomain {
+    /// Returns the name of the TXT record.
+    pub fn txt_name(&self) -> String {
+        format!("{CHALLENGE_LABEL}.{}", self.name)
+    }
+
+    /// Returns the value of the TXT record.
+    pub fn txt_value(&self) -> String {
+        format!("authrai-verification={}", URL_SAFE_NO_PAD.encode(self.challenge))
+    }
+
+    /// Returns the audit chain of the domain's events: a domain belongs to the whole organisation.
+    pub(crate) fn chain(&self) -> Tenant {
+        Tenant::live(self.org)
+    }
+}
+
+impl Record for DnsDomain {
+    type Id = DomainId;
+    type List = OrgId;
+
+    fn id(&self) -> DomainId {
+        self.id
+    }
+
+    fn list(&self) -> OrgId {
+        self.org
+    }
+
+    /// Nodes look up again only domains that were verified once.
+    fn due_at(&self) -> Option<Millis> {
+        let was_verified = self.verified_at.is_some() || self.lost_at.is_some();
+        was_verified.then_some(self.last_checked_at.unwrap_or(self.created_at))
+    }
+
+    fn quota(&self) -> (OrgId, u64) {
+        (self.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Domains {
+    table: Table<DnsDomain>,
+    /// Verified domains by name.
+    pub(crate) holders: OrdMap<Arc<str>, DomainId>,
+    /// The sorted names of each organisation's verified domains, as verification shows them.
+    verified: OrdMap<OrgId, Arc<[Arc<str>]>>,
+}
+
+impl Deref for Domains {
+    type Target = Table<DnsDomain>;
+
+    fn deref(&self) -> &Table<DnsDomain> {
+        &self.table
+    }
+}
+
+impl Domains {
+    /// Returns the sorted names of an organisation's verified domains; `None` if there are none.
+    pub fn verified(&self, org: OrgId) -> Option<&Arc<[Arc<str>]>> {
+        self.verified.get(&org)
+    }
+
+    /// Returns once verified domains whose latest lookup was at `checked_by` or earlier, in that
+    /// order, after `place`; each with its place.
+    pub fn to_recheck(
+        &self,
+        place: (Millis, DomainId),
+        checked_by: Millis,
+    ) -> impl Iterator<Item = ((Millis, DomainId), &Arc<DnsDomain>)> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        let due = self.table.due.range((Excluded(place), Unbounded));
+        due.take_while(move |(at, _)| *at <= checked_by)
+            .filter_map(|place| Some((*place, self.get(&place.1)?)))
+    }
+
+    pub(crate) fn insert(&mut self, domain: Arc<DnsDomain>) {
+        self.remove(domain.id);
+        if domain.status == DomainStatus::Verified {
+            self.holders.insert(Arc::clone(&domain.name), domain.id);
+        }
+        let org = domain.org;
+        self.table.insert(domain);
+        self.collect_verified(org);
+    }
+
+    pub(crate) fn remove(&mut self, id: DomainId) {
+        let Some(old) = self.table.remove(&id) else { return };
+        if self.holders.get(&old.name) == Some(&old.id) {
+            self.holders.remove(&old.name);
+        }
+        self.collect_verified(old.org);
+    }
+
+    fn collect_verified(&mut self, org: OrgId) {
+        let verified = self.list(&org).filter(|domain| domain.status == DomainStatus::Verified);
+        let mut names: Vec<_> = verified.map(|domain| Arc::clone(&domain.name)).collect();
+        names.sort_unstable();
+        match names.is_empty() {
+            true => self.verified.remove(&org),
+            false => self.verified.insert(org, names.into()),
+        };
+    }
+}

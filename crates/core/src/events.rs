@@ -1,0 +1,136 @@
+//! Events: every change of the state is one. The state applies them, the audit chain links them,
+//! and webhooks send them.
+
+use std::sync::LazyLock;
+
+use serde_json::value::RawValue;
+
+use super::{
+    State, Subject, agent::AgentEvent, api_key::ApiKeyEvent, approval::ApprovalEvent,
+    billing::BillingEvent, cluster::ClusterEvent, dns_domain::DomainEvent, id::Tenant,
+    idempotency::IdempotencyEvent, operator_key::OperatorKeyEvent, organization::OrganizationEvent,
+    person::PersonEvent, policy::PolicyEvent, protected_resource::ProtectedResourceEvent,
+    signing_key::SigningKeyEvent, stored::Size, token::TokenEvent, trust::TrustEvent,
+    webhook::WebhookEvent,
+};
+
+/// An event, and the audit chain to which it belongs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Event {
+    pub chain: Tenant,
+    /// The change.
+    pub fact: Fact,
+}
+
+/// Declares [`Fact`]: one variant for the events of each kind of resource.
+macro_rules! facts {
+    ($( $variant:ident($events:ident) ),+ $(,)?) => {
+        /// A change of the state. Each event has all data that [`State::apply`] needs.
+        #[derive(Debug, Clone, PartialEq, Eq)]
+        pub enum Fact {
+            $(
+                #[doc = concat!("See [`", stringify!($events), "`].")]
+                $variant($events),
+            )+
+        }
+
+        $(
+            impl From<$events> for Fact {
+                fn from(event: $events) -> Self {
+                    Self::$variant(event)
+                }
+            }
+        )+
+
+        impl Fact {
+            /// Returns the name in the audit log; `None` for bookkeeping, which is not audited.
+            pub fn name(&self) -> Option<&'static str> {
+                match self { $( Self::$variant(event) => event.name(), )+ }
+            }
+
+            /// Returns the resources that the event is about.
+            pub fn subject(&self) -> Subject {
+                match self { $( Self::$variant(event) => event.subject(), )+ }
+            }
+
+            /// Returns the event's data in the audit log, in the form of RFC 8785; an empty object
+            /// for bookkeeping.
+            pub fn data(&self) -> Box<RawValue> {
+                let data = match self { $( Self::$variant(event) => event.data(), )+ };
+                data.expect("strings, small integers and maps of them have a JSON form")
+            }
+
+            /// Returns the size of the largest record that the event adds to `state` or replaces
+            /// in it; `None` if the event adds nothing larger than an id.
+            pub(super) fn stored(&self, state: &State) -> Option<Size> {
+                match self { $( Self::$variant(event) => event.stored(state), )+ }
+            }
+        }
+
+        impl State {
+            /// Applies an event. Checks no rules, and does not panic if the event does not fit the
+            /// state.
+            pub fn apply(&mut self, event: &Event) {
+                match &event.fact { $( Fact::$variant(event) => event.apply(self), )+ }
+            }
+        }
+
+        static EVENT_NAMES: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
+            let mut names = [$( $events::NAMES ),+].concat();
+            names.sort_unstable();
+            names.dedup();
+            names
+        });
+    };
+}
+
+facts! {
+    Organization(OrganizationEvent),
+    ApiKey(ApiKeyEvent),
+    Agent(AgentEvent),
+    Token(TokenEvent),
+    Policy(PolicyEvent),
+    Approval(ApprovalEvent),
+    SigningKey(SigningKeyEvent),
+    OperatorKey(OperatorKeyEvent),
+    Webhook(WebhookEvent),
+    Domain(DomainEvent),
+    Resource(ProtectedResourceEvent),
+    Trust(TrustEvent),
+    Person(PersonEvent),
+    Billing(BillingEvent),
+    Idempotency(IdempotencyEvent),
+    Cluster(ClusterEvent),
+}
+
+/// Returns the names of all audited events, sorted.
+pub fn event_names() -> &'static [&'static str] {
+    &EVENT_NAMES
+}
+
+/// Returns whether an audited event has this name.
+pub fn is_event_name(name: &str) -> bool {
+    event_names().binary_search(&name).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_events_of_the_product_document_exist() {
+        for name in [
+            "token.issued",
+            "token.denied",
+            "token.revoked",
+            "agent.created",
+            "agent.revoked",
+            "policy.created",
+            "policy.deactivated",
+            "billing.plan_upgraded",
+        ] {
+            assert!(is_event_name(name), "{name}");
+        }
+        assert!(!is_event_name("token.*") && !is_event_name("*"));
+    }
+}

@@ -1,0 +1,104 @@
+//! Ticks: removing expired records.
+//!
+//! Verification compares times itself, so a late tick costs only memory. The leader proposes a tick
+//! if one is due. A tick removes a limited number of records, because other commands wait for it;
+//! if records are left, the next tick is due at once.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Decide, Decided, Decision, Event, Fact, Millis, State,
+    agent::AgentEvent,
+    api_key::ApiKeyEvent,
+    approval::{Approval, ApprovalEvent, ApprovalStatus},
+    caller::Caller,
+    id::Tenant,
+    idempotency::IdempotencyEvent,
+    person::PersonEvent,
+    policy::PolicyEvent,
+    signing_key::SigningKeyEvent,
+    token::TokenEvent,
+    webhook::WebhookEvent,
+};
+use crate::limits;
+
+/// Removes expired records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tick;
+
+impl Decide for Tick {
+    type Reply = ();
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
+        let most = limits::PRUNE_BATCH_MAX;
+        let mut events: Vec<Event> = state.expired(at).take(most).collect();
+        // A signing key is forgotten after the last token that it signed, so never in a tick that
+        // left tokens.
+        let room = most - events.len();
+        events.extend(state.forgettable_keys(at).take(room));
+        Ok(Decision::of(events, ()))
+    }
+}
+
+fn system(fact: impl Into<Fact>) -> Event {
+    Event { chain: Tenant::SYSTEM, fact: fact.into() }
+}
+
+impl State {
+    /// Returns whether a [`Tick`] at `at` would change anything.
+    pub fn is_tick_due(&self, at: Millis) -> bool {
+        self.expired(at).next().is_some() || self.forgettable_keys(at).next().is_some()
+    }
+
+    /// Returns the events that remove expired records, but only a few of each kind of large ones.
+    fn expired(&self, at: Millis) -> impl Iterator<Item = Event> {
+        let most_large = limits::PRUNE_BATCH_LARGE_MAX;
+        let orphaned = self.policies.windows.orphans();
+        let windows = self.policies.windows.open.expired(at).chain(orphaned);
+        let tokens = self.tokens.expired(at).map(TokenEvent::Expired);
+        let tokens = tokens.chain(self.tokens.forgettable(at).map(TokenEvent::Forgotten));
+        let keys = self.api_keys.due(at).map(|key| ApiKeyEvent::PreviousSecretForgotten(key.id));
+        let secrets = self.retired_secrets.secrets.expired(at);
+        let secrets = secrets.map(|secret| ApiKeyEvent::RetiredSecretForgotten(*secret));
+        let nonces = self.nonces.used.expired(at);
+        let nonces = nonces.map(|(agent, nonce)| TokenEvent::NonceForgotten(*agent, *nonce));
+        let denials = self.denials.reasons.expired(at);
+        let denials = denials.map(|request| TokenEvent::DenialForgotten(*request));
+        let webhooks = self.webhooks.due(at).take(most_large);
+        let webhooks = webhooks.map(|webhook| WebhookEvent::PreviousSecretForgotten(webhook.id));
+        let persons = self.persons.known.expired(at);
+        let persons = persons.map(|(tenant, id)| PersonEvent::Forgotten(*tenant, *id));
+        let replies = self.replies.records.expired(at);
+        let replies = replies.map(|id| IdempotencyEvent::ReplyForgotten(*id));
+        let approvals = self.approvals.due(at).take(most_large).map(expire_approval);
+        // They come last, so never in a tick that leaves one of their tokens.
+        let agents = self.forgettable_agents(at).take(most_large).map(AgentEvent::Forgotten);
+        tokens
+            .map(system)
+            .chain(keys.chain(secrets).map(system))
+            .chain(windows.map(|key| system(PolicyEvent::ThrottleForgotten(key.clone()))))
+            .chain(nonces.chain(denials).map(system))
+            .chain(webhooks.map(system))
+            .chain(replies.map(system))
+            .chain(persons.map(system))
+            .chain(approvals)
+            .chain(agents.map(system))
+    }
+
+    fn forgettable_keys(&self, at: Millis) -> impl Iterator<Item = Event> {
+        self.signing_keys.forgettable(at).map(|id| system(SigningKeyEvent::Forgotten(id)))
+    }
+}
+
+/// Expires an open approval, and forgets any other.
+fn expire_approval(approval: &Arc<Approval>) -> Event {
+    let event = if approval.status.is_open() {
+        let status = ApprovalStatus::Expired;
+        ApprovalEvent::Expired(Arc::new(Approval { status, ..Approval::clone(approval) }))
+    } else {
+        ApprovalEvent::Forgotten(approval.id)
+    };
+    Event { chain: approval.tenant, fact: event.into() }
+}

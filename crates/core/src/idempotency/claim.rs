@@ -1,0 +1,86 @@
+//! Deciding a command with a claim to an idempotency record.
+
+use std::sync::Arc;
+
+use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, StoredReply};
+use crate::{
+    Decided, Decision, Event, Millis, Refusal, State,
+    caller::Caller,
+    codec,
+    id::{OrgId, Tenant},
+    limits,
+    reply::Outcome,
+    shares::{self, Bound},
+    text::invalid,
+};
+
+/// Returns the reply of the claimed record, or calls `decide` and keeps its reply.
+pub(crate) fn decide_once(
+    state: &State,
+    at: Millis,
+    caller: Caller<'_>,
+    claim: &IdempotencyClaim,
+    decide: impl FnOnce() -> Decided<Outcome>,
+) -> Decided<Outcome> {
+    let org = caller.api_key().map_or(OrgId::SYSTEM, |key| key.tenant.org);
+    if let Some(known) = state.replies.get(&claim.record).filter(|known| at < known.expires_at) {
+        let replayed = match known.request == claim.request && known.org == org {
+            true => Ok(Decision::unchanged(Outcome::Replayed(known.reply.clone()))),
+            false => Err(Refusal::IdempotencyKeyReused(())),
+        };
+        // The command is not carried out, but a signed request uses up its nonce.
+        let nonce = decide().ok().and_then(Decision::into_nonce);
+        return Decision::with_nonce(nonce, replayed);
+    }
+    let mut decision = decide()?;
+    let Some(outcome) = decision.reply.as_ref().ok().filter(|outcome| outcome.is_kept()) else {
+        return Ok(decision);
+    };
+    let reply = StoredReply { outcome: codec::encode(outcome), sealed: claim.sealed.clone() };
+    if let Err(refusal) = check_room(state, org, reply.bytes()) {
+        return decision.refuse(refusal);
+    }
+    let record = IdempotencyRecord {
+        org,
+        request: claim.request,
+        reply,
+        expires_at: at.saturating_add(limits::IDEMPOTENCY_MEMORY_S * 1000),
+    };
+    let event = IdempotencyEvent::ReplyKept(claim.record, Arc::new(record));
+    decision.events.push(Event { chain: Tenant::live(org), fact: event.into() });
+    Ok(decision)
+}
+
+fn check_room(state: &State, org: OrgId, more: u64) -> Result<(), Refusal> {
+    let most = limits::IDEMPOTENCY_REPLY_MAX_BYTES;
+    if more > most {
+        let message = format!(
+            "cannot be used here: the answer would have {more} bytes, and at most {most} are \
+             remembered"
+        );
+        return Err(invalid("Idempotency-Key", message));
+    }
+    let replies = &state.replies;
+    let own_records = Bound {
+        used: replies.counts.get(&org),
+        most: limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX,
+        what: "idempotency keys of this organisation in 24 hours",
+    };
+    let own_bytes = Bound {
+        used: replies.bytes.get(&org),
+        most: limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX,
+        what: "bytes of answers remembered for idempotency keys of this organisation",
+    };
+    let all_records = Bound {
+        used: replies.records.len() as u64,
+        most: limits::IDEMPOTENCY_KEYS_MAX,
+        what: "idempotency keys in the cluster in 24 hours",
+    };
+    let all_bytes = Bound {
+        used: replies.bytes.total(),
+        most: limits::IDEMPOTENCY_BYTES_MAX,
+        what: "bytes of answers remembered for idempotency keys in the cluster",
+    };
+    shares::check(1, &own_records, &all_records)?;
+    shares::check(more, &own_bytes, &all_bytes)
+}

@@ -1,0 +1,33 @@
+//! Events of idempotency records.
+
+use std::sync::Arc;
+
+use super::IdempotencyRecord;
+use crate::{Hash, State, audited::events, stored::Size};
+
+events! {
+    /// An event of an idempotency record.
+    pub enum IdempotencyEvent {}
+    bookkeeping {
+        /// The state keeps the reply to a request.
+        ReplyKept(Hash, Arc<IdempotencyRecord>);
+        /// The record has expired.
+        ReplyForgotten(Hash);
+    }
+}
+
+impl IdempotencyEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::ReplyKept(_, record) => Size::new("Idempotency-Key", record),
+            Self::ReplyForgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::ReplyKept(id, record) => state.replies.insert(*id, Arc::clone(record)),
+            Self::ReplyForgotten(id) => state.replies.remove(id),
+        }
+    }
+}

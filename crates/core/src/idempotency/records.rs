@@ -1,0 +1,90 @@
+//! Idempotency records.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Hash, Millis,
+    collections::{Counts, Expires, Expiring},
+    id::OrgId,
+    limits,
+};
+
+/// Identifies the request of a command.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdempotencyClaim {
+    /// Digest of the caller, the route and the `Idempotency-Key`.
+    pub record: Hash,
+    /// Digest of the request's body.
+    pub request: Hash,
+    /// The sealed secret of the reply; empty if it has none.
+    pub sealed: Vec<u8>,
+}
+
+/// The reply to a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredReply {
+    /// The stored form of the [`crate::reply::Outcome`].
+    pub outcome: Vec<u8>,
+    /// The sealed secret; empty if there is none.
+    pub sealed: Vec<u8>,
+}
+
+impl StoredReply {
+    pub(super) fn bytes(&self) -> u64 {
+        (self.outcome.len() + self.sealed.len()) as u64
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdempotencyRecord {
+    /// The caller's organisation; [`OrgId::SYSTEM`] for operators.
+    pub org: OrgId,
+    /// [`IdempotencyClaim::request`] of the command.
+    pub request: Hash,
+    pub reply: StoredReply,
+    /// The time at which the state forgets the record.
+    pub expires_at: Millis,
+}
+
+impl Expires for IdempotencyRecord {
+    fn expires_at(&self) -> Millis {
+        self.expires_at
+    }
+}
+
+/// All idempotency records, by [`IdempotencyClaim::record`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct IdempotencyRecords {
+    pub(crate) records: Expiring<Hash, Arc<IdempotencyRecord>>,
+    /// The number of each organisation's records.
+    pub(crate) counts: Counts<OrgId>,
+    /// The bytes of each organisation's replies.
+    pub(crate) bytes: Counts<OrgId>,
+}
+
+impl IdempotencyRecords {
+    /// Returns the record with this id, expired or not.
+    pub fn get(&self, id: &Hash) -> Option<&Arc<IdempotencyRecord>> {
+        self.records.get(id)
+    }
+
+    /// Returns the bytes that the records of `org` count towards its quota.
+    pub(crate) fn bytes_of(&self, org: OrgId) -> u64 {
+        self.bytes.get(&org).saturating_add(self.counts.get(&org) * limits::ITEM_INDEX_BYTES)
+    }
+
+    pub(crate) fn insert(&mut self, id: Hash, record: Arc<IdempotencyRecord>) {
+        self.remove(&id);
+        self.counts.add(record.org, 1);
+        self.bytes.add(record.org, record.reply.bytes());
+        self.records.insert(id, record);
+    }
+
+    pub(super) fn remove(&mut self, id: &Hash) {
+        let Some(old) = self.records.remove(id) else { return };
+        self.counts.subtract(old.org, 1);
+        self.bytes.subtract(old.org, old.reply.bytes());
+    }
+}

@@ -1,0 +1,234 @@
+//! Tests of idempotency: a repeated request is carried out once and gets the same reply.
+
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+
+use crate::{
+    agent::*,
+    id::*,
+    idempotency::*,
+    limits,
+    policy::*,
+    reply::*,
+    testing::{samples::*, world::*},
+    tests::golden_plans::an_idempotency_record,
+    *,
+};
+
+fn claim(record: u8, request: u8) -> IdempotencyClaim {
+    IdempotencyClaim { record: hash(record), request: hash(request), sealed: vec![record] }
+}
+
+/// Returns the command with this claim.
+fn once(actor: Actor, action: Action, claim: IdempotencyClaim) -> Command {
+    Command { idempotency: Some(claim), ..command(actor, action) }
+}
+
+/// Returns the outcome and the sealed secret of a replayed reply.
+fn replayed(result: RunResult) -> (Outcome, Vec<u8>) {
+    match result {
+        Ok((Outcome::Replayed(reply), events)) => {
+            assert!(events.is_empty(), "a replay changes nothing: {events:?}");
+            (reply.outcome().expect("a stored outcome"), reply.sealed)
+        }
+        other => panic!("not a replay: {other:?}"),
+    }
+}
+
+#[test]
+fn every_repeated_request_gets_the_reply_of_the_first() {
+    let mut world = World::new();
+    let first = once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2));
+    let (outcome, events) = world.run(&first).expect("accepted");
+    assert_eq!(events, ["agent.created", "-"]);
+    // A concurrent request has another id, and another sealed secret.
+    let other_secret = IdempotencyClaim { sealed: vec![9], ..claim(1, 2) };
+    let second = once(ALICE, Action::CreateAgent(new_agent(11)), other_secret);
+    assert_eq!(replayed(world.run(&second)), (outcome.clone(), vec![1]));
+    assert!(!world.state.agents.contains(&agent(11)));
+    // A node proposes the same command again if its outcome is unknown.
+    assert_eq!(replayed(world.run(&first)), (outcome.clone(), vec![1]));
+    // The reply stays the same after the agent has changed.
+    world.run_as(ALICE, RevokeAgent(agent(10)).into()).expect("accepted");
+    assert_eq!(replayed(world.run(&second)), (outcome, vec![1]));
+}
+
+#[test]
+fn a_different_request_with_the_same_idempotency_key_is_refused() {
+    let mut world = World::new();
+    world.run(&once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2))).expect("accepted");
+    let reused = Err(Refusal::IdempotencyKeyReused(()));
+    for (case, actor, claim) in
+        [("another body", ALICE, claim(1, 3)), ("another organisation", BOB, claim(1, 2))]
+    {
+        let other = once(actor, Action::CreateAgent(new_agent(11)), claim);
+        assert_eq!(world.run(&other), reused, "{case}");
+    }
+    let other = once(ALICE, Action::CreateAgent(new_agent(11)), claim(2, 2));
+    assert_eq!(world.run(&other).expect("another key").1, ["agent.created", "-"]);
+}
+
+#[test]
+fn a_caller_without_a_working_key_gets_no_kept_reply() {
+    let mut world = World::new();
+    world.run(&once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2))).expect("accepted");
+    world.events(OPERATOR, update_key(1, None, Some(false)));
+    let repeated = once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2));
+    assert_eq!(world.run(&repeated), Err(Refusal::CallerUnknown(())));
+}
+
+#[test]
+fn refusals_and_denials_are_not_kept() {
+    let mut world = World::new();
+    let nameless = CreateAgent { name: String::new(), ..new_agent(10) };
+    let first = once(ALICE, Action::CreateAgent(nameless), claim(1, 2));
+    assert!(world.run(&first).is_err());
+    let denied = deny_token(1, 1, evaluation(1, S0, PolicyDecision::Deny(None)));
+    let second = once(ALICE, Action::DenyToken(denied), claim(2, 2));
+    assert_eq!(world.run(&second).expect("decided").0, Outcome::TokenDenied(None));
+    assert_eq!(world.state.replies, IdempotencyRecords::default());
+    let repeated = once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2));
+    assert_eq!(world.run(&repeated).expect("accepted").1, ["agent.created", "-"]);
+}
+
+/// Returns a signed token request, which an observer could replay.
+fn signed_issue(nonce: u8, claim: IdempotencyClaim) -> Command {
+    let new = new_token(u128::from(nonce) + 10, 1, S0, 300);
+    let new = new.with(|it| it.signed = Some(signed(nonce, S0)));
+    once(ALICE, Action::IssueToken(new), claim)
+}
+
+#[test]
+fn a_refused_signed_request_uses_up_its_nonce() {
+    let mut world = World::new();
+    world.run(&signed_issue(1, claim(1, 2))).expect("accepted");
+    let mut full = world.clone();
+    let most = limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX;
+    full.state.replies.counts.add(org(1), most);
+    let no_room = "idempotency keys of this organisation in 24 hours";
+    for (case, mut world, claim, refusal) in [
+        ("another body", world.clone(), claim(1, 3), Refusal::IdempotencyKeyReused(())),
+        ("no room", full, claim(4, 2), Refusal::too_many(no_room, most)),
+    ] {
+        let new = signed_issue(2, claim);
+        assert_eq!(world.run(&new), Ok((Outcome::Refused(refusal), vec!["-"])), "{case}");
+        let captured = Command { idempotency: None, ..new };
+        assert_eq!(world.run(&captured), Err(Refusal::NonceUsed(())), "{case}");
+    }
+    // The same request with a new signature gets the kept reply, and so does an exact repeat.
+    let (outcome, events) = world.run(&signed_issue(3, claim(1, 2))).expect("replayed");
+    assert!(matches!(outcome, Outcome::Replayed(_)) && events == ["-"], "{outcome:?} {events:?}");
+    let captured = Command { idempotency: None, ..signed_issue(3, claim(1, 2)) };
+    assert_eq!(world.run(&captured), Err(Refusal::NonceUsed(())));
+    replayed(world.run(&signed_issue(3, claim(1, 2))));
+}
+
+#[test]
+fn a_reply_is_kept_for_a_day() {
+    let mut world = World::new();
+    let first = once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2));
+    world.run(&first).expect("accepted");
+    let end = T0 + limits::IDEMPOTENCY_MEMORY_S * 1000;
+    let mut world = world.at(end - 1);
+    world.run_as(NODE, Tick.into()).expect("accepted");
+    replayed(world.run(&first));
+    // An expired record has no effect, even before a tick removes it.
+    let mut expired = world.clone().at(end);
+    let new = once(ALICE, Action::CreateAgent(new_agent(11)), claim(1, 3));
+    assert_eq!(expired.run(&new).expect("accepted").1, ["agent.created", "-"]);
+    assert_eq!(expired.state.replies.records.len(), 1);
+
+    let mut world = world.at(end);
+    assert!(world.state.is_tick_due(end));
+    world.run_as(NODE, Tick.into()).expect("accepted");
+    assert_eq!(world.state.replies, IdempotencyRecords::default());
+}
+
+#[test]
+fn a_tick_removes_a_limited_number_of_idempotency_records() {
+    let mut world = World::new();
+    let reply = StoredReply { outcome: vec![1], sealed: Vec::new() };
+    let record = IdempotencyRecord { org: org(1), request: hash(1), reply, expires_at: T0 };
+    let record = Arc::new(record);
+    for n in 0..limits::PRUNE_BATCH_MAX as u64 + 1 {
+        let mut id = hash(0);
+        id[..8].copy_from_slice(&n.to_be_bytes());
+        world.state.replies.insert(id, Arc::clone(&record));
+    }
+    world.run_as(NODE, Tick.into()).expect("accepted");
+    assert_eq!(world.state.replies.records.len(), 1);
+    assert!(world.state.is_tick_due(T0), "the next tick is due at once");
+}
+
+#[test]
+fn idempotency_records_are_limited_for_each_organization_and_for_the_cluster() {
+    let decide = |world: &World, actor| {
+        let new = once(actor, Action::CreateAgent(new_agent(10)), claim(1, 2));
+        world.state.decide(T0, &new).map(|_| ())
+    };
+    /// Raises the usage of organisation 1, or of the whole cluster, to its limit.
+    type Fill = fn(&mut IdempotencyRecords);
+    const OWN: [(Fill, &str, u64); 2] = [
+        (
+            |replies| replies.counts.add(org(1), limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX),
+            "idempotency keys of this organisation in 24 hours",
+            limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX,
+        ),
+        (
+            |replies| replies.bytes.add(org(1), limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX),
+            "bytes of answers remembered for idempotency keys of this organisation",
+            limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX,
+        ),
+    ];
+    const ALL: [(Fill, &str, u64); 2] = [
+        (
+            |replies| {
+                let id = |n: u64| Sha256::digest(n.to_be_bytes()).into();
+                let ids = (0..limits::IDEMPOTENCY_KEYS_MAX).map(id);
+                replies.records.fill(ids, &Arc::new(an_idempotency_record()));
+            },
+            "idempotency keys in the cluster in 24 hours",
+            limits::IDEMPOTENCY_KEYS_MAX,
+        ),
+        (
+            |replies| replies.bytes.add(OrgId::SYSTEM, limits::IDEMPOTENCY_BYTES_MAX),
+            "bytes of answers remembered for idempotency keys in the cluster",
+            limits::IDEMPOTENCY_BYTES_MAX,
+        ),
+    ];
+    for (index, (fill, what, limit)) in OWN.into_iter().chain(ALL).enumerate() {
+        let mut world = World::new();
+        fill(&mut world.state.replies);
+        assert_eq!(decide(&world, ALICE), Err(Refusal::too_many(what, limit)), "{what}");
+        if index < OWN.len() {
+            assert_eq!(decide(&world, BOB), Ok(()), "another organisation");
+        }
+        let plain = command(ALICE, Action::CreateAgent(new_agent(10)));
+        assert!(
+            world.state.decide(T0, &plain).is_ok(),
+            "a request without an idempotency key has no limit"
+        );
+    }
+}
+
+#[test]
+fn a_request_whose_reply_is_too_large_to_keep_is_refused() {
+    let world = World::new();
+    let sealed = vec![0; limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize];
+    let too_large = IdempotencyClaim { sealed, ..claim(1, 2) };
+    let create = once(ALICE, Action::CreateAgent(new_agent(10)), too_large);
+    let result = world.state.decide(T0, &create);
+    assert_eq!(invalid_field(result), "Idempotency-Key");
+}
+
+#[test]
+fn replies_to_operators_count_for_the_cluster() {
+    let mut world = World::new();
+    let first = once(OPERATOR, Action::CreateOrganization(new_org(7)), claim(1, 2));
+    let (outcome, events) = world.run(&first).expect("accepted");
+    assert_eq!(events, ["organization.created", "-"]);
+    let second = once(OPERATOR, Action::CreateOrganization(new_org(8)), claim(1, 2));
+    assert_eq!(replayed(world.run(&second)).0, outcome);
+    assert_eq!(world.state.replies.counts.get(&OrgId::SYSTEM), 1);
+}

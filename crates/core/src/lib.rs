@@ -1,0 +1,75 @@
+//! The core: the replicated state, and how commands change it.
+//!
+//! [`State::decide`] turns a command into events or a refusal, and [`State::apply`] applies an
+//! event. Nothing changes without an event, and the audit chain contains every event except
+//! bookkeeping. The core is deterministic, so replicas that apply the same log hold the same bytes:
+//! time, ids and randomness arrive in the command, and maps are ordered.
+//!
+//! Each kind of resource has a folder with its records, commands, events and tests. `commands` is
+//! the table of all commands, `events` the table of all events. This module must not know clocks,
+//! randomness, floats, the order of hash maps, I/O, locks, `async`, HTTP or the log.
+
+pub mod agent;
+pub mod api_key;
+pub mod approval;
+pub mod audit;
+mod audited;
+pub mod billing;
+mod caller;
+pub mod cluster;
+pub mod codec;
+pub mod collections;
+mod commands;
+mod credential;
+mod decide;
+mod decision;
+pub mod dns_domain;
+mod events;
+mod expiry;
+pub mod id;
+pub mod idempotency;
+mod issuer;
+mod jwk;
+pub mod limits;
+pub mod operator_key;
+pub mod organization;
+mod permission;
+pub mod person;
+pub mod policy;
+pub mod protected_resource;
+mod refusal;
+pub mod reply;
+pub mod rfc3339;
+mod shares;
+pub mod signing_key;
+mod sizes;
+pub mod snapshot;
+mod state;
+mod stored;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+mod text;
+pub mod token;
+pub mod trust;
+mod units;
+pub mod verify;
+mod version;
+pub mod webhook;
+
+pub(crate) use audited::Text;
+pub use audited::{Data, Subject};
+pub use caller::Actor;
+pub use commands::{Action, Command, Repeat, Resource, Visible};
+pub use credential::Credential;
+pub use decision::{Decide, Decided, Decision};
+pub use events::{Event, Fact, event_names, is_event_name};
+pub use expiry::Tick;
+pub use issuer::RootOrganization;
+pub use permission::{Permission, Permissions};
+pub use refusal::{EventsSpent, LimitReached, Refusal, ResourceKind};
+pub use state::{Head, State};
+pub use units::{Hash, Millis, Seconds};
+pub use version::Version;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,121 @@
+//! Commands on operator keys.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Decide, Decided, Decision, Hash, Millis, Refusal, ResourceKind, State,
+    caller::Caller,
+    id::{OperatorKeyId, Tenant},
+    limits,
+    operator_key::{OperatorKey, OperatorKeyEvent},
+    reply::Deleted,
+    text,
+};
+
+const KIND: ResourceKind = ResourceKind::OperatorKey(());
+
+/// Creates an operator key. The setup can create only the first one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateOperatorKey {
+    pub id: OperatorKeyId,
+    /// 1 to 100 characters.
+    pub name: String,
+    /// SHA-256 of the secret.
+    pub secret_hash: Hash,
+    /// The secret's last four characters.
+    pub last_four: String,
+}
+
+impl CreateOperatorKey {
+    /// Returns the key that the command creates at `at`.
+    pub(crate) fn key(&self, at: Millis) -> Arc<OperatorKey> {
+        Arc::new(OperatorKey {
+            id: self.id,
+            name: self.name.clone(),
+            secret_hash: self.secret_hash,
+            last_four: self.last_four.clone(),
+            created_at: at,
+        })
+    }
+
+    pub(crate) fn check_texts(&self) -> Result<(), Refusal> {
+        text::name("name", &self.name)?;
+        text::last_four(&self.last_four)
+    }
+
+    pub(crate) fn check_secret(&self, state: &State) -> Result<(), Refusal> {
+        let is_known = state.operator_keys.by_secret(&self.secret_hash).is_some();
+        match is_known || state.retired_secrets.contains(&self.secret_hash) {
+            true => Err(Refusal::IdTaken(KIND)),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Decide for CreateOperatorKey {
+    type Reply = Arc<OperatorKey>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        self.check_texts()?;
+        if let Some(key) = state.operator_keys.get(&self.id) {
+            return Decision::repeated(key, self.key(key.created_at) == *key, KIND);
+        }
+        if matches!(caller, Caller::Setup) && !state.operator_keys.is_empty() {
+            return Err(Refusal::forbidden("the cluster has an operator key already"));
+        }
+        self.check_secret(state)?;
+        if state.operator_keys.len() >= limits::OPERATOR_KEYS_MAX {
+            return Err(Refusal::too_many("operator keys", limits::OPERATOR_KEYS_MAX as u64));
+        }
+        let key = self.key(at);
+        Ok(Decision::one(Tenant::SYSTEM, OperatorKeyEvent::Created(Arc::clone(&key)), key))
+    }
+}
+
+/// Replaces a lost operator key. Only a node can give this command, on behalf of a person with access
+/// to its data directory.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplaceOperatorKey {
+    /// The key to delete.
+    pub lost: OperatorKeyId,
+    /// The key to create.
+    pub new: CreateOperatorKey,
+}
+
+impl Decide for ReplaceOperatorKey {
+    type Reply = Arc<OperatorKey>;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
+        self.new.check_texts()?;
+        if let Some(key) = state.operator_keys.get(&self.new.id) {
+            return Decision::repeated(key, self.new.key(key.created_at) == *key, KIND);
+        }
+        self.new.check_secret(state)?;
+        let lost = state.operator_keys.get(&self.lost).ok_or(Refusal::NotFound(KIND))?;
+        let key = self.new.key(at);
+        let events = [
+            OperatorKeyEvent::Deleted(Arc::clone(lost), at).into(),
+            OperatorKeyEvent::Created(Arc::clone(&key)).into(),
+        ];
+        Ok(Decision::all(Tenant::SYSTEM, events, key))
+    }
+}
+
+/// Deletes an operator key. The last one must stay, or nobody could manage the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeleteOperatorKey(pub OperatorKeyId);
+
+impl Decide for DeleteOperatorKey {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Deleted> {
+        let key = state.operator_keys.get(&self.0).ok_or(Refusal::NotFound(KIND))?;
+        if state.operator_keys.len() == 1 {
+            return Err(Refusal::LastOne(KIND));
+        }
+        let event = OperatorKeyEvent::Deleted(Arc::clone(key), at);
+        Ok(Decision::one(Tenant::SYSTEM, event, Deleted))
+    }
+}

@@ -1,0 +1,39 @@
+//! Operator keys as the state keeps them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Hash, Millis,
+    collections::{Record, Table},
+    id::OperatorKeyId,
+};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperatorKey {
+    pub id: OperatorKeyId,
+    /// A name for people.
+    pub name: String,
+    /// SHA-256 of the secret.
+    pub secret_hash: Hash,
+    /// The secret's last four characters, for the masked form.
+    pub last_four: String,
+    /// The time of creation.
+    pub created_at: Millis,
+}
+
+impl Record for OperatorKey {
+    type Id = OperatorKeyId;
+    type List = ();
+
+    fn id(&self) -> OperatorKeyId {
+        self.id
+    }
+
+    fn list(&self) {}
+
+    fn secrets(&self) -> [Option<Hash>; 2] {
+        [Some(self.secret_hash), None]
+    }
+}
+
+pub type OperatorKeys = Table<OperatorKey>;

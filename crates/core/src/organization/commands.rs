@@ -1,0 +1,169 @@
+//! Commands on organisations.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
+    audited::set,
+    billing,
+    caller::Caller,
+    dns_domain::DomainEvent,
+    id::{OrgId, Tenant},
+    limits,
+    organization::{DefaultEffect, Organization, OrganizationEvent, OrganizationStatus, Settings},
+    reply::Deleted,
+    text,
+    webhook::WebhookEvent,
+};
+
+const KIND: ResourceKind = ResourceKind::Organization(());
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateOrganization {
+    pub id: OrgId,
+    /// 1 to 100 characters.
+    pub name: String,
+    /// The name of an offered plan.
+    pub plan: String,
+}
+
+impl Decide for CreateOrganization {
+    type Reply = Arc<Organization>;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
+        text::name("name", &self.name)?;
+        if let Some(org) = state.organizations.get(&self.id) {
+            let changed_since = org.updated_at != org.created_at;
+            let same = org.name == self.name && org.plan == self.plan;
+            return Decision::repeated(org, changed_since || same, KIND);
+        }
+        if self.id == OrgId::SYSTEM {
+            return Err(Refusal::IdTaken(KIND));
+        }
+        if state.organizations.len() >= limits::ORGANIZATIONS_MAX {
+            return Err(Refusal::too_many("organizations", limits::ORGANIZATIONS_MAX as u64));
+        }
+        let plan = state.plans.offered(&self.plan).ok_or_else(|| billing::unknown_plan(state))?;
+        let org = Arc::new(Organization {
+            id: self.id,
+            name: self.name.clone(),
+            plan: plan.name.clone(),
+            status: OrganizationStatus::Active,
+            created_at: at,
+            updated_at: at,
+        });
+        Ok(Decision::one(Tenant::SYSTEM, OrganizationEvent::Created(Arc::clone(&org)), org))
+    }
+}
+
+/// Changes an organisation. `None` leaves a field as it is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateOrganization {
+    pub id: OrgId,
+    pub name: Option<String>,
+    /// Whether the organisation's API keys and tokens are refused.
+    pub suspended: Option<bool>,
+    /// The name of an offered plan.
+    pub plan: Option<String>,
+}
+
+impl Decide for UpdateOrganization {
+    type Reply = Arc<Organization>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let mut org = Arc::clone(state.organizations.open(self.id)?);
+        let mut events = Vec::new();
+        let system = |event: OrganizationEvent| Event { chain: Tenant::SYSTEM, fact: event.into() };
+        let changed = |org: &Organization| Organization { updated_at: at, ..org.clone() };
+        if let Some(name) = self.name.clone().filter(|name| *name != org.name) {
+            text::name("name", &name)?;
+            org = Arc::new(Organization { name, ..changed(&org) });
+            events.push(system(OrganizationEvent::Updated(Arc::clone(&org), vec!["name"])));
+        }
+        let is_suspended = org.status == OrganizationStatus::Suspended;
+        if let Some(suspended) = self.suspended.filter(|suspended| *suspended != is_suspended) {
+            let (status, event): (_, fn(_) -> _) = match suspended {
+                true => (OrganizationStatus::Suspended, OrganizationEvent::Suspended),
+                false => (OrganizationStatus::Active, OrganizationEvent::Activated),
+            };
+            org = Arc::new(Organization { status, ..changed(&org) });
+            events.push(system(event(Arc::clone(&org))));
+        }
+        if let Some(plan) = &self.plan {
+            events.extend(billing::change_plan(state, at, caller, &mut org, plan)?);
+        }
+        Ok(Decision::of(events, org))
+    }
+}
+
+/// Changes the settings of the caller's environment. `None` leaves a field as it is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateSettings {
+    /// The effect on a token request that no policy matches.
+    pub default_effect: Option<DefaultEffect>,
+    /// Whether a token for one service is valid only if the verification names that service.
+    pub verify_requires_target: Option<bool>,
+    /// Whether agents get OAuth tokens only for registered resources.
+    pub registered_resources_only: Option<bool>,
+}
+
+impl UpdateSettings {
+    /// Returns whether the command can make a setting less strict.
+    pub(crate) fn gives_right(&self) -> bool {
+        self.default_effect == Some(DefaultEffect::Allow)
+            || self.verify_requires_target == Some(false)
+            || self.registered_resources_only == Some(false)
+    }
+}
+
+impl Decide for UpdateSettings {
+    type Reply = Settings;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Settings> {
+        let tenant = caller.tenant()?;
+        let mut new = state.organizations.settings(tenant);
+        let mut changed = Vec::new();
+        set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
+        let target = &mut new.verify_requires_target;
+        set(target, &self.verify_requires_target, "verify_requires_target", &mut changed);
+        let resources = &mut new.registered_resources_only;
+        set(resources, &self.registered_resources_only, "registered_resources_only", &mut changed);
+        if changed.is_empty() {
+            return Ok(Decision::unchanged(new));
+        }
+        Ok(Decision::one(tenant, OrganizationEvent::Configured(tenant, new, changed), new))
+    }
+}
+
+/// Deletes an organisation: ends its API keys and tokens for ever, and deletes its webhook endpoints
+/// and domains. Its audit log remains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeleteOrganization(pub OrgId);
+
+impl Decide for DeleteOrganization {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Deleted> {
+        let org = match state.organizations.open(self.0) {
+            Err(Refusal::OrganizationDeleted(())) => return Ok(Decision::unchanged(Deleted)),
+            org => org?,
+        };
+        let event = |chain, fact| Event { chain, fact };
+        let tenants = org.id.tenants();
+        let webhooks = tenants.iter().flat_map(|tenant| state.webhooks.list(tenant));
+        let webhooks = webhooks.map(|webhook| {
+            event(webhook.tenant, WebhookEvent::Deleted(Arc::clone(webhook), at).into())
+        });
+        let domains = state
+            .domains
+            .list(&org.id)
+            .map(|domain| event(domain.chain(), DomainEvent::Deleted(Arc::clone(domain)).into()));
+        let status = OrganizationStatus::Deleted;
+        let deleted = Organization { status, updated_at: at, ..Organization::clone(org) };
+        let deleted = OrganizationEvent::Deleted(Arc::new(deleted));
+        let deleted = event(Tenant::SYSTEM, deleted.into());
+        Ok(Decision::of(webhooks.chain(domains).chain([deleted]).collect(), Deleted))
+    }
+}

@@ -1,0 +1,85 @@
+//! Events of organisations.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use crate::{
+    Data, State,
+    audited::{events, object, only},
+    id::Tenant,
+    organization::{Organization, Settings},
+    stored::Size,
+};
+
+events! {
+    /// An event of an organisation, which it holds as it is after the event.
+    pub enum OrganizationEvent {
+        /// The organisation was created.
+        Created(org: Arc<Organization>) = "organization.created", data(org);
+        /// The named fields were changed.
+        Updated(org: Arc<Organization>, changed: Vec<&'static str>) =
+            "organization.updated", only(data(org), changed, "organization_id");
+        /// The named settings of an environment were changed.
+        Configured(tenant: Tenant, settings: Settings, changed: Vec<&'static str>) =
+            "settings.updated", only(settings_data(*tenant, *settings), changed, "environment");
+        /// An operator suspended the organisation.
+        Suspended(org: Arc<Organization>) = "organization.suspended", name(org);
+        /// An operator ended the suspension of the organisation.
+        Activated(org: Arc<Organization>) = "organization.activated", name(org);
+        /// An operator deleted the organisation.
+        Deleted(org: Arc<Organization>) = "organization.deleted", name(org);
+    }
+    bookkeeping {}
+}
+
+fn data(org: &Organization) -> Data {
+    object(json!({
+        "organization_id": org.id.to_string(),
+        "name": org.name,
+        "plan": org.plan,
+    }))
+}
+
+fn settings_data(tenant: Tenant, settings: Settings) -> Data {
+    object(json!({
+        "environment": tenant.environment.as_str(),
+        "default_effect": settings.default_effect.as_str(),
+        "verify_requires_target": settings.verify_requires_target,
+        "registered_resources_only": settings.registered_resources_only,
+    }))
+}
+
+fn name(org: &Organization) -> Data {
+    only(data(org), &["name"], "organization_id")
+}
+
+impl OrganizationEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::Created(org) | Self::Updated(org, ..) => Size::uncounted("name", org),
+            Self::Configured(..)
+            | Self::Suspended(..)
+            | Self::Activated(..)
+            | Self::Deleted(..) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(org)
+            | Self::Updated(org, _)
+            | Self::Suspended(org)
+            | Self::Activated(org)
+            | Self::Deleted(org) => {
+                state.organizations.insert(Arc::clone(org));
+            }
+            Self::Configured(tenant, settings, changed) => {
+                state.organizations.configure(*tenant, *settings);
+                if changed.contains(&"default_effect") {
+                    state.policies.advance_epoch(*tenant);
+                }
+            }
+        }
+    }
+}

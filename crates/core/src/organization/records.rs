@@ -1,0 +1,162 @@
+//! Organisations as the state keeps them.
+
+use std::{ops::Deref, sync::Arc};
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Millis, Refusal, ResourceKind,
+    codec::stored_tags,
+    collections::{Counts, Record, Table},
+    id::{OrgId, Tenant},
+};
+
+stored_tags! {
+    /// The effect on a token request that no policy matches.
+    #[derive(Default)]
+    pub enum DefaultEffect {
+        /// The token is issued.
+        #[default]
+        1 => Allow = "allow",
+        /// The token is denied.
+        2 => Deny = "deny",
+    }
+}
+
+stored_tags! {
+    /// Whether an organisation can use the cluster.
+    #[derive(Default)]
+    pub enum OrganizationStatus {
+        /// It can.
+        #[default]
+        1 => Active = "active",
+        /// An operator has suspended it: its API keys and tokens are refused until it is active
+        /// again.
+        2 => Suspended = "suspended",
+        /// An operator has deleted it: its API keys and tokens have ended. Its audit log remains.
+        3 => Deleted = "deleted",
+    }
+}
+
+impl OrganizationStatus {
+    /// The statuses that an operator can set. Deleting has a command of its own.
+    pub const SETTABLE: [Self; 2] = [Self::Active, Self::Suspended];
+}
+
+/// An organisation. Each of its environments is a tenant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Organization {
+    pub id: OrgId,
+    /// A name for people.
+    pub name: String,
+    /// The name of the plan.
+    pub plan: String,
+    /// Whether the organisation can use the cluster.
+    pub status: OrganizationStatus,
+    /// The time of creation.
+    pub created_at: Millis,
+    /// The time of the last change.
+    pub updated_at: Millis,
+}
+
+/// The settings that an organisation has chosen for one of its environments.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// The effect on a token request that no policy matches.
+    pub default_effect: DefaultEffect,
+    /// Whether a token for one service is valid only if the verification names that service.
+    pub verify_requires_target: bool,
+    /// Whether agents get OAuth tokens only for registered resources.
+    pub registered_resources_only: bool,
+}
+
+impl Record for Organization {
+    type Id = OrgId;
+    type List = ();
+
+    fn id(&self) -> OrgId {
+        self.id
+    }
+
+    fn list(&self) {}
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Organizations {
+    table: Table<Organization>,
+    on_plan: Counts<String>,
+    /// The status of the few organisations that are not active. Every verification looks here.
+    inactive: OrdMap<OrgId, OrganizationStatus>,
+    /// The environments whose settings differ from the default.
+    pub(crate) configured: OrdMap<Tenant, Settings>,
+}
+
+impl Deref for Organizations {
+    type Target = Table<Organization>;
+
+    fn deref(&self) -> &Table<Organization> {
+        &self.table
+    }
+}
+
+impl Organizations {
+    /// Returns whether an organisation is on the plan of this name.
+    pub(crate) fn are_on_plan(&self, name: &String) -> bool {
+        self.on_plan.get(name) > 0
+    }
+
+    /// Returns an organisation that was not deleted.
+    ///
+    /// # Errors
+    ///
+    /// [`Refusal::NotFound`], or [`Refusal::OrganizationDeleted`].
+    pub(crate) fn open(&self, id: OrgId) -> Result<&Arc<Organization>, Refusal> {
+        let org = self.get(&id).ok_or(Refusal::NotFound(ResourceKind::Organization(())))?;
+        match org.status {
+            OrganizationStatus::Active | OrganizationStatus::Suspended => Ok(org),
+            OrganizationStatus::Deleted => Err(Refusal::OrganizationDeleted(())),
+        }
+    }
+
+    /// Returns whether an organisation exists, and was not deleted.
+    pub fn is_open(&self, id: OrgId) -> bool {
+        self.open(id).is_ok()
+    }
+
+    pub fn status(&self, id: OrgId) -> OrganizationStatus {
+        self.inactive.get(&id).copied().unwrap_or_default()
+    }
+
+    /// Returns the settings of an environment.
+    pub fn settings(&self, tenant: Tenant) -> Settings {
+        self.configured.get(&tenant).copied().unwrap_or_default()
+    }
+
+    /// Replaces the settings of an environment.
+    pub(crate) fn configure(&mut self, tenant: Tenant, settings: Settings) {
+        if settings == Settings::default() {
+            self.configured.remove(&tenant);
+        } else {
+            self.configured.insert(tenant, settings);
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn remove(&mut self, id: OrgId) {
+        self.table.remove(&id);
+    }
+
+    pub(crate) fn insert(&mut self, org: Arc<Organization>) {
+        match org.status {
+            OrganizationStatus::Active => self.inactive.remove(&org.id),
+            OrganizationStatus::Suspended | OrganizationStatus::Deleted => {
+                self.inactive.insert(org.id, org.status)
+            }
+        };
+        self.on_plan.add(org.plan.clone(), 1);
+        if let Some(old) = self.table.insert(org) {
+            self.on_plan.subtract(old.plan.clone(), 1);
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The command that makes several changes of policies: all of them, or none.
+//!
+//! Each change is decided like the command of its own. The limits on all policies of a tenant apply
+//! to the result, so the order of the changes does not matter.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::commands::{CreatePolicy, DeletePolicy, UpdatePolicy, check_all_steps, check_count};
+use crate::{
+    Decide, Decided, Decision, Event, Millis, Refusal, State,
+    caller::Caller,
+    codec::stored_enum,
+    id::{PolicyId, Tenant},
+    limits,
+    reply::PoliciesApplied,
+    text::invalid,
+};
+
+stored_enum! {
+    /// A command on one policy.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum ChangeOfPolicy {
+        /// Creates it.
+        1 => Create(CreatePolicy),
+        /// Changes its fields.
+        2 => Update(UpdatePolicy),
+        /// Deletes it.
+        3 => Delete(DeletePolicy),
+    }
+}
+
+/// A change, and its condition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyChange {
+    /// The command that makes the change.
+    pub command: ChangeOfPolicy,
+    /// The revision that the policy must have. `None` accepts every revision.
+    pub revision: Option<u64>,
+}
+
+impl PolicyChange {
+    fn id(&self) -> PolicyId {
+        match &self.command {
+            ChangeOfPolicy::Create(create) => create.id,
+            ChangeOfPolicy::Update(update) => update.id,
+            ChangeOfPolicy::Delete(delete) => delete.0,
+        }
+    }
+
+    fn events(&self, state: &State, at: Millis, tenant: Tenant) -> Result<Vec<Event>, Refusal> {
+        let present = state.policies.find(tenant, self.id()).map(|policy| policy.revision);
+        if self.revision.is_some() && self.revision != present {
+            return Err(Refusal::PolicyChanged(self.id()));
+        }
+        Ok(match &self.command {
+            ChangeOfPolicy::Create(create) => create.decide_alone(state, at, tenant)?.events,
+            ChangeOfPolicy::Update(update) => update.decide_alone(state, at, tenant)?.events,
+            ChangeOfPolicy::Delete(delete) => delete.decide_alone(state, at, tenant)?.events,
+        })
+    }
+}
+
+/// Makes changes of different policies in one log entry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplyPolicies(pub Vec<PolicyChange>);
+
+impl Decide for ApplyPolicies {
+    type Reply = PoliciesApplied;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let tenant = caller.tenant()?;
+        let (after, events) = self.preview(state, at, tenant)?;
+        let revision = |id| after.policies.find(tenant, id).map(|policy| policy.revision);
+        let policies = self.0.iter().map(|change| (change.id(), revision(change.id())));
+        Ok(Decision::of(events, PoliciesApplied(policies.collect())))
+    }
+}
+
+impl ApplyPolicies {
+    /// Returns the state as it would be after the changes of `tenant`, and the events that lead to
+    /// it.
+    ///
+    /// # Errors
+    ///
+    /// The refusal of the first change that fails, or of a limit that the result exceeds.
+    pub fn preview(
+        &self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Result<(State, Vec<Event>), Refusal> {
+        if self.0.len() > limits::POLICY_CHANGES_MAX {
+            let most = limits::POLICY_CHANGES_MAX;
+            return Err(invalid("changes", format!("must have at most {most} items")));
+        }
+        let (mut after, mut all) = (state.clone(), Vec::new());
+        let (mut named, mut bytes) = (BTreeSet::new(), 0);
+        for (place, change) in self.0.iter().enumerate() {
+            if !named.insert(change.id()) {
+                let message = "names the same policy as an earlier change; combine the two";
+                return Err(invalid(&format!("changes[{place}].id"), message));
+            }
+            let events = change.events(state, at, tenant).map_err(|why| of_change(place, why))?;
+            for event in &events {
+                after.apply(event);
+            }
+            all.extend(events);
+            let size = |of: &State| of.policies.get(&change.id()).map_or(0, |it| it.stored_bytes());
+            bytes += size(state).max(size(&after));
+            check_bytes(bytes)?;
+        }
+        check_count(after.policies.count(&tenant))?;
+        check_all_steps(after.policies.steps.get(&tenant))?;
+        Ok((after, all))
+    }
+}
+
+/// Limits the work of one log entry, which grows with the policies that its events show.
+fn check_bytes(bytes: usize) -> Result<(), Refusal> {
+    let most = limits::POLICY_CHANGES_MAX_BYTES;
+    if bytes > most {
+        let message = format!(
+            "concern policies of more than {most} bytes in their stored form; make the changes in \
+             several requests, the deletions last"
+        );
+        return Err(invalid("changes", message));
+    }
+    Ok(())
+}
+
+/// Adds the place of a change to the name of its invalid field.
+fn of_change(place: usize, refusal: Refusal) -> Refusal {
+    let Refusal::Invalid((field, message)) = refusal else { return refusal };
+    invalid(&format!("changes[{place}].policy.{field}"), message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ChangeOfPolicy::*, *};
+    use crate::{
+        policy::Effect,
+        testing::{samples::*, world::*},
+    };
+
+    fn costing(n: u128, steps: u64) -> CreatePolicy {
+        let mut policy = new_policy(n, vec![rule(Effect::Deny(()))]);
+        policy.rules.steps = steps;
+        policy
+    }
+
+    #[test]
+    fn the_limits_of_a_tenant_apply_to_the_result_of_all_changes() {
+        let most = limits::POLICY_STEPS_PER_TENANT_MAX;
+        let mut world = World::new();
+        world.events(ALICE, costing(1, most).into());
+        let too_expensive = Refusal::PoliciesTooExpensive(most);
+        world.refuses("steps", ALICE, apply_policies([Create(costing(2, 1))]), too_expensive);
+        let replace = apply_policies([Create(costing(2, most)), Delete(DeletePolicy(pol(1)))]);
+        let events = ["policy.created", "policy.deactivated", "policy.deleted"];
+        assert_eq!(world.events(ALICE, replace), events);
+
+        let inactive = |n| Create(CreatePolicy { is_active: false, ..costing(n, 1) });
+        let full = (10..10 + limits::POLICIES_PER_TENANT_MAX as u128).map(inactive);
+        let refused = world.run_as(ALICE, apply_policies(full.clone()));
+        assert!(matches!(refused, Err(Refusal::TooMany(_))), "{refused:?}");
+        world.events(ALICE, apply_policies(full.skip(1)));
+        world.events(ALICE, apply_policies([inactive(3), Delete(DeletePolicy(pol(2)))]));
+    }
+
+    #[test]
+    fn a_short_command_cannot_make_the_events_of_many_large_policies() {
+        let mut world = World::new();
+        let owners = Some(vec!["x".repeat(limits::PATTERN_MAX_BYTES); limits::PATTERNS_MAX]);
+        let large = crate::policy::Rule { owners, ..rule(Effect::Deny(())) };
+        for n in 0..12 {
+            world.events(ALICE, new_policy(n, vec![large.clone(); 4]).into());
+        }
+        let delete = |count| apply_policies((0..count).map(|n| Delete(DeletePolicy(pol(n)))));
+        assert_eq!(invalid_field(world.state.decide(T0, &command(ALICE, delete(12)))), "changes");
+        assert_eq!(world.events(ALICE, delete(8)).len(), 16);
+    }
+}

@@ -1,0 +1,286 @@
+//! Commands on policies.
+//!
+//! The `policy` module checks the meaning of rules before a command is proposed; the core limits
+//! their number and size.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{CheckedRules, Rule};
+use crate::{
+    Decide, Decided, Decision, Fact, Millis, Refusal, ResourceKind, State,
+    audited::set,
+    caller::Caller,
+    id::{PolicyId, Tenant},
+    limits,
+    policy::{Policy, PolicyEvent},
+    reply::Deleted,
+    text::{self, invalid},
+};
+
+const KIND: ResourceKind = ResourceKind::Policy(());
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreatePolicy {
+    pub id: PolicyId,
+    /// 1 to 100 characters.
+    pub name: String,
+    /// Up to 1,000 characters.
+    pub description: Option<String>,
+    /// 0 to 10,000.
+    pub priority: u16,
+    pub rules: CheckedRules,
+    /// Whether the rules apply.
+    pub is_active: bool,
+}
+
+impl Decide for CreatePolicy {
+    type Reply = Arc<Policy>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let tenant = caller.tenant()?;
+        let decision = self.decide_alone(state, at, tenant)?;
+        if let (Ok(policy), false) = (&decision.reply, decision.events.is_empty()) {
+            check_count(state.policies.count(&tenant) + 1)?;
+            check_steps(state, policy)?;
+        }
+        Ok(decision)
+    }
+}
+
+impl CreatePolicy {
+    /// Decides the command without the limits on all policies of `tenant` together.
+    pub(super) fn decide_alone(
+        &self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Decided<Arc<Policy>> {
+        let known = state.policies.get(&self.id);
+        let created_at = known.map_or(at, |known| known.created_at);
+        let policy = Policy {
+            id: self.id,
+            tenant,
+            name: self.name.clone(),
+            description: self.description.clone(),
+            priority: self.priority,
+            rules: self.rules.rules.clone(),
+            steps: self.rules.steps,
+            is_active: self.is_active,
+            created_at,
+            updated_at: created_at,
+            revision: 1,
+        };
+        check_fields(&policy)?;
+        check_rules(&policy.rules)?;
+        if let Some(known) = known {
+            let changed_since = known.revision != policy.revision;
+            let is_same = known.tenant == tenant && (changed_since || **known == policy);
+            return Decision::repeated(known, is_same, KIND);
+        }
+        check_size(&policy)?;
+        let policy = Arc::new(policy);
+        Ok(Decision::one(tenant, PolicyEvent::Created(Arc::clone(&policy)), policy))
+    }
+}
+
+/// Limits the number of policies that a tenant has after a change.
+pub(super) fn check_count(count: usize) -> Result<(), Refusal> {
+    let most = limits::POLICIES_PER_TENANT_MAX;
+    if count > most {
+        return Err(Refusal::too_many("policies in this environment", most as u64));
+    }
+    Ok(())
+}
+
+fn check_fields(policy: &Policy) -> Result<(), Refusal> {
+    text::name("name", &policy.name)?;
+    text::description(policy.description.as_deref())?;
+    if policy.priority > limits::PRIORITY_MAX {
+        return Err(invalid("priority", format!("must be 0 to {}", limits::PRIORITY_MAX)));
+    }
+    Ok(())
+}
+
+fn check_rules(rules: &[Rule]) -> Result<(), Refusal> {
+    if rules.is_empty() || rules.len() > limits::RULES_MAX {
+        return Err(invalid("rules", format!("must be 1 to {}", limits::RULES_MAX)));
+    }
+    match rules.iter().position(|rule| !is_bounded(rule)) {
+        Some(place) => Err(invalid(
+            &format!("rules[{place}]"),
+            "has too many patterns, or too long a pattern or condition",
+        )),
+        None => Ok(()),
+    }
+}
+
+fn is_bounded(rule: &Rule) -> bool {
+    let lists = [
+        &rule.scopes,
+        &rule.agents,
+        &rule.owners,
+        &rule.target_services,
+        &rule.model_providers,
+        &rule.model_names,
+        &rule.frameworks,
+    ];
+    let lists_fit = lists.into_iter().flatten().all(|list| {
+        list.len() <= limits::PATTERNS_MAX
+            && list.iter().all(|pattern| pattern.len() <= limits::PATTERN_MAX_BYTES)
+    });
+    let condition = rule.condition.as_ref().map_or(0, String::len);
+    lists_fit && condition <= limits::CONDITION_MAX_BYTES
+}
+
+/// Limits the stored form of the whole policy.
+fn check_size(policy: &Policy) -> Result<(), Refusal> {
+    match policy.stored_bytes() {
+        0..=limits::POLICY_MAX_BYTES => Ok(()),
+        bytes => {
+            let most = limits::POLICY_MAX_BYTES;
+            let message = format!(
+                "would make the policy {bytes} bytes large in its stored form, its name and \
+                 description included; at most {most} fit"
+            );
+            Err(invalid("rules", message))
+        }
+    }
+}
+
+/// Limits the cost of evaluating all active policies of a tenant.
+fn check_steps(state: &State, new: &Policy) -> Result<(), Refusal> {
+    if !new.is_active {
+        return Ok(());
+    }
+    let known = state.policies.get(&new.id).map_or(0, |old| old.active_steps());
+    let others = state.policies.steps.get(&new.tenant).saturating_sub(known);
+    check_all_steps(others.saturating_add(new.active_steps()))
+}
+
+/// Limits the steps that the active policies of a tenant have after a change.
+pub(super) fn check_all_steps(steps: u64) -> Result<(), Refusal> {
+    match steps {
+        0..=limits::POLICY_STEPS_PER_TENANT_MAX => Ok(()),
+        _ => Err(Refusal::PoliciesTooExpensive(limits::POLICY_STEPS_PER_TENANT_MAX)),
+    }
+}
+
+/// Changes a policy. `None` leaves a field as it is, `Some(None)` clears it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdatePolicy {
+    pub id: PolicyId,
+    pub name: Option<String>,
+    pub description: Option<Option<String>>,
+    pub priority: Option<u16>,
+    /// New rules instead of all old ones.
+    pub rules: Option<CheckedRules>,
+    /// Whether the rules apply.
+    pub is_active: Option<bool>,
+}
+
+impl UpdatePolicy {
+    /// Returns whether the command does nothing but switch the policy on or off, or make it a short denial.
+    pub(crate) fn only_switches_or_denies(&self) -> bool {
+        let Self { id: _, is_active: _, name, description, priority, rules } = self;
+        name.is_none()
+            && description.is_none()
+            && priority.is_none()
+            && rules.as_ref().is_none_or(CheckedRules::is_short_denial)
+    }
+
+    /// Returns whether the command does nothing but deactivate the policy.
+    pub(crate) fn only_deactivates(&self) -> bool {
+        self.is_active == Some(false) && self.rules.is_none() && self.only_switches_or_denies()
+    }
+
+    /// Changes the fields, and returns the names of those that are different now.
+    fn change_fields(&self, policy: &mut Policy) -> Vec<&'static str> {
+        let mut names = Vec::new();
+        set(&mut policy.name, &self.name, "name", &mut names);
+        set(&mut policy.description, &self.description, "description", &mut names);
+        set(&mut policy.priority, &self.priority, "priority", &mut names);
+        if let Some(CheckedRules { rules, steps }) = &self.rules {
+            set(&mut policy.rules, &Some(rules.clone()), "rules", &mut names);
+            policy.steps = *steps;
+        }
+        names
+    }
+}
+
+impl Decide for UpdatePolicy {
+    type Reply = Arc<Policy>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let decision = self.decide_alone(state, at, caller.tenant()?)?;
+        if let Ok(policy) = &decision.reply {
+            check_steps(state, policy)?;
+        }
+        Ok(decision)
+    }
+}
+
+impl UpdatePolicy {
+    /// Decides the command without the limits on all policies of `tenant` together.
+    pub(super) fn decide_alone(
+        &self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Decided<Arc<Policy>> {
+        let old = state.policies.find(tenant, self.id).ok_or(Refusal::NotFound(KIND))?;
+        let mut policy = Policy::clone(old);
+        let mut facts: Vec<Fact> = Vec::new();
+        let revision = old.revision.saturating_add(1);
+        let changed = self.change_fields(&mut policy);
+        if !changed.is_empty() {
+            check_size(&policy)?;
+            (policy.updated_at, policy.revision) = (at, revision);
+            facts.push(PolicyEvent::Updated(Arc::new(policy.clone()), changed).into());
+        }
+        if let Some(is_active) = self.is_active.filter(|is_active| *is_active != policy.is_active) {
+            policy.is_active = is_active;
+            (policy.updated_at, policy.revision) = (at, revision);
+            let event = if is_active { PolicyEvent::Activated } else { PolicyEvent::Deactivated };
+            facts.push(event(Arc::new(policy.clone())).into());
+        }
+        check_fields(&policy)?;
+        // The old rules were checked when they were set, and can have thousands of patterns.
+        if self.rules.is_some() {
+            check_rules(&policy.rules)?;
+        }
+        Ok(Decision::all(policy.tenant, facts, Arc::new(policy)))
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeletePolicy(pub PolicyId);
+
+impl Decide for DeletePolicy {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        self.decide_alone(state, at, caller.tenant()?)
+    }
+}
+
+impl DeletePolicy {
+    /// Decides the command for a policy of `tenant`.
+    pub(super) fn decide_alone(
+        self,
+        state: &State,
+        at: Millis,
+        tenant: Tenant,
+    ) -> Decided<Deleted> {
+        let known = state.policies.find(tenant, self.0).ok_or(Refusal::NotFound(KIND))?;
+        let mut policy = Arc::clone(known);
+        let mut facts: Vec<Fact> = Vec::new();
+        if policy.is_active {
+            policy = Arc::new(Policy { is_active: false, updated_at: at, ..Policy::clone(known) });
+            facts.push(PolicyEvent::Deactivated(Arc::clone(&policy)).into());
+        }
+        facts.push(PolicyEvent::Deleted(policy).into());
+        Ok(Decision::all(known.tenant, facts, Deleted))
+    }
+}

@@ -1,0 +1,127 @@
+//! Events of policies.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::{Effect, Rule, ThrottleKey, Window};
+use crate::{
+    Data, State,
+    audited::{events, object, only},
+    policy::Policy,
+    stored::Size,
+};
+
+events! {
+    /// An event of a policy. Audited events hold the policy as it is after the event; a deleted
+    /// policy as it was last.
+    pub enum PolicyEvent {
+        /// The policy was created.
+        Created(policy: Arc<Policy>) = "policy.created" about policy.id, data(policy);
+        /// The named fields were changed.
+        Updated(policy: Arc<Policy>, changed: Vec<&'static str>) =
+            "policy.updated" about policy.id, changed_data(policy, changed);
+        /// The policy applies from now on.
+        Activated(policy: Arc<Policy>) = "policy.activated" about policy.id, status(policy);
+        /// The policy no longer applies.
+        Deactivated(policy: Arc<Policy>) = "policy.deactivated" about policy.id, status(policy);
+        /// The policy was deleted.
+        Deleted(policy: Arc<Policy>) = "policy.deleted" about policy.id, data(policy);
+    }
+    bookkeeping {
+        /// A throttle counted a token.
+        ThrottleCounted(ThrottleKey, Window);
+        /// A window of a throttle has ended.
+        ThrottleForgotten(ThrottleKey);
+    }
+}
+
+fn data(policy: &Policy) -> Data {
+    let mut data = data_without_rules(policy);
+    data.insert("rules".into(), policy.rules.iter().map(rule_data).collect());
+    data
+}
+
+/// Renders the rules, of which there can be thousands of patterns, only if they have changed.
+fn changed_data(policy: &Policy, changed: &[&'static str]) -> Data {
+    let all = changed.contains(&"rules");
+    only(if all { data(policy) } else { data_without_rules(policy) }, changed, "name")
+}
+
+fn data_without_rules(policy: &Policy) -> Data {
+    object(json!({
+        "name": policy.name,
+        "description": policy.description,
+        "priority": policy.priority,
+        "is_active": policy.is_active,
+    }))
+}
+
+fn status(policy: &Policy) -> Data {
+    object(json!({ "name": policy.name, "is_active": policy.is_active }))
+}
+
+/// Renders a rule as a request spells it.
+fn rule_data(rule: &Rule) -> Value {
+    let mut members = object(json!({
+        "effect": rule.effect.as_str(),
+        "scopes": rule.scopes,
+        "agents": rule.agents,
+        "owners": rule.owners,
+        "target_services": rule.target_services,
+        "model_providers": rule.model_providers,
+        "model_names": rule.model_names,
+        "frameworks": rule.frameworks,
+        "signed": rule.signed,
+        "condition": rule.condition,
+    }));
+    members.extend(object(match rule.effect {
+        Effect::Allow(allow) => json!({ "max_ttl": allow.max_ttl_s }),
+        Effect::Deny(()) => json!({}),
+        Effect::Throttle(throttle) => json!({
+            "limit": throttle.limit,
+            "window_seconds": throttle.window_s,
+            "per": throttle.per.as_str(),
+        }),
+        Effect::RequireApproval(approval) => json!({ "approval_ttl": approval.approval_ttl_s }),
+    }));
+    members.retain(|_, value| !value.is_null());
+    Value::Object(members)
+}
+
+impl PolicyEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(policy) => Size::of_bytes("rules", policy.stored_bytes(), true),
+            Self::Updated(policy, _) => {
+                let bytes = policy.stored_bytes();
+                let old = state.policies.get(&policy.id).map(|old| old.stored_bytes());
+                Size::of_bytes("rules", bytes, old.is_none_or(|old| bytes > old))
+            }
+            Self::Activated(_)
+            | Self::Deactivated(_)
+            | Self::Deleted(_)
+            | Self::ThrottleCounted(..)
+            | Self::ThrottleForgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        let policies = &mut state.policies;
+        match self {
+            Self::Created(policy)
+            | Self::Updated(policy, _)
+            | Self::Activated(policy)
+            | Self::Deactivated(policy) => {
+                policies.insert(Arc::clone(policy));
+                policies.advance_epoch(policy.tenant);
+            }
+            Self::Deleted(policy) => {
+                policies.remove(policy.id);
+                policies.advance_epoch(policy.tenant);
+            }
+            Self::ThrottleCounted(key, window) => policies.insert_window(key, *window),
+            Self::ThrottleForgotten(key) => policies.remove_window(key),
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Policies as the state keeps them.
+
+use std::{ops::Deref, sync::Arc};
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use super::{Effect, Rule, RuleRef, Rules, ThrottleKey, Window, windows::Windows};
+use crate::{
+    Hash, Millis, codec,
+    collections::{Counts, Record, Table},
+    id::{OrgId, PolicyId, Tenant},
+    limits,
+};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Policy {
+    pub id: PolicyId,
+    /// The tenant to which the policy belongs.
+    pub tenant: Tenant,
+    /// A name for people.
+    pub name: String,
+    /// The purpose.
+    pub description: Option<String>,
+    /// Of two matching rules, the one whose policy has the higher priority decides.
+    pub priority: u16,
+    pub rules: Rules,
+    /// The highest cost of an evaluation, in steps.
+    pub steps: u64,
+    /// Whether the rules apply.
+    pub is_active: bool,
+    /// The time of creation.
+    pub created_at: Millis,
+    /// The time of the last change.
+    pub updated_at: Millis,
+    /// 1 for a new policy, and higher after each change.
+    pub revision: u64,
+}
+
+impl Policy {
+    /// Returns the length of the stored form without a look at the rules.
+    pub fn stored_bytes(&self) -> usize {
+        let Self { id, tenant, name, description, priority, rules, steps, .. } = self;
+        let Self { is_active, created_at, updated_at, revision, .. } = self;
+        let others = (id, tenant, name, description, priority, steps);
+        codec::encoded_len(&(others, is_active, created_at, updated_at, revision))
+            + rules.stored_bytes()
+    }
+
+    /// Returns the number of steps that count towards the tenant's limit: none for an inactive
+    /// policy, otherwise at least a fixed number for each rule.
+    pub(super) fn active_steps(&self) -> u64 {
+        let least = limits::RULE_STEPS.saturating_mul(self.rules.len() as u64);
+        if self.is_active { self.steps.max(least) } else { 0 }
+    }
+
+    /// Returns the digest of each rule that token requests need: of throttles and of rules that
+    /// require approvals.
+    fn rule_digests(&self) -> Arc<[Hash]> {
+        let digest = |rule: &Rule| match rule.effect {
+            Effect::Throttle(_) | Effect::RequireApproval(_) => rule.digest(),
+            Effect::Allow(_) | Effect::Deny(()) => Hash::default(),
+        };
+        self.rules.iter().map(digest).collect()
+    }
+}
+
+impl Record for Policy {
+    type Id = PolicyId;
+    type List = Tenant;
+
+    fn id(&self) -> PolicyId {
+        self.id
+    }
+
+    fn list(&self) -> Tenant {
+        self.tenant
+    }
+
+    fn quota(&self) -> (OrgId, u64) {
+        (self.tenant.org, self.stored_bytes() as u64 + limits::ITEM_INDEX_BYTES)
+    }
+}
+
+/// All policies, and the open windows of their throttles.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Policies {
+    table: Table<Policy>,
+    /// The sum of [`Policy::active_steps`] of each tenant.
+    pub(crate) steps: Counts<Tenant>,
+    /// The digests of each policy's rules, computed when the policy is written.
+    rule_digests: OrdMap<PolicyId, Arc<[Hash]>>,
+    /// How often the policies of each tenant, or the decision on a request that none matches, have changed.
+    pub(crate) epochs: OrdMap<Tenant, u64>,
+    /// Open windows.
+    pub(crate) windows: Windows,
+}
+
+impl Deref for Policies {
+    type Target = Table<Policy>;
+
+    fn deref(&self) -> &Table<Policy> {
+        &self.table
+    }
+}
+
+impl Policies {
+    /// Returns the epoch of a tenant's policies.
+    pub fn epoch(&self, tenant: Tenant) -> u64 {
+        self.epochs.get(&tenant).copied().unwrap_or(0)
+    }
+
+    /// Makes every earlier evaluation for `tenant` stale.
+    pub(crate) fn advance_epoch(&mut self, tenant: Tenant) {
+        let epoch = self.epochs.entry(tenant).or_default();
+        *epoch = epoch.saturating_add(1);
+    }
+
+    /// Returns the rule at `place` if `tenant` has it, with [`Rule::digest`] of a throttle or of a
+    /// rule that requires approvals.
+    pub(crate) fn rule(&self, tenant: Tenant, place: RuleRef) -> Option<(&Rule, Hash)> {
+        let index = usize::from(place.rule);
+        let rule = self.find(tenant, place.policy)?.rules.get(index)?;
+        Some((rule, *self.rule_digests.get(&place.policy)?.get(index)?))
+    }
+
+    /// Returns every open window.
+    pub fn windows(&self) -> impl Iterator<Item = (&ThrottleKey, &Window)> {
+        self.windows.open.iter()
+    }
+
+    pub(crate) fn insert_window(&mut self, key: &ThrottleKey, window: Window) {
+        let tenant = self.get(&key.policy).map(|policy| policy.tenant);
+        self.windows.insert(tenant, key, window);
+    }
+
+    pub(crate) fn remove_window(&mut self, key: &ThrottleKey) {
+        let tenant = self.get(&key.policy).map(|policy| policy.tenant);
+        self.windows.remove(tenant, key);
+    }
+
+    pub(crate) fn insert(&mut self, policy: Arc<Policy>) {
+        let old = self.get(&policy.id).cloned();
+        if old.as_ref().is_none_or(|old| old.rules != policy.rules) {
+            self.rule_digests.insert(policy.id, policy.rule_digests());
+        }
+        match old {
+            Some(old) => self.steps.subtract(old.tenant, old.active_steps()),
+            None => self.windows.adopt(policy.tenant, policy.id),
+        }
+        self.steps.add(policy.tenant, policy.active_steps());
+        self.table.insert(policy);
+    }
+
+    pub(crate) fn remove(&mut self, id: PolicyId) {
+        let Some(policy) = self.table.remove(&id) else { return };
+        self.windows.orphan(policy.tenant, id);
+        self.rule_digests.remove(&id);
+        self.steps.subtract(policy.tenant, policy.active_steps());
+    }
+}

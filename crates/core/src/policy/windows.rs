@@ -1,0 +1,126 @@
+//! Open windows of throttles.
+//!
+//! A window belongs to the digest of its rule, not to the rule's place. When a policy is deleted,
+//! its windows stay until a tick removes them.
+
+use imbl::OrdSet;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Hash, Millis,
+    codec::stored_enum,
+    collections::{Counts, Expires, Expiring},
+    id::{AgentId, PolicyId, Tenant},
+};
+
+stored_enum! {
+    /// The agents whose tokens a window counts.
+    #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Counted {
+        /// One agent.
+        1 => Agent(AgentId),
+        /// The agents of one owner.
+        2 => Owner(String),
+        /// All agents of the tenant.
+        3 => Organization(()),
+    }
+}
+
+/// Identifies a window.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ThrottleKey {
+    pub policy: PolicyId,
+    /// [`super::Rule::digest`] of the throttle.
+    pub rule: Hash,
+    /// The agents whose tokens the window counts.
+    pub counted: Counted,
+}
+
+impl ThrottleKey {
+    /// Returns bytes that sort as the keys do.
+    pub fn to_sorted_bytes(&self) -> Vec<u8> {
+        let (kind, counted): (u8, &[u8]) = match &self.counted {
+            Counted::Agent(id) => (1, &id.0),
+            Counted::Owner(owner) => (2, owner.as_bytes()),
+            Counted::Organization(()) => (3, &[]),
+        };
+        [&self.policy.0, self.rule.as_slice(), &[kind], counted].concat()
+    }
+}
+
+/// An open window.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Window {
+    pub ends_at: Millis,
+    /// The number of tokens issued in the window.
+    pub count: u64,
+}
+
+impl Expires for Window {
+    fn expires_at(&self) -> Millis {
+        self.ends_at
+    }
+}
+
+/// All open windows.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Windows {
+    pub(crate) open: Expiring<ThrottleKey, Window>,
+    of_policy: Counts<PolicyId>,
+    pub(crate) of_tenant: Counts<Tenant>,
+    /// Deleted policies that still have windows.
+    orphaned: OrdSet<PolicyId>,
+}
+
+impl Windows {
+    /// Inserts a window of a policy that belongs to `tenant`, or that is deleted.
+    pub(super) fn insert(&mut self, tenant: Option<Tenant>, key: &ThrottleKey, window: Window) {
+        if self.open.insert(key.clone(), window).is_some() {
+            return;
+        }
+        self.of_policy.add(key.policy, 1);
+        match tenant {
+            Some(tenant) => self.of_tenant.add(tenant, 1),
+            None => {
+                self.orphaned.insert(key.policy);
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, tenant: Option<Tenant>, key: &ThrottleKey) {
+        if self.open.remove(key).is_none() {
+            return;
+        }
+        self.of_policy.subtract(key.policy, 1);
+        if let Some(tenant) = tenant {
+            self.of_tenant.subtract(tenant, 1);
+        } else if self.of_policy.get(&key.policy) == 0 {
+            self.orphaned.remove(&key.policy);
+        }
+    }
+
+    /// Counts the windows of a new policy as those of its tenant.
+    pub(super) fn adopt(&mut self, tenant: Tenant, policy: PolicyId) {
+        self.orphaned.remove(&policy);
+        self.of_tenant.add(tenant, self.of_policy.get(&policy));
+    }
+
+    /// Counts the windows of a deleted policy as no tenant's.
+    pub(super) fn orphan(&mut self, tenant: Tenant, policy: PolicyId) {
+        let number = self.of_policy.get(&policy);
+        self.of_tenant.subtract(tenant, number);
+        if number > 0 {
+            self.orphaned.insert(policy);
+        }
+    }
+
+    /// Returns the keys of the windows of deleted policies.
+    pub(crate) fn orphans(&self) -> impl Iterator<Item = &ThrottleKey> {
+        self.orphaned.iter().flat_map(|policy| {
+            let key = |rule, counted| ThrottleKey { policy: *policy, rule, counted };
+            let first = key([0; 32], Counted::Agent(AgentId([0; 16])));
+            let last = key([u8::MAX; 32], Counted::Organization(()));
+            self.open.range(first, last).map(|(key, _)| key)
+        })
+    }
+}

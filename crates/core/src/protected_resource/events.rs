@@ -1,0 +1,67 @@
+//! Events of protected resources.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::ProtectedResource;
+use crate::{
+    Data, State,
+    audited::{events, object, only, without_secrets},
+    cluster::TrustAnchor,
+    stored::Size,
+};
+
+events! {
+    /// An event of a protected resource, which it holds as it is after the event; a deleted one as it
+    /// was last.
+    pub enum ProtectedResourceEvent {
+        /// The resource was registered.
+        Created(resource: Arc<ProtectedResource>) = "resource.created", data(resource);
+        /// The named fields were changed.
+        Updated(resource: Arc<ProtectedResource>, changed: Vec<&'static str>) =
+            "resource.updated", only(data(resource), changed, "resource_id");
+        /// The resource was deleted.
+        Deleted(resource: Arc<ProtectedResource>) =
+            "resource.deleted", only(data(resource), &["identifier"], "resource_id");
+    }
+    bookkeeping {}
+}
+
+fn data(resource: &ProtectedResource) -> Data {
+    let scopes = resource.scopes.iter().map(|scope| scope.name.as_str());
+    object(json!({
+        "resource_id": resource.id.to_string(),
+        "identifier": without_secrets(&resource.identifier),
+        "name": resource.name,
+        "scopes": scopes.collect::<Vec<_>>(),
+        "default_scope": resource.default_scope,
+        "token_format": resource.token_format.as_str(),
+        "agent_id": resource.agent.map(|agent| agent.to_string()),
+        "documentation": resource.documentation.as_deref().map(without_secrets),
+    }))
+}
+
+impl ProtectedResourceEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(resource) => Size::new("scopes", resource),
+            Self::Updated(resource, _) => {
+                Size::changed("scopes", resource, state.resources.get(&resource.id))
+            }
+            Self::Deleted(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(resource) | Self::Updated(resource, _) => {
+                state.resources.insert(Arc::clone(resource));
+            }
+            Self::Deleted(resource) => {
+                state.resources.remove(resource.id);
+                state.suspended_anchors.remove(&TrustAnchor::Resource(resource.id));
+            }
+        }
+    }
+}

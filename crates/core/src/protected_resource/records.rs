@@ -1,0 +1,128 @@
+//! Protected resources as the state keeps them.
+
+use std::{ops::Deref, sync::Arc};
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Millis,
+    codec::{self, stored_tags},
+    collections::{Counts, Record, Table},
+    id::{AgentId, OrgId, ResourceId, Tenant},
+    limits,
+};
+
+stored_tags! {
+    /// The form of the tokens for a resource.
+    pub enum TokenFormat {
+        /// A JWT, which any library reads.
+        1 => Jwt = "jwt",
+        /// A JWT after `rai_live_` or `rai_test_`, which scanners for leaked secrets find.
+        2 => Prefixed = "prefixed",
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResourceScope {
+    /// The scope, without a wildcard.
+    pub name: String,
+    /// A description for people.
+    pub description: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProtectedResource {
+    pub id: ResourceId,
+    /// The tenant to which the resource belongs.
+    pub tenant: Tenant,
+    /// The URL, as its owner spells it.
+    pub identifier: Arc<str>,
+    /// The URL in a form that is the same for every equivalent spelling.
+    pub key: Arc<str>,
+    /// A name for people.
+    pub name: String,
+    pub scopes: Vec<ResourceScope>,
+    /// The scopes of a request that names none.
+    pub default_scope: Option<Vec<String>>,
+    /// The form of its tokens.
+    pub token_format: TokenFormat,
+    /// The agent of the service itself.
+    pub agent: Option<AgentId>,
+    /// The URL of a page for developers.
+    pub documentation: Option<String>,
+    /// The time of creation.
+    pub created_at: Millis,
+    /// The time of the last change.
+    pub updated_at: Millis,
+}
+
+impl Record for ProtectedResource {
+    type Id = ResourceId;
+    type List = Tenant;
+
+    fn id(&self) -> ResourceId {
+        self.id
+    }
+
+    fn list(&self) -> Tenant {
+        self.tenant
+    }
+
+    fn quota(&self) -> (OrgId, u64) {
+        (self.tenant.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ProtectedResources {
+    table: Table<ProtectedResource>,
+    /// By [`ProtectedResource::key`] and [`ProtectedResource::identifier`].
+    by_name: OrdMap<(Arc<str>, Tenant), ResourceId>,
+    of_agent: Counts<AgentId>,
+}
+
+impl Deref for ProtectedResources {
+    type Target = Table<ProtectedResource>;
+
+    fn deref(&self) -> &Table<ProtectedResource> {
+        &self.table
+    }
+}
+
+impl ProtectedResources {
+    /// Returns the resource of `tenant` with this identifier or key.
+    pub fn named(&self, tenant: Tenant, name: &str) -> Option<&Arc<ProtectedResource>> {
+        // Most tenants have none.
+        if self.table.is_empty() {
+            return None;
+        }
+        self.get(self.by_name.get(&(name.into(), tenant))?)
+    }
+
+    /// Returns whether `agent` is that of any resource.
+    pub fn names_agent(&self, agent: AgentId) -> bool {
+        self.of_agent.get(&agent) > 0
+    }
+
+    pub(crate) fn insert(&mut self, resource: Arc<ProtectedResource>) {
+        self.remove(resource.id);
+        for name in [&resource.key, &resource.identifier] {
+            self.by_name.insert((Arc::clone(name), resource.tenant), resource.id);
+        }
+        if let Some(agent) = resource.agent {
+            self.of_agent.add(agent, 1);
+        }
+        self.table.insert(resource);
+    }
+
+    pub(crate) fn remove(&mut self, id: ResourceId) {
+        let Some(old) = self.table.remove(&id) else { return };
+        for name in [&old.key, &old.identifier] {
+            self.by_name.remove(&(Arc::clone(name), old.tenant));
+        }
+        if let Some(agent) = old.agent {
+            self.of_agent.subtract(agent, 1);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Tests of protected resources.
+
+use crate::{
+    id::*,
+    limits,
+    protected_resource::*,
+    testing::{client_samples::*, world::*},
+    *,
+};
+
+const KIND: ResourceKind = ResourceKind::ProtectedResource(());
+
+#[test]
+fn a_url_is_registered_once_in_a_tenant() {
+    let mut world = World::new();
+    assert_eq!(world.events(ALICE, new_resource(1).into()), ["resource.created"]);
+    assert_eq!(world.events(ALICE, new_resource(1).into()), [""; 0]);
+    let same_url = |id| CreateResource { id: res(id), ..new_resource(1) };
+    world.refuses("same URL", ALICE, same_url(2).into(), Refusal::Exists(KIND));
+    let identifier = new_resource(1).key;
+    let same_name = CreateResource { identifier, ..new_resource(2) };
+    world.refuses("identifier is the other's key", ALICE, same_name.into(), Refusal::Exists(KIND));
+    for (actor, id) in [(ALICE_TEST, 2), (BOB, 3)] {
+        world.events(actor, same_url(id).into());
+    }
+    for name in ["https://R1.example/", "https://r1.example"] {
+        let found = world.state.resources.named(ALICE_TENANT, name).map(|found| found.id);
+        assert_eq!(found, Some(res(1)));
+    }
+    world.events(ALICE, DeleteResource(res(1)).into());
+    assert!(world.state.resources.named(ALICE_TENANT, "https://r1.example").is_none());
+    let of_bob =
+        world.state.resources.named(Tenant::live(OrgId::from_ulid(2)), "https://r1.example");
+    assert_eq!(of_bob.map(|found| found.id), Some(res(3)));
+}
+
+#[test]
+fn invalid_resources_are_refused() {
+    let world = World::new();
+    let scope = |name: &str| ResourceScope { name: name.into(), description: None };
+    let many = (0..=limits::RESOURCE_SCOPES_MAX).map(|n| scope(&format!("s{n}")));
+    let sample = || new_resource(1);
+    for (field, new) in [
+        ("identifier", CreateResource { identifier: String::new(), ..sample() }),
+        ("identifier", CreateResource { key: "x".repeat(201), ..sample() }),
+        ("name", CreateResource { name: " ".into(), ..sample() }),
+        ("scopes", CreateResource { scopes: Vec::new(), ..sample() }),
+        ("scopes", CreateResource { scopes: many.collect(), ..sample() }),
+        ("scopes", CreateResource { scopes: vec![scope("db.*")], ..sample() }),
+        ("scopes", CreateResource { scopes: vec![scope("a"), scope("a")], ..sample() }),
+        ("default_scope", CreateResource { default_scope: Some(vec!["x".into()]), ..sample() }),
+        ("documentation", CreateResource { documentation: Some("x".repeat(501)), ..sample() }),
+    ] {
+        assert_eq!(invalid_field(world.state.decide(T0, &command(ALICE, new.into()))), field);
+    }
+    let of_bob = CreateResource { agent: Some(agent(3)), ..sample() };
+    let unknown = Refusal::NotFound(ResourceKind::Agent(()));
+    world.refuses("agent of another organisation", ALICE, of_bob.into(), unknown);
+}
+
+#[test]
+fn a_service_is_known_by_its_agent() {
+    let mut world = World::new();
+    world.events(ALICE, CreateResource { agent: Some(agent(1)), ..new_resource(1) }.into());
+    assert!(world.state.is_service_at(ALICE_TENANT, "https://R1.example/", agent(1)));
+    assert!(world.state.is_service(ALICE_TENANT, agent(1)));
+    let clear = UpdateResource { agent: Some(None), ..update_resource(1) };
+    assert_eq!(world.events(ALICE, clear.into()), ["resource.updated"]);
+    assert!(!world.state.is_service(ALICE_TENANT, agent(1)));
+    world.refuses("other tenant", BOB, update_resource(1).into(), Refusal::NotFound(KIND));
+    world.refuses("other tenant", BOB, DeleteResource(res(1)).into(), Refusal::NotFound(KIND));
+}

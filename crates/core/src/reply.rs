@@ -1,0 +1,285 @@
+//! Replies: the results that the proposers of commands receive once the commands are applied.
+//! Replies travel between nodes, and idempotency records store them.
+//!
+//! Each command has one type of reply. [`Outcome`] is the stored form of all of them; only this
+//! file converts between the two.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Millis, Refusal, Seconds,
+    agent::Agent,
+    api_key::ApiKey,
+    approval::Approval,
+    cluster::Restoration,
+    dns_domain::DnsDomain,
+    id::{AgentId, PolicyId, TokenId},
+    idempotency::StoredReply,
+    operator_key::OperatorKey,
+    organization::{Organization, Settings},
+    person::PersonId,
+    policy::{Policy, RuleRef},
+    protected_resource::ProtectedResource,
+    signing_key::SigningKey,
+    token::TokenDetails,
+    trust::{Identity, TrustedIssuer},
+    webhook::{Delivery, Webhook},
+};
+use crate::codec::{self, CodecError, stored_enum};
+
+stored_enum! {
+    /// The stored form of every reply.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum Outcome {
+        /// The organisation after the command.
+        1 => Organization(Arc<Organization>),
+        /// The API key after the command.
+        2 => ApiKey(Arc<ApiKey>),
+        /// The operator key after the command.
+        3 => OperatorKey(Arc<OperatorKey>),
+        /// The agent after the command.
+        4 => Agent(Arc<Agent>),
+        /// An agent's tokens are revoked, with or without the agent.
+        5 => AgentTokensRevoked(AgentTokensRevoked),
+        6 => TokenIssued(Arc<TokenDetails>),
+        7 => TokenRevoked(TokenRevoked),
+        /// The signing key after the command.
+        8 => SigningKey(Arc<SigningKey>),
+        /// The resource is deleted.
+        9 => Deleted(Deleted),
+        /// A command without a reply is applied.
+        10 => Done(()),
+        /// The policy after the command.
+        11 => Policy(Arc<Policy>),
+        /// The approval after the command.
+        12 => Approval(Arc<Approval>),
+        /// Policies deny the token: this rule, or the default effect.
+        13 => TokenDenied(Option<RuleRef>),
+        /// A throttle denies the token.
+        14 => TokenThrottled(Throttled),
+        /// The token needs an approval.
+        15 => ApprovalPending(Arc<Approval>),
+        /// The command is refused, but the nonce of its signed request is used up.
+        16 => Refused(Refusal),
+        /// The settings of an environment after the command.
+        17 => Settings(Settings),
+        /// Several changes of policies are applied.
+        18 => PoliciesApplied(PoliciesApplied),
+        /// The webhook endpoint after the command.
+        30 => Webhook(Arc<Webhook>),
+        /// The delivery after the command.
+        31 => Delivery(Arc<Delivery>),
+        /// The domain after the command.
+        35 => Domain(Arc<DnsDomain>),
+        /// The protected resource after the command.
+        60 => Resource(Arc<ProtectedResource>),
+        /// The trusted issuer after the command.
+        61 => TrustedIssuer(Arc<TrustedIssuer>),
+        62 => Identity(Arc<Identity>),
+        /// The tokens on behalf of a person are revoked.
+        63 => PersonRevoked(PersonRevoked),
+        /// The reply to an earlier request with the same `Idempotency-Key`.
+        40 => Replayed(StoredReply),
+        /// The state belongs to a new cluster.
+        50 => Restored(Arc<Restoration>),
+        /// The number of suspensions that were lifted.
+        51 => SuspensionsLifted(SuspensionsLifted),
+    }
+}
+
+impl Outcome {
+    /// Returns whether an idempotency record keeps the reply, so that a repeated request gets it
+    /// again.
+    pub(super) const fn is_kept(&self) -> bool {
+        match self {
+            Self::TokenDenied(_)
+            | Self::TokenThrottled(_)
+            | Self::Refused(_)
+            | Self::Replayed(_) => false,
+            Self::Organization(_)
+            | Self::ApiKey(_)
+            | Self::OperatorKey(_)
+            | Self::Agent(_)
+            | Self::AgentTokensRevoked(_)
+            | Self::TokenIssued(_)
+            | Self::TokenRevoked(_)
+            | Self::SigningKey(_)
+            | Self::Deleted(_)
+            | Self::Done(())
+            | Self::Policy(_)
+            | Self::PoliciesApplied(_)
+            | Self::Settings(_)
+            | Self::Approval(_)
+            | Self::ApprovalPending(_)
+            | Self::Webhook(_)
+            | Self::Delivery(_)
+            | Self::Domain(_)
+            | Self::Resource(_)
+            | Self::TrustedIssuer(_)
+            | Self::Identity(_)
+            | Self::PersonRevoked(_)
+            | Self::Restored(_)
+            | Self::SuspensionsLifted(_) => true,
+        }
+    }
+}
+
+/// The type of a command's reply.
+pub trait Reply: Into<Outcome> {
+    /// Reads the stored form; `None` if it is that of another type.
+    fn read(outcome: Outcome) -> Option<Self>;
+}
+
+macro_rules! replies {
+    ($( $variant:ident => $reply:ty ),+ $(,)?) => {
+        $(
+            impl From<$reply> for Outcome {
+                fn from(reply: $reply) -> Self {
+                    Self::$variant(reply)
+                }
+            }
+
+            impl Reply for $reply {
+                fn read(outcome: Outcome) -> Option<Self> {
+                    if let Outcome::$variant(reply) = outcome { Some(reply) } else { None }
+                }
+            }
+        )+
+    };
+}
+
+replies! {
+    Organization => Arc<Organization>,
+    ApiKey => Arc<ApiKey>,
+    OperatorKey => Arc<OperatorKey>,
+    Agent => Arc<Agent>,
+    AgentTokensRevoked => AgentTokensRevoked,
+    TokenRevoked => TokenRevoked,
+    SigningKey => Arc<SigningKey>,
+    Deleted => Deleted,
+    Done => (),
+    Policy => Arc<Policy>,
+    PoliciesApplied => PoliciesApplied,
+    Settings => Settings,
+    Approval => Arc<Approval>,
+    Webhook => Arc<Webhook>,
+    Delivery => Arc<Delivery>,
+    Domain => Arc<DnsDomain>,
+    Resource => Arc<ProtectedResource>,
+    TrustedIssuer => Arc<TrustedIssuer>,
+    Identity => Arc<Identity>,
+    PersonRevoked => PersonRevoked,
+    Restored => Arc<Restoration>,
+    SuspensionsLifted => SuspensionsLifted,
+}
+
+/// The reply to the deletion of a resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deleted;
+
+/// The reply to the revocation of an agent or of its tokens.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AgentTokensRevoked {
+    pub agent: AgentId,
+    /// The time of the revocation. For an agent that was revoked earlier, that time.
+    pub at: Millis,
+    /// The number of live tokens that the command revoked.
+    pub tokens_invalidated: u64,
+}
+
+/// The reply to the revocation of a token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenRevoked {
+    pub id: TokenId,
+    /// The time of the revocation.
+    pub at: Millis,
+}
+
+/// The reply to the revocation of all tokens on behalf of a person.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PersonRevoked {
+    pub id: PersonId,
+    /// The time of the revocation.
+    pub at: Millis,
+}
+
+/// The reply to [`super::policy::ApplyPolicies`]: the policy of each change, with its revision afterwards.
+/// A deleted policy has none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PoliciesApplied(pub Vec<(PolicyId, Option<u64>)>);
+
+/// A throttle that denied a token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Throttled {
+    /// The throttle.
+    pub rule: RuleRef,
+    /// The end of its window.
+    pub until: Millis,
+    /// Seconds until then, at least 1.
+    pub retry_after_s: Seconds,
+}
+
+/// The reply to [`super::cluster::LiftSuspension`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuspensionsLifted {
+    /// API keys whose suspension was lifted.
+    pub api_keys: u64,
+    /// Agents whose suspension was lifted.
+    pub agents: u64,
+    /// API keys that are still suspended.
+    pub api_keys_left: u64,
+    /// Agents that are still suspended.
+    pub agents_left: u64,
+    /// Trust anchors whose suspension was lifted.
+    pub trust_anchors: u64,
+    /// Trust anchors that are still suspended.
+    pub trust_anchors_left: u64,
+}
+
+/// The reply to a token request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TokenReply {
+    Issued(Arc<TokenDetails>),
+    /// The token needs this approval.
+    Pending(Arc<Approval>),
+    /// This rule denies the token; without a rule, the default effect.
+    Denied(Option<RuleRef>),
+    /// This throttle denies the token.
+    Throttled(Throttled),
+}
+
+impl From<TokenReply> for Outcome {
+    fn from(reply: TokenReply) -> Self {
+        match reply {
+            TokenReply::Issued(details) => Self::TokenIssued(details),
+            TokenReply::Pending(approval) => Self::ApprovalPending(approval),
+            TokenReply::Denied(rule) => Self::TokenDenied(rule),
+            TokenReply::Throttled(by) => Self::TokenThrottled(by),
+        }
+    }
+}
+
+impl Reply for TokenReply {
+    fn read(outcome: Outcome) -> Option<Self> {
+        match outcome {
+            Outcome::TokenIssued(details) => Some(Self::Issued(details)),
+            Outcome::ApprovalPending(approval) => Some(Self::Pending(approval)),
+            Outcome::TokenDenied(rule) => Some(Self::Denied(rule)),
+            Outcome::TokenThrottled(by) => Some(Self::Throttled(by)),
+            _ => None,
+        }
+    }
+}
+
+impl StoredReply {
+    /// Returns the reply.
+    ///
+    /// # Errors
+    ///
+    /// If this build does not know such a reply.
+    pub fn outcome(&self) -> Result<Outcome, CodecError> {
+        codec::decode(&self.outcome)
+    }
+}

@@ -1,0 +1,128 @@
+//! Signing keys as the state keeps them. Token records name a key by a small number, which is never
+//! reused.
+
+use std::{ops::Deref, sync::Arc};
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Millis, Seconds,
+    collections::{Record, Table},
+    id::SigningKeyId,
+    limits,
+};
+
+/// A registered signing key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SigningKey {
+    /// The id, the `kid` of signed tokens.
+    pub id: SigningKeyId,
+    /// The number in token records.
+    pub number: u32,
+    /// The node that holds the private half.
+    pub node: u64,
+    /// The public half.
+    pub public_key: [u8; 32],
+    /// The time of registration.
+    pub created_at: Millis,
+    /// The time at which the key stopped signing.
+    pub retired_at: Option<Millis>,
+    /// The time of the revocation.
+    pub revoked_at: Option<Millis>,
+    /// The latest `exp` of a token that the key signed; 0 if it signed none.
+    pub last_expiry: Seconds,
+}
+
+impl SigningKey {
+    /// Returns whether tokens can be issued under the key.
+    pub fn can_sign(&self) -> bool {
+        self.retired_at.is_none() && self.revoked_at.is_none()
+    }
+
+    /// Returns whether the state no longer needs the key at `at`. The state keeps revoked keys, of
+    /// which there are few, for good: the key's node can be away for long and must find the
+    /// revocation when it returns.
+    fn is_forgettable(&self, at: Millis) -> bool {
+        let Some(retired_at) = self.retired_at else { return false };
+        let last_needed = self.last_expiry.max(retired_at / 1000);
+        self.revoked_at.is_none() && last_needed.saturating_add(limits::EXPIRY_MARGIN_S) < at / 1000
+    }
+}
+
+impl Record for SigningKey {
+    type Id = u32;
+    /// Whether the key is retired and not revoked.
+    type List = bool;
+
+    fn id(&self) -> u32 {
+        self.number
+    }
+
+    fn list(&self) -> bool {
+        self.retired_at.is_some() && self.revoked_at.is_none()
+    }
+}
+
+/// All signing keys, by number.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SigningKeys {
+    table: Table<SigningKey>,
+    numbers: OrdMap<SigningKeyId, u32>,
+    by_public_key: OrdMap<[u8; 32], u32>,
+    /// The number of the next key.
+    pub(crate) next_number: u32,
+}
+
+impl Deref for SigningKeys {
+    type Target = Table<SigningKey>;
+
+    fn deref(&self) -> &Table<SigningKey> {
+        &self.table
+    }
+}
+
+impl SigningKeys {
+    /// Returns the key with this id, retired and revoked keys included.
+    pub fn by_id(&self, id: SigningKeyId) -> Option<&Arc<SigningKey>> {
+        self.get(self.numbers.get(&id)?)
+    }
+
+    /// Returns the keys to publish at `at`: those that sign, and those that signed a token that can
+    /// still be valid.
+    pub fn published(&self, at: Millis) -> impl Iterator<Item = &Arc<SigningKey>> {
+        self.values().filter(move |key| {
+            key.revoked_at.is_none()
+                && (key.retired_at.is_none() || key.last_expiry.saturating_mul(1000) > at)
+        })
+    }
+
+    /// Returns the retired keys that the state no longer needs at `at`.
+    pub(crate) fn forgettable(&self, at: Millis) -> impl Iterator<Item = SigningKeyId> {
+        self.list(&true).filter(move |key| key.is_forgettable(at)).map(|key| key.id)
+    }
+
+    pub(crate) fn has_public_key(&self, key: &[u8; 32]) -> bool {
+        self.by_public_key.contains_key(key)
+    }
+
+    /// Records that the key signed a token that expires at `expires_at`.
+    pub(crate) fn note_expiry(&mut self, number: u32, expires_at: Seconds) {
+        self.table.amend(&number, |key| key.last_expiry = key.last_expiry.max(expires_at));
+    }
+
+    /// Inserts a key, or replaces the one with its number.
+    pub fn insert(&mut self, key: Arc<SigningKey>) {
+        self.next_number = self.next_number.max(key.number.saturating_add(1));
+        self.numbers.insert(key.id, key.number);
+        self.by_public_key.insert(key.public_key, key.number);
+        self.table.insert(key);
+    }
+
+    pub(crate) fn remove(&mut self, id: SigningKeyId) {
+        let Some(number) = self.numbers.remove(&id) else { return };
+        if let Some(key) = self.table.remove(&number) {
+            self.by_public_key.remove(&key.public_key);
+        }
+    }
+}

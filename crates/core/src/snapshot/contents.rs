@@ -1,0 +1,334 @@
+//! The table of all records in a snapshot, from which the code to write, restore and check a
+//! snapshot is generated.
+//!
+//! A snapshot contains no indexes, because they follow from the records. This module must not know
+//! the framing of records.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Hash, Head, Millis, State,
+    agent::Agent,
+    api_key::ApiKey,
+    approval::Approval,
+    billing::{EventDay, Plan, TokenCount},
+    cluster::{Restoration, TrustAnchor},
+    codec::stored_enum,
+    dns_domain::{DnsDomain, DomainStatus},
+    id::{AgentId, ApiKeyId, OrgId, Tenant, TokenId, WebhookId},
+    idempotency::IdempotencyRecord,
+    operator_key::OperatorKey,
+    organization::{Organization, Settings},
+    person::{KnownPerson, PersonId},
+    policy::{Policy, ThrottleKey, Window},
+    protected_resource::ProtectedResource,
+    signing_key::SigningKey,
+    token::{DenialReason, LiveToken, Origin, RequestId, TokenDetails},
+    trust::{Identity, TrustedIssuer},
+    webhook::{Delivery, OpenRetry, Outbox, Progress, Webhook},
+};
+
+/// The place of a record in a snapshot: its tag, then its key.
+pub(super) type Place = (u8, Vec<u8>);
+
+/// Declares the records, in the order of their tags. A row consists of the tag, the name and type
+/// of the record, and:
+///
+/// 1. an iterator over these records of a state, in the order of their keys;
+/// 2. the key, as bytes with the same order;
+/// 3. the statement that inserts the record into a state; none for tokens, which
+///    [`crate::token::RestoredTokens`] inserts together;
+/// 4. optionally `needs`: a condition on earlier records, and the error if it is false;
+/// 5. optionally `unique`: lookups that must find no other record, and the error if they do.
+macro_rules! contents {
+    (
+        $state:ident, $no_other:ident;
+        $(
+            $tag:literal $name:ident($record:pat => $type:ty): $all:expr, $key:expr, $insert:expr
+            $(, needs $needs:expr, $missing:literal)?
+            $(, unique $unique:expr, $double:literal)?;
+        )+
+    ) => {
+        stored_enum! {
+            /// A record of a snapshot.
+            #[derive(Debug, Clone, PartialEq, Eq)]
+            pub(super) enum Record {
+                $(
+                    #[doc = concat!("See the row `", stringify!($name), "`.")]
+                    $tag => $name($type),
+                )+
+                /// The number of records before this one, which is the last.
+                12 => End(u64),
+            }
+        }
+
+        /// Returns all records of a state, in the order of a snapshot.
+        pub(super) fn records($state: &State) -> impl Iterator<Item = Record> {
+            let all: [Box<dyn Iterator<Item = Record> + '_>; _] =
+                [$( Box::new($all.map(Record::$name)) ),+];
+            all.into_iter().flatten()
+        }
+
+        #[allow(unused_variables, reason = "not every row needs the state or all of the record")]
+        impl Record {
+            pub(super) fn place(&self, $state: &State) -> Place {
+                match self {
+                    $( Self::$name($record) => ($tag, AsRef::<[u8]>::as_ref(&$key).to_vec()), )+
+                    Self::End(_) => (u8::MAX, Vec::new()),
+                }
+            }
+
+            /// Checks that `state` contains the records that this one needs, and that lookups find
+            /// no other record. `no_other` checks the result of each lookup: `Some(true)` for
+            /// this record, `Some(false)` for another one, `None` for none.
+            fn check_with(
+                &self,
+                $state: &State,
+                $no_other: fn(Option<bool>) -> bool,
+            ) -> Result<(), &'static str> {
+                match self {
+                    $( Self::$name($record) => {
+                        $( ensure($needs, $missing)?; )?
+                        $( ensure($unique, $double)?; )?
+                    } )+
+                    Self::End(_) => {}
+                }
+                Ok(())
+            }
+
+            fn insert(self, $state: &mut State) {
+                match self {
+                    $( Self::$name($record) => { $insert; } )+
+                    Self::End(_) => {}
+                }
+            }
+        }
+    };
+}
+
+/// The single values of a state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Singles {
+    pub(super) clock: Millis,
+    pub(super) next_signing_key: u32,
+    pub(super) expired_through: (u32, TokenId),
+}
+
+contents! { state, no_other;
+    1 Singles(singles => Singles):
+        std::iter::once(Singles {
+            clock: state.clock,
+            next_signing_key: state.signing_keys.next_number,
+            expired_through: state.tokens.expired_through,
+        }),
+        [], {
+            state.clock = singles.clock;
+            state.signing_keys.next_number = singles.next_signing_key;
+            state.tokens.expired_through = singles.expired_through;
+        };
+    2 Organization(org => Arc<Organization>): state.organizations.values().cloned(),
+        org.id.0, state.organizations.insert(org);
+    3 ApiKey(key => Arc<ApiKey>): state.api_keys.values().cloned(),
+        key.id.0, state.api_keys.insert(key),
+        needs state.organizations.contains(&key.tenant.org),
+        "an API key of an unknown organisation",
+        unique {
+            let finds = |hash| state.api_keys.by_secret(hash).map(|found| found.id == key.id);
+            no_other(finds(&key.secret_hash))
+                && key.previous.as_ref().is_none_or(|old| no_other(finds(&old.hash)))
+        }, "two API keys with the same secret";
+    4 OperatorKey(key => Arc<OperatorKey>): state.operator_keys.values().cloned(),
+        key.id.0, state.operator_keys.insert(key),
+        unique no_other(state.operator_keys.by_secret(&key.secret_hash).map(|op| op.id == key.id)),
+        "two operator keys with the same secret";
+    5 RetiredSecret((hash, org, until) => (Hash, OrgId, Millis)):
+        state.retired_secrets.secrets.iter().map(|(hash, (org, until))| (*hash, *org, *until)),
+        hash, state.retired_secrets.insert(hash, org, until);
+    6 Agent(agent => Arc<Agent>): state.agents.values().cloned(),
+        agent.id.0, state.agents.insert(agent),
+        needs state.organizations.contains(&agent.tenant.org),
+        "an agent of an unknown organisation";
+    7 SigningKey(key => Arc<SigningKey>): state.signing_keys.values().cloned(),
+        key.number.to_be_bytes(), state.signing_keys.insert(key),
+        needs key.number < state.signing_keys.next_number,
+        "a signing key with a number that was not assigned yet",
+        unique no_other(state.signing_keys.by_id(key.id).map(|found| found.number == key.number)),
+        "two signing keys with the same id";
+    8 Token((hash, token) => (Hash, LiveToken)):
+        state.tokens.iter().map(|token| (token.hash, token.live)),
+        token.id.0, {},
+        needs state.agents.contains(&token.agent), "a token of an unknown agent";
+    9 TokenRevokedAt((id, at) => (TokenId, Millis)):
+        state.tokens.revoked_at.iter().map(|(id, at)| (*id, *at)),
+        id.0, {},
+        needs state.tokens.get(id).is_some_and(|token| token.live.revoked),
+        "the revocation time of a token that is unknown or not revoked";
+    10 ListedToken(token => TokenDetails): state.listed_tokens(),
+        {
+            let number = state.signing_keys.by_id(token.signing_key).map_or(0, |key| key.number);
+            [token.agent.0.as_slice(), &number.to_be_bytes(), &token.id.0].concat()
+        },
+        {},
+        needs state.tokens.get(&token.id).is_some_and(|record| record.fits(token, state)),
+        "the details of a token that is unknown, different or revoked";
+    11 Head((chain, head) => (Tenant, Head)):
+        state.chains.iter().map(|(chain, head)| (*chain, *head)),
+        chain.chain_key(), state.chains.insert(chain, head);
+    13 TokenOrigin((id, origin) => (TokenId, Arc<Origin>)): state.listed_origins(),
+        id.0, state.restore_origin(id, origin),
+        needs state.tokens.get(id).is_some_and(|token| state.tokens.lists.contains(&token.live)),
+        "the origin of a token that is not listed";
+    20 Policy(policy => Arc<Policy>): state.policies.values().cloned(),
+        policy.id.0, state.policies.insert(policy),
+        needs state.organizations.contains(&policy.tenant.org),
+        "a policy of an unknown organisation";
+    21 PolicyEpoch((tenant, epoch) => (Tenant, u64)):
+        state.policies.epochs.iter().map(|(tenant, epoch)| (*tenant, *epoch)),
+        tenant.chain_key(), state.policies.epochs.insert(tenant, epoch);
+    22 ThrottleWindow((key, window) => (ThrottleKey, Window)):
+        state.policies.windows().map(|(key, window)| (key.clone(), *window)),
+        key.to_sorted_bytes(), state.policies.insert_window(&key, window);
+    23 Approval(approval => Arc<Approval>): state.approvals.values().cloned(),
+        approval.id.0, state.approvals.insert(approval),
+        needs state.agents.contains(&approval.agent), "an approval for an unknown agent";
+    24 Nonce((agent, nonce, until) => (AgentId, Hash, Millis)):
+        state.nonces.used.iter().map(|((agent, nonce), until)| (*agent, *nonce, *until)),
+        [agent.0.as_slice(), nonce].concat(),
+        if let Some(tenant) = state.agents.tenant_of(agent) {
+            state.nonces.insert(tenant, agent, nonce, until);
+        },
+        needs state.agents.contains(agent), "a nonce of an unknown agent";
+    25 Denied((id, reason, tenant, until) => (RequestId, DenialReason, Tenant, Millis)):
+        state.denials.reasons.iter().map(|(id, ((why, of), until))| (*id, *why, *of, *until)),
+        id, state.denials.insert(id, reason, tenant, until);
+    30 Webhook(webhook => Arc<Webhook>): state.webhooks.values().cloned(),
+        webhook.id.0, state.webhooks.insert(webhook),
+        needs state.organizations.contains(&webhook.tenant.org),
+        "a webhook of an unknown organisation";
+    31 OutboxProgress((id, progress) => (WebhookId, Progress)):
+        state.webhooks.outboxes.iter().map(|(id, outbox)| (*id, outbox.progress.clone())),
+        id.0, {
+            let outbox = Outbox { progress, ..Outbox::starting_after(0) };
+            state.webhooks.insert_outbox(id, Arc::new(outbox));
+        },
+        needs state.webhooks.contains(id), "the progress of an unknown webhook";
+    32 OpenRetry((id, seq, retry) => (WebhookId, u64, OpenRetry)):
+        state.webhooks.outboxes.iter().flat_map(|(id, outbox)| {
+            outbox.open.iter().map(move |(seq, retry)| (*id, *seq, *retry))
+        }),
+        [id.0.as_slice(), &seq.to_be_bytes()].concat(),
+        change_outbox(state, id, |outbox| {
+            outbox.open.insert(seq, retry);
+        }),
+        needs state.webhooks.outbox(id).is_some(), "a retry for an unknown webhook";
+    33 Delivery((id, place, delivery) => (WebhookId, u32, Arc<Delivery>)):
+        state.webhooks.outboxes.iter().flat_map(|(id, outbox)| {
+            (0u32..).zip(outbox.log.iter()).map(move |(place, one)| (*id, place, Arc::clone(one)))
+        }),
+        [id.0.as_slice(), &place.to_be_bytes()].concat(),
+        change_outbox(state, id, |outbox| outbox.log.push_back(delivery)),
+        needs state.webhooks.outbox(id).is_some(), "a delivery to an unknown webhook";
+    40 Domain(domain => Arc<DnsDomain>): state.domains.values().cloned(),
+        domain.id.0, state.domains.insert(domain),
+        needs state.organizations.contains(&domain.org), "a domain of an unknown organisation",
+        unique domain.status != DomainStatus::Verified
+            || no_other(state.domains.holders.get(&domain.name).map(|found| *found == domain.id)),
+        "a domain that two organisations have verified";
+    45 Plan(plan => Arc<Plan>): state.plans.by_name.values().cloned(),
+        plan.name, state.plans.by_name.insert(plan.name.clone(), plan);
+    46 TokenCount((org, count) => (OrgId, TokenCount)):
+        state.usage.tokens.iter().map(|(org, count)| (*org, *count)),
+        org.0, state.usage.tokens.insert(org, count),
+        needs state.organizations.contains(org), "the token count of an unknown organisation";
+    47 Answer((id, record) => (Hash, Arc<IdempotencyRecord>)):
+        state.replies.records.iter().map(|(id, record)| (*id, Arc::clone(record))),
+        id, state.replies.insert(id, record);
+    60 Restoration(restoration => Arc<Restoration>): state.restored.iter().cloned(),
+        [], state.restored = Some(restoration);
+    61 SuspendedApiKey(id => ApiKeyId): state.api_keys.suspended.iter().copied(),
+        id.0, state.api_keys.suspended.insert(id),
+        needs state.restored.is_some() && state.api_keys.contains(id),
+        "the suspension of an unknown API key";
+    62 SuspendedAgent(id => AgentId): state.agents.suspended.iter().copied(),
+        id.0, state.agents.suspended.insert(id),
+        needs state.restored.is_some() && state.agents.contains(id),
+        "the suspension of an unknown agent";
+    71 ProtectedResource(resource => Arc<ProtectedResource>): state.resources.values().cloned(),
+        resource.id.0, state.resources.insert(resource),
+        needs state.organizations.contains(&resource.tenant.org),
+        "a resource of an unknown organisation",
+        unique no_other(
+            state.resources.named(resource.tenant, &resource.key).map(|it| it.id == resource.id)
+        ),
+        "two resources with the same identifier";
+    72 TrustedIssuer(issuer => Arc<TrustedIssuer>): state.trusted_issuers.values().cloned(),
+        issuer.id.0, state.trusted_issuers.insert(issuer),
+        needs state.organizations.contains(&issuer.tenant.org),
+        "a trusted issuer of an unknown organisation";
+    73 Identity(identity => Arc<Identity>): state.identities.values().cloned(),
+        identity.id.0, state.identities.insert(identity),
+        needs state.agents.tenant_of(identity.agent) == Some(identity.tenant),
+        "an identity of an unknown agent";
+    74 Person((tenant, id, known) => (Tenant, PersonId, KnownPerson)):
+        state.persons.known.iter().map(|((tenant, id), known)| (*tenant, *id, *known)),
+        [tenant.chain_key(), id.to_string().into_bytes()].concat(),
+        state.persons.known.insert((tenant, id), known),
+        needs state.organizations.contains(&tenant.org), "a person of an unknown organisation";
+    76 Settings((tenant, settings) => (Tenant, Settings)):
+        state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, *settings)),
+        tenant.chain_key(), state.organizations.configure(tenant, settings),
+        needs state.organizations.contains(&tenant.org) && *settings != Settings::default(),
+        "settings of an unknown organisation, or the default ones";
+    190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),
+        crate::codec::encode(anchor), state.suspended_anchors.insert(anchor),
+        needs state.restored.is_some(), "a suspended trust anchor without a restoration";
+    200 EventDay((org, day) => (OrgId, EventDay)):
+        state.usage.events.iter().map(|(org, day)| (*org, *day)),
+        org.0, state.usage.events.insert(org, day),
+        needs state.organizations.contains(org), "the event count of an unknown organisation";
+    220 RecentOperation((place, id) => (u8, [u8; 16])):
+        (0u8..).zip(state.recent_operations.iter().copied()),
+        [*place], state.note_operation(id),
+        needs usize::from(*place) <= state.recent_operations.len(),
+        "a recent operation in the wrong position";
+}
+
+fn change_outbox(state: &mut State, id: WebhookId, change: impl FnOnce(&mut Outbox)) {
+    if let Some(outbox) = state.webhooks.outboxes.get_mut(&id) {
+        change(Arc::make_mut(outbox));
+    }
+}
+
+fn ensure(condition: bool, error: &'static str) -> Result<(), &'static str> {
+    if condition { Ok(()) } else { Err(error) }
+}
+
+impl Record {
+    /// Inserts the record into a state that is being restored.
+    ///
+    /// # Errors
+    ///
+    /// If the state lacks a record that this one needs, or another one has the same unique field.
+    pub(super) fn restore(self, state: &mut State) -> Result<(), &'static str> {
+        self.check_with(state, |is_this| is_this.is_none())?;
+        self.insert(state);
+        Ok(())
+    }
+
+    /// Checks a record against the complete `state` that contains it.
+    ///
+    /// # Errors
+    ///
+    /// If the record could not be restored.
+    pub(super) fn check(&self, state: &State) -> Result<(), &'static str> {
+        self.check_with(state, |is_this| is_this == Some(true))
+    }
+}
+
+/// Checks that the plan of every organisation exists.
+pub(super) fn check_plans(state: &State) -> Result<(), &'static str> {
+    let has_plan = |org: &Arc<Organization>| state.plans.get(&org.plan).is_some();
+    ensure(state.organizations.values().all(has_plan), "an organisation with an unknown plan")
+}

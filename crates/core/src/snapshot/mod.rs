@@ -1,0 +1,171 @@
+//! Snapshots: the state as a stream of small records, each with its length in front.
+//!
+//! At most one record is in memory in addition to the state. The order of the records is fixed, so
+//! equal states have equal snapshots. A snapshot starts with a magic number and ends with the
+//! number of its records. [`read`] refuses every snapshot that [`write()`] would not produce, and
+//! [`check`] compares a new snapshot with its state record by record. This module must not know the
+//! meaning of records.
+
+mod contents;
+
+use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
+
+use crate::{State, codec, limits::STORED_ITEM_MAX_BYTES, token::RestoredTokens};
+
+use contents::{Place, Record, check_plans, records};
+
+/// The start of every snapshot. The last byte is the version of the framing.
+pub const MAGIC: &[u8; 16] = b"AuthRAI-snapsho\x01";
+
+/// Size of the buffer between the records and the stream.
+pub const BUFFER_BYTES: usize = 256 * 1024;
+
+/// Why a snapshot cannot be restored.
+#[derive(Debug, thiserror::Error)]
+pub enum Damaged {
+    #[error("cannot read the snapshot: {0}")]
+    Io(#[from] io::Error),
+    #[error("the file is not a snapshot, or this version of AuthRAI cannot read it")]
+    NotASnapshot,
+    #[error("record {0} of the snapshot is invalid: {1}")]
+    Record(u64, String),
+}
+
+/// Writes `state` to `out`.
+pub fn write(state: &State, out: &mut dyn Write) -> io::Result<()> {
+    let mut out = BufWriter::with_capacity(BUFFER_BYTES, out);
+    out.write_all(MAGIC)?;
+    let mut written = 0;
+    for record in records(state) {
+        write_record(&mut out, &record)?;
+        written += 1;
+    }
+    write_record(&mut out, &Record::End(written))?;
+    out.flush()
+}
+
+fn write_record(out: &mut impl Write, record: &Record) -> io::Result<()> {
+    let bytes = codec::encode(record);
+    let length = bytes.len();
+    // A snapshot with a record that `read` refuses would be useless. The previous one stays in use.
+    if length > STORED_ITEM_MAX_BYTES {
+        let message =
+            format!("a record has {length} bytes, and the limit is {STORED_ITEM_MAX_BYTES}");
+        return Err(io::Error::new(ErrorKind::InvalidData, message));
+    }
+    let length = u32::try_from(length).map_err(io::Error::other)?;
+    out.write_all(&length.to_be_bytes())?;
+    out.write_all(&bytes)
+}
+
+/// Returns the state in a snapshot.
+pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
+    let mut from = open(from)?;
+    let mut state = State::default();
+    // There can be millions of tokens, so their records are collected, and restored together.
+    let mut tokens = RestoredTokens::default();
+    let mut last: Option<Place> = None;
+    for number in 0.. {
+        let invalid = |why: &str| Damaged::Record(number, why.to_owned());
+        let record = read_record(&mut from, number)?;
+        if let Record::End(count) = record {
+            if last.is_none() || !is_end(&mut from, count, number)? {
+                return Err(unexpected_end(number));
+            }
+            tokens.restore(&mut state).map_err(invalid)?;
+            check_plans(&state).map_err(invalid)?;
+            state.count_revoked_agents();
+            return Ok(state);
+        }
+        if last.is_none() && !matches!(record, Record::Singles(_)) {
+            return Err(invalid("the first record of every snapshot is missing"));
+        }
+        check_order(&mut last, record.place(&state)).map_err(invalid)?;
+        match record {
+            Record::Token(token) => tokens.tokens.push(token),
+            Record::TokenRevokedAt(revoked) => tokens.revoked_at.push(revoked),
+            Record::ListedToken(details) => tokens.list(details),
+            other => {
+                std::mem::take(&mut tokens).restore(&mut state).map_err(invalid)?;
+                other.restore(&mut state).map_err(invalid)?;
+            }
+        }
+    }
+    Err(Damaged::NotASnapshot)
+}
+
+/// Checks that [`read`] would return `state`.
+pub fn check(state: &State, from: &mut dyn Read) -> Result<(), Damaged> {
+    let mut from = open(from)?;
+    let mut last = None;
+    let mut number = 0;
+    for expected in records(state) {
+        let invalid = |why: &str| Damaged::Record(number, why.to_owned());
+        let record = read_record(&mut from, number)?;
+        if record != expected {
+            return Err(invalid("it differs from the record that was written"));
+        }
+        check_order(&mut last, record.place(state)).map_err(invalid)?;
+        record.check(state).map_err(invalid)?;
+        number += 1;
+    }
+    match read_record(&mut from, number)? {
+        Record::End(count) if is_end(&mut from, count, number)? => {}
+        _ => return Err(unexpected_end(number)),
+    }
+    check_plans(state).map_err(|why| Damaged::Record(number, why.to_owned()))
+}
+
+/// Checks the magic number, and returns a reader of the records.
+fn open(from: &mut dyn Read) -> Result<BufReader<&mut dyn Read>, Damaged> {
+    let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
+    let mut magic = [0; MAGIC.len()];
+    fill(&mut magic, &mut from, || Damaged::NotASnapshot)?;
+    if magic == *MAGIC { Ok(from) } else { Err(Damaged::NotASnapshot) }
+}
+
+/// Fills `bytes`. Returns the error `truncated` if the data ends earlier.
+fn fill(
+    bytes: &mut [u8],
+    from: &mut impl Read,
+    truncated: impl Fn() -> Damaged,
+) -> Result<(), Damaged> {
+    from.read_exact(bytes).map_err(|error| match error.kind() {
+        ErrorKind::UnexpectedEof => truncated(),
+        _ => Damaged::Io(error),
+    })
+}
+
+fn read_record(from: &mut impl Read, number: u64) -> Result<Record, Damaged> {
+    let invalid = |why: String| Damaged::Record(number, why);
+    let truncated = || invalid("the snapshot is truncated".into());
+    let mut length = [0; 4];
+    fill(&mut length, from, truncated)?;
+    let length = u32::from_be_bytes(length) as usize;
+    if length > STORED_ITEM_MAX_BYTES {
+        return Err(invalid(format!("it has {length} bytes, which is too long")));
+    }
+    let mut bytes = vec![0; length];
+    fill(&mut bytes, from, truncated)?;
+    codec::decode(&bytes).map_err(|error| invalid(error.to_string()))
+}
+
+/// Returns whether the end record contains the right number, and nothing follows it.
+fn is_end(from: &mut impl Read, count: u64, number: u64) -> Result<bool, Damaged> {
+    Ok(count == number && from.read(&mut [0])? == 0)
+}
+
+fn unexpected_end(number: u64) -> Damaged {
+    Damaged::Record(number, "the number of records is wrong, or data follows the last one".into())
+}
+
+fn check_order(last: &mut Option<Place>, place: Place) -> Result<(), &'static str> {
+    if last.as_ref().is_some_and(|last| *last >= place) {
+        return Err("it is a duplicate, or in the wrong position");
+    }
+    *last = Some(place);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

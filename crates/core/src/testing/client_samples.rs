@@ -1,0 +1,137 @@
+//! Samples of OAuth clients, protected resources and trusted issuers, and of tokens that derive from
+//! others.
+
+use std::collections::BTreeMap;
+
+use authrai_token::{Algorithm, NamedKey, PublicKey};
+
+use crate::{agent::*, id::*, protected_resource::*, testing::world::*, token::*, trust::*};
+
+pub fn res(n: u128) -> ResourceId {
+    ResourceId::from_ulid(n)
+}
+
+pub fn tis(n: u128) -> TrustedIssuerId {
+    TrustedIssuerId::from_ulid(n)
+}
+
+pub fn idn(n: u128) -> IdentityId {
+    IdentityId::from_ulid(n)
+}
+
+pub fn named_key(n: u8) -> NamedKey {
+    NamedKey { id: Some(format!("k{n}")), key: PublicKey::Ed25519([n; 32]) }
+}
+
+/// An agent whose tokens can change hands as often as the limits allow.
+pub fn new_client(n: u8) -> CreateAgent {
+    let client = ClientSettings { max_delegation_depth: 8, ..ClientSettings::default() };
+    CreateAgent { client, ..new_agent(n) }
+}
+
+pub fn update_client(n: u128, client: ClientChanges) -> UpdateAgent {
+    UpdateAgent { client, ..update_agent(n) }
+}
+
+pub fn new_resource(n: u8) -> CreateResource {
+    let scope = |name: &str| ResourceScope { name: name.into(), description: None };
+    CreateResource {
+        id: res(n.into()),
+        identifier: format!("https://R{n}.example/"),
+        key: format!("https://r{n}.example"),
+        name: format!("Resource {n}"),
+        scopes: vec![scope("db.read"), scope("db.write")],
+        default_scope: None,
+        token_format: TokenFormat::Jwt,
+        agent: None,
+        documentation: None,
+    }
+}
+
+pub fn update_resource(n: u128) -> UpdateResource {
+    UpdateResource {
+        id: res(n),
+        name: None,
+        scopes: None,
+        default_scope: None,
+        token_format: None,
+        agent: None,
+        documentation: None,
+    }
+}
+
+pub fn new_issuer(n: u8, kind: IssuerKind) -> CreateTrustedIssuer {
+    CreateTrustedIssuer {
+        id: tis(n.into()),
+        name: format!("Issuer {n}"),
+        kind,
+        issuer: format!("https://i{n}.example"),
+        audiences: vec!["https://auth.example".into()],
+        keys: vec![named_key(n)],
+        jwks_uri: None,
+        algorithms: vec![Algorithm::EdDsa],
+        max_age_s: 3_600,
+        single_use: false,
+        enabled: true,
+        dedicated: false,
+        skipped_keys: Vec::new(),
+    }
+}
+
+pub fn update_issuer(n: u128) -> UpdateTrustedIssuer {
+    UpdateTrustedIssuer {
+        id: tis(n),
+        name: None,
+        audiences: None,
+        keys: None,
+        jwks_uri: None,
+        algorithms: None,
+        max_age_s: None,
+        single_use: None,
+        enabled: None,
+        dedicated: None,
+        skipped_keys: None,
+    }
+}
+
+pub fn new_identity(n: u128, of: u128, issuer: u128) -> AddIdentity {
+    AddIdentity {
+        id: idn(n),
+        agent: agent(of),
+        issuer: tis(issuer),
+        claims: BTreeMap::from([
+            ("run".into(), ClaimValue::Number(7)),
+            ("sub".into(), ClaimValue::Text("job".into())),
+        ]),
+    }
+}
+
+/// Returns the proof that a token of an unchanged issuer is valid.
+pub fn proof(issuer: u128, identity: Option<u128>, nonce: u8) -> ForeignProof {
+    ForeignProof {
+        issuer: tis(issuer),
+        epoch: 0,
+        identity: identity.map(idn),
+        subject: "job".into(),
+        nonce: hash(nonce),
+        issued_s: Some(S0),
+        expires_s: S0 + 300,
+        single_use: false,
+    }
+}
+
+/// Returns the source of a token that an agent requests for itself.
+pub fn source() -> TokenSource {
+    TokenSource::new(GrantType::ClientCredentials, ClientAuth::Key, "https://auth.example".into())
+}
+
+/// Returns the command that issues `token` in exchange for `parent`.
+pub fn exchanged(token: IssueToken, parent: TokenId) -> IssueToken {
+    let grant = GrantType::TokenExchange;
+    token.with(|it| it.source = TokenSource { grant, parent: Some(parent), ..source() })
+}
+
+/// Returns the command that issues a token that agent `may_act` can exchange.
+pub fn delegable(token: IssueToken, may_act: u128) -> IssueToken {
+    token.with(|it| it.source = TokenSource { may_act: Some(agent(may_act)), ..source() })
+}

@@ -1,0 +1,6 @@
+//! Sample commands, and the state in which tests run them. The tests of other crates get them with
+//! the feature `testing`.
+
+pub mod client_samples;
+pub mod samples;
+pub mod world;

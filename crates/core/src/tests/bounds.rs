@@ -1,0 +1,128 @@
+//! Tests of limits at which the state forgets old records to make room for new ones.
+
+use std::sync::Arc;
+
+use super::golden_policy::an_approval;
+use crate::{
+    approval::*,
+    id::*,
+    limits,
+    policy::*,
+    testing::{samples::*, world::*},
+    token::*,
+    *,
+};
+
+const APPROVER: Actor = Actor::ApiKey(ApiKeyId::from_ulid(5));
+const BOB_TENANT: Tenant = Tenant::live(OrgId::from_ulid(2));
+const APPROVAL_RULE: RuleRef = RuleRef { policy: PolicyId::from_ulid(1), rule: 0 };
+
+/// Returns the state with a rule that requires an approval of every request.
+fn with_approval_rule() -> World {
+    let mut world = World::new();
+    world.events(ALICE, Action::CreateApiKey(new_key(5, 1, Environment::Live)));
+    world.events(ALICE, Action::CreatePolicy(new_policy(1, vec![approval_rule()])));
+    world
+}
+
+fn approval(n: u128, status: ApprovalStatus, tenant: Tenant, expires_at: Millis) -> Arc<Approval> {
+    Arc::new(Approval { id: apr(n), status, tenant, expires_at, ..an_approval() })
+}
+
+/// Returns the command that denies a request, different for each `n`, as the policies decided.
+fn deny(world: &World, n: u128, decision: PolicyDecision) -> Action {
+    let new = deny_token(n, 1, world.evaluate(1, Vec::new(), decision));
+    Action::DenyToken(new.with(|it| it.scope = vec![format!("scope{n}")]))
+}
+
+/// Requests an approval, and returns the names of the events.
+fn request_approval(world: &mut World, n: u128) -> Result<Vec<&'static str>, Refusal> {
+    let action = deny(world, n, PolicyDecision::RequireApproval(APPROVAL_RULE));
+    world.run_as(ALICE, action).map(|(_, events)| events)
+}
+
+/// Returns the state with three closed, one approved and one pending approval of Alice's tenant,
+/// and an older closed approval of Bob's tenant.
+fn with_approvals() -> World {
+    let mut world = with_approval_rule();
+    for (n, status, tenant, expires_at) in [
+        (1, ApprovalStatus::Denied, ALICE_TENANT, T0 + 2),
+        (2, ApprovalStatus::Consumed, ALICE_TENANT, T0 + 1),
+        (3, ApprovalStatus::Expired, ALICE_TENANT, T0 + 3),
+        (4, ApprovalStatus::Approved, ALICE_TENANT, T0 + 1_000),
+        (5, ApprovalStatus::Pending, ALICE_TENANT, T0 + 1_000),
+        (6, ApprovalStatus::Denied, BOB_TENANT, T0),
+    ] {
+        world.state.approvals.insert(approval(n, status, tenant, expires_at));
+    }
+    world
+}
+
+/// Returns which of the approvals of [`with_approvals`] the state still has.
+fn remaining(world: &World) -> Vec<u128> {
+    (1..=6).filter(|n| world.state.approvals.contains(&apr(*n))).collect()
+}
+
+#[test]
+fn the_oldest_closed_approval_is_forgotten_at_the_limit_and_an_open_one_never() {
+    let mut world = with_approvals();
+    let most = limits::APPROVALS_PER_TENANT_MAX;
+    // Open approvals up to the limit.
+    let pending = (ALICE_TENANT, ApprovalStatus::Pending);
+    let others = (0..most as u128 - 5).map(|n| apr(1_000 + n));
+    world.state.approvals.table.fill_list(pending, others);
+    let full =
+        Refusal::too_many("approvals in this environment, answered ones included", most as u64);
+
+    for (n, expected) in [(50, vec![1, 3, 4, 5, 6]), (51, vec![3, 4, 5, 6]), (52, vec![4, 5, 6])] {
+        assert_eq!(request_approval(&mut world, n), Ok(vec!["-", "approval.requested"]));
+        assert_eq!(remaining(&world), expected);
+    }
+    assert_eq!(request_approval(&mut world, 53), Err(full), "all approvals are open");
+    assert_eq!(remaining(&world), [4, 5, 6]);
+    // A denied approval is closed.
+    world.events(APPROVER, DenyApproval { id: apr(50), reason: None }.into());
+    assert_eq!(request_approval(&mut world, 53), Ok(vec!["-", "approval.requested"]));
+    assert!(!world.state.approvals.contains(&apr(50)));
+    let ended = world.state.approvals.ended.iter().filter(|(tenant, ..)| tenant.is_none());
+    assert_eq!(ended.map(|(_, _, id)| *id).collect::<Vec<_>>(), [apr(6)]);
+}
+
+#[test]
+fn in_a_full_cluster_closed_approvals_of_the_same_tenant_are_forgotten_first() {
+    let mut world = with_approvals();
+    let one = approval(9, ApprovalStatus::Pending, BOB_TENANT, T0 + 1_000);
+    let others = (0..limits::APPROVALS_MAX as u128 - 6).map(|n| apr(1_000 + n));
+    world.state.approvals.table.fill(others, &one);
+    for (n, expected) in
+        [(50, vec![1, 3, 4, 5, 6]), (51, vec![3, 4, 5, 6]), (52, vec![4, 5, 6]), (53, vec![4, 5])]
+    {
+        assert_eq!(request_approval(&mut world, n), Ok(vec!["-", "approval.requested"]));
+        assert_eq!(remaining(&world), expected);
+        assert_eq!(world.state.approvals.len(), limits::APPROVALS_MAX);
+    }
+    let what = "approvals in the cluster, answered ones included";
+    let full = Refusal::too_many(what, limits::APPROVALS_MAX as u64);
+    assert_eq!(request_approval(&mut world, 54), Err(full), "all approvals are open");
+}
+
+#[test]
+fn remembered_denials_are_limited_for_each_tenant() {
+    let mut world = with_approval_rule();
+    let most = limits::DENIALS_PER_TENANT_MAX;
+    let denied = PolicyDecision::Deny(None);
+    world.state.denials.of_tenant.add(ALICE_TENANT, most);
+    let what = "token requests of this environment that policies declined in the last 30 seconds";
+    let full = Refusal::too_many(what, most);
+    world.refuses("full", ALICE, deny(&world, 10, denied), full);
+    assert_eq!(limits::DENIAL_MEMORY_S, 30, "the refusal states this number");
+
+    world.state.denials = Denials::default();
+    let action = deny(&world, 10, denied);
+    assert_eq!(world.events(ALICE, action.clone()), ["token.denied"]);
+    assert_eq!(world.events(ALICE, action), [""; 0], "the same command again");
+    assert_eq!(world.state.denials.of_tenant.get(&ALICE_TENANT), 1);
+    let mut world = world.at(T0 + limits::DENIAL_MEMORY_S * 1000);
+    world.events(NODE, Tick.into());
+    assert_eq!(world.state.denials, Denials::default());
+}

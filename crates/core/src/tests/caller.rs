@@ -1,0 +1,308 @@
+//! Tests of the callers that can give a command.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use crate::{
+    agent::*,
+    api_key::*,
+    approval::*,
+    billing::*,
+    caller::admit,
+    cluster::*,
+    dns_domain::*,
+    id::*,
+    operator_key::*,
+    organization::*,
+    person::*,
+    policy::*,
+    protected_resource::*,
+    signing_key::*,
+    testing::{client_samples::*, samples::*, world::*},
+    token::*,
+    trust::*,
+    webhook::*,
+    *,
+};
+
+/// A command, and the callers that can give it.
+struct Row {
+    command: Action,
+    /// The permissions that an API key needs; none if no API key can give the command.
+    permissions: &'static [Permission],
+    /// The other callers that can give the command.
+    others: &'static [Actor],
+}
+
+const AGENT: Actor = Actor::Agent(AgentId::from_ulid(1));
+
+fn row(
+    command: impl Into<Action>,
+    permissions: &'static [Permission],
+    others: &'static [Actor],
+) -> Row {
+    Row { command: command.into(), permissions, others }
+}
+
+/// Returns the expected rights: at least one row for each command.
+fn rows() -> Vec<Row> {
+    use Permission::{
+        AgentsWrite, ApiKeysWrite, ApprovalsWrite, AuditRead, BillingWrite, DomainsWrite,
+        PoliciesWrite, ResourcesWrite, TokensIssue, TokensRevoke, TrustedIssuersWrite,
+        WebhooksWrite,
+    };
+    let denied = evaluation(1, S0, PolicyDecision::Deny(None));
+    vec![
+        row(new_org(9), &[], &[OPERATOR, SETUP]),
+        row(update_org(1, Some("New")), &[], &[OPERATOR]),
+        row(DeleteOrganization(org(2)), &[], &[OPERATOR]),
+        row(new_key(9, 1, Environment::Live), &[ApiKeysWrite], &[OPERATOR, SETUP]),
+        row(update_key(2, Some("New"), None), &[ApiKeysWrite], &[OPERATOR]),
+        row(rotate_key(2, 50, 0), &[ApiKeysWrite], &[OPERATOR]),
+        row(DeleteApiKey(key(2)), &[ApiKeysWrite], &[OPERATOR]),
+        row(TouchApiKeys(vec![(key(1), T0)]), &[], &[NODE]),
+        row(new_agent(9), &[AgentsWrite], &[]),
+        row(update_agent(1), &[AgentsWrite], &[]),
+        row(
+            RotateAgentKey { id: agent(1), public_key: [50; 32], secret_hash: [50; 32] },
+            &[AgentsWrite],
+            &[],
+        ),
+        row(RevokeAgentTokens(agent(1)), &[AgentsWrite], &[]),
+        row(RevokeAgent(agent(1)), &[AgentsWrite], &[]),
+        row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),
+        row(RevokeToken(TokenRef::Id(tok(1))), &[TokensRevoke], &[AGENT]),
+        row(deny_token(1, 1, denied), &[TokensIssue], &[AGENT]),
+        row(RevokePerson(PersonId::of("i", "s")), &[TokensRevoke], &[]),
+        row(UseAssertion(signed(1, S0)), &[], &[AGENT]),
+        row(new_resource(1), &[ResourcesWrite], &[]),
+        row(update_resource(1), &[ResourcesWrite], &[]),
+        row(DeleteResource(res(1)), &[ResourcesWrite], &[]),
+        row(new_issuer(1, IssuerKind::Workload), &[TrustedIssuersWrite, AgentsWrite], &[]),
+        row(update_issuer(1), &[TrustedIssuersWrite], &[]),
+        row(DeleteTrustedIssuer(tis(1)), &[TrustedIssuersWrite], &[]),
+        row(new_identity(1, 1, 1), &[AgentsWrite], &[]),
+        row(RemoveIdentity { agent: agent(1), id: idn(1) }, &[AgentsWrite], &[]),
+        row(deny_by_default(), &[PoliciesWrite], &[]),
+        row(new_signing_key(9), &[], &[NODE]),
+        row(RetireSigningKey(sig(1)), &[], &[OPERATOR, NODE]),
+        row(RevokeSigningKey(sig(1)), &[], &[OPERATOR]),
+        row(new_operator(9), &[], &[OPERATOR, SETUP]),
+        row(DeleteOperatorKey(op(2)), &[], &[OPERATOR]),
+        row(replace_operator(1, 2), &[], &[SETUP]),
+        row(Tick, &[], &[NODE]),
+        row(new_policy(1, Vec::new()), &[PoliciesWrite], &[]),
+        row(update_policy(1), &[PoliciesWrite], &[]),
+        row(DeletePolicy(pol(1)), &[PoliciesWrite], &[]),
+        row(apply_policies([]), &[PoliciesWrite], &[]),
+        row(Approve(apr(1)), &[ApprovalsWrite], &[]),
+        row(DenyApproval { id: apr(1), reason: None }, &[ApprovalsWrite], &[]),
+        row(new_webhook(1), &[WebhooksWrite, AuditRead], &[]),
+        row(update_webhook(1), &[WebhooksWrite, AuditRead], &[]),
+        row(DeleteWebhook(wh(1)), &[WebhooksWrite], &[]),
+        row(rotate_webhook_secret(), &[WebhooksWrite], &[]),
+        row(RecordDeliveries { endpoints: Vec::new() }, &[], &[NODE]),
+        row(retry_delivery(), &[WebhooksWrite], &[]),
+        row(new_domain(9, "b.example"), &[DomainsWrite], &[]),
+        row(DeleteDomain(dom(1)), &[DomainsWrite], &[]),
+        row(domain_check(), &[DomainsWrite], &[NODE]),
+        row(SetPlans(new_plans()), &[], &[NODE, SETUP]),
+        row(ChangePlan { org: org(1), plan: "big".into() }, &[BillingWrite], &[OPERATOR, SETUP]),
+        row(new_restore(1), &[], &[SETUP]),
+        row(LiftSuspension(Suspension::All(())), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::LeaderChangeOrdered(2)), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::NodeRemovalOrdered(2)), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::VersionActivationOrdered(())), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::ClockConfirmed(2)), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::BackupOrdered(2)), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::KeyFileGiven(2)), &[], &[NODE]),
+    ]
+}
+
+fn rotate_webhook_secret() -> RotateWebhookSecret {
+    let secret = SealedSecret { version: 2, sealed: vec![1; 72] };
+    RotateWebhookSecret { id: wh(1), secret, grace_s: 0 }
+}
+
+fn retry_delivery() -> RetryDelivery {
+    RetryDelivery { webhook: wh(1), delivery: DeliveryId::from_ulid(1) }
+}
+
+fn domain_check() -> RecordDomainCheck {
+    RecordDomainCheck {
+        id: [1; 16],
+        domain: dom(1),
+        challenge: [1; 32],
+        epoch: 0,
+        seen: TxtLookup::NoName(()),
+    }
+}
+
+/// Checks the caller of a command, but not the command.
+fn check_caller(world: &World, actor: Actor, command: &Action) -> Result<(), Refusal> {
+    admit(&world.state, world.state.clock, actor, command.rules().callers).map(|_| ())
+}
+
+fn is_forbidden(result: &Result<(), Refusal>) -> bool {
+    matches!(result, Err(Refusal::Forbidden(_)))
+}
+
+/// Returns the state in which Alice's key has exactly these permissions.
+fn with_permissions(mut world: World, permissions: Permissions) -> World {
+    let alice = ApiKey { permissions, ..ApiKey::clone(&world.state.api_keys[&key(1)]) };
+    world.state.api_keys.insert(Arc::new(alice));
+    world
+}
+
+#[test]
+fn the_table_has_a_row_for_every_command() {
+    let rows = rows();
+    let commands = rows.iter().map(|row| row.command.variant());
+    assert_eq!(commands.collect::<BTreeSet<_>>(), BTreeSet::from(Action::VARIANTS));
+    let operations = rows.iter().filter_map(|row| match &row.command {
+        Action::RecordClusterOperation(record) => Some(record.operation.variant()),
+        _ => None,
+    });
+    assert_eq!(operations.collect::<BTreeSet<_>>(), BTreeSet::from(ClusterOperation::VARIANTS));
+}
+
+#[test]
+fn a_command_needs_exactly_the_rights_in_its_row() {
+    let world = World::new();
+    for Row { command, permissions, others } in rows() {
+        for actor in [AGENT, OPERATOR, NODE, SETUP] {
+            let result = check_caller(&world, actor, &command);
+            let is_allowed = others.contains(&actor);
+            assert_eq!(result.is_ok(), is_allowed, "{actor:?}: {command:?}");
+            assert_eq!(is_forbidden(&result), !is_allowed, "{actor:?}: {command:?}");
+        }
+        let is_allowed = !permissions.is_empty();
+        let result = check_caller(&world, ALICE, &command);
+        assert_eq!(result.is_ok(), is_allowed, "{command:?}");
+        assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}");
+        let sufficient = with_permissions(world.clone(), permissions.iter().copied().collect());
+        assert_eq!(check_caller(&sufficient, ALICE, &command).is_ok(), is_allowed, "{command:?}");
+        for missing in permissions {
+            let rest = Permission::ALL.iter().copied().filter(|other| other != missing).collect();
+            let text = format!("this takes the permission {}", missing.as_str());
+            let insufficient = with_permissions(world.clone(), rest);
+            let result = check_caller(&insufficient, ALICE, &command);
+            assert_eq!(result, Err(Refusal::Forbidden(text)), "{command:?}");
+        }
+    }
+}
+
+#[test]
+fn a_test_key_cannot_change_resources_of_the_whole_organization() {
+    let world = World::new();
+    let mut organization_wide = 0;
+    for Row { command, permissions, .. } in rows() {
+        let is_organization_wide = permissions.iter().any(|permission| {
+            [Permission::DomainsWrite, Permission::BillingWrite].contains(permission)
+        });
+        organization_wide += usize::from(is_organization_wide);
+        let result = check_caller(&world, ALICE_TEST, &command);
+        let is_allowed = !permissions.is_empty() && !is_organization_wide;
+        assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
+        assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
+    }
+    assert_eq!(organization_wide, 4);
+}
+
+/// Returns callers without a working key: the reason, the state, and the caller.
+fn callers_without_a_working_key() -> Vec<(&'static str, World, Actor)> {
+    let (parent, child) = (key(9), Actor::ApiKey(key(10)));
+    let mut line = World::new();
+    line.events(ALICE, Action::CreateApiKey(new_key(9, 1, Environment::Live)));
+    line.events(Actor::ApiKey(parent), Action::CreateApiKey(new_key(10, 1, Environment::Live)));
+    let after = |world: &World, action| {
+        let mut world = world.clone();
+        world.events(OPERATOR, action);
+        world
+    };
+    let disabled = |n| after(&line, update_key(n, None, Some(false)));
+    let deleted = |n| after(&line, DeleteApiKey(key(n)).into());
+    let mut expired = line.clone();
+    let ended = ApiKey { expires_at: Some(T0), ..ApiKey::clone(&expired.state.api_keys[&parent]) };
+    expired.state.api_keys.insert(Arc::new(ended));
+    let two_operators = after(&line, Action::CreateOperatorKey(new_operator(2)));
+    let operator_deleted = after(&two_operators, DeleteOperatorKey(op(2)).into());
+    vec![
+        ("disabled", disabled(10), child),
+        ("deleted", deleted(10), child),
+        ("expired", expired.clone(), Actor::ApiKey(parent)),
+        ("created by a disabled key", disabled(9), child),
+        ("created by a deleted key", deleted(9), child),
+        ("created by an expired key", expired, child),
+        ("descended from a deleted key", deleted(1), child),
+        ("unknown", line, Actor::ApiKey(key(99))),
+        ("unknown agent", World::new(), Actor::Agent(agent(99))),
+        ("unknown operator key", World::new(), Actor::Operator(op(99))),
+        ("deleted operator key", operator_deleted, Actor::Operator(op(2))),
+    ]
+}
+
+#[test]
+fn a_caller_without_a_working_key_can_give_no_command() {
+    for (reason, world, actor) in callers_without_a_working_key() {
+        for Row { command, .. } in rows() {
+            let result = check_caller(&world, actor, &command);
+            assert_eq!(result, Err(Refusal::CallerUnknown(())), "{reason}: {command:?}");
+        }
+    }
+    let mut restored = World::new();
+    restored.events(SETUP, Action::Restore(new_restore(1)));
+    for Row { command, .. } in rows() {
+        let result = check_caller(&restored, ALICE, &command);
+        assert_eq!(result, Err(Refusal::CallerSuspended(())), "suspended: {command:?}");
+    }
+}
+
+#[test]
+fn the_keys_of_a_suspended_organization_can_give_no_command() {
+    let mut world = World::new();
+    world.events(OPERATOR, restrict_org(1, Some(true)));
+    for Row { command, permissions, .. } in rows() {
+        for actor in [ALICE, ALICE_TEST] {
+            let result = check_caller(&world, actor, &command);
+            assert_eq!(result, Err(Refusal::OrganizationSuspended(())), "{command:?}");
+        }
+        let of_another = check_caller(&world, BOB, &command);
+        assert_eq!(of_another.is_ok(), !permissions.is_empty(), "{command:?}");
+    }
+}
+
+#[test]
+fn deciding_a_command_checks_the_key_of_its_caller() {
+    let issue = Action::IssueToken(new_token(9, 1, S0, 300));
+    let decide = |world: &World, at| world.state.decide(at, &command(ALICE, issue.clone()));
+    assert!(decide(&World::new(), T0).is_ok());
+
+    let mut disabled = World::new();
+    disabled.events(OPERATOR, update_key(1, None, Some(false)));
+    assert_eq!(decide(&disabled, T0), Err(Refusal::CallerUnknown(())));
+
+    let mut deleted = World::new();
+    deleted.events(OPERATOR, DeleteApiKey(key(1)).into());
+    assert_eq!(decide(&deleted, T0), Err(Refusal::CallerUnknown(())));
+
+    let mut expiring = World::new();
+    let mut alice = ApiKey::clone(&expiring.state.api_keys[&key(1)]);
+    alice.expires_at = Some(T0 + 1);
+    expiring.state.api_keys.insert(Arc::new(alice));
+    assert!(decide(&expiring, T0).is_ok());
+    assert_eq!(decide(&expiring, T0 + 1), Err(Refusal::CallerUnknown(())));
+
+    for unknown in [Actor::ApiKey(key(99)), Actor::Operator(op(99))] {
+        let result = expiring.state.decide(T0, &command(unknown, issue.clone()));
+        assert_eq!(result, Err(Refusal::CallerUnknown(())));
+    }
+}
+
+#[test]
+fn a_request_id_has_a_maximum_length_and_no_control_characters() {
+    let world = World::new();
+    for request_id in ["x".repeat(129), "a\nb".into()] {
+        let command = Command { request_id, ..command(ALICE, Action::CreateAgent(new_agent(9))) };
+        assert_eq!(invalid_field(world.state.decide(T0, &command)), "request_id");
+    }
+}

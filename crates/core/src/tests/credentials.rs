@@ -1,0 +1,141 @@
+//! Tests of each credential against each way to end it, between the check at a node and the log.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    agent::*,
+    api_key::*,
+    id::*,
+    organization::*,
+    policy::*,
+    testing::{client_samples::*, samples::*, world::*},
+    token::*,
+    trust::*,
+    *,
+};
+
+const AGENT: Actor = Actor::Agent(AgentId::from_ulid(1));
+
+/// The names of the credentials that a change ends.
+const KEY: &[&str] = &["ApiKeySecret"];
+const AGENT_KEYS: &[&str] = &["AgentSecret", "AgentSignature"];
+const UNSIGNED: &[&str] = &["AgentSecret", "Workload"];
+const WORKLOAD: &[&str] = &["Workload"];
+const OF_AGENT: &[&str] = &["AgentSecret", "AgentSignature", "Workload"];
+const ALL: &[&str] = &["ApiKeySecret", "AgentSecret", "AgentSignature", "Workload"];
+
+/// Returns a world with API key 9, which Alice has created, and in which agent 1 runs as a workload.
+fn world() -> World {
+    let mut world = World::new();
+    world.events(ALICE, new_key(9, 1, Environment::Live).into());
+    world.events(ALICE, new_issuer(1, IssuerKind::Workload).into());
+    world.events(ALICE, new_identity(1, 1, 1).into());
+    world.events(ALICE, new_agent(4).into());
+    world
+}
+
+fn with(credential: Credential, actor: Actor, action: Action) -> Command {
+    Command { credential: Some(credential), ..command(actor, action) }
+}
+
+fn of_key(action: Action) -> Command {
+    with(Credential::ApiKeySecret(hash(9)), Actor::ApiKey(key(9)), action)
+}
+
+/// Returns the commands that agent 1 can cause with a credential.
+fn of_agent(credential: &Credential) -> Vec<Command> {
+    let is_signed = matches!(credential, Credential::AgentSignature(_));
+    let signed = is_signed.then(|| signed(1, S0));
+    let token = new_token(2, 1, S0, 300).with(|it| it.signed = signed);
+    let denied = evaluation(1, S0, PolicyDecision::Deny(None));
+    let request = deny_token(1, 1, denied).with(|it| it.signed = signed);
+    let actions: [Action; 3] =
+        [token.into(), request.into(), RevokeToken(TokenRef::Id(tok(1))).into()];
+    actions.into_iter().map(|action| with(credential.clone(), AGENT, action)).collect()
+}
+
+/// Returns commands that are on their way to the log, with every kind of credential.
+fn in_flight() -> Vec<Command> {
+    let of_keys: [Action; 4] = [
+        new_token(2, 4, S0, 300).into(),
+        RevokeToken(TokenRef::Id(tok(1))).into(),
+        new_agent(9).into(),
+        new_key(10, 1, Environment::Live).into(),
+    ];
+    let of_agents = [
+        Credential::AgentSecret(0),
+        Credential::AgentSignature(0),
+        Credential::Workload(proof(1, Some(1), 1)),
+    ];
+    of_keys.into_iter().map(of_key).chain(of_agents.iter().flat_map(of_agent)).collect()
+}
+
+/// Returns changes, each with its author and with the credentials that it ends.
+fn changes() -> Vec<(Actor, Action, &'static [&'static str])> {
+    let keys = ClientChanges { keys: Some(vec![named_key(7)]), ..ClientChanges::default() };
+    let must_sign = UpdateAgent { require_signature: Some(true), ..update_agent(1) };
+    let other_keys = UpdateTrustedIssuer { keys: Some(vec![named_key(7)]), ..update_issuer(1) };
+    vec![
+        (ALICE, update_key(9, Some("renamed"), None), &[]),
+        (ALICE, rotate_key(9, 50, 0), KEY),
+        (ALICE, update_key(9, None, Some(false)), KEY),
+        (ALICE, DeleteApiKey(key(9)).into(), KEY),
+        (OPERATOR, DeleteApiKey(key(1)).into(), KEY),
+        (
+            ALICE,
+            RotateAgentKey { id: agent(1), public_key: [50; 32], secret_hash: [50; 32] }.into(),
+            AGENT_KEYS,
+        ),
+        (ALICE, update_client(1, keys).into(), AGENT_KEYS),
+        (ALICE, must_sign.into(), UNSIGNED),
+        (ALICE, UpdateAgent { paused: Some(true), ..update_agent(1) }.into(), OF_AGENT),
+        (ALICE, RevokeAgent(agent(1)).into(), OF_AGENT),
+        (ALICE, RemoveIdentity { agent: agent(1), id: idn(1) }.into(), WORKLOAD),
+        (ALICE, other_keys.into(), WORKLOAD),
+        (ALICE, UpdateTrustedIssuer { enabled: Some(false), ..update_issuer(1) }.into(), WORKLOAD),
+        (ALICE, DeleteTrustedIssuer(tis(1)).into(), WORKLOAD),
+        (OPERATOR, restrict_org(1, Some(true)), ALL),
+        (OPERATOR, DeleteOrganization(org(1)).into(), ALL),
+    ]
+}
+
+fn is_accepted(world: &World, command: &Command) -> bool {
+    world.state.decide(world.state.clock, command).is_ok_and(|decision| decision.reply.is_ok())
+}
+
+#[test]
+fn a_credential_that_has_ended_causes_no_command_that_was_on_its_way() {
+    let name = |command: &Command| command.credential.as_ref().unwrap().variant();
+    let names: BTreeSet<_> = in_flight().iter().map(name).collect();
+    assert_eq!(names, BTreeSet::from(Credential::VARIANTS));
+    for (actor, change, ended) in changes() {
+        let mut world = world();
+        world.events(actor, change.clone());
+        for command in in_flight() {
+            let works = !ended.contains(&name(&command));
+            assert_eq!(is_accepted(&world, &command), works, "{command:?} after {change:?}");
+        }
+    }
+}
+
+#[test]
+fn the_old_secret_of_an_api_key_gets_no_new_one_and_ends_with_its_grace_period() {
+    let mut world = world();
+    world.events(ALICE, rotate_key(9, 50, 10));
+    for action in [new_key(10, 1, Environment::Live).into(), rotate_key(9, 51, 0)] {
+        let refused = world.state.decide(T0, &of_key(action));
+        assert!(matches!(refused, Err(Refusal::Forbidden(_))), "{refused:?}");
+    }
+    let other = of_key(new_agent(9).into());
+    assert!(world.state.decide(T0 + 9_999, &other).is_ok());
+    assert_eq!(world.state.decide(T0 + 10_000, &other), Err(Refusal::CallerUnknown(())));
+}
+
+#[test]
+fn a_key_that_has_rotated_itself_gets_the_same_reply_if_the_node_proposes_that_again() {
+    for grace_s in [0, 10] {
+        let (mut world, rotation) = (world(), of_key(rotate_key(9, 50, grace_s)));
+        let (first, _) = world.run(&rotation).unwrap();
+        assert_eq!(world.run(&rotation), Ok((first, Vec::new())));
+    }
+}

@@ -1,0 +1,215 @@
+//! Tests of the stored forms of OAuth clients, protected resources, trusted issuers and the origins of
+//! tokens.
+
+use std::sync::Arc;
+
+use authrai_token::{Algorithm, NamedKey, Point, PublicKey, RsaKey, SkippedKey};
+
+use super::golden::check;
+use crate::{
+    agent::*,
+    approval::*,
+    person::*,
+    policy::*,
+    protected_resource::*,
+    reply::*,
+    testing::{client_samples::*, samples::*, world::*},
+    token::*,
+    trust::*,
+    *,
+};
+
+pub(crate) fn client_settings() -> ClientSettings {
+    ClientSettings {
+        keys: vec![
+            named_key(2),
+            NamedKey { id: None, key: PublicKey::P256(Point { x: [3; 32], y: [4; 32] }) },
+            NamedKey { id: None, key: PublicKey::Rsa(RsaKey { n: vec![5], e: vec![6] }) },
+        ],
+        allowed_scope: Some(vec!["a".into()]),
+        default_scope: None,
+        max_delegation_depth: 7,
+    }
+}
+
+pub(crate) fn a_resource() -> ProtectedResource {
+    ProtectedResource {
+        id: res(1),
+        tenant: ALICE_TENANT,
+        identifier: "a".into(),
+        key: "b".into(),
+        name: "c".into(),
+        scopes: vec![ResourceScope { name: "d".into(), description: Some("e".into()) }],
+        default_scope: Some(vec!["d".into()]),
+        token_format: TokenFormat::Prefixed,
+        agent: Some(agent(1)),
+        documentation: Some("f".into()),
+        created_at: 2,
+        updated_at: 3,
+    }
+}
+
+pub(crate) fn a_trusted_issuer() -> TrustedIssuer {
+    TrustedIssuer {
+        id: tis(1),
+        tenant: ALICE_TENANT,
+        name: "a".into(),
+        kind: IssuerKind::Spiffe,
+        issuer: "b".into(),
+        audiences: vec!["c".into()],
+        keys: vec![named_key(2)],
+        jwks_uri: Some("d".into()),
+        algorithms: Algorithm::ALL.to_vec(),
+        max_age_s: 3,
+        single_use: true,
+        enabled: false,
+        epoch: 4,
+        created_at: 5,
+        updated_at: 6,
+        dedicated: true,
+        skipped_keys: vec![SkippedKey { id: None, reason: "e".into() }],
+    }
+}
+
+pub(crate) fn an_identity() -> Identity {
+    Identity {
+        id: idn(1),
+        tenant: ALICE_TENANT,
+        agent: agent(1),
+        issuer: tis(1),
+        claims: new_identity(1, 1, 1).claims,
+        created_at: 2,
+    }
+}
+
+pub(crate) fn a_known_person() -> KnownPerson {
+    KnownPerson { until: 1, granted_at: 2, revoked_through: 3 }
+}
+
+pub(crate) fn an_origin() -> Origin {
+    Origin {
+        parent: Some(tok(1)),
+        root: Some(tok(2)),
+        may_act: Some(agent(3)),
+        person: Some((Arc::new(Person::new("a", "b")), 4)),
+    }
+}
+
+pub(crate) fn an_approval_source() -> ApprovalSource {
+    ApprovalSource { parent: Some(tok(1)), subject: "a".into(), may_act: Some(agent(2)) }
+}
+
+#[test]
+fn every_stored_action_on_clients_keeps_its_meaning() {
+    let client = ClientChanges {
+        keys: Some(vec![named_key(1)]),
+        allowed_scope: Some(None),
+        default_scope: Some(Some(vec!["a".into()])),
+        max_delegation_depth: Some(2),
+    };
+    let full = TokenSource {
+        grant: GrantType::JwtBearer,
+        client_auth: ClientAuth::Workload,
+        parent: Some(tok(1)),
+        may_act: Some(agent(2)),
+        workload: Some(proof(1, Some(2), 3)),
+        person: Some(proof(1, None, 4)),
+        ..source()
+    };
+    let denied = evaluation(1, 2, PolicyDecision::Deny(None));
+    let request = deny_token(1, 1, denied);
+    check::<Action>(&[
+        (
+            new_client(1).into(),
+            "011400000000000000000000000000000001074167656e7420310b656e67696e656572696e670001066f70656e6169000001047465616d04626c75650101010101010101010101010101010101010101010101010101010101010101000000000008",
+        ),
+        (
+            update_client(1, client).into(),
+            "011500000000000000000000000000000001000000000000000000010101026b31010101010101010101010101010101010101010101010101010101010101010101010001010101610102",
+        ),
+        (
+            exchanged(new_token(1, 1, S0, 300), hash(1)).into(),
+            "011e00000000000000000000000000000001d3954dad5e52c67d1977682c1ecbec7a88feeb59d337a184a782a3d3763dc34e0000000000000000000000000000000100000000000000000000000000000001020764622e72656164066d61696c2e2a03616e7900fc601d456afc8c1e456a00000100000101010101010101010101010101010101010101010101010101010101010101fd00bffa1d9f01000000fb2c0103021468747470733a2f2f617574682e6578616d706c65010101010101010101010101010101010101010101010101010101010101010101000000",
+        ),
+        (
+            request.with(|it| it.source = full).into(),
+            "01200000000000000000000000000000000100000000000000000000000000000001020764622e72656164066d61696c2e2afb2c0103616e790000000200000101010101010101010101010101010101010101010101010101010101010101fbd00704041468747470733a2f2f617574682e6578616d706c6501010101010101010101010101010101010101010101010101010101010101010101000000000000000000000000000000020100000000000000000000000000000001000100000000000000000000000000000002036a6f62030303030303030303030303030303030303030303030303030303030303030301fc601d456afc8c1e456a0001000000000000000000000000000000010000036a6f62040404040404040404040404040404040404040404040404040404040404040401fc601d456afc8c1e456a00",
+        ),
+        (
+            RevokePerson(PersonId::of("a", "b")).into(),
+            "012370796d706f6e7a72646d7734686d78736e686f78716f6c6c616e",
+        ),
+        (
+            UseAssertion(signed(1, S0)).into(),
+            "012400fc601d456a000101010101010101010101010101010101010101010101010101010101010101",
+        ),
+        (
+            new_resource(1).into(),
+            "01a0000000000000000000000000000000011368747470733a2f2f52312e6578616d706c652f1268747470733a2f2f72312e6578616d706c650a5265736f757263652031020764622e72656164000864622e77726974650000010000",
+        ),
+        (
+            UpdateResource { agent: Some(None), ..update_resource(1) }.into(),
+            "01a10000000000000000000000000000000100000000010000",
+        ),
+        (DeleteResource(res(1)).into(), "01a200000000000000000000000000000001"),
+        (
+            new_issuer(1, IssuerKind::Workload).into(),
+            "01aa00000000000000000000000000000001084973737565722031011268747470733a2f2f69312e6578616d706c65011468747470733a2f2f617574682e6578616d706c650101026b31010101010101010101010101010101010101010101010101010101010101010101000104fb100e00010000",
+        ),
+        (
+            UpdateTrustedIssuer { jwks_uri: Some(None), ..update_issuer(1) }.into(),
+            "01ab000000000000000000000000000000010000000100000000000000",
+        ),
+        (DeleteTrustedIssuer(tis(1)).into(), "01ac00000000000000000000000000000001"),
+        (
+            new_identity(1, 2, 3).into(),
+            "01af000000000000000000000000000000010000000000000000000000000000000200000000000000000000000000000003020372756e020e0373756201036a6f62",
+        ),
+        (
+            RemoveIdentity { agent: agent(1), id: idn(2) }.into(),
+            "01b00000000000000000000000000000000100000000000000000000000000000002",
+        ),
+    ]);
+}
+
+#[test]
+fn every_stored_outcome_of_clients_keeps_its_meaning() {
+    check(&[
+        (
+            Outcome::Resource(Arc::new(a_resource())),
+            "013c000000000000000000000000000000010000000000000000000000000000000101016101620163010164010165010101640201000000000000000000000000000000010101660203",
+        ),
+        (
+            Outcome::TrustedIssuer(Arc::new(a_trusted_issuer())),
+            "013d00000000000000000000000000000001000000000000000000000000000000010101610201620101630101026b32010202020202020202020202020202020202020202020202020202020202020202010164090102030405060708090301000405060101000165",
+        ),
+        (
+            Outcome::Identity(Arc::new(an_identity())),
+            "013e0000000000000000000000000000000100000000000000000000000000000001010000000000000000000000000000000100000000000000000000000000000001020372756e020e0373756201036a6f6202",
+        ),
+        (
+            Outcome::PersonRevoked(PersonRevoked { id: PersonId::of("a", "b"), at: 1 }),
+            "013f70796d706f6e7a72646d7734686d78736e686f78716f6c6c616e01",
+        ),
+    ]);
+    check(&[
+        (Refusal::NotFound(ResourceKind::ProtectedResource(())), "01020d"),
+        (Refusal::NotFound(ResourceKind::TrustedIssuer(())), "01020e"),
+        (Refusal::Exists(ResourceKind::Identity(())), "013c0f"),
+        (Refusal::ProofRefused(()), "013d"),
+    ]);
+}
+
+#[test]
+fn a_stored_point_of_p384_and_a_stored_boolean_keep_their_meaning() {
+    check(&[(PublicKey::P384(Point { x: vec![5], y: vec![6] }), "010401050106")]);
+    check(&[(ClaimValue::Boolean(true), "010301")]);
+}
+
+#[test]
+fn a_person_has_the_id_that_the_documentation_derives() {
+    // printf 'https://idp.example\nalice' | sha256sum | xxd -r -p | base32 | head -c 26
+    let id = PersonId::of("https://idp.example", "alice").to_string();
+    assert_eq!(id, "usr_tlbo3nnigc6j7fdkcmeetdrxyh");
+    assert_eq!(id.parse(), Ok(PersonId::of("https://idp.example", "alice")));
+}

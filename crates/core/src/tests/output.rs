@@ -1,0 +1,117 @@
+//! Tests of the maximum size of all that a command adds.
+
+use crate::{
+    codec,
+    idempotency::*,
+    limits,
+    policy::*,
+    testing::{samples::*, world::*},
+    token::*,
+    *,
+};
+
+/// Returns a policy of about `bytes` bytes, most of which take six bytes each in the text of an
+/// event.
+fn policy_of(bytes: usize) -> CreatePolicy {
+    let full = Rule {
+        condition: Some("\u{1}".repeat(limits::CONDITION_MAX_BYTES)),
+        ..rule(Effect::Deny(()))
+    };
+    let number = bytes / codec::encoded_len(&full);
+    new_policy(1, vec![full; number])
+}
+
+fn patch(description: &str) -> UpdatePolicy {
+    UpdatePolicy { description: Some(Some(description.into())), ..update_policy(1) }
+}
+
+fn refused_field(world: &World, action: Action) -> String {
+    invalid_field(world.state.decide(T0, &command(ALICE, action)))
+}
+
+/// Returns the length of the longest event of `action`, as text.
+fn longest_event(world: &World, action: Action) -> usize {
+    let decision = world.state.decide(T0, &command(ALICE, action)).expect("accepted");
+    let text = |event: &Event| event.fact.data().get().len();
+    decision.events.iter().map(text).max().unwrap_or(0)
+}
+
+#[test]
+fn the_size_of_a_policy_is_limited_however_it_grows() {
+    let mut world = World::new();
+    let large = Action::CreatePolicy(policy_of(limits::POLICY_MAX_BYTES + 4_096));
+    assert_eq!(refused_field(&world, large.clone()), "rules");
+    let just_fits = policy_of(limits::POLICY_MAX_BYTES - 600);
+    let text = longest_event(&world, Action::CreatePolicy(just_fits.clone()));
+    assert!(text > 5 * limits::POLICY_MAX_BYTES && text < limits::EVENT_MAX_BYTES, "{text}");
+    world.events(ALICE, Action::CreatePolicy(just_fits));
+    let description = "é".repeat(limits::DESCRIPTION_MAX_CHARS);
+    let longer_description = Action::UpdatePolicy(patch(&description));
+    assert_eq!(refused_field(&world, longer_description), "rules");
+    let rules = Some(policy_of(limits::POLICY_MAX_BYTES + 4_096).rules);
+    let more_rules = UpdatePolicy { rules, ..update_policy(1) };
+    assert_eq!(refused_field(&world, Action::UpdatePolicy(more_rules)), "rules");
+    assert_eq!(world.events(ALICE, Action::UpdatePolicy(patch("d"))), ["policy.updated"]);
+}
+
+#[test]
+fn every_rule_costs_a_minimum_of_steps() {
+    let mut world = World::new();
+    let create = |n: u128| {
+        let rules = vec![rule(Effect::Deny(())); limits::RULES_MAX];
+        let rules = CheckedRules { rules: rules.into(), steps: 0 };
+        Action::CreatePolicy(CreatePolicy { id: pol(n), rules, ..policy_of(0) })
+    };
+    for n in 1..=3 {
+        world.events(ALICE, create(n));
+    }
+    let steps = |world: &World| world.state.policies.steps.get(&ALICE_TENANT);
+    let of_one_policy = limits::RULES_MAX as u64 * limits::RULE_STEPS;
+    assert_eq!(steps(&world), 3 * of_one_policy);
+    let deactivate = UpdatePolicy { is_active: Some(false), ..update_policy(1) };
+    world.events(ALICE, Action::UpdatePolicy(deactivate));
+    assert_eq!(steps(&world), 2 * of_one_policy);
+    world.events(ALICE, DeletePolicy(pol(2)).into());
+    assert_eq!(steps(&world), of_one_policy);
+    world.events(ALICE, DeletePolicy(pol(3)).into());
+    assert_eq!(steps(&world), 0);
+    // Above the minimum, the stated number of steps counts.
+    let rules = vec![rule(Effect::Deny(()))];
+    let rules = CheckedRules { rules: rules.into(), steps: limits::POLICY_STEPS_PER_TENANT_MAX };
+    let expensive = CreatePolicy { id: pol(4), rules, ..policy_of(0) };
+    world.events(ALICE, Action::CreatePolicy(expensive));
+    let refusal = Refusal::PoliciesTooExpensive(limits::POLICY_STEPS_PER_TENANT_MAX);
+    world.refuses("more steps than the limit", ALICE, create(5), refusal);
+}
+
+#[test]
+fn an_evaluation_has_a_limited_number_of_throttles() {
+    let mut world = World::new();
+    let throttle = |limit| throttle(limit, Per::Agent);
+    let number = limits::THROTTLES_PER_EVALUATION_MAX as u64 + 1;
+    let rules = CheckedRules { rules: (1..=number).map(throttle).collect(), steps: 1 };
+    world.events(ALICE, Action::CreatePolicy(CreatePolicy { rules, ..policy_of(0) }));
+    let issue = |world: &World, number: u64| {
+        let place = |rule: u64| RuleRef { policy: pol(1), rule: rule as u16 };
+        let throttles = (0..number).map(place).collect();
+        let evaluation = world.evaluate(1, throttles, PolicyDecision::Allow(None));
+        Action::IssueToken(hashed(IssueToken { evaluation, ..new_token(9, 1, S0, 300) }))
+    };
+    assert_eq!(refused_field(&world, issue(&world, number)), "judged");
+    let most = issue(&world, number - 1);
+    assert_eq!(world.events(ALICE, most).last(), Some(&"token.issued"));
+    // The digests in the keys of windows were computed when the policy was written.
+    let windows: Vec<Hash> = world.state.policies.windows().map(|(key, _)| key.rule).collect();
+    assert!(windows.contains(&throttle(1).digest()));
+    assert_eq!(windows.len(), limits::THROTTLES_PER_EVALUATION_MAX);
+}
+
+#[test]
+fn the_size_of_a_kept_reply_is_limited() {
+    let world = World::new();
+    let sealed = vec![7; limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize];
+    let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed };
+    let action = Action::CreateAgent(new_agent(9));
+    let command = Command { idempotency: Some(claim), ..command(ALICE, action) };
+    assert_eq!(invalid_field(world.state.decide(T0, &command)), "Idempotency-Key");
+}

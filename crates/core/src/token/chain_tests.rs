@@ -1,0 +1,310 @@
+//! Tests of tokens that derive from others.
+
+use crate::{
+    agent::*,
+    collections::Span,
+    id::*,
+    limits,
+    protected_resource::*,
+    reply::*,
+    signing_key::*,
+    testing::{client_samples::*, world::*},
+    token::*,
+    *,
+};
+
+/// Returns a world in which agents 4 to 12 of Alice can delegate without a limit of their own.
+fn world() -> World {
+    let mut world = World::new();
+    for n in 4..13 {
+        world.events(ALICE, new_client(n).into());
+    }
+    world
+}
+
+fn standing(world: &World, n: u128) -> OriginStatus {
+    world.state.standing(world.state.tokens.get(&tok(n)).expect("a record"))
+}
+
+/// Issues token `n` of agent `of`, which agent `next` can exchange, from token `parent` if there is one.
+fn issue(world: &mut World, n: u128, of: u128, next: u128, parent: Option<u128>) {
+    let parent = parent.map(tok);
+    let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
+    world.events(ALICE, new_token(n, of, S0, 300).with(|it| it.source = source).into());
+}
+
+/// Returns a world in which agents 4 to 11 hold the tokens 4 to 11, each derived from the one before.
+fn world_with_chain() -> World {
+    let mut world = world();
+    issue(&mut world, 4, 4, 5, None);
+    for n in 5..12 {
+        issue(&mut world, n, n, n + 1, Some(n - 1));
+    }
+    world
+}
+
+#[test]
+fn a_chain_has_eight_tokens_at_most() {
+    let world = world_with_chain();
+    let last = world.state.tokens.get(&tok(11)).expect("a record");
+    let lineage = world.state.lineage(last);
+    assert_eq!(lineage.ancestors, (4..11).map(tok).collect::<Vec<_>>());
+    assert_eq!(lineage.holders, (4..12).map(agent).collect::<Vec<_>>());
+    assert_eq!(lineage.ancestors.len() + 1, limits::CHAIN_TOKENS_MAX);
+    let next = exchanged(new_token(12, 12, S0, 300), tok(11));
+    let result = world.state.decide(T0, &command(ALICE, next.into()));
+    assert_eq!(invalid_field(result), "subject_token");
+}
+
+#[test]
+fn revoking_anything_in_a_chain_ends_all_that_derives_from_it() {
+    for place in 4..12 {
+        for revoke in [
+            RevokeToken(TokenRef::Id(tok(place))).into(),
+            RevokeAgent(agent(place)).into(),
+            RevokeAgentTokens(agent(place)).into(),
+        ] {
+            let mut world = world_with_chain();
+            world.events(ALICE, revoke);
+            for n in 4..12 {
+                let expected = if n < place { OriginStatus::Valid } else { OriginStatus::Ended };
+                assert_eq!(standing(&world, n), expected, "token {n} after {place}");
+                let is_listed = world.state.token(ALICE_TENANT, tok(n)).is_some();
+                assert_eq!(is_listed, n < place);
+            }
+        }
+    }
+    let mut world = world_with_chain();
+    world.events(OPERATOR, RevokeSigningKey(sig(1)).into());
+    assert!((4..12).all(|n| standing(&world, n) == OriginStatus::Ended));
+}
+
+#[test]
+fn pausing_an_agent_pauses_what_derives_from_its_tokens() {
+    let mut world = world_with_chain();
+    let pause = |paused| UpdateAgent { paused: Some(paused), ..update_agent(6) };
+    world.events(ALICE, pause(true).into());
+    for n in 4..12 {
+        let expected = if n < 6 { OriginStatus::Valid } else { OriginStatus::Paused };
+        assert_eq!(standing(&world, n), expected);
+    }
+    world.events(ALICE, pause(false).into());
+    assert!((4..12).all(|n| standing(&world, n) == OriginStatus::Valid));
+}
+
+#[test]
+fn a_token_of_an_invalid_parent_is_refused() {
+    let world = world_with_chain();
+    let child = |of: u128| {
+        let child = exchanged(new_token(20, of, S0, 300), tok(6));
+        command(ALICE, child.into())
+    };
+    assert!(world.state.decide(T0, &child(6)).is_ok());
+    for revoke in [
+        RevokeToken(TokenRef::Id(tok(6))).into(),
+        RevokeToken(TokenRef::Id(tok(4))).into(),
+        RevokeAgent(agent(5)).into(),
+        UpdateAgent { paused: Some(true), ..update_agent(4) }.into(),
+    ] {
+        let mut world = world.clone();
+        world.events(ALICE, revoke);
+        assert_eq!(invalid_field(world.state.decide(T0, &child(6))), "subject_token");
+    }
+    let later = T0 + 300_000;
+    let late = exchanged(new_token(20, 6, S0 + 300, 1), tok(6));
+    let result = world.state.decide(later, &command(ALICE, late.into()));
+    assert_eq!(invalid_field(result), "subject_token");
+}
+
+/// An exchange and a revocation reach the log in either order. A build with `AUTHRAI_RACES=100000` sets their number.
+#[test]
+fn no_race_leaves_a_valid_child_of_a_revoked_token() {
+    let races = option_env!("AUTHRAI_RACES").map_or(20_000, |races| races.parse().unwrap());
+    let mut world = world();
+    for round in 0..races {
+        let (parent, child) = (100 + 2 * round, 101 + 2 * round);
+        let now = world.state.clock / 1000;
+        world.events(ALICE, new_token(parent, 4, now, 5).into());
+        // Another node has seen the valid parent.
+        let exchange = exchanged(new_token(child, 4, now, 5), tok(parent)).into();
+        let revoke = match round % 4 {
+            0 | 1 => RevokeToken(TokenRef::Id(tok(parent))).into(),
+            _ => RevokeAgentTokens(agent(4)).into(),
+        };
+        if round % 2 == 0 {
+            assert!(world.run_as(ALICE, exchange).is_ok());
+            world.events(ALICE, revoke);
+            assert_eq!(standing(&world, child), OriginStatus::Ended);
+        } else {
+            world.events(ALICE, revoke);
+            assert!(world.run_as(ALICE, exchange).is_err());
+            assert!(world.state.tokens.get(&tok(child)).is_none());
+        }
+        if round % 1_000 == 999 {
+            world.state.clock += 120_000;
+            world.events(NODE, Tick.into());
+        }
+    }
+}
+
+#[test]
+fn only_the_holder_the_named_agent_and_the_service_can_exchange_a_token() {
+    let mut world = world();
+    world.events(ALICE, CreateResource { agent: Some(agent(7)), ..new_resource(1) }.into());
+    let target = "https://R1.example/";
+    let token = new_token(20, 4, S0, 300).with(|it| it.target_service = target.into());
+    world.events(ALICE, delegable(hashed(token), 5).into());
+    let parent = tok(20);
+    let exchange = |of: u128, target: &str| {
+        let new = new_token(21, of, S0, 300).with(|it| it.target_service = target.into());
+        world.state.decide(T0, &command(ALICE, exchanged(hashed(new), parent).into()))
+    };
+    for (of, target, refused) in [
+        (4, target, None),
+        (4, "any", Some("target_service")),
+        (5, target, None),
+        (5, "billing", Some("target_service")),
+        (6, target, Some("subject_token")),
+        (7, "billing", None),
+        (7, target, Some("target_service")),
+        (7, "any", Some("target_service")),
+    ] {
+        match refused {
+            None => assert!(exchange(of, target).is_ok(), "agent {of} for {target}"),
+            Some(field) => assert_eq!(invalid_field(exchange(of, target)), field, "agent {of}"),
+        }
+    }
+}
+
+#[test]
+fn a_derived_token_never_gives_more_than_its_parent() {
+    let mut world = world();
+    let token =
+        new_token(20, 4, S0, 60).with(|it| it.scope = vec!["db.read".into(), "mail.*".into()]);
+    world.events(ALICE, delegable(hashed(token), 5).into());
+    let parent = tok(20);
+    let exchange = |scope: &str, ttl| {
+        let new = new_token(21, 5, S0, ttl).with(|it| it.scope = vec![scope.into()]);
+        world.state.decide(T0, &command(ALICE, exchanged(hashed(new), parent).into()))
+    };
+    for scope in ["db.read", "mail.*", "mail.send"] {
+        assert!(exchange(scope, 60).is_ok(), "{scope}");
+    }
+    for scope in ["db.write", "db.*", "*", "mail"] {
+        assert_eq!(invalid_field(exchange(scope, 60)), "scope", "{scope}");
+    }
+    assert_eq!(invalid_field(exchange("db.read", 61)), "ttl");
+}
+
+#[test]
+fn the_tokens_of_an_agent_change_hands_as_often_as_it_allows() {
+    let mut world = world();
+    let limit = |most| {
+        let client = ClientChanges { max_delegation_depth: Some(most), ..ClientChanges::default() };
+        update_client(4, client).into()
+    };
+    world.events(ALICE, limit(1));
+    issue(&mut world, 20, 4, 5, None);
+    // Narrowing does not count.
+    issue(&mut world, 21, 4, 5, Some(20));
+    issue(&mut world, 22, 5, 6, Some(21));
+    issue(&mut world, 23, 5, 6, Some(22));
+    let third = || exchanged(new_token(24, 6, S0, 300), tok(23));
+    let result = world.state.decide(T0, &command(ALICE, third().into()));
+    assert_eq!(invalid_field(result), "subject_token");
+    world.events(ALICE, limit(0));
+    let second = exchanged(new_token(24, 5, S0, 300), tok(20));
+    let result = world.state.decide(T0, &command(ALICE, second.into()));
+    assert_eq!(invalid_field(result), "subject_token");
+}
+
+#[test]
+fn an_agent_can_revoke_what_derives_from_its_tokens_but_not_their_ancestors() {
+    let world = world_with_chain();
+    let forbidden = |by: u128, n: u128| {
+        let revoke = RevokeToken(TokenRef::Id(tok(n))).into();
+        let result = world.state.decide(T0, &command(Actor::Agent(agent(by)), revoke));
+        matches!(result, Err(Refusal::Forbidden(_)))
+    };
+    assert!((6..12).all(|n| !forbidden(6, n)));
+    assert!((4..6).all(|n| forbidden(6, n)));
+}
+
+#[test]
+fn revoking_the_ended_token_of_another_agent_changes_nothing() {
+    let mut world = world_with_chain();
+    world.events(ALICE, RevokeAgentTokens(agent(8)).into());
+    let revoke = || RevokeToken(TokenRef::Id(tok(9))).into();
+    for by in [4, 12] {
+        assert_eq!(world.events(Actor::Agent(agent(by)), revoke()), [""; 0]);
+    }
+}
+
+#[test]
+fn a_revocation_does_not_count_tokens_that_an_ancestor_has_ended() {
+    let mut world = world_with_chain();
+    world.events(ALICE, RevokeToken(TokenRef::Id(tok(8))).into());
+    let derived = |n| world.state.count_derived(tok(n), S0, 1_000);
+    assert_eq!([4, 8, 9].map(derived), [3, 3, 0]);
+}
+
+#[test]
+fn a_token_that_has_ended_with_its_origin_is_neither_listed_nor_counted() {
+    let mut with_chain = world_with_chain();
+    issue(&mut with_chain, 20, 11, 4, None);
+    for revoke in [
+        RevokeToken(TokenRef::Id(tok(6))).into(),
+        RevokeAgent(agent(6)).into(),
+        RevokeAgentTokens(agent(6)).into(),
+    ] {
+        let mut world = with_chain.clone();
+        world.events(ALICE, revoke);
+        assert_eq!(world.tokens(None, 0, 2), (vec![tok(20), tok(5)], 4));
+        assert_eq!(world.tokens(None, 2, 2), (vec![tok(4), tok(1)], 4));
+        assert_eq!(world.tokens(Some(agent(11)), 0, 9), (vec![tok(20)], 1));
+        for revoke in [RevokeAgent(agent(11)).into(), RevokeAgentTokens(agent(11)).into()] {
+            let reply = world.state.decide(T0, &command(ALICE, revoke)).expect("accepted").reply;
+            let revoked = AgentTokensRevoked { agent: agent(11), at: T0, tokens_invalidated: 1 };
+            assert_eq!(reply, Ok(Outcome::AgentTokensRevoked(revoked)));
+        }
+    }
+}
+
+#[test]
+fn a_count_examines_each_origin_once_and_a_limited_number_of_them() {
+    let mut world = world();
+    for parent in [20, 30, 40] {
+        issue(&mut world, parent, 4, 5, None);
+        (1..5).for_each(|n| issue(&mut world, parent + n, 5, 6, Some(parent)));
+    }
+    world.events(ALICE, RevokeAgent(agent(4)).into());
+    let ended = |most| world.state.count_ended(ALICE_TENANT, Some(agent(5)), S0, most);
+    assert_eq!([2, 3].map(ended), [(8, false), (12, true)]);
+}
+
+#[test]
+fn tokens_are_found_by_their_relations() {
+    let mut world = world_with_chain();
+    issue(&mut world, 20, 4, 5, Some(4));
+    let find = |search: TokenSearch| {
+        let found = world.state.tokens_page(ALICE_TENANT, &search, S0, Span::new(0, 100));
+        assert_eq!((found.total, found.searched), (found.page.len() as u64, None));
+        found.ids().0
+    };
+    let any = TokenSearch::default;
+    let by_parent = TokenSearch { parent: Some(tok(4)), ..any() };
+    assert_eq!(find(by_parent), [tok(20), tok(5)]);
+    assert_eq!(find(TokenSearch { agent: Some(agent(5)), ..by_parent }), [tok(5)]);
+    assert_eq!(find(TokenSearch { root: Some(tok(4)), ..any() }).len(), 8);
+    let subject = Some(TokenSubject::Agent(agent(4)));
+    assert_eq!(find(TokenSearch { subject, ..any() }).len(), 9);
+    let subject = Some(TokenSubject::Agent(agent(5)));
+    assert_eq!(find(TokenSearch { subject, ..any() }), []);
+    let of_bob = world.state.tokens_page(Tenant::live(org(2)), &by_parent, S0, Span::new(0, 100));
+    assert_eq!(of_bob.ids(), (vec![], 0));
+    let (page, total) =
+        world.state.tokens_page(ALICE_TENANT, &by_parent, S0, Span::new(5, 1)).ids();
+    assert_eq!((page.len(), total), (0, 2));
+    assert_eq!(world.state.count_derived(tok(4), S0, 1_000), 8);
+    assert_eq!(world.state.count_derived(tok(4), S0, 3), 3);
+}

@@ -1,0 +1,338 @@
+//! Commands on tokens.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    LiveToken, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
+    granting::{Granting, check_active, check_ttl},
+    signatures,
+    source::Checked,
+};
+use crate::{
+    Decide, Decided, Decision, Event, Hash, Millis, Refusal, ResourceKind, Seconds, State,
+    agent::{self, Agent},
+    approval,
+    billing::{self, Quota},
+    caller::Caller,
+    codec::stored_enum,
+    id::{ApprovalId, SigningKeyId, Tenant, TokenId},
+    limits,
+    policy::{Evaluation, PolicyDecision},
+    reply::{TokenReply, TokenRevoked},
+    shares::{self, Bound},
+    text::invalid,
+};
+
+const KIND: ResourceKind = ResourceKind::Token(());
+
+/// Issues a token that a node has signed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IssueToken {
+    pub request: TokenRequest,
+    /// An evaluation of the policies that grants the token, or requires the approval that the request
+    /// names.
+    pub evaluation: Evaluation,
+    /// A new id, the `jti`.
+    pub id: TokenId,
+    /// SHA-256 of the whole signed token, its prefix included.
+    pub hash: Hash,
+    /// The signing key, the `kid`.
+    pub signing_key: SigningKeyId,
+    /// The `iat` claim.
+    pub issued_at: Seconds,
+    /// The `exp` claim.
+    pub expires_at: Seconds,
+}
+
+impl Decide for IssueToken {
+    type Reply = TokenReply;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
+        let agent = agent::find(state, caller, self.request.agent)?;
+        caller.check_acts_for(self.request.agent)?;
+        let signing_key = state.signing_keys.by_id(self.signing_key);
+        let signing_key = signing_key.ok_or(Refusal::SigningKeyDead(()))?;
+        if self.was_issued(state, signing_key.number)? {
+            return Ok(Decision::unchanged(TokenReply::Issued(Arc::new(self.details()))));
+        }
+        if let Some(reply) = state.denials.reply_to(&self.id.0) {
+            return Ok(Decision::unchanged(reply));
+        }
+        let mut granting = self.granting(agent);
+        let nonce = granting.admit(state, at)?;
+        let expires_at = self.check_times(at / 1000)?;
+        granting.check_evaluation(state, at)?;
+        if !signing_key.can_sign() {
+            return Err(Refusal::SigningKeyDead(()));
+        }
+        let live = LiveToken {
+            id: self.id,
+            agent: self.request.agent,
+            signing_key: signing_key.number,
+            token_epoch: agent.token_epoch,
+            expires_at,
+            revoked: false,
+        };
+        let granted =
+            approval::check_collector(state, caller, self.request.approval).and_then(|()| {
+                let checked = self.request.source.check(state, at, agent)?;
+                self.check_source(&checked)?;
+                if !checked.nonces.is_empty() {
+                    signatures::check_room(state, agent)?;
+                }
+                granting.source = checked.approval_source();
+                self.grant(state, at, &granting, live, checked)
+            });
+        Decision::with_nonce(nonce, granted)
+    }
+}
+
+impl IssueToken {
+    /// Checks that the token does not exceed the requested lifetime, or the token from which it
+    /// derives.
+    fn check_source(&self, checked: &Checked<'_>) -> Result<(), Refusal> {
+        let most = self.issued_at.saturating_add(self.request.ttl_s);
+        let parent = checked.exchange.as_ref();
+        let most = parent.map_or(most, |parent| most.min(parent.token.live.expires_at.into()));
+        if self.expires_at > most {
+            return Err(invalid("ttl", "exceeds the request, or the life of the subject token"));
+        }
+        parent.map_or(Ok(()), |parent| {
+            parent.check(&self.request.scope, &self.request.target_service)
+        })
+    }
+
+    fn granting<'a>(&'a self, agent: &'a Arc<Agent>) -> Granting<'a> {
+        let Self { request, evaluation, id, .. } = self;
+        Granting { request, agent, evaluation, id: id.0, source: None }
+    }
+
+    fn details(&self) -> TokenDetails {
+        TokenDetails {
+            id: self.id,
+            agent: self.request.agent,
+            hash: self.hash,
+            signing_key: self.signing_key,
+            scope: self.request.scope.as_slice().into(),
+            target_service: self.request.target_service.as_str().into(),
+            intent: self.request.intent.as_deref().map(Into::into),
+            issued_at: self.issued_at,
+            expires_at: self.expires_at,
+        }
+    }
+
+    /// Returns whether this command issued its token already. Equal bytes have equal claims, so
+    /// comparing the records is enough.
+    ///
+    /// # Errors
+    ///
+    /// If another token has the id.
+    fn was_issued(&self, state: &State, signing_key: u32) -> Result<bool, Refusal> {
+        let Some(record) = state.tokens.get(&self.id) else { return Ok(false) };
+        let has_same_record = record.hash == self.hash
+            && record.live.agent == self.request.agent
+            && record.live.signing_key == signing_key
+            && u64::from(record.live.expires_at) == self.expires_at;
+        let issued = record.details(self.signing_key);
+        let is_listed = state.tokens.lists.contains(&record.live);
+        if !has_same_record || is_listed && issued.is_some_and(|issued| issued != self.details()) {
+            return Err(Refusal::IdTaken(KIND));
+        }
+        Ok(true)
+    }
+
+    /// Returns the token's expiry as its record holds it.
+    fn check_times(&self, now: Seconds) -> Result<u32, Refusal> {
+        check_ttl(self.expires_at.saturating_sub(self.issued_at))?;
+        let skew = self.issued_at.abs_diff(now);
+        // The command for a token that has expired already is late too.
+        if skew > limits::ISSUED_AT_SKEW_MAX_S || self.expires_at <= now {
+            return Err(Refusal::IssuedAtOff(now));
+        }
+        u32::try_from(self.expires_at).map_err(|_| invalid("ttl", "ends after the year 2106"))
+    }
+
+    fn grant(
+        &self,
+        state: &State,
+        at: Millis,
+        granting: &Granting<'_>,
+        live: LiveToken,
+        checked: Checked<'_>,
+    ) -> Decided<TokenReply> {
+        granting.check(state)?;
+        let tenant = granting.agent.tenant;
+        check_room(state, tenant)?;
+        billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
+        let Checked { origin, provenance, nonces, .. } = checked;
+        let decided = granting.grant(state, at, self.id, || {
+            let details = Arc::new(self.details());
+            let count = state.usage.with_one_more_token(tenant.org, at);
+            let known = Arc::clone(&details);
+            let event = TokenEvent::Issued(known, live, count, origin, Arc::new(provenance));
+            (event, TokenReply::Issued(details))
+        });
+        let mut decision = decided?;
+        // A request that is refused does not use up a foreign token, because the agent sends it again
+        // while a person has to approve the request.
+        if matches!(decision.reply, Ok(TokenReply::Issued(_))) {
+            decision.events.extend(nonces.into_iter().map(|(nonce, until)| {
+                let used = TokenEvent::NonceUsed(self.request.agent, nonce, until);
+                Event { chain: tenant, fact: used.into() }
+            }));
+        }
+        Ok(decision)
+    }
+}
+
+fn check_room(state: &State, tenant: Tenant) -> Result<(), Refusal> {
+    let own = Bound {
+        used: state.tokens.lists.live_of_tenant(tenant),
+        most: limits::LIVE_TOKENS_PER_TENANT_MAX,
+        what: "live tokens in this environment",
+    };
+    let all = Bound {
+        used: state.tokens.lists.total(),
+        most: limits::LIVE_TOKENS_MAX,
+        what: "live tokens in the cluster",
+    };
+    shares::check(1, &own, &all)?;
+    let own = Bound {
+        used: state.tokens.counts.get(&tenant),
+        most: limits::TOKEN_RECORDS_PER_TENANT_MAX,
+        what: "unexpired tokens, revoked ones included, in this environment",
+    };
+    let all = Bound {
+        used: state.tokens.len() as u64,
+        most: limits::TOKEN_RECORDS_MAX,
+        what: "unexpired tokens, revoked ones included, in the cluster",
+    };
+    shares::check(1, &own, &all)
+}
+
+/// Denies a token that the policies do not grant, or requests the approval that they require.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DenyToken {
+    pub request: TokenRequest,
+    /// An evaluation of the policies that denies the token or requires an approval.
+    pub evaluation: Evaluation,
+    /// A new id, which a requested approval gets.
+    pub id: ApprovalId,
+}
+
+impl DenyToken {
+    fn granting<'a>(&'a self, agent: &'a Arc<Agent>) -> Granting<'a> {
+        let Self { request, evaluation, id, .. } = self;
+        Granting { request, agent, evaluation, id: id.0, source: None }
+    }
+
+    /// Returns the approval that answers this request, because an earlier one was equal, if the policies
+    /// require an approval. So a client can repeat its request until a person has answered.
+    pub fn answered(&self, state: &State, at: Millis) -> Option<ApprovalId> {
+        let PolicyDecision::RequireApproval(rule) = self.evaluation.result.decision else {
+            return None;
+        };
+        let agent = state.agents.get(&self.request.agent)?;
+        let source = self.request.source.check(state, at, agent).ok()?.approval_source();
+        let new = Granting { source, ..self.granting(agent) }.approval(state, at, self.id, rule);
+        approval::answered(state, at, &new.ok()?)
+    }
+}
+
+impl Decide for DenyToken {
+    type Reply = TokenReply;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
+        let agent = agent::find(state, caller, self.request.agent)?;
+        caller.check_acts_for(self.request.agent)?;
+        let requester = caller.api_key().map(|key| key.id);
+        if let Some(known) = state.approvals.find(agent.tenant, self.id) {
+            return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(known))));
+        }
+        if let Some(reply) = state.denials.reply_to(&self.id.0) {
+            return Ok(Decision::unchanged(reply));
+        }
+        let mut granting = self.granting(agent);
+        let nonce = granting.admit(state, at)?;
+        granting.check_evaluation(state, at)?;
+        let declined = self.request.source.check(state, at, agent).and_then(|checked| {
+            if let Some(exchange) = &checked.exchange {
+                exchange.check(&self.request.scope, &self.request.target_service)?;
+            }
+            granting.source = checked.approval_source();
+            granting.decline(state, at, requester)
+        });
+        Decision::with_nonce(nonce, declined)
+    }
+}
+
+/// Uses up an assertion with which an agent has authenticated itself for a request that changes nothing
+/// else.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UseAssertion(pub SignedRequest);
+
+impl Decide for UseAssertion {
+    type Reply = ();
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
+        let id = caller.agent().ok_or_else(|| Refusal::forbidden("this takes an agent"))?;
+        let agent = agent::find(state, caller, id)?;
+        let used = signatures::admit(state, at, agent, Some(&self.0))?;
+        let used = used.map(|used| Event { chain: agent.tenant, fact: used.into() });
+        Ok(Decision::of(used.into_iter().collect(), ()))
+    }
+}
+
+stored_enum! {
+    /// Identifies a token.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum TokenRef {
+        /// By the id.
+        1 => Id(TokenId),
+        /// By the text of the token.
+        2 => Text(TokenFingerprint),
+    }
+}
+
+/// Revokes a token. A token that was revoked earlier keeps the time of that revocation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokeToken(pub TokenRef);
+
+impl Decide for RevokeToken {
+    type Reply = TokenRevoked;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenRevoked> {
+        let tenant = caller.tenant()?;
+        if let Caller::Agent(agent) = caller {
+            check_active(state, agent)?;
+        }
+        let token = match &self.0 {
+            TokenRef::Id(id) => state.tokens.get(id),
+            TokenRef::Text(fingerprint) => state.tokens.find(fingerprint),
+        };
+        let token = token
+            .filter(|token| state.agents.tenant_of(token.live.agent) == Some(tenant))
+            .ok_or(Refusal::NotFound(KIND))?;
+        let (record, id) = (&token.live, token.live.id);
+        let unchanged = || {
+            let at = state.tokens.revoked_at.get(&id).copied().unwrap_or(at);
+            Ok(Decision::unchanged(TokenRevoked { id, at }))
+        };
+        // An agent can revoke its own tokens and all that derive from them, but never their ancestors.
+        if let Some(agent) = caller.agent().filter(|agent| *agent != record.agent) {
+            if state.has_ended(token, at / 1000) {
+                return unchanged();
+            }
+            if !state.tokens.ancestors(token).flatten().any(|it| it.live.agent == agent) {
+                caller.check_acts_for(record.agent)?;
+            }
+        }
+        if record.revoked {
+            return unchanged();
+        }
+        let event = TokenEvent::Revoked(id, record.agent, at);
+        Ok(Decision::one(tenant, event, TokenRevoked { id, at }))
+    }
+}

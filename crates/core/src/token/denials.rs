@@ -1,0 +1,94 @@
+//! Denied token requests, remembered for a while.
+//!
+//! A node proposes a command again if its outcome is unknown. A denial must have the same reply
+//! then, and only one audit event, so the state remembers it longer than any proposal lives. At the
+//! limit a request is refused without a denial, since a forgotten denial could be repeated.
+
+use crate::{
+    Millis, Seconds,
+    codec::stored_enum,
+    collections::{Counts, Expiring},
+    id::{AgentId, Tenant},
+    policy::RuleRef,
+    reply::{Throttled, TokenReply},
+};
+
+/// The id that a node generated for a token request.
+pub type RequestId = [u8; 16];
+
+/// A denied token request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Denial {
+    /// The agent for which the token was requested.
+    pub agent: AgentId,
+    /// The requested scopes.
+    pub scope: Vec<String>,
+    /// The requested lifetime.
+    pub ttl_s: Seconds,
+    /// The requested target.
+    pub target_service: String,
+    /// The stated purpose.
+    pub intent: Option<String>,
+    /// The reason for the denial.
+    pub reason: DenialReason,
+    pub request: RequestId,
+    /// The end of the state's memory of the denial.
+    pub remembered_until: Millis,
+}
+
+stored_enum! {
+    /// The reason for a denial.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum DenialReason {
+        /// A rule denies the request, or no rule grants it.
+        1 => Policy(Option<RuleRef>),
+        /// A throttle was exceeded.
+        2 => Throttled(Throttled),
+    }
+}
+
+impl DenialReason {
+    /// Returns the rule that denied the request.
+    pub fn rule(self) -> Option<RuleRef> {
+        match self {
+            Self::Policy(rule) => rule,
+            Self::Throttled(throttled) => Some(throttled.rule),
+        }
+    }
+}
+
+impl From<DenialReason> for TokenReply {
+    fn from(reason: DenialReason) -> Self {
+        match reason {
+            DenialReason::Policy(rule) => Self::Denied(rule),
+            DenialReason::Throttled(by) => Self::Throttled(by),
+        }
+    }
+}
+
+/// The remembered denials.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Denials {
+    /// The reason and the tenant of each denial, until the time given.
+    pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant), Millis)>,
+    pub(crate) of_tenant: Counts<Tenant>,
+}
+
+impl Denials {
+    /// Returns the reply to a request that was denied recently.
+    pub(super) fn reply_to(&self, request: &RequestId) -> Option<TokenReply> {
+        self.reasons.get(request).map(|((reason, _), _)| (*reason).into())
+    }
+
+    pub(crate) fn insert(&mut self, id: RequestId, why: DenialReason, of: Tenant, until: Millis) {
+        self.remove(&id);
+        self.reasons.insert(id, ((why, of), until));
+        self.of_tenant.add(of, 1);
+    }
+
+    pub(super) fn remove(&mut self, request: &RequestId) {
+        if let Some(((_, tenant), _)) = self.reasons.remove(request) {
+            self.of_tenant.subtract(tenant, 1);
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! Events of tokens and of token requests.
+
+use std::sync::Arc;
+
+use authrai_token::Actor;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{
+    Denial, DenialReason, GrantType, LiveToken, Origin, OriginStatus, Provenance, RequestId,
+    TokenDetails, TokenRecord,
+};
+use crate::{
+    Data, Hash, Millis, Seconds, State, Subject,
+    audited::{SortedFields, Text, events, object, time, without_secrets},
+    billing::TokenCount,
+    id::{AgentId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
+    rfc3339,
+    stored::Size,
+};
+
+events! {
+    /// An event of a token or of a token request.
+    pub enum TokenEvent {
+        /// The token was issued. The event holds the organisation's count of tokens in the month,
+        /// this one included, and the origin of the token if it has one.
+        Issued(
+            details: Arc<TokenDetails>,
+            live: LiveToken,
+            count: TokenCount,
+            origin: Option<Arc<Origin>>,
+            provenance: Arc<Provenance>
+        ) = "token.issued" about token(details.id, details.agent), IssuedData::new(details, provenance);
+        /// The token of this agent was revoked at this time.
+        Revoked(id: TokenId, agent: AgentId, at: Millis) =
+            "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
+        /// The policies denied a request.
+        Denied(denial: Arc<Denial>) = "token.denied" about denied(denial), denial_data(denial);
+    }
+    bookkeeping {
+        /// A signed request used up the agent's nonce, which the state remembers until the time
+        /// given.
+        NonceUsed(AgentId, Hash, Millis);
+        /// The state no longer needs the nonce.
+        NonceForgotten(AgentId, Hash);
+        /// The state no longer needs the denial.
+        DenialForgotten(RequestId);
+        /// The token has expired and leaves its list.
+        Expired(TokenId);
+        /// The state no longer needs the record of the token.
+        Forgotten(TokenId);
+    }
+}
+
+fn token(id: TokenId, agent: AgentId) -> Subject {
+    Subject { agent: Some(agent), token: Some(id), policy: None }
+}
+
+/// The data of `token.issued`, which is almost every event. It has the same fields for every token. Those
+/// that do not apply are null.
+#[derive(Serialize)]
+struct IssuedData<'a> {
+    act: Value,
+    client_auth: &'static str,
+    expires_at: String,
+    external_subject: Option<&'a str>,
+    grant_type: Option<&'static str>,
+    intent: Option<&'a str>,
+    issuer: &'a str,
+    kid: Text<SigningKeyId>,
+    may_act: Option<Text<AgentId>>,
+    parent_token_id: Option<Text<TokenId>>,
+    root_token_id: Option<Text<TokenId>>,
+    scope: &'a [String],
+    subject: String,
+    target_service: String,
+    trusted_issuer_id: Option<Text<TrustedIssuerId>>,
+    ttl: Seconds,
+}
+
+impl SortedFields for IssuedData<'_> {}
+
+impl<'a> IssuedData<'a> {
+    fn new(details: &'a TokenDetails, from: &'a Provenance) -> Self {
+        let Provenance { grant, client_auth, issuer, foreign, lineage, may_act } = from;
+        // The token of a person comes last, and says more than that of a platform.
+        let foreign = foreign.last();
+        Self {
+            act: json!(Actor::chain(lineage.actors())),
+            client_auth: client_auth.as_str(),
+            expires_at: rfc3339::seconds(details.expires_at),
+            external_subject: foreign.map(|(_, subject)| subject.as_str()),
+            grant_type: (*grant != GrantType::None).then(|| grant.as_str()),
+            intent: details.intent.as_deref(),
+            issuer,
+            kid: Text(details.signing_key),
+            may_act: may_act.map(Text),
+            parent_token_id: lineage.ancestors.last().copied().map(Text),
+            root_token_id: lineage.ancestors.first().copied().map(Text),
+            scope: &details.scope,
+            subject: lineage.subject(),
+            target_service: without_secrets(&details.target_service),
+            trusted_issuer_id: foreign.map(|(issuer, _)| Text(*issuer)),
+            ttl: details.expires_at.saturating_sub(details.issued_at),
+        }
+    }
+}
+
+fn denied(denial: &Denial) -> Subject {
+    let policy = denial.reason.rule().map(|rule| rule.policy);
+    Subject { agent: Some(denial.agent), token: None, policy }
+}
+
+fn denial_data(denial: &Denial) -> Data {
+    let mut data = object(json!({
+        "scope": denial.scope,
+        "ttl": denial.ttl_s,
+        "target_service": without_secrets(&denial.target_service),
+        "intent": denial.intent,
+        "rule": denial.reason.rule().map(|rule| rule.rule),
+    }));
+    data.extend(object(match denial.reason {
+        DenialReason::Policy(_) => json!({ "reason": "policy_denied" }),
+        DenialReason::Throttled(by) => {
+            json!({ "reason": "policy_throttled", "retry_after": by.retry_after_s })
+        }
+    }));
+    data
+}
+
+impl TokenEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::Issued(details, _, _, origin, _) => Size::new("scope", &(details, origin)),
+            Self::Denied(denial) => {
+                let kept = (&denial.scope, &denial.target_service, &denial.intent);
+                Size::uncounted("scope", &kept)
+            }
+            Self::Revoked(..)
+            | Self::NonceUsed(..)
+            | Self::NonceForgotten(..)
+            | Self::DenialForgotten(_)
+            | Self::Expired(_)
+            | Self::Forgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Issued(details, live, count, origin, _) => {
+                state.issue_token(details, *live, *count, origin.as_ref());
+            }
+            Self::Revoked(id, agent, at) => {
+                if let Some(tenant) = state.agents.tenant_of(*agent) {
+                    state.tokens.revoke(tenant, *id, *at);
+                }
+            }
+            Self::Denied(denial) => {
+                if let Some(tenant) = state.agents.tenant_of(denial.agent) {
+                    let Denial { request, reason, remembered_until, .. } = **denial;
+                    state.denials.insert(request, reason, tenant, remembered_until);
+                }
+            }
+            Self::NonceUsed(agent, nonce, until) => {
+                if let Some(tenant) = state.agents.tenant_of(*agent) {
+                    state.nonces.insert(tenant, *agent, *nonce, *until);
+                }
+            }
+            Self::NonceForgotten(agent, nonce) => {
+                if let Some(tenant) = state.agents.tenant_of(*agent) {
+                    state.nonces.remove(tenant, *agent, *nonce);
+                }
+            }
+            Self::DenialForgotten(request) => state.denials.remove(request),
+            Self::Expired(id) => {
+                if let Some(tenant) = state.tenant_of_token(id) {
+                    state.tokens.expire(tenant, *id);
+                }
+            }
+            Self::Forgotten(id) => {
+                if let Some(tenant) = state.tenant_of_token(id) {
+                    state.tokens.remove(tenant, *id);
+                }
+            }
+        }
+    }
+}
+
+impl State {
+    fn issue_token(
+        &mut self,
+        details: &TokenDetails,
+        live: LiveToken,
+        count: TokenCount,
+        origin: Option<&Arc<Origin>>,
+    ) {
+        // The event of a token follows that of its agent.
+        let Some(tenant) = self.agents.tenant_of(details.agent) else { return };
+        self.usage.tokens.insert(tenant.org, count);
+        if let Some((person, granted_at)) = origin.and_then(|origin| origin.person.as_ref()) {
+            self.persons.note(tenant, person.id, *granted_at, details.expires_at);
+        }
+        self.tokens.insert(tenant, details.hash, live);
+        if let Some(origin) = origin {
+            self.tokens.set_origin(tenant, details.id, Arc::clone(origin));
+        }
+        self.tokens.list(tenant, details);
+        self.signing_keys.note_expiry(live.signing_key, details.expires_at);
+    }
+
+    fn tenant_of_token(&self, id: &TokenId) -> Option<Tenant> {
+        self.agents.tenant_of(self.tokens.get(id)?.live.agent)
+    }
+
+    /// Inserts the record of a token whose bytes have this hash, if its agent exists.
+    pub fn insert_token(&mut self, hash: Hash, record: LiveToken) {
+        if let Some(tenant) = self.agents.tenant_of(record.agent) {
+            self.tokens.insert(tenant, hash, record);
+        }
+    }
+
+    /// Lists an issued token, if its agent exists.
+    pub fn list_token(&mut self, details: &TokenDetails) {
+        if let Some(tenant) = self.agents.tenant_of(details.agent) {
+            self.tokens.list(tenant, details);
+        }
+    }
+
+    /// Returns the origins of all listed tokens, in the order of the ids.
+    pub fn listed_origins(&self) -> impl Iterator<Item = (TokenId, Arc<Origin>)> {
+        self.tokens.iter().filter_map(|record| {
+            let origin = record.origin.as_ref()?;
+            self.tokens.lists.contains(&record.live).then(|| (record.live.id, Arc::clone(origin)))
+        })
+    }
+
+    /// Sets the origin of a listed token.
+    pub fn restore_origin(&mut self, id: TokenId, origin: Arc<Origin>) {
+        let Some(tenant) = self.tenant_of_token(&id) else { return };
+        let Some(details) = self.tokens.get(&id).and_then(|it| self.details(it)) else { return };
+        // The bytes that the token counts towards the quota change.
+        self.tokens.unlist(tenant, id);
+        self.tokens.set_origin(tenant, id, origin);
+        self.tokens.list(tenant, &details);
+    }
+
+    /// Returns the details of every live token, in the order of agent, signing key and id.
+    pub fn listed_tokens(&self) -> impl Iterator<Item = TokenDetails> {
+        self.tokens.lists.iter().filter_map(|id| self.details(self.tokens.get(&id)?))
+    }
+
+    fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {
+        record.details(self.signing_keys.get(&record.live.signing_key)?.id)
+    }
+
+    /// Returns the live token with this id if `tenant` has it.
+    pub fn token(&self, tenant: Tenant, id: TokenId) -> Option<TokenDetails> {
+        let record = self.tokens.get(&id)?;
+        let is_live = self.agents.tenant_of(record.live.agent)? == tenant
+            && self.tokens.lists.contains(&record.live)
+            && self.origin_status(record) != OriginStatus::Ended;
+        self.details(record).filter(|_| is_live)
+    }
+}

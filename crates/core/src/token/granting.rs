@@ -1,0 +1,234 @@
+//! Granting and denying token requests.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use authrai_token::scope;
+
+use super::{Denial, DenialReason, RequestId, TokenEvent, TokenRequest, signatures};
+use crate::{
+    Decided, Decision, Event, Fact, Millis, Refusal, Seconds, State,
+    agent::{Agent, AgentStatus},
+    approval::{self, Approval, ApprovalSource, ApprovalStatus},
+    id::{ApiKeyId, ApprovalId, Tenant, TokenId},
+    limits,
+    policy::{
+        Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck, check_throttles,
+    },
+    reply::TokenReply,
+    shares::{self, Bound},
+    text::{self, invalid},
+};
+
+/// A token request while the core decides on it.
+pub(super) struct Granting<'a> {
+    pub(super) request: &'a TokenRequest,
+    pub(super) agent: &'a Arc<Agent>,
+    pub(super) evaluation: &'a Evaluation,
+    pub(super) id: RequestId,
+    /// The source that an approval is bound to.
+    pub(super) source: Option<ApprovalSource>,
+}
+
+impl Granting<'_> {
+    /// Checks the agent's signature, and returns the event that uses up its nonce.
+    pub(super) fn admit(&self, state: &State, at: Millis) -> Result<Option<Event>, Refusal> {
+        let used = signatures::admit(state, at, self.agent, self.request.signed.as_ref())?;
+        Ok(used.map(|event| Event { chain: self.agent.tenant, fact: event.into() }))
+    }
+
+    /// Refuses an evaluation of policies that is old, or whose input has changed.
+    pub(super) fn check_evaluation(&self, state: &State, at: Millis) -> Result<(), Refusal> {
+        let tenant = self.agent.tenant;
+        let is_current = self.evaluation.policy_epoch == state.policies.epoch(tenant)
+            && self.evaluation.at.abs_diff(at) <= limits::EVALUATION_AGE_MAX_MS
+            // Without policies, the agent is not part of the input.
+            && (state.policies.count(&tenant) == 0
+                || self.evaluation.agent == state.agents.policy_digest_of(self.agent));
+        if is_current { Ok(()) } else { Err(Refusal::Stale(())) }
+    }
+
+    /// Checks that the agent can get tokens, and the fields of the request.
+    pub(super) fn check(&self, state: &State) -> Result<(), Refusal> {
+        check_active(state, self.agent)?;
+        check_scope(&self.request.scope)?;
+        self.check_allowed_scope()?;
+        text::target_service(&self.request.target_service)?;
+        text::intent(self.request.intent.as_deref())
+    }
+
+    /// Refuses scopes beyond those that the agent's tokens can have.
+    fn check_allowed_scope(&self) -> Result<(), Refusal> {
+        let Some(allowed) = &self.agent.client.allowed_scope else {
+            return Ok(());
+        };
+        let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
+        match self.request.scope.iter().position(|one| !is_allowed(one)) {
+            None => Ok(()),
+            Some(place) => {
+                Err(invalid("scope", format!("entry {place} is beyond the agent's allowed_scope")))
+            }
+        }
+    }
+
+    /// Returns a new approval, as the rule at `place` requires it.
+    pub(super) fn approval(
+        &self,
+        state: &State,
+        at: Millis,
+        id: ApprovalId,
+        place: RuleRef,
+    ) -> Result<Approval, Refusal> {
+        let tenant = self.agent.tenant;
+        let (rule, rule_digest) = state.policies.rule(tenant, place).ok_or(Refusal::Stale(()))?;
+        let Effect::RequireApproval(effect) = rule.effect else { return Err(Refusal::Stale(())) };
+        Ok(Approval {
+            id,
+            tenant,
+            agent: self.agent.id,
+            scope: self.request.scope.clone(),
+            ttl_s: self.request.ttl_s,
+            target_service: self.request.target_service.clone(),
+            intent: self.request.intent.clone(),
+            rule: place,
+            rule_digest,
+            asked_by: BTreeSet::new(),
+            status: ApprovalStatus::Pending,
+            created_at: at,
+            expires_at: at.saturating_add(effect.approval_ttl_s.saturating_mul(1000)),
+            answered_by: None,
+            answered_at: None,
+            reason: None,
+            token: None,
+            agent_digest: state.approval_digest(self.agent),
+            source: self.source.clone(),
+        })
+    }
+
+    /// Grants the request as `token`, unless a throttle is exceeded. `issue` returns the event that
+    /// issues the token, and the reply.
+    pub(super) fn grant(
+        &self,
+        state: &State,
+        at: Millis,
+        token: TokenId,
+        issue: impl FnOnce() -> (TokenEvent, TokenReply),
+    ) -> Decided<TokenReply> {
+        let counted = match check_throttles(state, at, self.agent, &self.evaluation.result)? {
+            ThrottleCheck::Passed(counted) => counted,
+            ThrottleCheck::Exceeded(by) => {
+                return self.deny(state, at, DenialReason::Throttled(by));
+            }
+        };
+        let counted = counted.into_iter();
+        let mut facts: Vec<Fact> =
+            counted.map(|(key, window)| PolicyEvent::ThrottleCounted(key, window).into()).collect();
+        match (self.evaluation.result.decision, self.request.approval) {
+            (PolicyDecision::Allow(_), None) => {}
+            // The rule that required the approval no longer applies.
+            (PolicyDecision::Allow(_), Some(_)) => return Err(Refusal::ApprovalStale(())),
+            (PolicyDecision::RequireApproval(rule), Some(id)) => {
+                let requested = self.approval(state, at, id, rule)?;
+                facts.push(approval::collect(state, at, id, &requested, token)?.into());
+            }
+            (PolicyDecision::RequireApproval(_), None) | (PolicyDecision::Deny(_), _) => {
+                return Err(invalid("judged", "does not grant the request"));
+            }
+        }
+        let (issued, reply) = issue();
+        facts.push(issued.into());
+        Ok(Decision::all(self.agent.tenant, facts, reply))
+    }
+
+    /// Denies the request, or requests the approval that it needs.
+    pub(super) fn decline(
+        &self,
+        state: &State,
+        at: Millis,
+        requester: Option<ApiKeyId>,
+    ) -> Decided<TokenReply> {
+        self.check(state)?;
+        check_ttl(self.request.ttl_s)?;
+        let passage = check_throttles(state, at, self.agent, &self.evaluation.result)?;
+        if let ThrottleCheck::Exceeded(by) = passage {
+            return self.deny(state, at, DenialReason::Throttled(by));
+        }
+        match self.evaluation.result.decision {
+            PolicyDecision::Allow(_) => Err(invalid("judged", "grants the request")),
+            PolicyDecision::Deny(rule) => self.deny(state, at, DenialReason::Policy(rule)),
+            PolicyDecision::RequireApproval(rule) => {
+                let mut new = self.approval(state, at, ApprovalId(self.id), rule)?;
+                new.asked_by.extend(requester);
+                approval::request(state, at, requester, new)
+            }
+        }
+    }
+
+    fn deny(&self, state: &State, at: Millis, reason: DenialReason) -> Decided<TokenReply> {
+        check_room_for_denial(state, self.agent.tenant)?;
+        let event = TokenEvent::Denied(Arc::new(Denial {
+            agent: self.agent.id,
+            scope: self.request.scope.clone(),
+            ttl_s: self.request.ttl_s,
+            target_service: self.request.target_service.clone(),
+            intent: self.request.intent.clone(),
+            reason,
+            request: self.id,
+            remembered_until: at.saturating_add(limits::DENIAL_MEMORY_S * 1000),
+        }));
+        Ok(Decision::one(self.agent.tenant, event, reason.into()))
+    }
+}
+
+/// Refuses an agent that is suspended, paused or revoked.
+pub(super) fn check_active(state: &State, agent: &Agent) -> Result<(), Refusal> {
+    if state.agents.suspended.contains(&agent.id) {
+        return Err(Refusal::AgentSuspended(()));
+    }
+    match agent.status {
+        AgentStatus::Active => Ok(()),
+        AgentStatus::Paused | AgentStatus::Revoked => Err(Refusal::AgentNotActive(agent.status)),
+    }
+}
+
+fn check_scope(scope: &[String]) -> Result<(), Refusal> {
+    if scope.is_empty() || scope.len() > limits::SCOPES_MAX {
+        return Err(invalid("scope", format!("must hold 1 to {} scopes", limits::SCOPES_MAX)));
+    }
+    for (place, one) in scope.iter().enumerate() {
+        if !scope::is_valid(one) {
+            let most = limits::SCOPE_MAX_BYTES;
+            let message = format!(
+                "entry {place} is not name(.name)* of visible ASCII characters other than \", \\, \
+                 comma and *, the last one possibly *, of at most {most} bytes"
+            );
+            return Err(invalid("scope", message));
+        }
+        if scope[..place].contains(one) {
+            return Err(invalid("scope", format!("entry {place} is there twice")));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn check_ttl(ttl: Seconds) -> Result<(), Refusal> {
+    match ttl {
+        0 => Err(invalid("ttl", "must be at least 1 second")),
+        1..=limits::TTL_MAX_S => Ok(()),
+        _ => Err(Refusal::TtlTooLong(limits::TTL_MAX_S)),
+    }
+}
+
+/// Refuses to deny one more request of `tenant` at the limit.
+fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Refusal> {
+    let own = Bound {
+        used: state.denials.of_tenant.get(&tenant),
+        most: limits::DENIALS_PER_TENANT_MAX,
+        what: "token requests of this environment that policies declined in the last 30 seconds",
+    };
+    let all = Bound {
+        used: state.denials.reasons.len() as u64,
+        most: limits::DENIALS_MAX,
+        what: "token requests in the cluster that policies declined in the last 30 seconds",
+    };
+    shares::check(1, &own, &all)
+}

@@ -1,0 +1,267 @@
+//! Lists of live tokens, for the API. Verification does not use them.
+//!
+//! There is one list for each signing key and agent, so that revoking a signing key or an agent
+//! drops whole lists instead of single tokens. All lists and counts of a signing key are one value,
+//! which is removed in one step, however many agents have such tokens. Revoked and expired tokens
+//! are in no list. The page of a tenant's list costs the same at every offset, because
+//! [`LiveIds`] finds a token by its position.
+//!
+//! A token that has ended with its origin stays listed until it expires, because a revocation must not
+//! cost more with more descendants. So the lists count their tokens by [`Dependency`], and a reader
+//! subtracts those whose dependency has ended.
+
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+
+use imbl::OrdMap;
+
+use super::{
+    LiveToken, Origin,
+    live_ids::{self, LiveIds},
+};
+use crate::{
+    Millis,
+    collections::{Counts, merge},
+    id::{AgentId, Tenant, TokenId},
+    person::PersonId,
+};
+
+/// The live tokens of an agent that one key signed, and the bytes that count towards the quota.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct List {
+    tokens: LiveIds,
+    bytes: u64,
+}
+
+/// The part of an [`Origin`] with which a token ends. Tokens with equal dependencies end together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Dependency {
+    /// The token from which they derive.
+    pub(super) parent: Option<TokenId>,
+    /// The person on whose behalf they act, and the time of that grant.
+    pub(super) person: Option<(PersonId, Millis)>,
+}
+
+impl Dependency {
+    fn of(origin: Option<&Origin>) -> Option<Self> {
+        let Origin { parent, person, .. } = origin?;
+        let person = person.as_ref().map(|(person, granted_at)| (person.id, *granted_at));
+        (parent.is_some() || person.is_some()).then_some(Self { parent: *parent, person })
+    }
+}
+
+/// The lists of one signing key.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct KeyLists {
+    agents: OrdMap<AgentId, List>,
+    tenants: OrdMap<Tenant, LiveIds>,
+    dependent: OrdMap<(Tenant, AgentId), Counts<Dependency>>,
+    tokens: Counts<Tenant>,
+    bytes: Counts<Tenant>,
+}
+
+/// The live tokens of an agent that one key signed, to restore their list.
+pub(super) struct AgentTokens {
+    pub(super) signing_key: u32,
+    pub(super) tenant: Tenant,
+    pub(super) agent: AgentId,
+    /// In ascending order.
+    pub(super) ids: Vec<TokenId>,
+    /// The bytes that count towards the quota.
+    pub(super) bytes: u64,
+}
+
+/// All lists, by the number of the signing key. Few signing keys have live tokens: those that sign,
+/// and those that were retired within the longest lifetime of a token.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TokenLists {
+    keys: OrdMap<u32, Arc<KeyLists>>,
+}
+
+impl TokenLists {
+    /// Returns the bytes that the live tokens of `tenant` count towards its quota. O(signing keys).
+    pub fn bytes_of_tenant(&self, tenant: Tenant) -> u64 {
+        self.keys.values().map(|of_key| of_key.bytes.get(&tenant)).sum()
+    }
+
+    /// Returns the number of live tokens in the cluster. O(signing keys).
+    pub fn total(&self) -> u64 {
+        self.keys.values().map(|of_key| of_key.tokens.total()).sum()
+    }
+
+    /// Returns the number of live tokens of `tenant`. O(signing keys).
+    pub fn live_of_tenant(&self, tenant: Tenant) -> u64 {
+        self.keys.values().map(|of_key| of_key.tokens.get(&tenant)).sum()
+    }
+
+    /// Returns the number of live tokens of `agent`. O(signing keys).
+    pub fn live_of_agent(&self, agent: AgentId) -> u64 {
+        self.of_agent(agent).map(|ids| ids.len() as u64).sum()
+    }
+
+    /// Returns whether a list has this token.
+    pub fn contains(&self, token: &LiveToken) -> bool {
+        let of_key = self.keys.get(&token.signing_key);
+        let list = of_key.and_then(|of_key| of_key.agents.get(&token.agent));
+        list.is_some_and(|list| list.tokens.contains(&token.id))
+    }
+
+    /// Returns the id of every live token, in the order of agent, signing key and id.
+    pub fn iter(&self) -> impl Iterator<Item = TokenId> {
+        let lists = self.keys.iter().map(|(number, of_key)| {
+            of_key.agents.iter().map(move |(agent, list)| (Reverse((*agent, *number)), list))
+        });
+        merge(lists).flat_map(|(_, list)| list.tokens.iter())
+    }
+
+    /// Returns the tokens of `agent`, or else of `tenant`, that are older than `after`, the newest
+    /// first, without the first `offset`.
+    pub(super) fn newest(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+        after: Option<TokenId>,
+        offset: usize,
+    ) -> impl Iterator<Item = TokenId> {
+        let lists = match agent {
+            Some(agent) => self.of_agent(agent).collect(),
+            None => self.keys.values().filter_map(|of_key| of_key.tenants.get(&tenant)).collect(),
+        };
+        live_ids::newest(lists, after, offset)
+    }
+
+    /// Returns the dependencies of a tenant's tokens, of one agent or of all, each with a number of
+    /// tokens.
+    pub(super) fn dependencies(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+    ) -> impl Iterator<Item = (&Dependency, u64)> {
+        let [first, last] = [0, u8::MAX].map(|byte| (tenant, agent.unwrap_or(AgentId([byte; 16]))));
+        let of_agents =
+            self.keys.values().flat_map(move |of_key| of_key.dependent.range(first..=last));
+        of_agents.flat_map(|(_, counts)| counts.iter())
+    }
+
+    fn of_agent(&self, agent: AgentId) -> impl Iterator<Item = &LiveIds> {
+        let lists = self.keys.values().filter_map(move |of_key| of_key.agents.get(&agent));
+        lists.map(|list| &list.tokens)
+    }
+
+    /// Returns lists with all tokens of the agents.
+    pub(super) fn restored(agents: impl Iterator<Item = AgentTokens>) -> Self {
+        let mut keys: BTreeMap<u32, KeyLists> = BTreeMap::new();
+        let mut of_tenants: BTreeMap<(u32, Tenant), Vec<TokenId>> = BTreeMap::new();
+        for AgentTokens { signing_key, tenant, agent, ids, bytes } in agents {
+            let of_key = keys.entry(signing_key).or_default();
+            of_key.tokens.add(tenant, ids.len() as u64);
+            of_key.bytes.add(tenant, bytes);
+            of_tenants.entry((signing_key, tenant)).or_default().extend(&ids);
+            of_key.agents.insert(agent, List { tokens: ids.into_iter().collect(), bytes });
+        }
+        for ((signing_key, tenant), mut ids) in of_tenants {
+            ids.sort_unstable();
+            let of_key = keys.entry(signing_key).or_default();
+            of_key.tenants.insert(tenant, ids.into_iter().collect());
+        }
+        Self { keys: keys.into_iter().map(|(number, lists)| (number, Arc::new(lists))).collect() }
+    }
+
+    /// Adds a token, which counts `bytes` towards the quota.
+    pub(crate) fn insert(
+        &mut self,
+        tenant: Tenant,
+        token: LiveToken,
+        origin: Option<&Origin>,
+        bytes: u64,
+    ) {
+        if self.contains(&token) {
+            return;
+        }
+        let of_key = Arc::make_mut(self.keys.entry(token.signing_key).or_default());
+        let list = of_key.agents.entry(token.agent).or_default();
+        list.tokens.insert(token.id);
+        list.bytes += bytes;
+        of_key.tenants.entry(tenant).or_default().insert(token.id);
+        of_key.tokens.add(tenant, 1);
+        of_key.bytes.add(tenant, bytes);
+        if let Some(dependency) = Dependency::of(origin) {
+            of_key.dependent.entry((tenant, token.agent)).or_default().add(dependency, 1);
+        }
+    }
+
+    /// Removes a token that is in a list.
+    pub(crate) fn remove(
+        &mut self,
+        tenant: Tenant,
+        token: LiveToken,
+        origin: Option<&Origin>,
+        bytes: u64,
+    ) {
+        let Some(of_key) = self.keys.get_mut(&token.signing_key).map(Arc::make_mut) else { return };
+        let Some(list) = of_key.agents.get_mut(&token.agent) else { return };
+        list.tokens.remove(&token.id);
+        list.bytes -= bytes;
+        if list.tokens.len() == 0 {
+            of_key.agents.remove(&token.agent);
+        }
+        if let Some(ids) = of_key.tenants.get_mut(&tenant) {
+            ids.remove(&token.id);
+        }
+        if let Some(dependency) = Dependency::of(origin)
+            && let Some(counts) = of_key.dependent.get_mut(&(tenant, token.agent))
+        {
+            counts.subtract(dependency, 1);
+            if counts.total() == 0 {
+                of_key.dependent.remove(&(tenant, token.agent));
+            }
+        }
+        self.subtract(tenant, token.signing_key, 1, bytes);
+    }
+
+    /// Removes all tokens of `agent`: O(signing keys).
+    pub(crate) fn remove_agent(&mut self, tenant: Tenant, agent: AgentId) {
+        let with_list = self.keys.iter().filter(|(_, of_key)| of_key.agents.contains_key(&agent));
+        let numbers: Vec<u32> = with_list.map(|(number, _)| *number).collect();
+        for number in numbers {
+            let Some(of_key) = self.keys.get_mut(&number).map(Arc::make_mut) else { continue };
+            let Some(list) = of_key.agents.remove(&agent) else { continue };
+            of_key.dependent.remove(&(tenant, agent));
+            let tokens = list.tokens.len() as u64;
+            if let Some(ids) = of_key.tenants.get_mut(&tenant) {
+                ids.remove_all(list.tokens);
+            }
+            self.subtract(tenant, number, tokens, list.bytes);
+        }
+    }
+
+    /// Removes all tokens of a signing key, in one step.
+    pub(crate) fn remove_signing_key(&mut self, signing_key: u32) {
+        self.keys.remove(&signing_key);
+    }
+
+    /// Subtracts removed tokens from the counts, and drops the lists that are empty.
+    fn subtract(&mut self, tenant: Tenant, signing_key: u32, tokens: u64, bytes: u64) {
+        let Some(of_key) = self.keys.get_mut(&signing_key).map(Arc::make_mut) else { return };
+        of_key.tokens.subtract(tenant, tokens);
+        of_key.bytes.subtract(tenant, bytes);
+        if of_key.tokens.get(&tenant) == 0 {
+            of_key.tenants.remove(&tenant);
+        }
+        if of_key.agents.is_empty() {
+            self.keys.remove(&signing_key);
+        }
+    }
+}
+
+#[cfg(test)]
+impl TokenLists {
+    /// Sets the numbers of live tokens without adding any, to test a limit without filling the
+    /// memory.
+    pub(crate) fn set_counts(&mut self, tenant: Tenant, live: u64, total: u64) {
+        self.keys.remove(&u32::MAX);
+        let mut tokens = Counts::default();
+        tokens.add(Tenant::SYSTEM, total.saturating_sub(live + self.total()));
+        tokens.add(tenant, live);
+        self.keys.insert(u32::MAX, Arc::new(KeyLists { tokens, ..KeyLists::default() }));
+    }
+}

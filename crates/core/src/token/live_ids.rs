@@ -1,0 +1,186 @@
+//! The ids of live tokens, the newest first, with positions.
+//!
+//! Revoking an agent ends many tokens in one step, which must not cost more with more tokens. So
+//! the ids of a revoked agent stay in the set of its tenant for a while, and are subtracted from
+//! every position. Each later change removes a few of them. This module must not know agents or
+//! tenants.
+
+use crate::{collections::Tree, id::TokenId};
+
+/// Ended ids that each change of a set removes.
+const REMOVED_BY_A_CHANGE: usize = 64;
+
+/// A set of ids.
+#[derive(Debug, Clone, Default)]
+pub struct LiveIds {
+    ids: Tree<TokenId>,
+    /// Parts of `ids` that have ended.
+    ended: Vec<Tree<TokenId>>,
+}
+
+impl LiveIds {
+    /// Returns the number of live ids.
+    pub fn len(&self) -> usize {
+        self.ids.len() - self.ended.iter().map(Tree::len).sum::<usize>()
+    }
+
+    pub(super) fn contains(&self, id: &TokenId) -> bool {
+        self.ids.contains(id) && !self.ended.iter().any(|ended| ended.contains(id))
+    }
+
+    /// Returns the live ids, the oldest first.
+    pub(super) fn iter(&self) -> impl Iterator<Item = TokenId> {
+        let ids = self.ids.iter().map(|(id, ())| *id);
+        ids.filter(|id| !self.ended.iter().any(|ended| ended.contains(id)))
+    }
+
+    pub(super) fn insert(&mut self, id: TokenId) {
+        self.ids.insert(id, ());
+        self.remove_ended();
+    }
+
+    pub(super) fn remove(&mut self, id: &TokenId) {
+        self.ids.remove(id);
+        self.remove_ended();
+    }
+
+    /// Removes `ended`, all of which are live ids of this set.
+    pub(super) fn remove_all(&mut self, ended: Self) {
+        self.ended.push(ended.ids);
+        self.remove_ended();
+    }
+
+    fn remove_ended(&mut self) {
+        for _ in 0..REMOVED_BY_A_CHANGE {
+            let Some(ended) = self.ended.last_mut() else { return };
+            if let Some(id) = ended.nth(0).map(|(id, ())| *id) {
+                ended.remove(&id);
+                self.ids.remove(&id);
+            }
+            if ended.is_empty() {
+                self.ended.pop();
+            }
+        }
+    }
+
+    /// Returns the number of live ids below `id`.
+    fn rank(&self, id: &TokenId) -> usize {
+        self.ids.rank(id) - self.ended.iter().map(|ended| ended.rank(id)).sum::<usize>()
+    }
+
+    /// Returns the live id at `position`, counted from the oldest.
+    fn nth(&self, position: usize) -> Option<TokenId> {
+        let id_at = |place| self.ids.nth(place).map(|(id, ())| *id);
+        if self.ended.is_empty() {
+            return id_at(position);
+        }
+        if position >= self.len() {
+            return None;
+        }
+        // The last place with `position` live ids below it has the id.
+        let (mut least, mut most) = (position, self.ids.len() - 1);
+        while least < most {
+            let middle = least + (most - least).div_ceil(2);
+            match self.rank(&id_at(middle)?) <= position {
+                true => least = middle,
+                false => most = middle - 1,
+            }
+        }
+        id_at(least)
+    }
+}
+
+impl FromIterator<TokenId> for LiveIds {
+    fn from_iter<I: IntoIterator<Item = TokenId>>(ids: I) -> Self {
+        Self { ids: ids.into_iter().map(|id| (id, ())).collect(), ended: Vec::new() }
+    }
+}
+
+impl PartialEq for LiveIds {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
+impl Eq for LiveIds {}
+
+/// Returns the ids of several sets that are older than `after`, the newest first, without the first
+/// `offset`. The cost does not grow with `offset`.
+pub(super) fn newest(
+    sets: Vec<&LiveIds>,
+    after: Option<TokenId>,
+    offset: usize,
+) -> impl Iterator<Item = TokenId> {
+    let following = |set: &&LiveIds| after.map_or_else(|| set.len(), |after| set.rank(&after));
+    let older = sets.iter().map(following).sum::<usize>().saturating_sub(offset);
+    // The number of ids in each set that were neither skipped nor returned.
+    let mut left: Vec<usize> = match sets[..] {
+        [_] => vec![older],
+        _ => {
+            let end = first_with_below(&sets, older);
+            sets.iter().map(|set| set.rank(&end)).collect()
+        }
+    };
+    let last = |set: &LiveIds, left: usize| set.nth(left.checked_sub(1)?);
+    let mut next: Vec<_> = sets.iter().zip(&left).map(|(set, left)| last(set, *left)).collect();
+    std::iter::from_fn(move || {
+        let set = (0..next.len()).max_by_key(|set| next[*set])?;
+        let id = next[set]?;
+        left[set] -= 1;
+        next[set] = last(sets[set], left[set]);
+        Some(id)
+    })
+}
+
+/// Returns the largest bound with at most `number` ids of all sets below it.
+fn first_with_below(sets: &[&LiveIds], number: usize) -> TokenId {
+    let mut bound = 0_u128;
+    for bit in (0..u128::BITS).rev() {
+        let higher = TokenId((bound | 1 << bit).to_be_bytes());
+        if sets.iter().map(|set| set.rank(&higher)).sum::<usize>() <= number {
+            bound |= 1 << bit;
+        }
+    }
+    TokenId(bound.to_be_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::{collection::vec, prelude::*};
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_page_has_the_newest_live_ids_after_the_offset(
+            ids in vec((0u8..3, 0u8..4, any::<u128>()), 0..400),
+            ended in 0u8..4,
+            changes in 0usize..4,
+            offset in 0usize..420,
+            after in prop::option::of(any::<u128>().prop_map(TokenId::from_ulid)),
+        ) {
+            let mut sets = [LiveIds::default(), LiveIds::default(), LiveIds::default()];
+            let mut live = BTreeSet::new();
+            for (set, part, id) in &ids {
+                sets[usize::from(*set)].insert(TokenId::from_ulid(*id));
+                if *part != ended {
+                    live.insert(TokenId::from_ulid(*id));
+                }
+            }
+            for (number, set) in (0u8..).zip(&mut sets) {
+                let mut part = LiveIds::default();
+                let of_part = ids.iter().filter(|(of, part, _)| (*of, *part) == (number, ended));
+                of_part.for_each(|(_, _, id)| part.insert(TokenId::from_ulid(*id)));
+                set.ended.push(part.ids);
+                (0..changes).for_each(|_| set.remove_ended());
+            }
+            let older = live.iter().rev().filter(|id| after.is_none_or(|after| **id < after));
+            let expected: Vec<_> = older.skip(offset).take(20).copied().collect();
+            let page: Vec<_> = newest(sets.iter().collect(), after, offset).take(20).collect();
+            prop_assert_eq!(page, expected);
+            prop_assert_eq!(sets.iter().map(LiveIds::len).sum::<usize>(), live.len());
+        }
+    }
+}

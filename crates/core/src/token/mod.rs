@@ -1,0 +1,45 @@
+//! Tokens: requesting, issuing, revoking and expiring them.
+//!
+//! Verification finds the record of a token by its id, and compares the SHA-256 of its bytes.
+//! A record outlives its token by a margin, so that a revocation is never forgotten early.
+//! Policies are evaluated outside the core, which checks that
+//! the evaluation is still current and counts throttles and nonces exactly. This module must not
+//! know the token itself, signatures or clocks.
+
+#[cfg(test)]
+mod chain_tests;
+mod commands;
+mod denials;
+mod events;
+mod exchange;
+mod granting;
+mod index;
+mod kin;
+mod lists;
+mod live_ids;
+mod nonces;
+mod origin;
+mod records;
+mod request;
+mod restored;
+mod search;
+mod signatures;
+mod source;
+#[cfg(test)]
+mod tests;
+
+pub use commands::{DenyToken, IssueToken, RevokeToken, TokenRef, UseAssertion};
+pub use denials::{Denial, DenialReason, Denials, RequestId};
+pub use events::TokenEvent;
+pub use exchange::Exchange;
+pub use index::Tokens;
+pub use lists::TokenLists;
+pub use nonces::{Nonces, SignedRequest};
+pub use origin::{Lineage, OriginStatus};
+pub use records::{
+    ANY_TARGET, LiveToken, Origin, TokenAccess, TokenDetails, TokenFingerprint, TokenRecord,
+};
+pub use request::{Parties, TokenRequest};
+pub(crate) use restored::RestoredTokens;
+pub use search::{TokenSearch, TokenSubject};
+pub use source::{ClientAuth, GrantType, Provenance, TokenSource};

@@ -1,0 +1,163 @@
+//! The origin of a token: the token from which it derives, and the person on whose behalf it acts.
+//!
+//! A token that derives from another one names it, and a check walks from token to token up to the
+//! root. So a revocation invalidates all descendants at once, although it changes one record. A token
+//! never outlives the one from which it derives, so every record on the way is present. This module
+//! must not know the rules by which a token can derive from another.
+
+use std::{iter, sync::Arc};
+
+use authrai_token::{Actor, OriginClaims, SubjectId};
+
+use super::{LiveToken, TokenRecord, Tokens};
+use crate::{
+    Seconds, State,
+    agent::AgentStatus,
+    id::{AgentId, TokenId},
+    limits,
+    person::Person,
+};
+
+/// Whether a token is valid, as far as that depends on its origin.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OriginStatus {
+    /// It is.
+    Valid,
+    /// An agent from whose token this one derives is paused.
+    Paused,
+    /// A token from which this one derives is revoked, or those on behalf of the person are.
+    Ended,
+}
+
+/// The parties of a token, and the tokens from which it derives.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Lineage {
+    /// The person on whose behalf the token acts.
+    pub person: Option<Arc<Person>>,
+    /// The agents that have held a token of the chain, the first one first. None is there twice in a
+    /// row.
+    pub holders: Vec<AgentId>,
+    /// The tokens from which this one derives, the root first.
+    pub ancestors: Vec<TokenId>,
+}
+
+impl Lineage {
+    /// Returns the lineage of a token that an agent gets for itself.
+    pub fn of_agent(agent: AgentId) -> Self {
+        Self { holders: vec![agent], ..Self::default() }
+    }
+
+    /// Returns the lineage of a token that `agent` derives from `parent`, which has this lineage.
+    pub fn extended(mut self, parent: TokenId, agent: AgentId) -> Self {
+        self.ancestors.push(parent);
+        if self.holders.last() != Some(&agent) {
+            self.holders.push(agent);
+        }
+        self
+    }
+
+    /// Returns the party on whose behalf the token acts: the `sub` of the token.
+    pub fn subject(&self) -> String {
+        match (&self.person, self.holders.first()) {
+            (Some(person), _) => person.id.to_string(),
+            (None, agent) => agent.map_or_else(String::new, ToString::to_string),
+        }
+    }
+
+    /// Returns the agents that act on behalf of the subject, the first one first.
+    pub fn actors(&self) -> &[AgentId] {
+        let own = usize::from(self.person.is_none());
+        self.holders.get(own..).unwrap_or_default()
+    }
+
+    /// Returns the claims that show the lineage, and the agent that can exchange the token.
+    pub fn claims(&self, may_act: Option<AgentId>) -> OriginClaims {
+        OriginClaims {
+            act: Actor::chain(self.actors()),
+            may_act: Actor::chain(may_act.as_slice()),
+            sub_id: self.person.as_ref().map(|person| SubjectId {
+                format: "iss_sub",
+                iss: person.issuer.clone(),
+                sub: person.subject.clone(),
+            }),
+            anc: self.ancestors.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl Tokens {
+    /// Returns the tokens from which `token` derives, the nearest first. `None` stands for a missing
+    /// record, and ends the chain.
+    pub fn ancestors<'a>(
+        &'a self,
+        token: &'a TokenRecord,
+    ) -> impl Iterator<Item = Option<&'a TokenRecord>> {
+        let parent = |token: &TokenRecord| token.origin.as_ref()?.parent;
+        let mut next = parent(token);
+        let chain = iter::from_fn(move || {
+            let found = self.get(&next?);
+            next = found.and_then(parent);
+            Some(found)
+        });
+        chain.take(limits::CHAIN_TOKENS_MAX)
+    }
+}
+
+impl State {
+    /// Returns whether a token is valid, as far as that depends on its origin.
+    pub fn origin_status(&self, token: &TokenRecord) -> OriginStatus {
+        let Some(origin) = &token.origin else { return OriginStatus::Valid };
+        if let Some((person, granted_at)) = &origin.person {
+            let tenant = self.agents.tenant_of(token.live.agent);
+            if tenant.is_none_or(|it| self.persons.is_revoked(it, person.id, *granted_at)) {
+                return OriginStatus::Ended;
+            }
+        }
+        let status = |ancestor: Option<&TokenRecord>| {
+            ancestor.map_or(OriginStatus::Ended, |ancestor| self.status_apart(&ancestor.live))
+        };
+        self.tokens.ancestors(token).map(status).max().unwrap_or(OriginStatus::Valid)
+    }
+
+    /// Returns whether a token is valid, apart from its expiry and its origin.
+    pub(super) fn status_apart(&self, token: &LiveToken) -> OriginStatus {
+        let key = self.signing_keys.get(&token.signing_key);
+        let Some(agent) = self.agents.get(&token.agent) else { return OriginStatus::Ended };
+        let is_revoked = token.revoked
+            || token.token_epoch != agent.token_epoch
+            || key.is_none_or(|key| key.revoked_at.is_some());
+        match agent.status {
+            AgentStatus::Active if !is_revoked => OriginStatus::Valid,
+            AgentStatus::Paused if !is_revoked => OriginStatus::Paused,
+            AgentStatus::Active | AgentStatus::Paused | AgentStatus::Revoked => OriginStatus::Ended,
+        }
+    }
+
+    /// Returns whether a token is valid at its own origin and by itself, apart from its expiry.
+    pub fn standing(&self, token: &TokenRecord) -> OriginStatus {
+        self.status_apart(&token.live).max(self.origin_status(token))
+    }
+
+    /// Returns whether a token has expired by `now`, or is revoked, by itself or through its origin.
+    ///
+    /// Replicas can differ in the origin and the access of such a token, because a snapshot has them only for
+    /// listed tokens. So a decision must rule this case out before it reads either.
+    pub(super) fn has_ended(&self, token: &TokenRecord, now: Seconds) -> bool {
+        u64::from(token.live.expires_at) <= now || self.standing(token) == OriginStatus::Ended
+    }
+
+    /// Returns the parties of a token, and the tokens from which it derives.
+    pub fn lineage(&self, token: &TokenRecord) -> Lineage {
+        let mut chain: Vec<&TokenRecord> = self.tokens.ancestors(token).flatten().collect();
+        chain.reverse();
+        let person = token.origin.as_ref().and_then(|origin| origin.person.as_ref());
+        let mut holders: Vec<AgentId> =
+            chain.iter().copied().chain([token]).map(|token| token.live.agent).collect();
+        holders.dedup();
+        Lineage {
+            person: person.map(|(person, _)| Arc::clone(person)),
+            holders,
+            ancestors: chain.iter().map(|token| token.live.id).collect(),
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The records of an issued token.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Hash, Millis, Seconds,
+    id::{AgentId, SigningKeyId, TokenId},
+    person::Person,
+};
+
+/// The `target_service` of a token that every service accepts.
+pub const ANY_TARGET: &str = "any";
+
+/// Identifies the text of a token, without containing it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenFingerprint {
+    /// The id that the text claims, by which its record is found.
+    pub id: TokenId,
+    /// SHA-256 of the text, which proves that it is the issued token.
+    pub hash: Hash,
+}
+
+impl TokenFingerprint {
+    /// Returns the fingerprint of any text. If the text is no issued token, no record matches it.
+    pub fn of(text: &str) -> Self {
+        let id = authrai_token::peek_id(text).and_then(|id| str::from_utf8(&id).ok()?.parse().ok());
+        Self { id: id.unwrap_or(TokenId::from_ulid(0)), hash: authrai_token::hash(text) }
+    }
+}
+
+/// The data that decides whether an issued token is still valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LiveToken {
+    pub id: TokenId,
+    /// The agent to which the token was issued.
+    pub agent: AgentId,
+    /// The number of the signing key.
+    pub signing_key: u32,
+    /// The agent's token epoch at the time of issue.
+    pub token_epoch: u32,
+    /// The `exp` claim.
+    pub expires_at: u32,
+    /// Whether the token itself was revoked.
+    pub revoked: bool,
+}
+
+/// The access that a token gives. Tokens with equal access share one value.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TokenAccess {
+    /// The service at which the token is valid; `any` stands for every service.
+    pub target_service: Arc<str>,
+    /// The granted scopes.
+    pub scope: Arc<[String]>,
+}
+
+/// The record of an issued token: all that a verification needs, so that it never reads the claims
+/// of the token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TokenRecord {
+    /// The state of the token.
+    pub live: LiveToken,
+    /// SHA-256 of the token's bytes.
+    pub hash: Hash,
+    /// The `iat` claim.
+    pub issued_at: u32,
+    /// The access; `None` for a token that stopped being valid before this state was restored.
+    pub access: Option<Arc<TokenAccess>>,
+    /// The purpose that the request stated.
+    pub intent: Option<Arc<str>>,
+    /// The origin; `None` for a token that is simply its agent's, and for one without `access`.
+    pub origin: Option<Arc<Origin>>,
+}
+
+/// The origin of a token that is more than a token of its agent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// The token from which this one derives.
+    pub parent: Option<TokenId>,
+    /// The first token of the chain; `None` if this is the first.
+    pub root: Option<TokenId>,
+    /// An agent that can exchange the token, although it does not hold it.
+    pub may_act: Option<AgentId>,
+    /// The person on whose behalf the token acts, and the time of that grant.
+    pub person: Option<(Arc<Person>, Millis)>,
+}
+
+/// The data that the API shows of a live token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenDetails {
+    pub id: TokenId,
+    /// The agent to which the token was issued.
+    pub agent: AgentId,
+    /// SHA-256 of the token's bytes.
+    pub hash: Hash,
+    /// The signing key, the `kid`.
+    pub signing_key: SigningKeyId,
+    /// The granted scopes.
+    pub scope: Arc<[String]>,
+    /// The service at which the token is valid; `any` stands for every service.
+    pub target_service: Arc<str>,
+    /// The purpose that the request stated.
+    pub intent: Option<Arc<str>>,
+    /// The `iat` claim.
+    pub issued_at: Seconds,
+    /// The `exp` claim.
+    pub expires_at: Seconds,
+}
+
+impl TokenRecord {
+    /// Returns the record of a token without its details.
+    pub(super) fn new(hash: Hash, live: LiveToken) -> Self {
+        Self { live, hash, issued_at: 0, access: None, intent: None, origin: None }
+    }
+
+    /// Returns the data that the API shows. `None` if the record has no `access`.
+    pub(crate) fn details(&self, signing_key: SigningKeyId) -> Option<TokenDetails> {
+        let access = self.access.as_ref()?;
+        Some(TokenDetails {
+            id: self.live.id,
+            agent: self.live.agent,
+            hash: self.hash,
+            signing_key,
+            scope: Arc::clone(&access.scope),
+            target_service: Arc::clone(&access.target_service),
+            intent: self.intent.clone(),
+            issued_at: self.issued_at.into(),
+            expires_at: self.live.expires_at.into(),
+        })
+    }
+}

@@ -1,0 +1,167 @@
+//! Pages and counts of live tokens, also by their relations.
+
+use std::str::FromStr;
+
+use super::{OriginStatus, TokenDetails, TokenRecord, kin::Kin, lists::Dependency};
+use crate::{
+    Seconds, State,
+    agent::Agent,
+    collections::{Found, Span},
+    id::{AgentId, Tenant, TokenId},
+    limits,
+    person::PersonId,
+};
+
+/// The party on whose behalf a token acts: the `sub` of the token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TokenSubject {
+    Agent(AgentId),
+    Person(PersonId),
+}
+
+impl FromStr for TokenSubject {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let agent = text.parse().map(Self::Agent);
+        agent.or_else(|_| text.parse().map(Self::Person))
+    }
+}
+
+/// The conditions of a search for tokens; `None` stands for any.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct TokenSearch {
+    /// The agent that holds the token.
+    pub agent: Option<AgentId>,
+    /// The token from which it derives directly.
+    pub parent: Option<TokenId>,
+    /// The first token of the chain.
+    pub root: Option<TokenId>,
+    /// The party on whose behalf it acts.
+    pub subject: Option<TokenSubject>,
+}
+
+impl State {
+    /// Returns a page of the tokens of a tenant that are live at `now` and meet all conditions, the
+    /// newest first. An agent of another tenant has none.
+    pub fn tokens_page(
+        &self,
+        tenant: Tenant,
+        search: &TokenSearch,
+        now: Seconds,
+        span: Span<TokenId>,
+    ) -> Found<TokenId, TokenDetails> {
+        let (agent, most) = (search.agent, limits::SEARCHED_MAX_ITEMS);
+        if agent.is_some_and(|agent| self.agents.tenant_of(agent) != Some(tenant)) {
+            return span.cut(std::iter::empty(), 0);
+        }
+        let live = |id: &TokenId| self.token(tenant, *id).filter(|token| token.expires_at > now);
+        if *search != (TokenSearch { agent, ..TokenSearch::default() }) {
+            let find = |id: &TokenId| live(id).filter(|token| self.meets(token, search));
+            return span.search(|after| self.candidates(tenant, search, after), most, find);
+        }
+        let lists = &self.tokens.lists;
+        let listed =
+            agent.map_or_else(|| lists.live_of_tenant(tenant), |it| lists.live_of_agent(it));
+        let (ended, is_exact) = self.count_ended(tenant, agent, now, most);
+        // The lists know positions, but not which tokens have ended with their origin.
+        let skipped = if ended == 0 && is_exact { span.offset } else { 0 };
+        let rest = lists.newest(tenant, agent, span.after, skipped);
+        let span = Span { offset: span.offset - skipped, ..span };
+        let found = span.scan(rest, most, live, listed.saturating_sub(ended));
+        Found { searched: found.searched.or((!is_exact).then_some(most as u64)), ..found }
+    }
+
+    /// Returns the number of an agent's tokens that a revocation at `now` ends. Beyond
+    /// [`limits::DERIVED_COUNTED_MAX`] origins, it can include tokens that have ended with their origin.
+    pub(crate) fn count_revocable(&self, agent: &Agent, now: Seconds) -> u64 {
+        let most = limits::DERIVED_COUNTED_MAX;
+        let (ended, _) = self.count_ended(agent.tenant, Some(agent.id), now, most);
+        self.tokens.lists.live_of_agent(agent.id).saturating_sub(ended)
+    }
+
+    /// Returns the number of listed tokens that have ended with their origin, and whether that is exact,
+    /// because they have at most `most` dependencies. Reads only data that a snapshot has.
+    pub(super) fn count_ended(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+        now: Seconds,
+        most: usize,
+    ) -> (u64, bool) {
+        let has_ended = |Dependency { parent, person }: &Dependency| {
+            let is_gone = |id| self.tokens.get(&id).is_none_or(|it| self.has_ended(it, now));
+            person.is_some_and(|(id, granted_at)| self.persons.is_revoked(tenant, id, granted_at))
+                || parent.is_some_and(is_gone)
+        };
+        let mut all = self.tokens.lists.dependencies(tenant, agent);
+        let ended = all.by_ref().take(most).filter(|(dependency, _)| has_ended(dependency));
+        (ended.map(|(_, tokens)| tokens).sum(), all.next().is_none())
+    }
+
+    /// Returns the tokens with the rarest of the properties that are older than `after`, the newest first.
+    fn candidates(
+        &self,
+        tenant: Tenant,
+        search: &TokenSearch,
+        after: Option<TokenId>,
+    ) -> Box<dyn Iterator<Item = TokenId> + '_> {
+        let relation = match (search.parent, search.root, search.subject) {
+            (Some(parent), ..) => Kin::Parent(parent),
+            (None, Some(root), _) => Kin::Root(root),
+            (None, None, Some(TokenSubject::Person(id))) => Kin::Person(tenant, id),
+            (None, None, Some(TokenSubject::Agent(_)) | None) => {
+                return Box::new(self.tokens.lists.newest(tenant, search.agent, after, 0));
+            }
+        };
+        Box::new(self.tokens.kin.newest(relation, after))
+    }
+
+    fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
+        let Some(record) = self.tokens.get(&token.id) else { return false };
+        let lineage = self.lineage(record);
+        let is = |wanted: Option<TokenId>, found: Option<&TokenId>| {
+            wanted.is_none_or(|wanted| found == Some(&wanted))
+        };
+        let is_for = match search.subject {
+            None => true,
+            Some(TokenSubject::Person(id)) => {
+                lineage.person.as_ref().is_some_and(|person| person.id == id)
+            }
+            Some(TokenSubject::Agent(agent)) => {
+                lineage.person.is_none() && lineage.holders.first() == Some(&agent)
+            }
+        };
+        is_for
+            && search.agent.is_none_or(|agent| agent == token.agent)
+            && is(search.parent, lineage.ancestors.last())
+            && is(search.root, lineage.ancestors.first())
+    }
+
+    /// Returns the number of live tokens that derive from the one with this id, up to `most`. There are
+    /// none if that token has ended through its own origin.
+    pub fn count_derived(&self, id: TokenId, now: Seconds, most: usize) -> usize {
+        if self.tokens.get(&id).is_none_or(|it| self.origin_status(it) == OriginStatus::Ended) {
+            return 0;
+        }
+        let is_live = |token: &TokenRecord| {
+            u64::from(token.live.expires_at) > now
+                && self.status_apart(&token.live) != OriginStatus::Ended
+        };
+        let (mut open, mut found, mut left) = (vec![id], 0, limits::SEARCHED_MAX_ITEMS);
+        while let Some(parent) = open.pop() {
+            for id in self.tokens.kin.newest(Kin::Parent(parent), None).take(left) {
+                left -= 1;
+                if !self.tokens.get(&id).is_some_and(is_live) {
+                    continue;
+                }
+                found += 1;
+                if found >= most {
+                    return found;
+                }
+                open.push(id);
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,228 @@
+//! Commands on trusted issuers.
+
+use std::sync::Arc;
+
+use authrai_token::{Algorithm, NamedKey, SkippedKey};
+use serde::{Deserialize, Serialize};
+
+use super::{IssuerKind, TrustEvent, TrustedIssuer};
+use crate::{
+    Decide, Decided, Decision, Millis, Refusal, ResourceKind, Seconds, State,
+    audited::set,
+    caller::Caller,
+    id::TrustedIssuerId,
+    jwk, limits,
+    reply::Deleted,
+    text::{self, invalid},
+};
+
+const KIND: ResourceKind = ResourceKind::TrustedIssuer(());
+
+/// Trusts an issuer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateTrustedIssuer {
+    pub id: TrustedIssuerId,
+    /// 1 to 100 characters.
+    pub name: String,
+    /// The purpose of its tokens.
+    pub kind: IssuerKind,
+    /// The `iss` of its tokens, or `spiffe://` and the trust domain.
+    pub issuer: String,
+    /// The accepted values of `aud`, 1 to 4.
+    pub audiences: Vec<String>,
+    /// Its keys; none if a node fetches them.
+    pub keys: Vec<NamedKey>,
+    /// The URL of its keys.
+    pub jwks_uri: Option<String>,
+    /// The accepted algorithms.
+    pub algorithms: Vec<Algorithm>,
+    /// The highest age of a token.
+    pub max_age_s: Seconds,
+    /// Whether each of its tokens works once.
+    pub single_use: bool,
+    /// Whether its tokens are accepted.
+    pub enabled: bool,
+    /// Whether only workloads of the tenant get its tokens.
+    pub dedicated: bool,
+    /// The keys that were given too, and are not usable.
+    pub skipped_keys: Vec<SkippedKey>,
+}
+
+impl Decide for CreateTrustedIssuer {
+    type Reply = Arc<TrustedIssuer>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let tenant = caller.tenant()?;
+        let known = state.trusted_issuers.get(&self.id);
+        let created_at = known.map_or(at, |known| known.created_at);
+        let issuer = TrustedIssuer {
+            id: self.id,
+            tenant,
+            name: self.name.clone(),
+            kind: self.kind,
+            issuer: self.issuer.clone(),
+            audiences: self.audiences.clone(),
+            keys: self.keys.clone(),
+            jwks_uri: self.jwks_uri.clone(),
+            algorithms: self.algorithms.clone(),
+            max_age_s: self.max_age_s,
+            single_use: self.single_use,
+            enabled: self.enabled,
+            epoch: 0,
+            created_at,
+            updated_at: created_at,
+            dedicated: self.dedicated,
+            skipped_keys: self.skipped_keys.clone(),
+        };
+        if let Some(known) = known {
+            let is_same = known.tenant == tenant && (known.epoch > 0 || **known == issuer);
+            return Decision::repeated(known, is_same, KIND);
+        }
+        check(&issuer)?;
+        // An identity provider can also run workloads, with other tokens.
+        let is_equal = |other: &TrustedIssuer| {
+            let has_people = |kind| kind == IssuerKind::IdentityProvider;
+            other.issuer == issuer.issuer && has_people(other.kind) == has_people(issuer.kind)
+        };
+        if state.trusted_issuers.list(&tenant).any(|other| is_equal(other)) {
+            return Err(Refusal::Exists(KIND));
+        }
+        let most = limits::TRUSTED_ISSUERS_PER_TENANT_MAX;
+        if state.trusted_issuers.count(&tenant) >= most {
+            return Err(Refusal::too_many("trusted issuers in this environment", most as u64));
+        }
+        let issuer = Arc::new(issuer);
+        Ok(Decision::one(tenant, TrustEvent::Created(Arc::clone(&issuer)), issuer))
+    }
+}
+
+fn check(issuer: &TrustedIssuer) -> Result<(), Refusal> {
+    let most = limits::ISSUER_MAX_CHARS;
+    text::name("name", &issuer.name)?;
+    text::filled("issuer", &issuer.issuer, most)?;
+    if !(1..=limits::AUDIENCES_MAX).contains(&issuer.audiences.len()) {
+        return Err(invalid("audiences", format!("must have 1 to {}", limits::AUDIENCES_MAX)));
+    }
+    issuer.audiences.iter().try_for_each(|one| text::filled("audiences", one, most))?;
+    issuer.jwks_uri.iter().try_for_each(|url| text::filled("jwks_uri", url, most))?;
+    let keys = jwk::check(&issuer.keys, limits::TRUSTED_KEYS_MAX);
+    keys.map_err(|message| invalid("jwks", message))?;
+    if !jwk::are_bounded(&issuer.skipped_keys, limits::TRUSTED_KEYS_MAX) {
+        return Err(invalid("jwks", "has too many keys that are not usable"));
+    }
+    if issuer.algorithms.is_empty() || issuer.algorithms.len() > Algorithm::ALL.len() {
+        return Err(invalid("algorithms", "must have at least one, each once"));
+    }
+    match issuer.max_age_s {
+        1..=limits::FOREIGN_TOKEN_AGE_MAX_S => Ok(()),
+        _ => {
+            let most = limits::FOREIGN_TOKEN_AGE_MAX_S;
+            Err(invalid("max_age_seconds", format!("must be between 1 and {most}")))
+        }
+    }
+}
+
+fn find<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: TrustedIssuerId,
+) -> Result<&'a Arc<TrustedIssuer>, Refusal> {
+    state.trusted_issuers.find(caller.tenant()?, id).ok_or(Refusal::NotFound(KIND))
+}
+
+/// Changes a trusted issuer. `None` leaves a field as it is, `Some(None)` clears it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateTrustedIssuer {
+    pub id: TrustedIssuerId,
+    pub name: Option<String>,
+    /// Other accepted values of `aud`.
+    pub audiences: Option<Vec<String>>,
+    /// Other keys.
+    pub keys: Option<Vec<NamedKey>>,
+    /// Another URL of its keys.
+    pub jwks_uri: Option<Option<String>>,
+    /// Other accepted algorithms.
+    pub algorithms: Option<Vec<Algorithm>>,
+    /// Another highest age of a token.
+    pub max_age_s: Option<Seconds>,
+    /// Whether each of its tokens works once.
+    pub single_use: Option<bool>,
+    /// Whether its tokens are accepted.
+    pub enabled: Option<bool>,
+    /// Whether only workloads of the tenant get its tokens.
+    pub dedicated: Option<bool>,
+    /// The keys that were given with the other keys, and are not usable.
+    pub skipped_keys: Option<Vec<SkippedKey>>,
+}
+
+impl UpdateTrustedIssuer {
+    /// Returns whether the command changes only the keys of the issuer and the conditions on its tokens.
+    pub(crate) fn only_sets_limits(&self) -> bool {
+        self.name.is_none() && self.enabled != Some(true)
+    }
+
+    /// Returns whether the command does nothing but disable the issuer.
+    pub(crate) fn only_disables(&self) -> bool {
+        *self
+            == Self {
+                id: self.id,
+                name: None,
+                audiences: None,
+                keys: None,
+                jwks_uri: None,
+                algorithms: None,
+                max_age_s: None,
+                single_use: None,
+                enabled: Some(false),
+                dedicated: None,
+                skipped_keys: None,
+            }
+    }
+}
+
+impl Decide for UpdateTrustedIssuer {
+    type Reply = Arc<TrustedIssuer>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.id)?;
+        let mut new = TrustedIssuer::clone(old);
+        let mut changed = Vec::new();
+        set(&mut new.name, &self.name, "name", &mut changed);
+        set(&mut new.audiences, &self.audiences, "audiences", &mut changed);
+        set(&mut new.keys, &self.keys, "jwks", &mut changed);
+        set(&mut new.jwks_uri, &self.jwks_uri, "jwks_uri", &mut changed);
+        set(&mut new.algorithms, &self.algorithms, "algorithms", &mut changed);
+        set(&mut new.max_age_s, &self.max_age_s, "max_age_seconds", &mut changed);
+        set(&mut new.single_use, &self.single_use, "single_use", &mut changed);
+        set(&mut new.enabled, &self.enabled, "enabled", &mut changed);
+        set(&mut new.dedicated, &self.dedicated, "dedicated", &mut changed);
+        set(&mut new.skipped_keys, &self.skipped_keys, "jwks", &mut changed);
+        if changed.is_empty() {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if let Some(field) = new.widened_field(old) {
+            caller.check_can_vouch_for_agents(field)?;
+        }
+        check(&new)?;
+        new.updated_at = at;
+        new.epoch = old
+            .epoch
+            .checked_add(1)
+            .ok_or_else(|| Refusal::too_many("changes of this trusted issuer", u32::MAX.into()))?;
+        let new = Arc::new(new);
+        Ok(Decision::one(new.tenant, TrustEvent::Updated(Arc::clone(&new), changed), new))
+    }
+}
+
+/// Ends the trust in an issuer. Tokens that agents got with its tokens remain valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeleteTrustedIssuer(pub TrustedIssuerId);
+
+impl Decide for DeleteTrustedIssuer {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let issuer = find(state, caller, self.0)?;
+        Ok(Decision::one(issuer.tenant, TrustEvent::Deleted(Arc::clone(issuer)), Deleted))
+    }
+}

@@ -1,0 +1,97 @@
+//! Events of trusted issuers and of identities.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::{Identity, TrustedIssuer};
+use crate::{
+    Data, State,
+    audited::{events, object, only, without_secrets},
+    cluster::TrustAnchor,
+    jwk,
+    stored::Size,
+};
+
+events! {
+    /// An event of a trusted issuer or of an identity, which it holds as it is after the event; a
+    /// deleted one as it was last.
+    pub enum TrustEvent {
+        /// The tenant trusts the issuer.
+        Created(issuer: Arc<TrustedIssuer>) = "trusted_issuer.created", data(issuer);
+        /// The named fields were changed.
+        Updated(issuer: Arc<TrustedIssuer>, changed: Vec<&'static str>) =
+            "trusted_issuer.updated", only(data(issuer), changed, "trusted_issuer_id");
+        /// The tenant no longer trusts the issuer.
+        Deleted(issuer: Arc<TrustedIssuer>) =
+            "trusted_issuer.deleted", only(data(issuer), &["issuer"], "trusted_issuer_id");
+        /// An agent has a new identity.
+        IdentityAdded(identity: Arc<Identity>) =
+            "agent.identity_added" about identity.agent, identity_data(identity);
+        /// An identity of an agent was removed.
+        IdentityRemoved(identity: Arc<Identity>) =
+            "agent.identity_removed" about identity.agent, identity_data(identity);
+    }
+    bookkeeping {}
+}
+
+fn data(issuer: &TrustedIssuer) -> Data {
+    let algorithms = issuer.algorithms.iter().map(|algorithm| algorithm.as_str());
+    object(json!({
+        "trusted_issuer_id": issuer.id.to_string(),
+        "name": issuer.name,
+        "kind": issuer.kind.as_str(),
+        "issuer": without_secrets(&issuer.issuer),
+        "audiences": issuer.audiences.iter().map(|one| without_secrets(one)).collect::<Vec<_>>(),
+        "jwks": jwk::audited(&issuer.keys),
+        "jwks_uri": issuer.jwks_uri.as_deref().map(without_secrets),
+        "algorithms": algorithms.collect::<Vec<_>>(),
+        "max_age_seconds": issuer.max_age_s,
+        "single_use": issuer.single_use,
+        "enabled": issuer.enabled,
+        "dedicated": issuer.dedicated,
+    }))
+}
+
+fn identity_data(identity: &Identity) -> Data {
+    let claims = identity.claims.iter().map(|(name, value)| (name.clone(), value.to_json()));
+    object(json!({
+        "identity_id": identity.id.to_string(),
+        "trusted_issuer_id": identity.issuer.to_string(),
+        "claims": claims.collect::<Data>(),
+    }))
+}
+
+impl TrustEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(issuer) => Size::new("jwks", issuer),
+            Self::Updated(issuer, _) => {
+                Size::changed("jwks", issuer, state.trusted_issuers.get(&issuer.id))
+            }
+            Self::IdentityAdded(identity) => Size::new("claims", identity),
+            Self::Deleted(_) | Self::IdentityRemoved(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(issuer) | Self::Updated(issuer, _) => {
+                state.trusted_issuers.insert(Arc::clone(issuer));
+            }
+            Self::Deleted(issuer) => {
+                state.trusted_issuers.remove(&issuer.id);
+                state.suspended_anchors.remove(&TrustAnchor::Issuer(issuer.id));
+            }
+            Self::IdentityAdded(identity) => {
+                state.identities.insert(Arc::clone(identity));
+                state.recount_revoked(identity.agent);
+            }
+            Self::IdentityRemoved(identity) => {
+                state.identities.remove(identity.id);
+                state.recount_revoked(identity.agent);
+                state.suspended_anchors.remove(&TrustAnchor::Identity(identity.id));
+            }
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Trust in the tokens of other issuers: platforms that run workloads, and identity providers.
+//!
+//! An agent can have identities at a trusted issuer. A workload with a token that matches one is that
+//! agent, and needs no secret. An identity provider vouches for the people on whose behalf an agent
+//! acts. A node checks foreign tokens, and names the epoch of the issuer that it used; the core
+//! refuses the result if the issuer or the identity has changed. This module must not know JWTs.
+
+mod commands;
+mod events;
+mod identity;
+mod proof;
+mod records;
+#[cfg(test)]
+mod tests;
+
+pub use commands::{CreateTrustedIssuer, DeleteTrustedIssuer, UpdateTrustedIssuer};
+pub use events::TrustEvent;
+pub use identity::{AddIdentity, RemoveIdentity};
+pub use proof::ForeignProof;
+pub use records::{ClaimValue, Identities, Identity, IssuerKind, TrustedIssuer, TrustedIssuers};

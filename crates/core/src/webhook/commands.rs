@@ -1,0 +1,254 @@
+//! Commands on webhook endpoints.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    DisabledReason, EVERY_EVENT, Outbox, PreviousSigningSecret, SealedSecret, events::digest,
+};
+use crate::{
+    Decide, Decided, Decision, Fact, Millis, Refusal, ResourceKind, State,
+    api_key::check_retired_secrets,
+    audited::set,
+    billing::{self, Quota},
+    caller::Caller,
+    cluster::TrustAnchor,
+    id::{OrgId, WebhookId},
+    is_event_name, limits,
+    reply::Deleted,
+    shares::{self, Bound},
+    text::{self, invalid},
+    webhook::{Webhook, WebhookEvent},
+};
+
+const KIND: ResourceKind = ResourceKind::Webhook(());
+
+/// Creates an endpoint, which receives the events after its creation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateWebhook {
+    pub id: WebhookId,
+    /// The URL, which a node has checked.
+    pub url: String,
+    /// Names of events, or only [`EVERY_EVENT`].
+    pub events: BTreeSet<String>,
+    /// Up to 1,000 characters.
+    pub description: Option<String>,
+    /// The signing secret, sealed for this tenant, this id and version 1.
+    pub sealed_secret: Vec<u8>,
+}
+
+impl Decide for CreateWebhook {
+    type Reply = Arc<Webhook>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let tenant = caller.tenant()?;
+        let known = state.webhooks.get(&self.id);
+        let created_at = known.map_or(at, |known| known.created_at);
+        let webhook = Webhook {
+            id: self.id,
+            tenant,
+            url: self.url.clone(),
+            events: Arc::new(self.events.clone()),
+            past: Vec::new(),
+            description: self.description.clone(),
+            secret: SealedSecret { version: 1, sealed: self.sealed_secret.clone() },
+            previous: None,
+            disabled: None,
+            created_at,
+            updated_at: created_at,
+        };
+        check(&webhook)?;
+        if let Some(known) = known {
+            let changed_since = known.updated_at != created_at;
+            let is_same = known.tenant == tenant && (changed_since || **known == webhook);
+            return Decision::repeated(known, is_same, KIND);
+        }
+        if state.retired_secrets.contains(&digest(&webhook.secret)) {
+            return Err(Refusal::IdTaken(KIND));
+        }
+        check_retired_secrets(state, tenant.org)?;
+        billing::check(state, at, tenant.org, Quota::Webhooks, billing::Allowance::WHOLE)?;
+        check_room(state, tenant.org)?;
+        let webhook = Arc::new(webhook);
+        // The next event of the chain is that of the creation, which the endpoint does not receive.
+        let outbox = Outbox::starting_after(state.chain_end(tenant).saturating_add(1));
+        let event = WebhookEvent::Created(Arc::clone(&webhook), Arc::new(outbox));
+        Ok(Decision::one(tenant, event, webhook))
+    }
+}
+
+fn check_room(state: &State, org: OrgId) -> Result<(), Refusal> {
+    let own = Bound {
+        used: state.webhooks.count_of(org) as u64,
+        most: limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64,
+        what: "webhooks in this organisation",
+    };
+    let all = Bound {
+        used: state.webhooks.len() as u64,
+        most: limits::WEBHOOKS_MAX as u64,
+        what: "webhooks in the cluster",
+    };
+    shares::check(1, &own, &all)
+}
+
+fn check(webhook: &Webhook) -> Result<(), Refusal> {
+    let url = &webhook.url;
+    if url.is_empty() || url.len() > limits::WEBHOOK_URL_MAX_BYTES {
+        let most = limits::WEBHOOK_URL_MAX_BYTES;
+        return Err(invalid("url", format!("must have 1 to {most} bytes")));
+    }
+    if url.chars().any(char::is_control) {
+        return Err(invalid("url", "contains a control character"));
+    }
+    text::description(webhook.description.as_deref())?;
+    check_secret(&webhook.secret)?;
+    let all = webhook.events.contains(EVERY_EVENT);
+    if webhook.events.is_empty() || all && webhook.events.len() > 1 {
+        return Err(invalid("events", "must be some names of events, or \"*\" alone"));
+    }
+    match all || webhook.events.iter().all(|name| is_event_name(name)) {
+        true => Ok(()),
+        false => Err(invalid("events", "must be names of events in the audit log")),
+    }
+}
+
+fn check_secret(secret: &SealedSecret) -> Result<(), Refusal> {
+    match secret.sealed.len() {
+        1..=limits::WEBHOOK_SEALED_SECRET_MAX_BYTES => Ok(()),
+        _ => Err(invalid("secret", "does not have the length of a sealed secret")),
+    }
+}
+
+/// Returns the endpoint if the caller's tenant has it.
+pub(super) fn find<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: WebhookId,
+) -> Result<&'a Arc<Webhook>, Refusal> {
+    state.webhooks.find(caller.tenant()?, id).ok_or(Refusal::NotFound(KIND))
+}
+
+/// Changes, enables or disables an endpoint. `None` leaves a field as it is, `Some(None)` clears
+/// it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateWebhook {
+    /// The endpoint.
+    pub id: WebhookId,
+    pub url: Option<String>,
+    /// Names of events, or only [`EVERY_EVENT`].
+    pub events: Option<BTreeSet<String>>,
+    pub description: Option<Option<String>>,
+    /// Whether the endpoint receives events.
+    pub enabled: Option<bool>,
+}
+
+impl UpdateWebhook {
+    /// Returns whether the command does nothing but disable the endpoint.
+    pub(crate) fn only_disables(&self) -> bool {
+        let Self { id: _, url, events, description, enabled } = self;
+        *enabled == Some(false) && url.is_none() && events.is_none() && description.is_none()
+    }
+
+    /// Changes the fields, and returns the names of those that are different now.
+    fn change_fields(&self, webhook: &mut Webhook) -> Vec<&'static str> {
+        let mut names = Vec::new();
+        set(&mut webhook.url, &self.url, "url", &mut names);
+        set(&mut webhook.events, &self.events.clone().map(Arc::new), "events", &mut names);
+        set(&mut webhook.description, &self.description, "description", &mut names);
+        names
+    }
+}
+
+impl Decide for UpdateWebhook {
+    type Reply = Arc<Webhook>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.id)?;
+        let outbox = state.webhooks.outbox(&old.id).ok_or(Refusal::NotFound(KIND))?;
+        let (end, position) = (state.chain_end(old.tenant), outbox.progress.position);
+        let mut webhook = Webhook::clone(old);
+        if self.events.as_ref().is_some_and(|events| *events != *old.events) {
+            webhook.keep_choice(end, position);
+        }
+        let changed = self.change_fields(&mut webhook);
+        check(&webhook)?;
+        let mut facts: Vec<Fact> = Vec::new();
+        if !changed.is_empty() {
+            webhook.updated_at = at;
+            facts.push(WebhookEvent::Updated(Arc::new(webhook.clone()), changed).into());
+        }
+        let end = end.saturating_add(facts.len() as u64);
+        // Lifting the suspension of a restore would enable the endpoint.
+        let is_suspended = state.is_suspended(TrustAnchor::Webhook(webhook.id));
+        match self.enabled {
+            Some(true) if webhook.disabled.is_some() => {
+                // The endpoint does not receive the event that enables it.
+                let (enabled, outbox) = webhook.enabled(outbox, at, end.saturating_add(1));
+                webhook = enabled;
+                facts.push(
+                    WebhookEvent::Enabled(Arc::new(webhook.clone()), Arc::new(outbox)).into(),
+                );
+            }
+            Some(false) if webhook.disabled.is_none() || is_suspended => {
+                webhook.disable(DisabledReason::Requested, at, end, position);
+                facts.push(WebhookEvent::Disabled(Arc::new(webhook.clone())).into());
+            }
+            Some(_) | None => {}
+        }
+        Ok(Decision::all(webhook.tenant, facts, Arc::new(webhook)))
+    }
+}
+
+/// Gives an endpoint a new signing secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RotateWebhookSecret {
+    /// The endpoint.
+    pub id: WebhookId,
+    /// The new secret, sealed for this tenant, this id and the next version.
+    pub secret: SealedSecret,
+    /// Seconds for which the old secret signs too; 0 ends it at once.
+    pub grace_s: u64,
+}
+
+impl Decide for RotateWebhookSecret {
+    type Reply = Arc<Webhook>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.id)?;
+        check_secret(&self.secret)?;
+        if old.secret == self.secret {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if self.secret.version != old.secret.version.saturating_add(1) {
+            return Err(Refusal::WebhookSecretMoved(()));
+        }
+        text::grace(self.grace_s)?;
+        let previous = (self.grace_s > 0).then(|| PreviousSigningSecret {
+            secret: old.secret.clone(),
+            works_until: at.saturating_add(self.grace_s * 1000),
+        });
+        let webhook = Arc::new(Webhook {
+            secret: self.secret.clone(),
+            previous,
+            updated_at: at,
+            ..Webhook::clone(old)
+        });
+        let event = WebhookEvent::SecretRotated(Arc::clone(&webhook));
+        Ok(Decision::one(webhook.tenant, event, webhook))
+    }
+}
+
+/// Deletes an endpoint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeleteWebhook(pub WebhookId);
+
+impl Decide for DeleteWebhook {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let webhook = find(state, caller, self.0)?;
+        let event = WebhookEvent::Deleted(Arc::clone(webhook), at);
+        Ok(Decision::one(webhook.tenant, event, Deleted))
+    }
+}

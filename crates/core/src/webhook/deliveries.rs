@@ -1,0 +1,240 @@
+//! Commands on deliveries. Nodes send the events and report each attempt here. An attempt has a
+//! number, so reporting it twice changes nothing.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{
+    Delivery, DeliveryFault, DeliveryStatus, DisabledReason, OpenRetry, Outbox, Webhook,
+    WebhookEvent, commands::find,
+};
+use crate::{
+    Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
+    caller::Caller,
+    codec::stored_enum,
+    id::{DeliveryId, EventId, WebhookId},
+    limits,
+    text::invalid,
+};
+
+/// Reports attempts of the calling node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordDeliveries {
+    /// The progress of each endpoint, none twice.
+    pub endpoints: Vec<EndpointProgress>,
+}
+
+/// Attempts at one endpoint.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndpointProgress {
+    pub webhook: WebhookId,
+    /// Every event up to this sequence number is dealt with.
+    pub position: u64,
+    /// The attempts, in the order in which they ended.
+    pub attempts: Vec<DeliveryAttempt>,
+}
+
+/// An attempt to deliver an event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryAttempt {
+    /// The event's sequence number in its chain.
+    pub seq: u64,
+    pub event: EventId,
+    pub event_name: String,
+    /// Counts the attempts to deliver this event, from 1.
+    pub number: u32,
+    /// The start of the attempt by the node's clock.
+    pub at: Millis,
+    /// The duration.
+    pub latency_ms: u32,
+    pub result: AttemptResult,
+    /// The time of the next attempt, if this one failed.
+    pub retry_at: Option<Millis>,
+}
+
+stored_enum! {
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum AttemptResult {
+        /// The endpoint accepted the event with this HTTP status.
+        1 => Delivered(u16),
+        2 => Failed(FailedAttempt),
+    }
+}
+
+/// A failure.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedAttempt {
+    /// The reason.
+    pub fault: DeliveryFault,
+    /// The HTTP status, if there was a response.
+    pub status: Option<u16>,
+    /// The beginning of the response's body.
+    pub body: Option<String>,
+}
+
+impl Decide for RecordDeliveries {
+    type Reply = ();
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
+        let mut seen = BTreeSet::new();
+        let mut events = Vec::new();
+        for progress in &self.endpoints {
+            progress.check()?;
+            if !seen.insert(progress.webhook) {
+                return Err(invalid("endpoints", "holds an endpoint twice"));
+            }
+            let known = state.webhooks.get(&progress.webhook);
+            let known = known.zip(state.webhooks.outbox(&progress.webhook));
+            // The endpoint can have been deleted.
+            let Some((webhook, old)) = known else { continue };
+            let chain = webhook.tenant;
+            let chain_end = state.chain_end(chain);
+            let outbox = progress.add_to(old, at, chain_end);
+            let disabled = disable(webhook, &outbox, at, chain_end);
+            let recorded = (outbox != **old)
+                .then(|| WebhookEvent::DeliveriesRecorded(webhook.id, Arc::new(outbox)));
+            let facts = recorded.into_iter().chain(disabled);
+            events.extend(facts.map(|fact| Event { chain, fact: fact.into() }));
+        }
+        Ok(Decision::of(events, ()))
+    }
+}
+
+impl EndpointProgress {
+    fn check(&self) -> Result<(), Refusal> {
+        if self.attempts.len() > limits::WEBHOOK_RECORD_ATTEMPTS_MAX {
+            return Err(invalid("attempts", "has more attempts than one command can report"));
+        }
+        let fits = |attempt: &DeliveryAttempt| {
+            let body = match &attempt.result {
+                AttemptResult::Failed(failure) => failure.body.as_ref().map_or(0, String::len),
+                AttemptResult::Delivered(_) => 0,
+            };
+            body <= limits::WEBHOOK_BODY_KEPT_BYTES
+                && attempt.event_name.len() <= limits::EVENT_NAME_MAX_BYTES
+        };
+        match self.attempts.iter().all(fits) {
+            true => Ok(()),
+            false => Err(invalid("attempts", "has a longer text than is kept of an attempt")),
+        }
+    }
+
+    fn add_to(&self, old: &Outbox, at: Millis, chain_end: u64) -> Outbox {
+        let mut outbox = old.clone();
+        for attempt in self.attempts.iter().filter(|attempt| attempt.seq <= chain_end) {
+            attempt.add_to(&mut outbox, self.webhook, at);
+        }
+        outbox.advance_to(self.position.min(chain_end));
+        outbox
+    }
+}
+
+impl DeliveryAttempt {
+    fn add_to(&self, outbox: &mut Outbox, webhook: WebhookId, at: Millis) {
+        let before = match outbox.open.get(&self.seq) {
+            Some(open) => open.attempts,
+            None if outbox.is_finished(self.seq) => return,
+            None => 0,
+        };
+        if before.checked_add(1) != Some(self.number) {
+            return;
+        }
+        outbox.progress.ahead.insert(self.seq);
+        let failed = matches!(self.result, AttemptResult::Failed(_));
+        let was_open = outbox.open.remove(&self.seq).is_some();
+        let has_room = was_open || outbox.open.len() < limits::WEBHOOK_OPEN_RETRIES_HARD_MAX;
+        let retry_at = self.retry_at.filter(|_| failed && has_room);
+        if let Some(due_at) = retry_at {
+            outbox.open.insert(self.seq, OpenRetry { attempts: self.number, due_at });
+        }
+        let progress = &mut outbox.progress;
+        progress.failing_since = failed.then(|| progress.failing_since.unwrap_or(at));
+        outbox.log_delivery(self.delivery(webhook, retry_at));
+    }
+
+    fn delivery(&self, webhook: WebhookId, retry_at: Option<Millis>) -> Delivery {
+        let (status, response_status, fault, response_body) = match &self.result {
+            AttemptResult::Delivered(code) => (DeliveryStatus::Delivered, Some(*code), None, None),
+            AttemptResult::Failed(failure) => {
+                let is_last = retry_at.is_none();
+                let status = if is_last { DeliveryStatus::Failed } else { DeliveryStatus::Pending };
+                (status, failure.status, Some(failure.fault), failure.body.clone())
+            }
+        };
+        Delivery {
+            id: delivery_id(webhook, self.event, self.seq),
+            seq: self.seq,
+            event: self.event,
+            event_name: self.event_name.clone(),
+            status,
+            attempts: self.number,
+            last_attempt_at: self.at,
+            next_attempt_at: retry_at,
+            latency_ms: self.latency_ms,
+            response_status,
+            fault,
+            response_body,
+        }
+    }
+}
+
+/// Returns the time of the event, the end of its sequence number and a digest. So all attempts have
+/// the same id, and the ids of an endpoint's deliveries have the order of their events.
+fn delivery_id(webhook: WebhookId, event: EventId, seq: u64) -> DeliveryId {
+    let digest = Sha256::new().chain_update(webhook.0).chain_update(event.0).finalize();
+    let mut id = event.0;
+    id[6..10].copy_from_slice(&seq.to_be_bytes()[4..]);
+    id[10..].copy_from_slice(&digest[..6]);
+    DeliveryId(id)
+}
+
+/// Disables an endpoint whose every attempt has failed for too long.
+fn disable(webhook: &Webhook, outbox: &Outbox, at: Millis, chain_end: u64) -> Option<WebhookEvent> {
+    let since = outbox.progress.failing_since?;
+    let failing_max_ms = limits::WEBHOOK_FAILING_MAX_S * 1000;
+    if webhook.disabled.is_some() || at < since.saturating_add(failing_max_ms) {
+        return None;
+    }
+    let mut webhook = webhook.clone();
+    webhook.disable(DisabledReason::Failing, at, chain_end, outbox.progress.position);
+    Some(WebhookEvent::Disabled(Arc::new(webhook)))
+}
+
+/// Retries a delivery at once. Its status does not matter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RetryDelivery {
+    /// The endpoint.
+    pub webhook: WebhookId,
+    pub delivery: DeliveryId,
+}
+
+impl Decide for RetryDelivery {
+    type Reply = Arc<Delivery>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let webhook = find(state, caller, self.webhook)?;
+        let missing = Refusal::NotFound(ResourceKind::Delivery(()));
+        let outbox = state.webhooks.outbox(&webhook.id).ok_or(missing.clone())?;
+        let known = outbox.delivery(self.delivery).ok_or(missing)?;
+        if webhook.disabled.is_some() {
+            return Err(Refusal::WebhookDisabled(()));
+        }
+        let most = limits::WEBHOOK_OPEN_RETRIES_MAX;
+        if !outbox.open.contains_key(&known.seq) && outbox.open.len() >= most {
+            return Err(Refusal::too_many("open retries of a webhook", most as u64));
+        }
+        let delivery = Delivery {
+            status: DeliveryStatus::Pending,
+            next_attempt_at: Some(at),
+            ..Delivery::clone(known)
+        };
+        let mut outbox = Outbox::clone(outbox);
+        let open = OpenRetry { attempts: delivery.attempts, due_at: at };
+        outbox.open.insert(delivery.seq, open);
+        outbox.log_delivery(delivery.clone());
+        let event = WebhookEvent::DeliveriesRecorded(webhook.id, Arc::new(outbox));
+        Ok(Decision::one(webhook.tenant, event, Arc::new(delivery)))
+    }
+}

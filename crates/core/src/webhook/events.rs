@@ -1,0 +1,117 @@
+//! Events of webhook endpoints.
+
+use std::sync::Arc;
+
+use serde_json::json;
+use sha2::{Digest, Sha256};
+
+use super::{Outbox, SealedSecret};
+use crate::{
+    Data, Hash, Millis, State,
+    audited::{events, object, only, time, without_secrets},
+    cluster::TrustAnchor,
+    id::WebhookId,
+    stored::Size,
+    webhook::Webhook,
+};
+
+events! {
+    /// An event of a webhook endpoint. Audited events hold the endpoint as it is after the event; a
+    /// deleted endpoint as it was last.
+    pub enum WebhookEvent {
+        /// The endpoint was created, with this outbox.
+        Created(webhook: Arc<Webhook>, outbox: Arc<Outbox>) = "webhook.created", data(webhook);
+        /// The named fields were changed.
+        Updated(webhook: Arc<Webhook>, changed: Vec<&'static str>) =
+            "webhook.updated", only(data(webhook), changed, "webhook_id");
+        /// The endpoint was enabled, with this outbox.
+        Enabled(webhook: Arc<Webhook>, outbox: Arc<Outbox>) = "webhook.enabled", status(webhook);
+        /// The endpoint was disabled.
+        Disabled(webhook: Arc<Webhook>) = "webhook.disabled", status(webhook);
+        /// The endpoint has a new secret.
+        SecretRotated(webhook: Arc<Webhook>) = "webhook.secret_rotated", rotation(webhook);
+        /// The endpoint was deleted at this time.
+        Deleted(webhook: Arc<Webhook>, at: Millis) = "webhook.deleted", data(webhook);
+    }
+    bookkeeping {
+        /// The endpoint's outbox has changed.
+        DeliveriesRecorded(WebhookId, Arc<Outbox>);
+        /// The grace period of the old secret has ended.
+        PreviousSecretForgotten(WebhookId);
+    }
+}
+
+fn data(webhook: &Webhook) -> Data {
+    object(json!({
+        "webhook_id": webhook.id.to_string(),
+        "url": without_secrets(&webhook.url),
+        "events": webhook.events,
+        "description": webhook.description,
+    }))
+}
+
+fn status(webhook: &Webhook) -> Data {
+    object(json!({
+        "webhook_id": webhook.id.to_string(),
+        "enabled": webhook.disabled.is_none(),
+        "reason": webhook.disabled.map(|(reason, _)| reason.as_str()),
+    }))
+}
+
+fn rotation(webhook: &Webhook) -> Data {
+    object(json!({
+        "webhook_id": webhook.id.to_string(),
+        "old_secret_works_until": webhook.previous.as_ref().map(|old| time(old.works_until)),
+    }))
+}
+
+/// Returns the digest under which the state remembers the secret of a deleted endpoint.
+pub(super) fn digest(secret: &SealedSecret) -> Hash {
+    Sha256::digest(&secret.sealed).into()
+}
+
+impl WebhookEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(webhook, _) => Size::new("events", webhook),
+            Self::Updated(webhook, _) => {
+                Size::changed("events", webhook, state.webhooks.get(&webhook.id))
+            }
+            Self::Enabled(webhook, _) | Self::Disabled(webhook) | Self::SecretRotated(webhook) => {
+                Size::uncounted("events", webhook)
+            }
+            // Each delivery is a record of its own, whose size was checked when a node reported it.
+            Self::DeliveriesRecorded(_, outbox) => Size::uncounted("attempts", &outbox.progress),
+            Self::Deleted(..) | Self::PreviousSecretForgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        if let Self::Enabled(webhook, _) | Self::Disabled(webhook) | Self::Deleted(webhook, _) =
+            self
+        {
+            state.suspended_anchors.remove(&TrustAnchor::Webhook(webhook.id));
+        }
+        let webhooks = &mut state.webhooks;
+        match self {
+            Self::Created(webhook, outbox) | Self::Enabled(webhook, outbox) => {
+                webhooks.insert(Arc::clone(webhook));
+                webhooks.insert_outbox(webhook.id, Arc::clone(outbox));
+            }
+            Self::Updated(webhook, _) | Self::Disabled(webhook) | Self::SecretRotated(webhook) => {
+                webhooks.insert(Arc::clone(webhook));
+            }
+            Self::Deleted(webhook, at) => {
+                webhooks.remove(webhook.id);
+                state.retire_secret(digest(&webhook.secret), *at, webhook.tenant.org);
+            }
+            Self::DeliveriesRecorded(id, outbox) => webhooks.insert_outbox(*id, Arc::clone(outbox)),
+            Self::PreviousSecretForgotten(id) => {
+                if let Some(webhook) = webhooks.get(id) {
+                    let webhook = Webhook { previous: None, ..Webhook::clone(webhook) };
+                    webhooks.insert(Arc::new(webhook));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! The operators and functions that a condition can use: operand types, result type and cost.
+//!
+//! All others are refused. This module knows shapes, but not syntax trees.
+
+use std::{collections::BTreeMap, convert::Infallible};
+
+use authrai_core::limits;
+use cel::common::ast::operators as op;
+use regex_automata::{
+    meta::{self, Regex},
+    nfa::thompson::{self, WhichCaptures},
+};
+use regex_syntax::ast::{self, Ast, ClassSetBinaryOp, ClassSetItem, Visitor, parse::Parser};
+
+use super::shape::Shape;
+
+/// Compiled regular expressions by their text.
+pub type Patterns = BTreeMap<String, Regex>;
+
+/// The name of the function that takes a regular expression.
+pub const MATCHES: &str = "matches";
+
+/// Bytes that an operation reads in one step.
+const BYTES_A_STEP: u64 = 64;
+/// Lowest cost for each byte that a regular expression reads, in steps.
+const REGEX_MIN_STEPS_A_BYTE: u64 = 2;
+/// States of an automaton that one step visits for each byte.
+const REGEX_STATES_A_STEP: u64 = 16;
+/// Longest number as text. A double can have some 330 digits.
+const NUMBER_TEXT_BYTES: u64 = 400;
+
+/// The shape of the result, and the highest cost without the operands.
+pub type Signature = (Shape, u64);
+
+/// Returns the cost of reading or copying `bytes` bytes, in steps.
+pub fn scan_cost(bytes: u64) -> u64 {
+    1 + bytes / BYTES_A_STEP
+}
+
+/// Returns the cost of compiling the case-insensitive character classes of an expression, in steps.
+pub fn class_cost(text: &str) -> u64 {
+    let folds = Parser::new().parse(text).ok().map_or(0, |parsed| {
+        let Ok(folds) = ast::visit(&parsed, ClassCounter::default());
+        folds
+    });
+    limits::FOLDED_CLASS_STEPS.saturating_mul(folds)
+}
+
+/// Counts how often the compiler adds the other case to a character class. An expression with one
+/// case-insensitive part is treated as case-insensitive as a whole.
+#[derive(Default)]
+struct ClassCounter {
+    ignores_case: bool,
+    classes: u64,
+}
+
+impl Visitor for ClassCounter {
+    type Output = u64;
+    type Err = Infallible;
+
+    fn finish(self) -> Result<u64, Infallible> {
+        Ok(if self.ignores_case { self.classes } else { 0 })
+    }
+
+    fn visit_pre(&mut self, part: &Ast) -> Result<(), Infallible> {
+        let flags = match part {
+            Ast::Flags(set) => Some(&set.flags),
+            Ast::Group(group) => group.flags(),
+            _ => None,
+        };
+        self.ignores_case |=
+            flags.and_then(|flags| flags.flag_state(ast::Flag::CaseInsensitive)).is_some();
+        self.classes += u64::from(matches!(part, Ast::ClassUnicode(_) | Ast::ClassBracketed(_)));
+        Ok(())
+    }
+
+    fn visit_class_set_item_pre(&mut self, item: &ClassSetItem) -> Result<(), Infallible> {
+        let folds = matches!(item, ClassSetItem::Unicode(_) | ClassSetItem::Bracketed(_));
+        self.classes += u64::from(folds);
+        Ok(())
+    }
+
+    fn visit_class_set_binary_op_pre(&mut self, _: &ClassSetBinaryOp) -> Result<(), Infallible> {
+        self.classes += 1;
+        Ok(())
+    }
+}
+
+/// Returns the cost of matching a string of at most `bytes` bytes with the expression `text`, in
+/// steps. For any string, the engine visits each state of the automaton at most once for each byte
+/// (Thompson, 1968). The states have a cost of their own, since they are kept in memory.
+pub fn match_cost(text: &str, bytes: u64) -> Result<u64, String> {
+    let automaton = thompson::NFA::compiler()
+        .configure(thompson::Config::new().nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES)))
+        .build(text)
+        .map_err(|error| regex_error(error.size_limit()))?;
+    let states = automaton.states().len() as u64;
+    let of_a_byte = states.div_ceil(REGEX_STATES_A_STEP).max(REGEX_MIN_STEPS_A_BYTE);
+    Ok((bytes + 1)
+        .saturating_mul(of_a_byte)
+        .saturating_add(states)
+        .saturating_add(class_cost(text)))
+}
+
+fn regex_error(size_limit: Option<usize>) -> String {
+    match size_limit {
+        Some(_) => "this regular expression is too large; make its repetitions smaller".to_owned(),
+        None => "this is not a regular expression".to_owned(),
+    }
+}
+
+/// Compiles a regular expression within the limits. Uses only the engines that simulate the
+/// automaton. The others are faster for long strings, but their tables are many times as large as a
+/// short expression.
+pub fn regex(text: &str) -> Result<Regex, String> {
+    let bounded = meta::Config::new()
+        .nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES))
+        .which_captures(WhichCaptures::Implicit)
+        .hybrid(false)
+        .dfa(false)
+        .onepass(false);
+    let built = meta::Builder::new().configure(bounded).build(text);
+    built.map_err(|error| regex_error(error.size_limit()))
+}
+
+/// Returns the signature of an operator. `name` is the parser's name for it.
+pub fn operator(name: &str, operands: &[Shape]) -> Option<Signature> {
+    match operands {
+        [one] => unary(name, one),
+        [left, right] => binary(name, left, right),
+        _ => None,
+    }
+}
+
+fn unary(name: &str, operand: &Shape) -> Option<Signature> {
+    match (name, operand) {
+        (op::LOGICAL_NOT | op::NOT_STRICTLY_FALSE, Shape::Bool) => Some((Shape::Bool, 1)),
+        (op::NEGATE, Shape::Int | Shape::Double) => Some((operand.clone(), 1)),
+        _ => None,
+    }
+}
+
+fn binary(name: &str, left: &Shape, right: &Shape) -> Option<Signature> {
+    let both = left.bytes().saturating_add(right.bytes());
+    match name {
+        op::LOGICAL_AND | op::LOGICAL_OR => {
+            matches!((left, right), (Shape::Bool, Shape::Bool)).then_some((Shape::Bool, 1))
+        }
+        op::EQUALS | op::NOT_EQUALS => {
+            left.same_type(right).then_some((Shape::Bool, scan_cost(both)))
+        }
+        op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS => {
+            let ordered = !matches!(left, Shape::List(..) | Shape::Map(..));
+            (ordered && left.same_type(right)).then_some((Shape::Bool, scan_cost(both)))
+        }
+        op::IN => contained(left, right).map(|steps| (Shape::Bool, steps)),
+        op::INDEX => index(left, right).map(|shape| (shape, scan_cost(both))),
+        op::ADD => add(left, right).map(|shape| (shape, scan_cost(both))),
+        op::SUBSTRACT => subtract(left, right).map(|shape| (shape, 1)),
+        op::MULTIPLY | op::DIVIDE => match (left, right) {
+            (Shape::Int, Shape::Int) | (Shape::Double, Shape::Double) => Some((left.clone(), 1)),
+            _ => None,
+        },
+        op::MODULO => matches!((left, right), (Shape::Int, Shape::Int)).then_some((Shape::Int, 1)),
+        _ => None,
+    }
+}
+
+fn contained(item: &Shape, of: &Shape) -> Option<u64> {
+    match of {
+        Shape::List(most, Some(of_item)) => item
+            .same_type(of_item)
+            .then(|| most.saturating_mul(scan_cost(item.bytes().min(of_item.bytes())))),
+        Shape::List(_, None) => Some(1),
+        Shape::Map(..) => matches!(item, Shape::Text(_)).then(|| scan_cost(item.bytes())),
+        _ => None,
+    }
+}
+
+fn index(of: &Shape, by: &Shape) -> Option<Shape> {
+    match (of, by) {
+        (Shape::List(_, Some(item)), Shape::Int) => Some((**item).clone()),
+        (Shape::Map(_, _, value), Shape::Text(_)) => Some(Shape::Text(*value)),
+        _ => None,
+    }
+}
+
+fn add(left: &Shape, right: &Shape) -> Option<Shape> {
+    match (left, right) {
+        (Shape::Int, Shape::Int) | (Shape::Double, Shape::Double) => Some(left.clone()),
+        (Shape::Text(a), Shape::Text(b)) => Some(Shape::Text(a.saturating_add(*b))),
+        (Shape::List(a, _), Shape::List(b, _)) => match left.join(right)? {
+            Shape::List(_, item) => Some(Shape::List(a.saturating_add(*b), item)),
+            _ => None,
+        },
+        (Shape::Timestamp, Shape::Duration) | (Shape::Duration, Shape::Timestamp) => {
+            Some(Shape::Timestamp)
+        }
+        (Shape::Duration, Shape::Duration) => Some(Shape::Duration),
+        _ => None,
+    }
+}
+
+fn subtract(left: &Shape, right: &Shape) -> Option<Shape> {
+    match (left, right) {
+        (Shape::Int, Shape::Int) | (Shape::Double, Shape::Double) => Some(left.clone()),
+        (Shape::Timestamp, Shape::Timestamp) | (Shape::Duration, Shape::Duration) => {
+            Some(Shape::Duration)
+        }
+        (Shape::Timestamp, Shape::Duration) => Some(Shape::Timestamp),
+        _ => None,
+    }
+}
+
+/// Returns whether a function with this name exists.
+pub fn is_function(name: &str) -> bool {
+    matches!(
+        name,
+        "size"
+            | "contains"
+            | "startsWith"
+            | "endsWith"
+            | MATCHES
+            | "int"
+            | "double"
+            | "string"
+            | "timestamp"
+            | "duration"
+    ) || is_accessor(name)
+}
+
+/// Returns whether the function returns a part of a time, and so accepts a time zone.
+pub fn is_accessor(name: &str) -> bool {
+    is_clock_accessor(name)
+        || matches!(
+            name,
+            "getFullYear"
+                | "getMonth"
+                | "getDate"
+                | "getDayOfMonth"
+                | "getDayOfWeek"
+                | "getDayOfYear"
+        )
+}
+
+fn is_clock_accessor(name: &str) -> bool {
+    matches!(name, "getHours" | "getMinutes" | "getSeconds" | "getMilliseconds")
+}
+
+/// Returns the signature of a function that is called as `name(arguments)`.
+pub fn function(name: &str, arguments: &[Shape]) -> Option<Signature> {
+    match (name, arguments) {
+        ("size", [of]) => size(of),
+        (MATCHES, [text, pattern]) => member(MATCHES, text, std::slice::from_ref(pattern)),
+        ("int", [Shape::Int | Shape::Double | Shape::Timestamp]) => Some((Shape::Int, 1)),
+        ("int", [Shape::Text(bytes)]) => Some((Shape::Int, scan_cost(*bytes))),
+        ("double", [Shape::Int | Shape::Double]) => Some((Shape::Double, 1)),
+        ("double", [Shape::Text(bytes)]) => Some((Shape::Double, scan_cost(*bytes))),
+        ("string", [Shape::Text(bytes)]) => Some((Shape::Text(*bytes), scan_cost(*bytes))),
+        (
+            "string",
+            [Shape::Bool | Shape::Int | Shape::Double | Shape::Timestamp | Shape::Duration],
+        ) => Some((Shape::Text(NUMBER_TEXT_BYTES), scan_cost(NUMBER_TEXT_BYTES))),
+        ("timestamp", [Shape::Timestamp | Shape::Int]) => Some((Shape::Timestamp, 1)),
+        ("timestamp", [Shape::Text(bytes)]) => Some((Shape::Timestamp, scan_cost(*bytes))),
+        ("duration", [Shape::Duration]) => Some((Shape::Duration, 1)),
+        ("duration", [Shape::Text(bytes)]) => Some((Shape::Duration, scan_cost(*bytes))),
+        _ => None,
+    }
+}
+
+fn size(of: &Shape) -> Option<Signature> {
+    match of {
+        Shape::Text(bytes) => Some((Shape::Int, scan_cost(*bytes))),
+        Shape::List(..) | Shape::Map(..) => Some((Shape::Int, 1)),
+        _ => None,
+    }
+}
+
+/// Returns the signature of a function that is called as `target.name(arguments)`.
+pub fn member(name: &str, target: &Shape, arguments: &[Shape]) -> Option<Signature> {
+    match (name, target, arguments) {
+        ("size", of, []) => size(of),
+        ("contains" | "startsWith" | "endsWith", Shape::Text(text), [Shape::Text(part)]) => {
+            Some((Shape::Bool, scan_cost(text.saturating_add(*part))))
+        }
+        // The cost of matching depends on the expression: see [`match_cost`].
+        (MATCHES, Shape::Text(_), [Shape::Text(_)]) => Some((Shape::Bool, 1)),
+        (_, Shape::Timestamp, [] | [Shape::Text(_)]) if is_accessor(name) => Some((Shape::Int, 2)),
+        (_, Shape::Duration, []) if is_clock_accessor(name) => Some((Shape::Int, 1)),
+        _ => None,
+    }
+}

@@ -1,0 +1,450 @@
+//! Checks the syntax tree of a condition: names, operand types, depth, loops, size and cost.
+//!
+//! One pass computes the [`Shape`] of every part and its highest cost in steps, from the API's
+//! limits on agents and requests. A loop has at most as many iterations as its list has items, and
+//! cannot contain another loop, so the total cost is known before evaluation. This module does not
+//! know how errors are shown.
+
+use authrai_core::limits;
+use cel::{
+    ExecutionError, Value,
+    common::ast::{
+        CallExpr, ComprehensionExpr, Expr, IdedExpr, ListExpr, LiteralValue, SelectExpr, operators,
+    },
+};
+
+use super::{
+    call::{self, Patterns},
+    functions, re2,
+    rewrite::rewrite,
+    shape::Shape,
+    variables::bare_context,
+};
+
+/// An error at a part of the syntax tree.
+#[derive(Debug)]
+pub struct PartError {
+    /// The id of the part.
+    pub at: u64,
+    /// The problem and its solution.
+    pub message: String,
+}
+
+/// Returns the message for a condition with too many nesting levels.
+pub fn too_deep() -> String {
+    format!("is nested too deeply; a condition has at most {} levels", limits::CONDITION_DEPTH_MAX)
+}
+
+/// A field of `agent` or `request`, and the shape of its value.
+type Field = (&'static str, fn() -> Shape);
+
+const AGENT_FIELDS: &[Field] = &[
+    ("id", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("name", || Shape::text_of_chars(limits::NAME_MAX_CHARS)),
+    ("owner", || Shape::text_of_chars(limits::NAME_MAX_CHARS)),
+    ("description", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("model_provider", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("model_name", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("framework", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("metadata", Shape::metadata),
+];
+
+const REQUEST_FIELDS: &[Field] = &[
+    ("scope", Shape::scopes),
+    ("ttl", || Shape::Int),
+    ("target_service", || Shape::text_of_chars(limits::TARGET_SERVICE_MAX_CHARS)),
+    ("intent", || Shape::text_of_chars(limits::INTENT_MAX_CHARS)),
+    ("signed", || Shape::Bool),
+    ("grant_type", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("client_auth", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("trusted_issuer", || Shape::text_of_chars(limits::ISSUER_MAX_CHARS)),
+];
+
+/// The field of `request` that has fields itself.
+const DELEGATION: &str = "delegation";
+
+const DELEGATION_FIELDS: &[Field] = &[
+    ("depth", || Shape::Int),
+    ("subject", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("parent_agent", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+];
+
+/// Returns the fields of `agent` or `request`; `None` for any other name.
+fn fields_of(name: &str) -> Option<&'static [Field]> {
+    match name {
+        "agent" => Some(AGENT_FIELDS),
+        "request" => Some(REQUEST_FIELDS),
+        _ => None,
+    }
+}
+
+/// Returns the name and the fields of a part that has fields, but is no value.
+fn record(part: &Expr) -> Option<(String, &'static [Field])> {
+    match part {
+        Expr::Ident(name) => Some((name.clone(), fields_of(name)?)),
+        Expr::Select(select) if select.field == DELEGATION && !select.test => {
+            let is_request = matches!(&select.operand.expr, Expr::Ident(name) if name == "request");
+            is_request.then(|| (format!("request.{DELEGATION}"), DELEGATION_FIELDS))
+        }
+        _ => None,
+    }
+}
+
+/// The shape of a part, and the highest cost of evaluating it in steps.
+struct Part {
+    shape: Shape,
+    steps: u64,
+}
+
+type CheckResult = Result<Part, PartError>;
+
+fn error<T>(at: u64, message: impl Into<String>) -> Result<T, PartError> {
+    Err(PartError { at, message: message.into() })
+}
+
+/// Checks one syntax tree.
+pub struct Checker {
+    /// Variables of the surrounding loops, the innermost last.
+    variables: Vec<(String, Shape)>,
+    in_loop: bool,
+    patterns: Patterns,
+    /// Highest cost of any part.
+    steps_max: u64,
+}
+
+impl Checker {
+    /// Creates a checker that refuses parts that cost more than `steps_max`.
+    pub fn new(steps_max: u64) -> Self {
+        Self { variables: Vec::new(), in_loop: false, patterns: Patterns::new(), steps_max }
+    }
+
+    /// Returns the regular expressions of the condition.
+    pub fn into_patterns(self) -> Patterns {
+        self.patterns
+    }
+
+    /// Checks a whole tree and returns its highest cost in steps.
+    pub fn root(&mut self, tree: &IdedExpr) -> Result<u64, PartError> {
+        let known = self.part(tree, 1)?;
+        if known.shape != Shape::Bool {
+            return error(
+                tree.id,
+                format!("has the type {}; a condition must be a bool", known.shape),
+            );
+        }
+        // The compiled form of each expression is kept once, however often it occurs.
+        let kept = limits::REGEX_STEPS.saturating_mul(self.patterns.len() as u64);
+        let steps = known.steps.saturating_add(kept);
+        if steps > self.steps_max {
+            return error(tree.id, too_expensive(steps));
+        }
+        Ok(steps)
+    }
+
+    fn part(&mut self, part: &IdedExpr, depth: usize) -> CheckResult {
+        if depth > limits::CONDITION_DEPTH_MAX {
+            return error(part.id, too_deep());
+        }
+        let known = match &part.expr {
+            Expr::Literal(literal) => Self::literal(part.id, literal),
+            Expr::Ident(name) => self.name(part.id, name),
+            Expr::Select(select) => self.select(part.id, select, depth),
+            Expr::List(list) => self.list(part.id, list, depth),
+            Expr::Call(call) => self.call(part, call, depth),
+            Expr::Comprehension(of) => self.comprehension(part.id, of, depth),
+            Expr::Map(_) => error(part.id, "map literals are not supported; use a list"),
+            Expr::Struct(_) => error(part.id, "message literals are not supported"),
+            Expr::Unspecified => error(part.id, "is not a CEL expression"),
+        }?;
+        if known.steps > self.steps_max {
+            return error(part.id, too_expensive(known.steps));
+        }
+        if known.shape.bytes() > limits::CONDITION_TEXT_MAX_BYTES {
+            return error(
+                part.id,
+                format!(
+                    "can become larger than {} bytes; use smaller strings and lists",
+                    limits::CONDITION_TEXT_MAX_BYTES
+                ),
+            );
+        }
+        Ok(known)
+    }
+
+    fn literal(at: u64, literal: &LiteralValue) -> CheckResult {
+        let shape = match literal {
+            LiteralValue::Boolean(_) => Shape::Bool,
+            LiteralValue::Int(_) => Shape::Int,
+            LiteralValue::Double(_) => Shape::Double,
+            LiteralValue::String(text) => Shape::Text(text.inner().len() as u64),
+            LiteralValue::UInt(_) => return error(at, "write the number without the `u`"),
+            LiteralValue::Bytes(_) => return error(at, "write the text without the `b`"),
+            LiteralValue::Null => {
+                return error(at, "null is not supported: a missing field is \"\"");
+            }
+        };
+        Ok(Part { shape, steps: 1 })
+    }
+
+    fn name(&self, at: u64, name: &str) -> CheckResult {
+        if let Some((_, shape)) = self.variables.iter().rev().find(|(known, _)| known == name) {
+            return Ok(Part { shape: shape.clone(), steps: 1 });
+        }
+        if name == "now" {
+            return Ok(Part { shape: Shape::Timestamp, steps: 1 });
+        }
+        match fields_of(name) {
+            Some(fields) => error(
+                at,
+                format!("`{name}` is not a value; use one of its fields: {}", names(fields)),
+            ),
+            None => {
+                error(at, format!("unknown name `{name}`; there are `agent`, `request` and `now`"))
+            }
+        }
+    }
+
+    fn select(&mut self, at: u64, select: &SelectExpr, depth: usize) -> CheckResult {
+        let field = &select.field;
+        let test = |shape: Shape| if select.test { Shape::Bool } else { shape };
+        if let Some((name, fields)) = record(&select.operand.expr)
+            && !self.variables.iter().any(|(known, _)| *known == name)
+        {
+            if name == "request" && field == DELEGATION {
+                let names = names(DELEGATION_FIELDS);
+                let message =
+                    format!("`{name}.{field}` is not a value; use one of its fields: {names}");
+                return error(at, message);
+            }
+            let Some((_, shape)) = fields.iter().find(|(known, _)| known == field) else {
+                return error(
+                    at,
+                    format!("`{name}` has no field `{field}`; it has {}", names(fields)),
+                );
+            };
+            return Ok(Part { shape: test(shape()), steps: 2 });
+        }
+        let operand = self.part(&select.operand, depth + 1)?;
+        match operand.shape {
+            Shape::Map(_, _, value) => {
+                Ok(Part { shape: test(Shape::Text(value)), steps: operand.steps + 2 })
+            }
+            other => error(at, format!("a {other} has no field `{field}`")),
+        }
+    }
+
+    fn list(&mut self, at: u64, list: &ListExpr, depth: usize) -> CheckResult {
+        if !list.optional_indices.is_empty() {
+            return error(at, "optional elements are not supported");
+        }
+        let mut steps = 1;
+        let mut item: Option<Shape> = None;
+        for element in &list.elements {
+            let known = self.part(element, depth + 1)?;
+            steps += known.steps + call::scan_cost(known.shape.bytes());
+            item = Some(match item {
+                None => known.shape,
+                Some(so_far) => match so_far.join(&known.shape) {
+                    Some(joined) => joined,
+                    None => {
+                        return error(
+                            element.id,
+                            format!("a list of {so_far} cannot contain a {}", known.shape),
+                        );
+                    }
+                },
+            });
+        }
+        let shape = Shape::List(list.elements.len() as u64, item.map(Box::new));
+        Ok(Part { shape, steps })
+    }
+
+    fn call(&mut self, part: &IdedExpr, call: &CallExpr, depth: usize) -> CheckResult {
+        let mut steps: u64 = 0;
+        let mut operands = Vec::with_capacity(call.args.len() + 1);
+        for operand in call.target.as_deref().into_iter().chain(&call.args) {
+            let known = self.part(operand, depth + 1)?;
+            steps = steps.saturating_add(known.steps);
+            operands.push(known.shape);
+        }
+        if call.func_name == operators::CONDITIONAL {
+            return alternative(part.id, &operands, steps);
+        }
+        let name = call.func_name.as_str();
+        let signature = match (&call.target, operands.as_slice()) {
+            (Some(_), [target, arguments @ ..]) => call::member(name, target, arguments),
+            (_, operands) => {
+                call::operator(name, operands).or_else(|| call::function(name, operands))
+            }
+        };
+        let Some((shape, own)) = signature else {
+            return error(part.id, no_such_call(call, &operands));
+        };
+        self.literal_arguments(part, call)?;
+        let match_cost = self.match_cost(part, call, operands.first())?;
+        Ok(Part { shape, steps: steps.saturating_add(own).saturating_add(match_cost) })
+    }
+
+    /// Returns the cost of matching the first operand, if the call uses a regular expression.
+    fn match_cost(
+        &self,
+        part: &IdedExpr,
+        call: &CallExpr,
+        text: Option<&Shape>,
+    ) -> Result<u64, PartError> {
+        let literal = call.args.last().map(|argument| &argument.expr);
+        match (call.func_name.as_str(), literal, text) {
+            (call::MATCHES, Some(Expr::Literal(LiteralValue::String(pattern))), Some(text)) => {
+                let cost = re2::translate(pattern.inner())
+                    .and_then(|pattern| call::match_cost(&pattern, text.bytes()));
+                cost.map_err(|message| PartError { at: part.id, message })
+            }
+            _ => Ok(0),
+        }
+    }
+
+    /// Evaluates literal arguments (a regular expression, a time, a time zone) now, so that an
+    /// invalid one is reported when the policy is written.
+    fn literal_arguments(&mut self, part: &IdedExpr, call: &CallExpr) -> Result<(), PartError> {
+        let name = call.func_name.as_str();
+        if name == call::MATCHES {
+            let Some(IdedExpr { expr: Expr::Literal(LiteralValue::String(text)), .. }) =
+                call.args.last()
+            else {
+                return error(part.id, "the regular expression must be a string literal");
+            };
+            let at_call = |message| PartError { at: part.id, message };
+            let pattern = re2::translate(text.inner()).map_err(at_call)?;
+            let class_cost = call::class_cost(&pattern);
+            if class_cost > self.steps_max {
+                return error(part.id, too_expensive(class_cost));
+            }
+            let compiled = call::regex(&pattern).map_err(at_call)?;
+            self.patterns.insert(text.inner().to_owned(), compiled);
+        } else if call::is_accessor(name) && !call.args.is_empty() {
+            let zone_is_known = matches!(
+            &call.args[0].expr,
+            Expr::Literal(LiteralValue::String(zone)) if functions::is_time_zone(zone.inner())
+            ) && Value::resolve(&at_the_epoch(call), &bare_context()).is_ok();
+            if !zone_is_known {
+                return error(
+                    call.args[0].id,
+                    "use a literal time zone, such as \"Europe/Berlin\" or \"+02:00\"",
+                );
+            }
+        } else if call.target.is_none()
+            && call::is_function(name)
+            && call.args.iter().all(|argument| matches!(argument.expr, Expr::Literal(_)))
+            && let Some(why) = failure(part.clone())
+        {
+            return error(part.id, format!("this is not a valid {name}: {why}"));
+        }
+        Ok(())
+    }
+
+    fn comprehension(&mut self, at: u64, of: &ComprehensionExpr, depth: usize) -> CheckResult {
+        if self.in_loop {
+            return error(at, "a loop cannot contain another loop");
+        }
+        if fields_of(&of.iter_var).is_some() || of.iter_var == "now" || of.iter_var2.is_some() {
+            return error(at, format!("`{}` cannot be the name of a loop variable", of.iter_var));
+        }
+        let range = self.part(&of.iter_range, depth + 1)?;
+        let Some((count, item)) = range.shape.elements() else {
+            return error(
+                of.iter_range.id,
+                format!("a loop runs over a list or a map, not over a {}", range.shape),
+            );
+        };
+        let start = self.part(&of.accu_init, depth + 1)?;
+        self.in_loop = true;
+        self.variables.push((of.accu_var.clone(), start.shape));
+        self.variables.push((of.iter_var.clone(), item));
+        let body = self.loop_body(of, count, depth);
+        self.variables.truncate(self.variables.len().saturating_sub(2));
+        self.in_loop = false;
+        let body = body?;
+        let steps = range.steps.saturating_add(start.steps).saturating_add(body.steps);
+        Ok(Part { shape: body.shape, steps })
+    }
+
+    /// Checks the body and the result of a loop, which has at most `count` iterations. The loop's
+    /// variables are already defined.
+    fn loop_body(&mut self, of: &ComprehensionExpr, count: u64, depth: usize) -> CheckResult {
+        let condition = self.part(&of.loop_cond, depth)?;
+        // Not a nesting level: the parser generated this part.
+        let step = self.part(&of.loop_step, depth)?;
+        let accumulated = match step.shape {
+            Shape::List(_, item) => Shape::List(count, item),
+            other => other,
+        };
+        let index = self.variables.len().saturating_sub(2);
+        if let Some(accumulator) = self.variables.get_mut(index) {
+            accumulator.1 = accumulated;
+        }
+        let result = self.part(&of.result, depth)?;
+        let each = condition.steps.saturating_add(step.steps).saturating_add(1);
+        let steps = count
+            .saturating_mul(each)
+            .saturating_add(result.steps)
+            .saturating_add(call::scan_cost(result.shape.bytes()));
+        Ok(Part { shape: result.shape, steps })
+    }
+}
+
+/// Evaluates a call without variables, and returns why it fails.
+fn failure(mut call: IdedExpr) -> Option<String> {
+    rewrite(&mut call);
+    Some(match Value::resolve(&call, &bare_context()).err()? {
+        ExecutionError::FunctionError { message, .. } => message,
+        other => other.to_string(),
+    })
+}
+
+fn too_expensive(steps: u64) -> String {
+    format!(
+        "can take {steps} steps, more than {}; use fewer loops, shorter strings or smaller regular \
+         expressions",
+        limits::CONDITION_STEPS_MAX
+    )
+}
+
+fn names(fields: &[Field]) -> String {
+    fields.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+}
+
+fn alternative(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
+    let [Shape::Bool, yes, no] = operands else {
+        return error(at, "the value before the `?` must be a bool");
+    };
+    match yes.join(no) {
+        Some(shape) => Ok(Part { shape, steps: steps.saturating_add(1) }),
+        None => {
+            error(at, format!("both sides of the `:` must have the same type, not {yes} and {no}"))
+        }
+    }
+}
+
+/// Returns the same call with the Unix epoch as its target.
+fn at_the_epoch(call: &CallExpr) -> IdedExpr {
+    let zero = IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::Int(0.into())) };
+    let epoch = CallExpr { func_name: "timestamp".to_owned(), target: None, args: vec![zero] };
+    let target = Some(Box::new(IdedExpr { id: 0, expr: Expr::Call(epoch) }));
+    IdedExpr { id: 0, expr: Expr::Call(CallExpr { target, ..call.clone() }) }
+}
+
+fn no_such_call(call: &CallExpr, operands: &[Shape]) -> String {
+    let shapes: Vec<String> = operands.iter().map(ToString::to_string).collect();
+    let name = call.func_name.trim_matches(['_', '@']).replace("_?_:_", "?:");
+    if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name != "in" {
+        if call::is_function(&name) {
+            return format!("`{name}` does not accept {}", shapes.join(" and "));
+        }
+        return format!(
+            "there is no function `{name}`; there are size, contains, startsWith, endsWith, matches, \
+             int, double, string, timestamp, duration, the get… functions of times, has, all, \
+             exists, exists_one, map and filter"
+        );
+    }
+    format!("`{name}` cannot be applied to {}", shapes.join(" and "))
+}

@@ -1,0 +1,99 @@
+//! Conditions: CEL expressions over the agent, the request and the time.
+//!
+//! An expression is accepted only if it parses, uses known names and valid operand types, returns a
+//! bool, and costs at most [`limits::CONDITION_STEPS_MAX`] steps for every possible agent and
+//! request. The `cel` crate parses and evaluates; [`check`] proves these properties. The remaining
+//! errors at run time (a missing metadata key, a division by zero, a panic in the crate) are
+//! returned as error values.
+//!
+//! Where the crate departs from the language definition of CEL, [`functions`] and [`re2`] correct it.
+//!
+//! This module does not know rules, or the effect of an error.
+
+mod call;
+mod check;
+mod error;
+mod functions;
+mod parse;
+mod re2;
+mod rewrite;
+mod shape;
+mod variables;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use cel::{IdedExpr, Value};
+
+pub use self::parse::on_parser_stack;
+pub use self::{call::Patterns, error::ConditionError, variables::Variables};
+use authrai_core::limits;
+
+use self::{check::Checker, parse::Source};
+
+/// A compiled expression.
+#[derive(Debug)]
+pub struct Condition {
+    expression: IdedExpr,
+    patterns: Patterns,
+    steps: u64,
+}
+
+impl Condition {
+    /// Compiles a new condition. Must run [`on_parser_stack`], since the parser recurses deeply.
+    pub(super) fn compile(text: &str) -> Result<Self, ConditionError> {
+        Self::within(text, limits::CONDITION_STEPS_MAX)
+    }
+
+    /// Compiles a stored condition without a cost limit. An earlier version can have calculated a
+    /// lower cost, and accepted conditions stay valid.
+    pub(super) fn compile_known(text: &str) -> Result<Self, ConditionError> {
+        Self::within(text, u64::MAX)
+    }
+
+    fn within(text: &str, steps_max: u64) -> Result<Self, ConditionError> {
+        if text.len() > limits::CONDITION_MAX_BYTES {
+            return Err(ConditionError {
+                position: None,
+                message: format!(
+                    "is {} bytes long; a condition has at most {}",
+                    text.len(),
+                    limits::CONDITION_MAX_BYTES
+                ),
+            });
+        }
+        let (mut expression, source) = Source::parse(text)?;
+        let mut checker = Checker::new(steps_max);
+        let checked = checker.root(&expression).map_err(|error| source.locate(error))?;
+        rewrite::rewrite(&mut expression);
+        Ok(Self { expression, patterns: checker.into_patterns(), steps: checked })
+    }
+
+    /// Returns the highest cost of an evaluation, in steps.
+    pub fn steps(&self) -> u64 {
+        self.steps
+    }
+
+    /// Returns the regular expressions of the condition. The [`Variables`] of an evaluation need
+    /// them.
+    pub fn patterns(&self) -> &Patterns {
+        &self.patterns
+    }
+
+    /// Evaluates the condition. The error says why it has no value.
+    pub fn evaluate(&self, variables: &Variables) -> Result<bool, String> {
+        let outcome = catch_unwind(AssertUnwindSafe(|| {
+            Value::resolve(&self.expression, variables.context())
+        }));
+        match outcome {
+            Ok(Ok(Value::Bool(value))) => Ok(value),
+            Ok(Ok(other)) => Err(format!("returned a {} instead of a bool", other.type_of())),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err("could not be evaluated".to_owned()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod definition_tests;
+#[cfg(test)]
+mod tests;

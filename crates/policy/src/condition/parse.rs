@@ -1,0 +1,81 @@
+//! Parses the text of a condition to the `cel` crate's syntax tree, with positions.
+//!
+//! The crate's parser uses some 150 KiB of stack for each nesting level, more than a default stack
+//! has. So it runs on its own thread with a limit on nesting, and a panic ends only that work.
+//! This module does not know types.
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    thread,
+};
+
+use authrai_core::limits;
+use cel::{IdedExpr, common::ast::SourceInfo, parser::Parser};
+
+use super::{ConditionError, check};
+
+/// Nesting levels that the parser accepts: a few more than a condition can have, so that the
+/// checker reports the error.
+const PARSER_DEPTH_MAX: u16 = limits::CONDITION_DEPTH_MAX as u16 + 4;
+
+/// Runs `work` on a thread with enough stack for the parser. Returns `None` if it panicked or if no
+/// thread could be started.
+///
+/// A new stack costs more than a short condition, so calls inside `work` use the same thread.
+pub fn on_parser_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    const NAME: &str = "policy-parser";
+    if thread::current().name() == Some(NAME) {
+        return catch_unwind(AssertUnwindSafe(work)).ok();
+    }
+    thread::scope(|scope| {
+        thread::Builder::new()
+            .name(NAME.to_owned())
+            .stack_size(limits::CONDITION_PARSER_STACK_BYTES)
+            .spawn_scoped(scope, work)
+            .ok()?
+            .join()
+            .ok()
+    })
+}
+
+/// The text of a condition, with the positions of its parts.
+pub struct Source<'a> {
+    text: &'a str,
+    places: SourceInfo,
+}
+
+impl<'a> Source<'a> {
+    pub fn parse(text: &'a str) -> Result<(IdedExpr, Self), ConditionError> {
+        Parser::new()
+            .max_recursion_depth(PARSER_DEPTH_MAX)
+            .parse_with_source_info(text)
+            .map(|(tree, places)| (tree, Self { text, places }))
+            .map_err(|errors| syntax_error(&errors))
+    }
+
+    /// Converts the part of an error to a position in the text.
+    pub fn locate(&self, error: check::PartError) -> ConditionError {
+        let position = self.places.offset_for(error.at).map(|(start, _)| {
+            // Offsets are in bytes.
+            let before = self.text.get(..start as usize).unwrap_or_default();
+            let line = before.matches('\n').count() + 1;
+            let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+            (line, column)
+        });
+        ConditionError { position, message: error.message }
+    }
+}
+
+/// Converts the first error of the parser.
+fn syntax_error(errors: &cel::ParseErrors) -> ConditionError {
+    let Some(first) = errors.errors.first() else {
+        return ConditionError { position: None, message: "is not a CEL expression".to_owned() };
+    };
+    let message = if first.msg.contains("Recursion limit") {
+        check::too_deep()
+    } else {
+        first.msg.replace("Syntax error: ", "")
+    };
+    let place = |at: isize| usize::try_from(at).unwrap_or(1).max(1);
+    ConditionError { position: Some((place(first.pos.0), place(first.pos.1))), message }
+}

@@ -1,0 +1,103 @@
+//! Prepares a checked syntax tree for evaluation.
+//!
+//! Calls get the functions that follow the language definition. A URL that is compared with
+//! `request.target_service` gets the normal form, which that field has: otherwise, a rule with another
+//! spelling would silently match nothing. `has` tests whether an optional field is not empty, as it does for the
+//! strings of a message in CEL: the variables are maps with every key, so `!has(…)` would never match.
+
+use authrai_token::target::{normalised, normalised_pattern};
+use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators};
+
+use super::functions;
+
+/// Rewrites a part and all parts below it.
+pub fn rewrite(part: &mut IdedExpr) {
+    match &mut part.expr {
+        Expr::Call(call) => {
+            call.target.as_deref_mut().into_iter().chain(&mut call.args).for_each(rewrite);
+            let has_one_operand = usize::from(call.target.is_some()) + call.args.len() == 1;
+            if let Some(own) = functions::replacement(&call.func_name).filter(|_| has_one_operand) {
+                own.clone_into(&mut call.func_name);
+            }
+            normalise_urls(call);
+        }
+        Expr::Comprehension(of) => {
+            rewrite(&mut of.iter_range);
+            rewrite(&mut of.loop_step);
+        }
+        Expr::List(list) => list.elements.iter_mut().for_each(rewrite),
+        Expr::Select(select) if select.test && is_optional(select) => {
+            let field = Expr::Select(SelectExpr { test: false, ..select.clone() });
+            part.expr = with_text(IdedExpr { id: part.id, expr: field }, operators::NOT_EQUALS, "");
+        }
+        Expr::Select(select) => rewrite(&mut select.operand),
+        Expr::Literal(_) | Expr::Ident(_) | Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => {}
+    }
+}
+
+fn normalise_urls(call: &mut CallExpr) {
+    match (call.func_name.as_str(), call.target.as_deref_mut(), call.args.as_mut_slice()) {
+        (operators::EQUALS | operators::NOT_EQUALS | operators::IN, None, operands)
+            if operands.iter().any(is_target) =>
+        {
+            operands.iter_mut().for_each(normalise_literals);
+        }
+        ("startsWith", Some(target), [start]) if is_target(target) => {
+            normalise_start(target, start);
+        }
+        _ => {}
+    }
+}
+
+fn normalise_literals(part: &mut IdedExpr) {
+    match &mut part.expr {
+        Expr::Literal(LiteralValue::String(text)) => {
+            *text = normalised(text.inner()).into_owned().into();
+        }
+        Expr::List(list) => list.elements.iter_mut().for_each(normalise_literals),
+        _ => {}
+    }
+}
+
+/// Rewrites `target.startsWith(start)`.
+fn normalise_start(target: &mut IdedExpr, start: &mut IdedExpr) {
+    let Expr::Literal(LiteralValue::String(text)) = &mut start.expr else { return };
+    // The star stands for the rest of the URL, so that the end of the text stays as it is.
+    let whole = format!("{}*", text.inner());
+    let form = normalised_pattern(&whole);
+    let Some(normal) = form.strip_suffix('*') else { return };
+    let path = normal.split_once("://").and_then(|(_, rest)| rest.split_once('/'));
+    if matches!(path, Some((_, ""))) {
+        // `https://host` is the normal form of `https://host/`, which has this start.
+        target.expr = with_text(target.clone(), operators::ADD, "/");
+    }
+    *text = normal.to_owned().into();
+}
+
+/// Returns the expression `left operator "text"`.
+fn with_text(left: IdedExpr, operator: &str, text: &str) -> Expr {
+    let right =
+        IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::String(text.to_owned().into())) };
+    Expr::Call(CallExpr { func_name: operator.to_owned(), target: None, args: vec![left, right] })
+}
+
+/// Returns whether the field is `""` if it is absent. The checker has admitted only known fields.
+fn is_optional(select: &SelectExpr) -> bool {
+    let field = select.field.as_str();
+    match &select.operand.expr {
+        Expr::Ident(name) if name == "agent" => {
+            matches!(field, "description" | "model_provider" | "model_name" | "framework")
+        }
+        Expr::Ident(name) if name == "request" => {
+            matches!(field, "intent" | "grant_type" | "trusted_issuer")
+        }
+        Expr::Select(outer) if outer.field == "delegation" => field != "depth",
+        _ => false,
+    }
+}
+
+fn is_target(part: &IdedExpr) -> bool {
+    let Expr::Select(select) = &part.expr else { return false };
+    select.field == "target_service"
+        && matches!(&select.operand.expr, Expr::Ident(name) if name == "request")
+}

@@ -1,0 +1,383 @@
+//! Tests of conditions: values, errors and limits. No condition can block or crash a node.
+
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
+
+use authrai_core::agent::Agent;
+use proptest::prelude::*;
+
+use super::*;
+use crate::{
+    PolicyInput,
+    fixtures::{self, request},
+};
+
+/// Tuesday, 24 November 2026, 15:04:05 UTC.
+const NOW_MS: u64 = 1_795_532_645_000;
+
+fn agent() -> Agent {
+    let metadata = BTreeMap::from([("team".into(), "core".into()), ("tier".into(), "2".into())]);
+    Agent { model_name: Some("gpt-4".into()), metadata, ..fixtures::agent() }
+}
+
+pub(super) fn compile(text: &str) -> Result<Condition, ConditionError> {
+    on_parser_stack(|| Condition::compile(text)).expect("the parser does not panic")
+}
+
+pub(super) fn evaluate(condition: &Condition) -> Result<bool, String> {
+    let agent = agent();
+    let scope = ["db.read".to_owned(), "secrets.*".to_owned()];
+    let input = PolicyInput {
+        target_service: "payments",
+        intent: Some("nightly report"),
+        signed: true,
+        now_ms: NOW_MS,
+        ..request(&agent, &scope)
+    };
+    condition.evaluate(&Variables::new(&input, &Arc::new(condition.patterns().clone())))
+}
+
+#[test]
+fn a_condition_can_use_agent_request_and_time() {
+    for (text, expected) in [
+        ("true", true),
+        ("agent.owner == 'engineering'", true),
+        ("agent.name != \"data-processor\"", false),
+        ("agent.id.startsWith('agent_')", true),
+        ("agent.description == ''", true),
+        ("agent.framework == ''", true),
+        ("agent.metadata.team == 'core'", true),
+        ("agent.metadata['team'] in ['core', 'infra']", true),
+        ("has(agent.metadata.absent)", false),
+        ("has(agent.metadata.team) && agent.metadata.team == 'core'", true),
+        ("'tier' in agent.metadata && int(agent.metadata.tier) > 1", true),
+        ("agent.metadata.exists(k, k == 'team')", true),
+        ("size(agent.metadata) == 2", true),
+        ("request.ttl <= 300", true),
+        ("request.ttl * 2 > 500 && request.ttl / 60 == 5 && request.ttl % 7 == 6", true),
+        ("request.target_service.endsWith('ments')", true),
+        ("request.intent.contains('report')", true),
+        ("request.signed", true),
+        ("!request.signed", false),
+        ("'db.read' in request.scope", true),
+        ("request.scope.exists(s, s.startsWith('secrets.'))", true),
+        ("request.scope.all(s, s.startsWith('db.'))", false),
+        ("request.scope.exists_one(s, s == 'db.read')", true),
+        ("size(request.scope) == 2 && request.scope[0] == 'db.read'", true),
+        ("request.scope.filter(s, s.endsWith('*')).size() == 1", true),
+        ("request.scope.map(s, size(s)) == [7, 9]", true),
+        ("request.scope.filter(s, s.size() > 7).all(s, s.contains('*'))", true),
+        ("agent.model_name.matches('^gpt-[0-9]+$')", true),
+        ("matches(agent.model_name, 'claude')", false),
+        ("request.scope.exists(s, s.matches('^db\\\\.'))", true),
+        ("now.getHours() >= 9 && now.getHours() < 17", true),
+        ("now.getDayOfWeek() == 2", true),
+        ("now.getHours('Europe/Berlin') == 16", true),
+        ("now.getHours('-05:00') == 10", true),
+        ("now < timestamp('2027-01-01T00:00:00Z')", true),
+        ("now - timestamp('2026-11-24T15:00:00Z') < duration('5m')", true),
+        ("(now + duration('1h')).getHours() == 16", true),
+        ("-request.ttl < 0 && 1.5 + 1.5 == 3.0 && double(request.ttl) > 0.5", true),
+        ("(request.ttl > 100 ? 'long' : 'short') == 'long'", true),
+        ("agent.owner + '/' + agent.name == 'engineering/data-processor'", true),
+        ("string(request.ttl) == '300'", true),
+        ("agent.metadata.absent == 'x' || true", true),
+        ("[].size() == 0 && !('a' in [])", true),
+    ] {
+        let condition = compile(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+        assert_eq!(evaluate(&condition), Ok(expected), "{text}");
+    }
+}
+
+#[test]
+fn a_runtime_error_is_returned_as_an_error() {
+    for text in [
+        "agent.metadata.absent == 'x'",
+        "request.scope[9] == 'x'",
+        "request.ttl / (request.ttl - 300) == 1",
+        "request.ttl % (request.ttl - 300) == 1",
+        "9223372036854775807 + request.ttl > 0",
+        "-9223372036854775808 - request.ttl > 0",
+        "9223372036854775807 * request.ttl > 0",
+        "(-9223372036854775808 + (request.ttl - 300)) / (299 - request.ttl) > 0",
+        "int(agent.name) == 1",
+        "timestamp(agent.name) < now",
+        "duration(agent.name) < duration('1s')",
+        "timestamp('9999-12-31T00:00:00Z') + duration('1000h') > now",
+    ] {
+        let condition = compile(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+        assert!(evaluate(&condition).is_err(), "{text}: {:?}", evaluate(&condition));
+    }
+}
+
+#[test]
+fn an_invalid_condition_is_refused_with_its_position() {
+    for (text, position, message) in [
+        ("", Some((1, 1)), "mismatched input"),
+        ("agent.owner ==", Some((1, 15)), "mismatched input"),
+        ("agent.owner = 'x'", Some((1, 13)), ""),
+        ("agent.owner == 'x", Some((1, 16)), ""),
+        ("agnet.owner == 'x'", Some((1, 1)), "unknown name `agnet`"),
+        ("agent.ownr == 'x'", Some((1, 6)), "`agent` has no field `ownr`"),
+        ("'é' == 'é' &&\n  request.tttl > 1", Some((2, 10)), "no field `tttl`"),
+        ("agent == agent", Some((1, 1)), "`agent` is not a value"),
+        ("agent['name'] == 'x'", Some((1, 1)), "`agent` is not a value"),
+        ("request.ttl", Some((1, 8)), "has the type int"),
+        ("request.ttl == 'x'", Some((1, 13)), "`==` cannot be applied to int and string"),
+        ("request.ttl > 1.5", Some((1, 13)), "`>` cannot be applied to int and double"),
+        ("agent.owner && true", Some((1, 13)), "`&&` cannot be applied to string and bool"),
+        ("!agent.owner", Some((1, 1)), "`!` cannot be applied to string"),
+        ("agent.owner + 1 == 'x'", Some((1, 13)), "`+` cannot be applied to string and int"),
+        ("1 in request.scope", Some((1, 3)), "`in` cannot be applied to int and list(string)"),
+        ("request.scope < request.scope", Some((1, 15)), "`<` cannot be applied to"),
+        (
+            "request.scope['a'] == 'x'",
+            Some((1, 14)),
+            "cannot be applied to list(string) and string",
+        ),
+        ("agent.owner.size > 1", Some((1, 12)), "a string has no field `size`"),
+        ("['a', 1].size() == 2", Some((1, 7)), "a list of string cannot contain a int"),
+        ("request.ttl ? true : false", Some((1, 13)), "must be a bool"),
+        ("true ? 1 : 'a'", Some((1, 6)), "must have the same type"),
+        ("agent.owner.lower() == 'x'", Some((1, 18)), "there is no function `lower`"),
+        ("size(1) == 1", Some((1, 5)), "`size` does not accept int"),
+        ("agent.owner.startsWith(1)", Some((1, 23)), "does not accept string and int"),
+        ("type(agent.owner) == string", Some((1, 5)), "there is no function `type`"),
+        ("dyn(1) == 1", Some((1, 4)), "there is no function `dyn`"),
+        ("agent.owner == null", Some((1, 16)), "null is not supported"),
+        ("1u == 1u", Some((1, 1)), "without the `u`"),
+        ("b'a' == b'a'", Some((1, 1)), "without the `b`"),
+        ("{'a': 1}['a'] == 1", Some((1, 1)), "map literals"),
+        ("Foo{a: 1} == Foo{a: 1}", Some((1, 4)), "message literals"),
+        ("agent.?owner == 'x'", Some((1, 6)), "unsupported syntax"),
+        ("99999999999999999999 > 1", Some((1, 1)), ""),
+        ("agent.owner.matches(agent.name)", Some((1, 20)), "must be a string literal"),
+        ("agent.owner.matches('(')", Some((1, 20)), "is not a regular expression"),
+        ("agent.owner.matches('(a{1000}){1000}')", Some((1, 20)), "too large"),
+        ("timestamp('2026-13-01T00:00:00Z') < now", Some((1, 10)), "this is not a valid timestamp"),
+        ("duration('soon') < duration('1s')", Some((1, 9)), "this is not a valid duration"),
+        ("now.getHours('Mars') == 1", Some((1, 14)), "use a literal time zone"),
+        ("now.getHours(agent.owner) == 1", Some((1, 19)), "use a literal time zone"),
+        ("'a'.all(x, true)", Some((1, 1)), "not over a string"),
+        ("[1].all(now, true)", Some((1, 8)), "cannot be the name of a loop variable"),
+        ("[1].all(agent, true)", Some((1, 8)), "cannot be the name of a loop variable"),
+        ("[1].all(x, y == 1)", Some((1, 12)), "unknown name `y`"),
+        ("[1].all(x, [2].all(y, y == x))", Some((1, 19)), "cannot contain another loop"),
+        ("has(agent.owner.x)", Some((1, 4)), "has no field `x`"),
+    ] {
+        let error = compile(text).expect_err(text);
+        assert_eq!(error.position, position, "{text}: {error}");
+        assert!(error.message.contains(message), "{text}: {error}");
+    }
+}
+
+#[test]
+fn length_depth_size_and_cost_are_limited() {
+    let long = format!("agent.owner == '{}'", "x".repeat(limits::CONDITION_MAX_BYTES));
+    assert!(compile(&long).expect_err("long").message.contains("at most 1024"));
+    for deep in [
+        format!("{}true{}", "(".repeat(400), ")".repeat(400)),
+        format!("{}1{} == 1", "[".repeat(17), "]".repeat(17)),
+        "[".repeat(1_000),
+        "{".repeat(1_000),
+        "a.b(".repeat(250),
+        format!("1{} > 0", "+1".repeat(20)),
+        format!("a{}", ".a".repeat(500)),
+        format!("{}true", "true?true:".repeat(60)),
+        format!("[a]{}", ".map(x,x)".repeat(100)),
+    ] {
+        let error = compile(&deep).expect_err(&deep);
+        assert!(!error.message.is_empty(), "{deep}");
+    }
+    assert!(compile(&format!("{}true", "true&&".repeat(160))).is_ok(), "chains are not nested");
+    for (expensive, message) in [
+        (
+            "[agent.description].map(x, x+x+x+x).map(x, x+x+x+x).map(x, x+x+x+x).exists(x, x == '')",
+            "can become larger",
+        ),
+        (
+            "agent.description.matches('a') && agent.description.matches('b') \
+          && agent.description.matches('c')",
+            "steps",
+        ),
+        ("agent.metadata.exists(k, agent.metadata[k].matches('a.*b.*c.*d'))", "steps"),
+    ] {
+        let error = compile(expensive).expect_err(expensive);
+        assert!(error.message.contains(message), "{expensive}: {error}");
+    }
+}
+
+#[test]
+fn the_cost_of_a_regular_expression_grows_with_its_automaton() {
+    let steps = |pattern: &str| {
+        let text = format!("request.target_service.matches('{pattern}')");
+        compile(&text).map(|condition| condition.steps())
+    };
+    let small = steps("^prod-[a-z0-9]+$").expect("a small one");
+    let large = steps("^prod-([a-z0-9]{1,8}-){4}$").expect("a larger one");
+    assert!(small < 10_000 && large > 2 * small, "{small} {large}");
+    for pattern in ["(a?){200}a{200}", "([a-z]{1,30}-){30}", "(\\\\pL{1,10}){5}"] {
+        let error = compile(&format!("agent.description.matches('{pattern}')"));
+        let message = error.expect_err(pattern).message;
+        assert!(message.contains("steps") || message.contains("too large"), "{pattern}: {message}");
+    }
+}
+
+#[test]
+fn the_cost_of_a_regular_expression_covers_its_memory_and_its_classes() {
+    let many_states = "(a)02468:<>@BDFHJLNPRTVXZbdfhjlnprtvxza{950}";
+    let bytes = call::regex(many_states).expect("compiles").memory_usage();
+    assert!(bytes < 3 * limits::CONDITION_REGEX_MAX_BYTES, "{bytes} bytes");
+    let steps = compile(&format!("''.matches('{many_states}')")).expect("accepted").steps();
+    assert!(steps > 950, "{steps}");
+    for small in ["x", "[acegikmoqsuwyACEGIKMOQSUWY02468]x", "(abc|def|ghi|jkl)+", "^[^a]{25}$"] {
+        let regex = call::regex(small).expect("compiles");
+        let bytes = regex.memory_usage() + regex.create_cache().memory_usage();
+        let steps = compile(&format!("''.matches('{small}')")).expect("accepted").steps();
+        println!("{small}: {bytes} bytes, {steps} steps");
+        assert!(bytes as u64 <= 64 * steps, "{small}: {bytes} bytes for {steps} steps");
+    }
+    for (pattern, classes) in [
+        ("(?i)^[a-z]+-[0-9]+$", 2),
+        ("(?s-i:[a-z])", 1),
+        ("^[a-z]+$", 0),
+        ("(?P<id>[a-z])(?:i[a-z])", 0),
+        ("(?i)\\p{Any}\\P{L}[^a]", 3),
+        // Each set operation adds the other case again.
+        (r"(?i)[\S&&\S--\S~~\S]", 4),
+        // In verbose mode, white space can precede a flag.
+        (r"(?x)( ?i)[\S]", 1),
+    ] {
+        assert_eq!(call::class_cost(pattern), classes * limits::FOLDED_CLASS_STEPS, "{pattern}");
+    }
+    let wide = format!("agent.owner.matches(r'(?i)[{}]')", r"\p{Any}".repeat(100));
+    assert!(compile(&wide).expect_err("expensive").message.contains("steps"));
+}
+
+#[test]
+fn a_stored_condition_compiles_whatever_its_cost_is_now() {
+    let expensive = "agent.description.matches('([a-z]{1,20}-){20}')";
+    assert!(compile(expensive).expect_err("expensive").message.contains("steps"));
+    let stored = on_parser_stack(|| Condition::compile_known(expensive)).expect("no panic");
+    assert!(stored.expect("compiles").steps() > limits::CONDITION_STEPS_MAX);
+}
+
+/// The most expensive regular expressions take as long per step as the most expensive loops, so an
+/// attacker gains nothing from a pattern. Both are measured in the same run, as the best of
+/// several.
+#[test]
+fn a_step_of_matching_takes_no_longer_than_a_step_of_a_loop() {
+    let agent = Agent { description: Some("a".repeat(limits::DESCRIPTION_MAX_CHARS)), ..agent() };
+    let scope = vec!["x".repeat(limits::SCOPE_MAX_BYTES); limits::SCOPES_MAX];
+    let input = request(&agent, &scope);
+    let per_step = |text: &str| {
+        let condition = compile(text).expect(text);
+        let patterns = Arc::new(condition.patterns().clone());
+        let best = (0..20).map(|_| {
+            let variables = Variables::new(&input, &patterns);
+            let started = Instant::now();
+            assert!(condition.evaluate(&variables).is_ok(), "{text}");
+            started.elapsed().as_nanos()
+        });
+        best.min().unwrap_or_default() as f64 / condition.steps() as f64
+    };
+    let of_a_loop = per_step("request.scope.all(s, s != 'ab' && s != 'cd' && s != 'ef')");
+    for pattern in ["(a?){8}a{8}b", "(a|aa)+$", "a.*a.*a.*b"] {
+        let of_matching = per_step(&format!("agent.description.matches('{pattern}')"));
+        assert!(of_matching < 10.0 * of_a_loop, "{pattern}: {of_matching} ns, {of_a_loop} ns");
+    }
+}
+
+#[test]
+fn the_most_expensive_condition_is_evaluated_quickly() {
+    let terms = "s.contains('ab') || ".repeat(13);
+    let condition = compile(&format!("request.scope.all(s, {terms} true)")).expect("accepted");
+    assert!(condition.steps() > limits::CONDITION_STEPS_MAX / 10, "{}", condition.steps());
+    let agent = agent();
+    let scope = vec!["x".repeat(limits::SCOPE_MAX_BYTES); limits::SCOPES_MAX];
+    let input = request(&agent, &scope);
+    let variables = Variables::new(&input, &Arc::default());
+    let started = Instant::now();
+    assert_eq!(condition.evaluate(&variables), Ok(true));
+    assert!(started.elapsed().as_millis() < 2_000, "{:?}", started.elapsed());
+}
+
+/// Fragments of which random, nearly valid expressions consist.
+const FRAGMENTS: &str = r#"
+    agent request now . owner scope ttl metadata ( ) [ ] { } , : ? ! - + * / % == != < >= && ||
+    'a' "b" ' """ r' b' 1 0 9223372036854775807 1.5 1e999 1u 0x1F true false null s has all exists
+    map filter size matches startsWith timestamp duration getHours int string \ ` é //
+"#;
+
+fn fragment() -> impl Strategy<Value = &'static str> {
+    let fragments = FRAGMENTS.split_whitespace().chain([" in ", "\n", " "]);
+    prop::sample::select(fragments.collect::<Vec<_>>())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(400))]
+
+    #[test]
+    fn no_text_causes_a_panic(text in ".{0,80}") {
+        let _ = compile(&text);
+    }
+
+    #[test]
+    fn an_accepted_condition_never_panics_and_returns_a_bool(
+        pieces in prop::collection::vec(fragment(), 0..24),
+    ) {
+        if let Ok(condition) = compile(&pieces.concat()) {
+            prop_assert!(condition.steps() <= limits::CONDITION_STEPS_MAX);
+            if let Err(why) = evaluate(&condition) {
+                prop_assert!(!why.starts_with("returned a"), "{}: {}", pieces.concat(), why);
+                prop_assert!(why != "could not be evaluated", "{}", pieces.concat());
+            }
+        }
+    }
+}
+
+/// Generates well-typed expressions, since few random texts are valid.
+fn boolean() -> impl Strategy<Value = String> {
+    let number = prop::sample::select(
+        &["request.ttl", "0", "1", "-1", "9223372036854775807", "size(agent.owner)"][..],
+    );
+    let text = prop::sample::select(
+        &["agent.owner", "'a'", "agent.metadata.team", "agent.metadata['no']", "request.intent"][..],
+    );
+    let leaf = prop_oneof![
+        (number.clone(), prop::sample::select(&["+", "-", "*", "/", "%"][..]), number.clone())
+            .prop_map(|(a, o, b)| format!("{a} {o} {b} > 0")),
+        (text.clone(), text.clone()).prop_map(|(a, b)| format!("{a} == {b}")),
+        (text.clone(), text.clone()).prop_map(|(a, b)| format!("({a} + {b}).contains({b})")),
+        text.prop_map(|a| format!("request.scope.exists(s, s == {a})")),
+        Just("request.signed".to_owned()),
+    ];
+    leaf.prop_recursive(3, 12, 2, |inner| {
+        prop_oneof![
+            (inner.clone(), inner.clone()).prop_map(|(a, b)| format!("({a} && {b})")),
+            (inner.clone(), inner.clone()).prop_map(|(a, b)| format!("({a} || {b})")),
+            (inner.clone(), inner.clone()).prop_map(|(a, b)| format!("({a} ? {b} : !({a}))")),
+            inner.prop_map(|a| format!("!({a})")),
+        ]
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(200))]
+
+    #[test]
+    fn a_well_typed_condition_is_accepted_and_never_panics(text in boolean()) {
+        prop_assume!(text.len() <= limits::CONDITION_MAX_BYTES);
+        match compile(&text) {
+            Ok(condition) => {
+                if let Err(why) = evaluate(&condition) {
+                    prop_assert!(!why.starts_with("returned a"), "{}: {}", text, why);
+                    prop_assert!(why != "could not be evaluated", "{}", text);
+                }
+            }
+            Err(error) => prop_assert!(
+                error.message.contains("steps") || error.message.contains("deep"),
+                "{}: {}", text, error
+            ),
+        }
+    }
+}

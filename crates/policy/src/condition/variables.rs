@@ -1,0 +1,98 @@
+//! Converts a token request to the CEL variables of a condition.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, LazyLock},
+};
+
+use cel::{Context, Env, ExecutionError, Value, extractors::This};
+use chrono::DateTime;
+
+use super::{Patterns, call, functions};
+use crate::PolicyInput;
+
+/// CEL's own functions, except `matches`, which is replaced to use precompiled expressions.
+static ENVIRONMENT: LazyLock<Arc<Env>> =
+    LazyLock::new(|| Arc::new(Env::default().with_optional_support(false).with_stdlib()));
+
+/// Returns a context with all functions except `matches`, and no variables.
+pub fn bare_context() -> Context<'static, 'static> {
+    let mut context = Context::with_env(Arc::clone(&ENVIRONMENT));
+    functions::add_to(&mut context);
+    context
+}
+
+/// The variables `agent`, `request` and `now` for one token request.
+pub struct Variables(Context<'static, 'static>);
+
+impl Variables {
+    /// Creates the variables. `patterns` must contain all regular expressions of the conditions.
+    pub fn new(input: &PolicyInput<'_>, patterns: &Arc<Patterns>) -> Self {
+        let mut context = bare_context();
+        context.add_variable_from_value("agent", agent(input));
+        context.add_variable_from_value("request", request(input));
+        context.add_variable_from_value("now", time(input.now_ms));
+        let patterns = Arc::clone(patterns);
+        let matches = move |This(text): This<Arc<String>>, pattern: Arc<String>| {
+            patterns
+                .get(pattern.as_str())
+                .map(|known| known.is_match(text.as_str()))
+                .ok_or_else(|| ExecutionError::function_error(call::MATCHES, "unknown pattern"))
+        };
+        // Fails only if the environment declares the name, which it does not: see above. Without
+        // the function, the conditions that call it would fail.
+        let _ = context.add_function(call::MATCHES, matches);
+        Self(context)
+    }
+
+    pub(super) fn context(&self) -> &Context<'static, 'static> {
+        &self.0
+    }
+}
+
+fn text(value: Option<&str>) -> Value {
+    Value::from(value.unwrap_or_default())
+}
+
+fn time(ms: u64) -> Value {
+    let ms = i64::try_from(ms).unwrap_or(i64::MAX);
+    Value::Timestamp(DateTime::from_timestamp_millis(ms).unwrap_or(DateTime::UNIX_EPOCH).into())
+}
+
+fn agent(input: &PolicyInput<'_>) -> Value {
+    let agent = input.agent;
+    let metadata: HashMap<String, String> =
+        agent.metadata.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+    Value::from(HashMap::from([
+        ("id", Value::from(agent.id.to_string())),
+        ("name", text(Some(&agent.name))),
+        ("owner", text(Some(&agent.owner))),
+        ("description", text(agent.description.as_deref())),
+        ("model_provider", text(agent.model_provider.as_deref())),
+        ("model_name", text(agent.model_name.as_deref())),
+        ("framework", text(agent.framework.as_deref())),
+        ("metadata", Value::from(metadata)),
+    ]))
+}
+
+fn request(input: &PolicyInput<'_>) -> Value {
+    Value::from(HashMap::from([
+        ("scope", Value::from(input.scope.to_vec())),
+        ("ttl", Value::Int(i64::try_from(input.ttl_s).unwrap_or(i64::MAX))),
+        ("target_service", text(Some(input.target_service))),
+        ("intent", text(input.intent)),
+        ("signed", Value::Bool(input.signed)),
+        ("grant_type", Value::from(input.origin.grant_type)),
+        ("client_auth", Value::from(input.origin.client_auth)),
+        ("trusted_issuer", text(Some(&input.origin.trusted_issuer))),
+        ("delegation", delegation(input)),
+    ]))
+}
+
+fn delegation(input: &PolicyInput<'_>) -> Value {
+    Value::from(HashMap::from([
+        ("depth", Value::Int(input.origin.depth.into())),
+        ("subject", text(Some(&input.origin.subject))),
+        ("parent_agent", text(Some(&input.origin.parent_agent))),
+    ]))
+}

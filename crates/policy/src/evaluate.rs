@@ -1,0 +1,314 @@
+//! Decides a token request by the policies of its tenant.
+//!
+//! The rules have a fixed order: by priority (highest first), then by effect (deny,
+//! require_approval, throttle, allow), then by age of the policy and place in it. The first
+//! matching rule decides. A throttle only counts the request and continues with the next rules. So
+//! a decision consists of the matching throttles and the first other matching rule, or the default.
+//! A request that matches too many throttles is denied.
+//!
+//! In doubt, rules deny. A rule other than `allow` matches if a requested scope or target overlaps
+//! one of its own, and if its condition fails with an error. An `allow` rule must cover the whole
+//! request. This module does not know counters or the clock.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    agent::Agent,
+    id::{AgentId, PolicyId},
+    limits,
+    organization::DefaultEffect,
+    policy::{Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
+};
+
+use super::{
+    Condition, Glob, Patterns, PolicyInput, Variables, condition, target_pattern::TargetPattern,
+};
+
+/// A matching rule.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Matched {
+    /// The policy and the position of the rule in it.
+    pub at: RuleRef,
+    /// The priority of the policy.
+    pub priority: u16,
+    /// The effect of the rule.
+    pub effect: Effect,
+    /// The error of the condition, if the rule matched because of it.
+    pub error: Option<String>,
+}
+
+/// A decision and the rules that matched.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Explanation {
+    /// The decision, without the counters of throttles.
+    pub result: PolicyResult,
+    /// The first matching rules, in order of evaluation; at most [`limits::MATCHES_SHOWN_MAX`].
+    pub matched: Vec<Matched>,
+    /// Number of further matching rules.
+    pub more: u64,
+}
+
+#[derive(Debug)]
+enum RuleCondition {
+    Always,
+    If(Condition),
+    /// A stored condition that this version cannot compile.
+    Unknown,
+}
+
+#[derive(Debug)]
+struct CompiledRule {
+    at: RuleRef,
+    priority: u16,
+    effect: Effect,
+    scopes: Option<Vec<Glob>>,
+    agents: Option<Vec<AgentPattern>>,
+    target_services: Option<Vec<TargetPattern>>,
+    owners: Option<Vec<Glob>>,
+    model_providers: Option<Vec<Glob>>,
+    model_names: Option<Vec<Glob>>,
+    frameworks: Option<Vec<Glob>>,
+    signed: Option<bool>,
+    when: RuleCondition,
+}
+
+/// The id of an agent matches only that agent, not another agent with this id as its name.
+#[derive(Debug)]
+enum AgentPattern {
+    Id(AgentId),
+    Glob(Glob),
+}
+
+/// A policy in its compiled form. Clones share the rules.
+#[derive(Debug, Clone)]
+pub struct CompiledPolicy {
+    source: Arc<Policy>,
+    rules: Vec<Arc<CompiledRule>>,
+}
+
+impl CompiledPolicy {
+    /// Compiles `policy`. Starts a thread if the policy has conditions.
+    pub fn new(policy: &Arc<Policy>) -> Self {
+        let rules = |when: fn(&Rule) -> RuleCondition| -> Vec<_> {
+            let rules = policy.rules.iter().enumerate();
+            let compile = |(place, rule)| CompiledRule::new(policy, place, rule, when(rule));
+            rules.map(compile).map(Arc::new).collect()
+        };
+        let rules = if policy.rules.iter().any(|rule| rule.condition.is_some()) {
+            condition::on_parser_stack(|| rules(RuleCondition::of))
+                .unwrap_or_else(|| rules(|_| RuleCondition::Unknown))
+        } else {
+            rules(RuleCondition::of)
+        };
+        Self { source: Arc::clone(policy), rules }
+    }
+
+    /// Returns the policy before compilation.
+    pub fn source(&self) -> &Arc<Policy> {
+        &self.source
+    }
+}
+
+/// The compiled active policies of a tenant.
+#[derive(Debug, Default)]
+pub struct PolicySet {
+    rules: Vec<Arc<CompiledRule>>,
+    patterns: Arc<Patterns>,
+}
+
+impl PolicySet {
+    /// Combines `policies`. Ignores inactive ones.
+    pub fn new<'a>(policies: impl IntoIterator<Item = &'a CompiledPolicy>) -> Self {
+        let mut rules: Vec<Arc<CompiledRule>> = policies
+            .into_iter()
+            .filter(|policy| policy.source.is_active)
+            .flat_map(|policy| policy.rules.iter().map(Arc::clone))
+            .collect();
+        rules.sort_by_key(|rule| (u16::MAX - rule.priority, rule.effect.rank(), rule.at));
+        let mut patterns = Patterns::new();
+        for rule in &rules {
+            if let RuleCondition::If(condition) = &rule.when {
+                patterns.extend(condition.patterns().clone());
+            }
+        }
+        Self { rules, patterns: Arc::new(patterns) }
+    }
+
+    /// Decides `input`. `default` applies if no rule matches.
+    pub fn decide(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {
+        let mut throttles = Vec::new();
+        for matched in self.matches(input) {
+            match decision_of(&matched) {
+                // More counters would take too long, and a throttle cannot be ignored.
+                None if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
+                    return PolicyResult {
+                        throttles,
+                        decision: PolicyDecision::Deny(Some(matched.at)),
+                    };
+                }
+                None => throttles.push(matched.at),
+                Some(decision) => return PolicyResult { throttles, decision },
+            }
+        }
+        PolicyResult { throttles, decision: default_decision(default) }
+    }
+
+    /// Decides `input` and returns all matching rules, even those after the decisive one.
+    pub fn explain(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> Explanation {
+        let result = self.decide(input, default);
+        let mut matches = self.matches(input);
+        let matched = matches.by_ref().take(limits::MATCHES_SHOWN_MAX).collect();
+        Explanation { result, matched, more: matches.count() as u64 }
+    }
+
+    fn matches<'a>(&'a self, input: &'a PolicyInput<'a>) -> impl Iterator<Item = Matched> + 'a {
+        let mut variables = None;
+        self.rules.iter().filter_map(move |rule| {
+            if !rule.fields_match(input) {
+                return None;
+            }
+            let error = match &rule.when {
+                RuleCondition::Always => None,
+                RuleCondition::Unknown => Some("the condition is not understood".to_owned()),
+                RuleCondition::If(condition) => {
+                    let variables =
+                        variables.get_or_insert_with(|| Variables::new(input, &self.patterns));
+                    match condition.evaluate(variables) {
+                        Ok(true) => None,
+                        Ok(false) => return None,
+                        Err(why) => Some(shortened(why)),
+                    }
+                }
+            };
+            if error.is_some() && matches!(rule.effect, Effect::Allow(_)) {
+                return None;
+            }
+            Some(Matched { at: rule.at, priority: rule.priority, effect: rule.effect, error })
+        })
+    }
+}
+
+/// Shortens the error of a condition, which can contain large values.
+fn shortened(mut why: String) -> String {
+    if let Some((end, _)) = why.char_indices().nth(limits::MATCH_ERROR_MAX_CHARS) {
+        why.truncate(end);
+        why.push('…');
+    }
+    why
+}
+
+fn decision_of(matched: &Matched) -> Option<PolicyDecision> {
+    match matched.effect {
+        Effect::Allow(_) => Some(PolicyDecision::Allow(Some(matched.at))),
+        Effect::Deny(()) => Some(PolicyDecision::Deny(Some(matched.at))),
+        Effect::RequireApproval(_) => Some(PolicyDecision::RequireApproval(matched.at)),
+        Effect::Throttle(_) => None,
+    }
+}
+
+/// Returns the decision about a request that no rule matches.
+pub fn default_decision(default: DefaultEffect) -> PolicyDecision {
+    match default {
+        DefaultEffect::Allow => PolicyDecision::Allow(None),
+        DefaultEffect::Deny => PolicyDecision::Deny(None),
+    }
+}
+
+fn globs(list: Option<&Vec<String>>) -> Option<Vec<Glob>> {
+    list.map(|list| list.iter().map(|pattern| Glob::new(pattern)).collect())
+}
+
+fn target_patterns(patterns: &[String]) -> Vec<TargetPattern> {
+    patterns.iter().flat_map(|pattern| TargetPattern::forms(pattern)).collect()
+}
+
+/// Returns whether one of the patterns matches. A missing list matches everything.
+fn any<P>(list: Option<&Vec<P>>, matches: impl Fn(&P) -> bool) -> bool {
+    list.is_none_or(|list| list.iter().any(matches))
+}
+
+impl RuleCondition {
+    fn of(rule: &Rule) -> Self {
+        match &rule.condition {
+            None => Self::Always,
+            Some(text) => Condition::compile_known(text).map_or(Self::Unknown, Self::If),
+        }
+    }
+}
+
+impl CompiledRule {
+    fn new(policy: &Policy, place: usize, rule: &Rule, when: RuleCondition) -> Self {
+        let agent_pattern = |text: &String| {
+            text.parse().map_or_else(|_| AgentPattern::Glob(Glob::new(text)), AgentPattern::Id)
+        };
+        Self {
+            at: RuleRef { policy: policy.id, rule: u16::try_from(place).unwrap_or(u16::MAX) },
+            priority: policy.priority,
+            effect: rule.effect,
+            scopes: globs(rule.scopes.as_ref()),
+            agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
+            owners: globs(rule.owners.as_ref()),
+            target_services: rule.target_services.as_deref().map(target_patterns),
+            model_providers: globs(rule.model_providers.as_ref()),
+            model_names: globs(rule.model_names.as_ref()),
+            frameworks: globs(rule.frameworks.as_ref()),
+            signed: rule.signed,
+            when,
+        }
+    }
+
+    fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
+        let agent = input.agent;
+        let text =
+            |list: &Option<Vec<Glob>>, value: &str| any(list.as_ref(), |glob| glob.matches(value));
+        self.signed.is_none_or(|signed| signed == input.signed)
+            && text(&self.owners, &agent.owner)
+            && text(&self.model_providers, agent.model_provider.as_deref().unwrap_or_default())
+            && text(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
+            && text(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
+            && any(self.agents.as_ref(), |pattern| pattern.matches(agent))
+            && match self.effect {
+                Effect::Allow(allow) => {
+                    allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most) && self.covers(input)
+                }
+                Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
+                    self.overlaps(input)
+                }
+            }
+    }
+
+    fn covers(&self, input: &PolicyInput<'_>) -> bool {
+        input.scope.iter().all(|scope| any(self.scopes.as_ref(), |glob| glob.covers_scope(scope)))
+            && any(self.target_services.as_ref(), |it| it.covers(input.target_service))
+    }
+
+    fn overlaps(&self, input: &PolicyInput<'_>) -> bool {
+        let scopes = self.scopes.as_ref();
+        any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
+            && any(self.target_services.as_ref(), |it| it.overlaps(input.target_service))
+    }
+}
+
+impl AgentPattern {
+    fn matches(&self, agent: &Agent) -> bool {
+        match self {
+            Self::Id(id) => *id == agent.id,
+            Self::Glob(glob) => glob.matches(&agent.name) || glob.matches(&agent.id.to_string()),
+        }
+    }
+}
+
+impl Explanation {
+    /// Returns the policy that decided; `None` for the default.
+    pub fn policy(&self) -> Option<PolicyId> {
+        match self.result.decision {
+            PolicyDecision::Allow(rule) | PolicyDecision::Deny(rule) => {
+                rule.map(|rule| rule.policy)
+            }
+            PolicyDecision::RequireApproval(rule) => Some(rule.policy),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

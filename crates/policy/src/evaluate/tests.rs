@@ -1,0 +1,267 @@
+//! Tests of decisions: tables, and all combinations of rules against a reference implementation.
+
+use authrai_core::{
+    policy::{Allow, Per, RequireApproval, Throttle},
+    testing::samples::rule,
+};
+
+use super::*;
+use crate::fixtures::{agent, request};
+
+fn policy(id: u128, priority: u16, rules: Vec<Rule>) -> CompiledPolicy {
+    CompiledPolicy::new(&Arc::new(Policy {
+        id: PolicyId::from_ulid(id),
+        tenant: agent().tenant,
+        name: "p".into(),
+        description: None,
+        priority,
+        rules: rules.into(),
+        steps: 0,
+        is_active: true,
+        created_at: 0,
+        revision: 1,
+        updated_at: 0,
+    }))
+}
+
+const ALLOW: Effect = Effect::Allow(Allow { max_ttl_s: None });
+const DENY: Effect = Effect::Deny(());
+const THROTTLE: Effect = Effect::Throttle(Throttle { limit: 1, window_s: 1, per: Per::Agent });
+const APPROVAL: Effect = Effect::RequireApproval(RequireApproval { approval_ttl_s: 60 });
+const EFFECTS: [Effect; 4] = [ALLOW, DENY, THROTTLE, APPROVAL];
+
+/// The reference implementation, as the API documentation defines it: among the matching rules of
+/// the highest priority, deny decides before require_approval before throttle before allow.
+/// Throttles continue.
+fn oracle(rules: &[(RuleRef, u16, Effect)], default: DefaultEffect) -> PolicyResult {
+    let mut left = rules.to_vec();
+    let mut throttles = Vec::new();
+    while let Some(highest) = left.iter().map(|(_, priority, _)| *priority).max() {
+        let mut here: Vec<_> = left.iter().filter(|(_, p, _)| *p == highest).copied().collect();
+        here.sort_by_key(|(at, ..)| *at);
+        let first = |name: &str| here.iter().find(|(.., e)| e.as_str() == name).map(|(at, ..)| *at);
+        if let Some(at) = first("deny") {
+            return PolicyResult { throttles, decision: PolicyDecision::Deny(Some(at)) };
+        }
+        if let Some(at) = first("require_approval") {
+            return PolicyResult { throttles, decision: PolicyDecision::RequireApproval(at) };
+        }
+        throttles
+            .extend(here.iter().filter(|(.., e)| e.as_str() == "throttle").map(|(at, ..)| *at));
+        if let Some(at) = first("allow") {
+            return PolicyResult { throttles, decision: PolicyDecision::Allow(Some(at)) };
+        }
+        left.retain(|(_, priority, _)| *priority != highest);
+    }
+    let decision = match default {
+        DefaultEffect::Allow => PolicyDecision::Allow(None),
+        DefaultEffect::Deny => PolicyDecision::Deny(None),
+    };
+    PolicyResult { throttles, decision }
+}
+
+#[test]
+fn every_combination_of_rules_decides_as_documented() {
+    let agent = agent();
+    let scope = ["db.read".to_owned()];
+    let input = request(&agent, &scope);
+    let kinds: Vec<(Effect, u16, bool)> = EFFECTS
+        .into_iter()
+        .flat_map(|effect| {
+            [(effect, 1, true), (effect, 2, true), (effect, 3, true), (effect, 2, false)]
+        })
+        .collect();
+    let compile = |id: u128, (effect, priority, matches): (Effect, u16, bool)| {
+        let signed = (!matches).then_some(true);
+        policy(id, priority, vec![Rule { signed, ..rule(effect) }])
+    };
+    let compiled: Vec<Vec<CompiledPolicy>> =
+        (0..3).map(|id| kinds.iter().map(|kind| compile(id, *kind)).collect()).collect();
+    let mut seen = 0;
+    for a in 0..kinds.len() {
+        for b in 0..kinds.len() {
+            for c in 0..kinds.len() {
+                let picked = [a, b, c];
+                let set = PolicySet::new((0..3).map(|id| &compiled[id][picked[id]]));
+                let matching: Vec<(RuleRef, u16, Effect)> = (0..3)
+                    .filter(|id| kinds[picked[*id]].2)
+                    .map(|id| {
+                        let (effect, priority, _) = kinds[picked[id]];
+                        let policy = PolicyId::from_ulid(id as u128);
+                        (RuleRef { policy, rule: 0 }, priority, effect)
+                    })
+                    .collect();
+                for default in [DefaultEffect::Allow, DefaultEffect::Deny] {
+                    let expected = oracle(&matching, default);
+                    let explained = set.explain(&input, default);
+                    assert_eq!(explained.result, expected, "{matching:?}");
+                    assert_eq!(explained.matched.len(), matching.len());
+                    seen += 1;
+                }
+            }
+        }
+    }
+    assert_eq!(seen, 16 * 16 * 16 * 2);
+}
+
+#[test]
+fn an_explanation_lists_some_matches_and_counts_the_others() {
+    let agent = agent();
+    let scope = ["db.read".to_owned()];
+    let input = request(&agent, &scope);
+    let beyond = 7;
+    let number = limits::MATCHES_SHOWN_MAX + beyond;
+    let policies: Vec<_> =
+        (0..number).map(|id| policy(id as u128, 1, vec![rule(Effect::Deny(()))])).collect();
+    let explained = PolicySet::new(&policies).explain(&input, DefaultEffect::Allow);
+    assert_eq!(explained.matched.len(), limits::MATCHES_SHOWN_MAX);
+    assert_eq!(explained.more, beyond as u64);
+    // The list has the order of evaluation, so it contains the decisive rule.
+    assert_eq!(explained.result.decision, PolicyDecision::Deny(Some(explained.matched[0].at)));
+    let why = shortened("é".repeat(limits::MATCH_ERROR_MAX_CHARS + 1));
+    assert_eq!(why.chars().count(), limits::MATCH_ERROR_MAX_CHARS + 1);
+    assert!(why.ends_with("é…"));
+    assert_eq!(shortened("é".into()), "é");
+}
+
+/// Returns whether a lone rule matches a request.
+fn matches(rule: Rule, input: &PolicyInput<'_>) -> bool {
+    let policy = policy(1, 1, vec![rule]);
+    !PolicySet::new([&policy]).explain(input, DefaultEffect::Allow).matched.is_empty()
+}
+
+#[test]
+fn allow_must_cover_the_whole_request_and_other_effects_match_any_overlap() {
+    let agent = agent();
+    let list = |texts: &[&str]| Some(texts.iter().map(|text| (*text).to_owned()).collect());
+    for (scopes, requested, overlaps, covers) in [
+        (list(&["db.write"]), &["db.write"][..], true, true),
+        (list(&["db.write"]), &["db.read", "db.write"], true, false),
+        (list(&["db.*"]), &["db.read", "db.write"], true, true),
+        (list(&["db.read", "db.write"]), &["db.read", "db.write"], true, true),
+        (list(&["db.write"]), &["db.*"], true, false),
+        (list(&["db.write"]), &["*"], true, false),
+        (list(&["db.*"]), &["db.*"], true, true),
+        (list(&["db.write"]), &["db.read"], false, false),
+        (None, &["anything", "*"], true, true),
+    ] {
+        let scope: Vec<String> = requested.iter().map(|text| (*text).to_owned()).collect();
+        let input = request(&agent, &scope);
+        for effect in EFFECTS {
+            let expected = if effect == ALLOW { covers } else { overlaps };
+            let rule = Rule { scopes: scopes.clone(), ..rule(effect) };
+            assert_eq!(matches(rule, &input), expected, "{effect:?} {scopes:?} {requested:?}");
+        }
+    }
+}
+
+#[test]
+fn a_token_for_any_target_overlaps_every_listed_target() {
+    let agent = agent();
+    for (listed, requested, overlaps, covers) in [
+        ("payments", "payments", true, true),
+        ("pay*", "payments", true, true),
+        ("payments", "billing", false, false),
+        ("payments", "any", true, false),
+        ("an*", "any", true, false),
+        ("any", "any", true, true),
+        ("*", "any", true, true),
+        ("any", "payments", false, false),
+        ("https://bank.example/", "https://bank.example", true, true),
+        ("https://bank.example/*", "https://bank.example", true, true),
+        ("HTTPS://Bank.example.:443/*", "https://bank.example/pay", true, true),
+        ("https://*Pay*", "https://bank.example/Pay", true, false),
+        ("https://bank.example/pay", "https://bank.example/pay/", false, false),
+    ] {
+        let scope = ["x".to_owned()];
+        let input = PolicyInput { target_service: requested, ..request(&agent, &scope) };
+        for effect in EFFECTS {
+            let expected = if effect == ALLOW { covers } else { overlaps };
+            let rule = Rule { target_services: Some(vec![listed.into()]), ..rule(effect) };
+            assert_eq!(matches(rule, &input), expected, "{effect:?} {listed} {requested}");
+        }
+    }
+}
+
+#[test]
+fn the_other_fields_are_compared_with_the_agent_and_the_request() {
+    let agent = agent();
+    let scope = ["x".to_owned()];
+    let input = PolicyInput { signed: true, ..request(&agent, &scope) };
+    let list = |text: &str| Some(vec![text.to_owned()]);
+    let id = agent.id.to_string();
+    let impostor = Agent { id: AgentId::from_ulid(8), name: id.clone(), ..agent.clone() };
+    let from_impostor = PolicyInput { agent: &impostor, ..input };
+    for (rule, input, expected) in [
+        (Rule { agents: list("data-*"), ..rule(DENY) }, &input, true),
+        (Rule { agents: list("other"), ..rule(DENY) }, &input, false),
+        (Rule { agents: list(&id), ..rule(DENY) }, &input, true),
+        (Rule { agents: list("agent_*"), ..rule(DENY) }, &input, true),
+        (Rule { agents: list(&id), ..rule(ALLOW) }, &from_impostor, false),
+        (Rule { owners: list("eng*"), ..rule(DENY) }, &input, true),
+        (Rule { owners: list("Engineering"), ..rule(DENY) }, &input, false),
+        (Rule { model_providers: list("openai"), ..rule(DENY) }, &input, true),
+        (Rule { model_providers: list("anthropic"), ..rule(DENY) }, &input, false),
+        (Rule { model_names: list("gpt*"), ..rule(DENY) }, &input, false),
+        (Rule { model_names: list("*"), ..rule(DENY) }, &input, true),
+        (Rule { frameworks: list("langchain"), ..rule(DENY) }, &input, false),
+        (Rule { signed: Some(true), ..rule(DENY) }, &input, true),
+        (Rule { signed: Some(false), ..rule(DENY) }, &input, false),
+        (rule(Effect::Allow(Allow { max_ttl_s: Some(300) })), &input, true),
+        (rule(Effect::Allow(Allow { max_ttl_s: Some(299) })), &input, false),
+    ] {
+        assert_eq!(matches(rule.clone(), input), expected, "{rule:?}");
+    }
+}
+
+#[test]
+fn a_failing_condition_denies_and_never_allows() {
+    let agent = agent();
+    let scope = ["x".to_owned()];
+    let input = request(&agent, &scope);
+    for (condition, value) in [
+        ("agent.owner == 'engineering'", Some(true)),
+        ("agent.owner == 'sales'", Some(false)),
+        ("agent.metadata.team == 'core'", None),
+        ("no longer understood", None),
+    ] {
+        for effect in EFFECTS {
+            let expected = value.unwrap_or(effect != ALLOW);
+            let rule = Rule { condition: Some(condition.into()), ..rule(effect) };
+            assert_eq!(matches(rule, &input), expected, "{effect:?} {condition}");
+        }
+    }
+}
+
+#[test]
+fn an_inactive_policy_is_ignored() {
+    let agent = agent();
+    let scope = ["x".to_owned()];
+    let input = request(&agent, &scope);
+    let active = policy(1, 1, vec![rule(DENY)]);
+    let inactive =
+        CompiledPolicy::new(&Arc::new(Policy { is_active: false, ..(**active.source()).clone() }));
+    let decision = |policy| PolicySet::new([policy]).decide(&input, DefaultEffect::Allow).decision;
+    assert!(matches!(decision(&active), PolicyDecision::Deny(Some(_))));
+    assert_eq!(decision(&inactive), PolicyDecision::Allow(None));
+}
+
+#[test]
+fn a_request_that_matches_too_many_throttles_is_denied() {
+    let most = limits::THROTTLES_PER_EVALUATION_MAX;
+    let agent = agent();
+    let scope = ["db.read".to_owned()];
+    let input = request(&agent, &scope);
+    let decide = |number: usize| {
+        let policy = policy(1, 100, vec![rule(THROTTLE); number]);
+        PolicySet::new([&policy]).decide(&input, DefaultEffect::Allow)
+    };
+    let at = |place: usize| RuleRef { policy: PolicyId::from_ulid(1), rule: place as u16 };
+    let throttles: Vec<RuleRef> = (0..most).map(at).collect();
+    let result =
+        PolicyResult { throttles: throttles.clone(), decision: PolicyDecision::Allow(None) };
+    assert_eq!(decide(most), result);
+    let result = PolicyResult { throttles, decision: PolicyDecision::Deny(Some(at(most))) };
+    assert_eq!(decide(most + 1), result);
+    assert_eq!(decide(100), result);
+}

@@ -1,0 +1,64 @@
+//! A pattern in the `target_services` of a rule, which matches the normal form of a target however the
+//! pattern spells the URL. This module does not know rules.
+
+use authrai_core::token::ANY_TARGET;
+use authrai_token::target::{Parts, normalised_pattern};
+
+use super::Glob;
+
+/// One form of a pattern of targets.
+#[derive(Debug)]
+pub struct TargetPattern {
+    whole: Glob,
+    /// The part before the path, if the pattern is one of URLs.
+    origin: Option<Glob>,
+}
+
+impl TargetPattern {
+    /// Returns the pattern as it is written, in its normal form, and without a default port that it
+    /// includes. A star can stand for several parts of a URL, so no form replaces another.
+    pub fn forms(pattern: &str) -> Vec<Self> {
+        let normal = normalised_pattern(pattern);
+        let mut forms = vec![pattern.to_owned(), normal.to_string()];
+        if let Some(Parts { scheme, host, port, path }) = Parts::of(&normal) {
+            // A star at the end includes every path.
+            let path = if port == ":*" && path.is_empty() { "/*" } else { path };
+            for (web, default_port) in [("http", ":80"), ("https", ":443")] {
+                if [web, "*"].contains(&scheme) && [default_port, ":*"].contains(&port) {
+                    forms.push(format!("{web}://{host}{path}"));
+                }
+            }
+        }
+        forms.dedup();
+        let compile =
+            |form: &String| Self { whole: Glob::new(form), origin: origin(form).map(Glob::new) };
+        forms.iter().map(compile).collect()
+    }
+
+    /// Returns whether a token for `target` can be used at a service of the pattern.
+    pub fn overlaps(&self, target: &str) -> bool {
+        target == ANY_TARGET || self.matches(target)
+    }
+
+    /// Returns whether a token for `target` can be used only at services of the pattern. A star before the
+    /// path does not reach into it, because the requester chooses the path: `https://*.a.example/*` does
+    /// not cover `https://b.example/.a.example/`.
+    pub fn covers(&self, target: &str) -> bool {
+        if target == ANY_TARGET {
+            return self.whole.matches_all() || self.whole.is_exactly(ANY_TARGET);
+        }
+        let has_origin = |glob: &Glob| origin(target).is_some_and(|origin| glob.matches(origin));
+        self.matches(target) && self.origin.as_ref().is_none_or(has_origin)
+    }
+
+    /// `https://host/*` includes `https://host`, whose normal form lacks the `/`.
+    fn matches(&self, target: &str) -> bool {
+        self.whole.matches(target)
+            || origin(target) == Some(target) && self.whole.matches(&format!("{target}/"))
+    }
+}
+
+/// Returns the part of a URL before its path.
+fn origin(url: &str) -> Option<&str> {
+    Parts::of(url).map(|parts| &url[..url.len() - parts.path.len()])
+}

@@ -1,0 +1,247 @@
+//! Reads JWK Sets (RFC 7517, section 5), such as those of agents and of trusted issuers.
+
+use std::ops::Deref;
+
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use ed25519_dalek::VerifyingKey;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::key::{NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey};
+
+/// Longest `kid` of a key.
+pub const JWK_ID_MAX_BYTES: usize = 256;
+/// The members that only private keys have.
+const PRIVATE: [&str; 8] = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"];
+
+/// The keys of a JWK Set, whether a tenant has pasted it or a node has fetched it. It dereferences to the
+/// usable ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct KeySet {
+    /// The keys that verify signatures.
+    pub keys: Vec<NamedKey>,
+    /// The other keys, which are no error (RFC 7517, section 5).
+    pub skipped: Vec<SkippedKey>,
+}
+
+/// A key of a JWK Set that verifies nothing here.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkippedKey {
+    /// The `kid`, if the JWK has one.
+    pub id: Option<String>,
+    /// The cause, as the end of a sentence that starts with the key.
+    pub reason: String,
+}
+
+impl KeySet {
+    /// Reads the `keys` of a JWK Set. Keeps at most `most` usable keys, and as many others.
+    pub fn read(jwks: &[Value], most: usize) -> Self {
+        let mut set = Self::default();
+        for jwk in jwks {
+            let read = match set.keys.len() < most {
+                true => read_jwk(jwk),
+                false => Err(format!("must be among the first {most} usable keys")),
+            };
+            match read {
+                Ok(key) => set.keys.push(key),
+                Err(reason) if set.skipped.len() < most => {
+                    let id = jwk["kid"].as_str().filter(|id| id.len() <= JWK_ID_MAX_BYTES);
+                    set.skipped.push(SkippedKey { id: id.map(str::to_owned), reason });
+                }
+                Err(_) => {}
+            }
+        }
+        set
+    }
+
+    /// Returns why no key has signed a token with this `kid`, as sentences without a full stop.
+    pub fn explain(&self, key_id: Option<&str>) -> Vec<String> {
+        let is_named = |id: &Option<String>| key_id.is_none() || id.as_deref() == key_id;
+        let skipped = self.skipped.iter().filter(|key| is_named(&key.id) || self.is_empty());
+        let skipped = skipped.map(|SkippedKey { id, reason }| match id {
+            Some(id) => format!("the key {id:?} of the issuer is skipped: it {reason}"),
+            None => format!("a key of the issuer is skipped: it {reason}"),
+        });
+        let summary = match key_id {
+            _ if self.is_empty() => "the issuer publishes no usable key for signatures".to_owned(),
+            Some(id) if !self.iter().any(|key| is_named(&key.id)) => {
+                format!("no usable key of the issuer has the kid {id:?}")
+            }
+            Some(_) | None => "no key of the issuer has signed it".to_owned(),
+        };
+        [summary].into_iter().chain(skipped).collect()
+    }
+}
+
+impl Deref for KeySet {
+    type Target = [NamedKey];
+
+    fn deref(&self) -> &[NamedKey] {
+        &self.keys
+    }
+}
+
+/// Refuses a key with a private member.
+///
+/// # Errors
+///
+/// The rule that the key breaks, as the end of a sentence that starts with the key.
+pub fn check_public(jwk: &Value) -> Result<(), String> {
+    match PRIVATE.iter().any(|member| jwk.get(member).is_some()) {
+        true => Err("must not contain the private key: send only the public members".into()),
+        false => Ok(()),
+    }
+}
+
+/// Reads a public key for signatures. The error is as that of [`check_public`].
+fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
+    check_public(jwk)?;
+    check_purpose(jwk)?;
+    let key = match (jwk["kty"].as_str(), jwk["crv"].as_str()) {
+        (Some("OKP"), Some("Ed25519")) => PublicKey::Ed25519(strong_ed25519(fixed(jwk, "x")?)?),
+        (Some("EC"), Some("P-256")) => {
+            PublicKey::P256(Point { x: fixed(jwk, "x")?, y: fixed(jwk, "y")? })
+        }
+        (Some("EC"), Some("P-384")) => {
+            let coordinate = |name| fixed::<P384_BYTES>(jwk, name).map(Vec::from);
+            PublicKey::P384(Point { x: coordinate("x")?, y: coordinate("y")? })
+        }
+        (Some("RSA"), _) => read_rsa(jwk)?,
+        (kind, _) => {
+            let name = if matches!(kind, Some("OKP" | "EC")) { "crv" } else { "kty" };
+            let found = shown(&jwk[name]);
+            return Err(format!(
+                "must be an Ed25519, P-256, P-384 or RSA key; its {name} is {found}"
+            ));
+        }
+    };
+    match jwk["kid"].as_str() {
+        Some(id) if id.len() > JWK_ID_MAX_BYTES => {
+            Err(format!("must have a kid of at most {JWK_ID_MAX_BYTES} bytes"))
+        }
+        id => Ok(NamedKey { id: id.map(str::to_owned), key }),
+    }
+}
+
+/// Refuses a key that does not verify JWTs (RFC 7517, sections 4.2 to 4.4; SPIFFE JWT-SVID, section 6.1). A JWK
+/// Set can also contain keys for encryption or for certificates.
+fn check_purpose(jwk: &Value) -> Result<(), String> {
+    let (purpose, operations) = (&jwk["use"], jwk["key_ops"].as_array());
+    let encrypts = |name: &str| name.starts_with("RSA") || name.starts_with("ECDH");
+    if !(purpose.is_null() || purpose == "sig" || purpose == "jwt-svid") {
+        Err(format!("must have the use sig; its use is {}", shown(purpose)))
+    } else if operations.is_some_and(|all| !all.is_empty() && !all.contains(&"verify".into())) {
+        Err("must have verify in its key_ops".into())
+    } else if jwk["alg"].as_str().is_some_and(encrypts) {
+        Err(format!("must be for signatures; its alg is {}", shown(&jwk["alg"])))
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns `key` if it can check signatures safely: it is a point of large order on the curve (RFC
+/// 8032, section 5.1.3).
+///
+/// # Errors
+///
+/// As [`check_public`].
+pub fn strong_ed25519(key: [u8; 32]) -> Result<[u8; 32], &'static str> {
+    match VerifyingKey::from_bytes(&key).map(|point| point.is_weak()) {
+        Ok(false) => Ok(key),
+        Ok(true) => Err("is a weak key, for which anyone can create signatures"),
+        Err(_) => Err("is not a point on Ed25519"),
+    }
+}
+
+fn read_rsa(jwk: &Value) -> Result<PublicKey, String> {
+    let number = |name| {
+        let bytes = bytes(jwk, name)?;
+        Ok::<_, String>(bytes.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>())
+    };
+    let (n, e) = (number("n")?, number("e")?);
+    let bits = n.len() * 8 - n.first().map_or(0, |first| first.leading_zeros() as usize);
+    if bits < RSA_BYTES.start() * 8 || bits > RSA_BYTES.end() * 8 {
+        return Err(format!("must be an RSA key of 2048 to 4096 bits; it has {bits}"));
+    }
+    // `ring` verifies nothing with another exponent.
+    let exponent = e.iter().fold(0u64, |sum, byte| sum.saturating_mul(256) | u64::from(*byte));
+    if exponent % 2 == 0 || !(3..1 << 33).contains(&exponent) {
+        return Err("must have an odd exponent e from 3 to 2^33".into());
+    }
+    Ok(PublicKey::Rsa(RsaKey { n, e }))
+}
+
+/// Returns a member in base64url. Some platforms pad it.
+fn bytes(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
+    let text = jwk[name].as_str().ok_or_else(|| format!("must have the member {name}"))?;
+    let decoded = URL_SAFE_NO_PAD.decode(text.trim_end_matches('='));
+    decoded.map_err(|_| format!("must have {name} in base64url"))
+}
+
+fn fixed<const N: usize>(jwk: &Value, name: &str) -> Result<[u8; N], String> {
+    let wrong = |found: Vec<u8>| format!("must have {N} bytes in {name}; it has {}", found.len());
+    bytes(jwk, name)?.try_into().map_err(wrong)
+}
+
+/// Returns the start of a member for a message.
+fn shown(member: &Value) -> String {
+    match member {
+        Value::Null => "missing".into(),
+        Value::String(text) => text.escape_default().take(32).collect(),
+        _ => "no text".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::thumbprint;
+
+    #[test]
+    fn only_public_keys_of_known_kinds_and_sizes_are_read() {
+        // RFC 8037, appendix A.2; RFC 7517, appendix A.1.
+        let ed = json!({"kty": "OKP", "crv": "Ed25519", "kid": "1",
+            "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"});
+        let ec = json!({"kty": "EC", "crv": "P-256",
+            "x": "MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4",
+            "y": "4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM"});
+        let rsa = |bytes: usize| json!({"kty": "RSA", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode(vec![0x87; bytes])});
+        for good in [&ed, &ec, &rsa(256), &rsa(512)] {
+            assert_eq!(read_jwk(good).unwrap().to_jwk(), *good);
+        }
+        let mut private = ed.clone();
+        private["d"] = json!("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A");
+        let small = json!({"kty": "OKP", "crv": "Ed25519", "x": URL_SAFE_NO_PAD.encode([0; 32])});
+        let secret = json!({"kty": "oct", "k": "AQ"});
+        let short = json!({"kty": "RSA", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode([0x7f; 256])});
+        for bad in
+            [private, short, small, secret, rsa(128), rsa(513), json!({"kty": "EC"}), json!(7)]
+        {
+            assert!(read_jwk(&bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_key_for_another_purpose_verifies_nothing() {
+        for (jwk, verifies) in [
+            (json!({}), true),
+            (json!({"use": "jwt-svid"}), true),
+            (json!({"use": "sig", "key_ops": ["verify"]}), true),
+            (json!({"use": "x509-svid"}), false),
+            (json!({"use": ["enc"]}), false),
+            (json!({"key_ops": ["encrypt"]}), false),
+            (json!({"alg": "RSA-OAEP"}), false),
+        ] {
+            assert_eq!(check_purpose(&jwk).is_ok(), verifies, "{jwk}");
+        }
+    }
+
+    #[test]
+    fn the_thumbprint_is_that_of_rfc_8037() {
+        let key = URL_SAFE_NO_PAD.decode("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo").unwrap();
+        let expected = "kPrK_qmxVWaYVA9wwBF6Iuo3vVzz7TxHCTwXBygrS4k";
+        assert_eq!(thumbprint(&key.try_into().unwrap()), expected);
+    }
+}

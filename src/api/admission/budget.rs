@@ -1,0 +1,337 @@
+//! Bounds on the memory that a node holds for its clients: large request bodies until the request
+//! ends, and large answers until the last byte is sent, in any buffer.
+//!
+//! Each bound holds for the node and for each [`Client`]. As with a [`crate::fair::Limiter`], no
+//! client holds more than what is free, so that there is room for the next one. Small bodies do not
+//! count. This module must not know the contents of a body.
+
+use std::{
+    collections::HashMap,
+    pin::Pin,
+    sync::{Arc, Mutex, PoisonError},
+    task::{Context, Poll, ready},
+};
+
+use axum::{
+    body::{Body, Bytes, HttpBody},
+    http::{HeaderValue, Method, header},
+    response::Response,
+};
+use hyper::body::{Frame, SizeHint};
+
+use crate::{
+    api::{extract::client::Client, problem::Problem},
+    fair::Full,
+    limits,
+};
+
+/// A number of bytes that a node can hold, and the bytes that it holds.
+#[derive(Debug)]
+pub struct Budget {
+    node_max: usize,
+    client_max: usize,
+    held: Mutex<Held>,
+}
+
+#[derive(Debug, Default)]
+struct Held {
+    total: usize,
+    by_client: HashMap<Client, usize>,
+}
+
+/// Bytes that a client holds, until this value is dropped.
+#[derive(Debug)]
+pub struct Charge {
+    budget: Arc<Budget>,
+    client: Client,
+    bytes: usize,
+}
+
+impl Budget {
+    /// Returns a budget of which no client holds a byte.
+    pub fn new(node_max: usize, client_max: usize) -> Arc<Self> {
+        Arc::new(Self { node_max, client_max, held: Mutex::default() })
+    }
+
+    /// Returns a charge of 0 bytes for `client`.
+    pub fn open(self: &Arc<Self>, client: Client) -> Charge {
+        Charge { budget: Arc::clone(self), client, bytes: 0 }
+    }
+
+    /// Whether `client` holds some bytes, and as many as it can.
+    fn is_exhausted(&self, client: Client) -> bool {
+        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = self.node_max.saturating_sub(held.total);
+        held.by_client.get(&client).is_some_and(|bytes| *bytes >= self.client_max.min(free))
+    }
+}
+
+impl Charge {
+    /// Holds `bytes` more.
+    ///
+    /// # Errors
+    ///
+    /// If a bound is reached. A client that holds nothing can take all that is free.
+    pub fn add(&mut self, bytes: usize) -> Result<(), Full> {
+        let mut held = self.budget.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = self.budget.node_max.saturating_sub(held.total);
+        if bytes > free {
+            return Err(Full::Node);
+        }
+        let of_client = held.by_client.get(&self.client).copied().unwrap_or_default();
+        if of_client > 0 && of_client + bytes > self.budget.client_max.min(free) {
+            return Err(Full::Share);
+        }
+        held.add(self.client, bytes);
+        self.bytes += bytes;
+        Ok(())
+    }
+
+    /// Holds exactly `bytes`, even beyond the bounds.
+    fn set(&mut self, bytes: usize) {
+        let mut held = self.budget.held.lock().unwrap_or_else(PoisonError::into_inner);
+        held.add(self.client, bytes);
+        held.remove(self.client, self.bytes);
+        self.bytes = bytes;
+    }
+}
+
+impl Held {
+    fn add(&mut self, client: Client, bytes: usize) {
+        self.total += bytes;
+        *self.by_client.entry(client).or_default() += bytes;
+    }
+
+    fn remove(&mut self, client: Client, bytes: usize) {
+        self.total -= bytes;
+        if let Some(of_client) = self.by_client.get_mut(&client) {
+            *of_client -= bytes;
+            if *of_client == 0 {
+                self.by_client.remove(&client);
+            }
+        }
+    }
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        let mut held = self.budget.held.lock().unwrap_or_else(PoisonError::into_inner);
+        held.remove(self.client, self.bytes);
+    }
+}
+
+/// A charge that was taken before the answer existed. It travels in the extensions of the answer.
+#[derive(Debug, Clone)]
+pub struct Reserved(Arc<Mutex<Option<Charge>>>);
+
+impl Reserved {
+    /// Returns the extension that holds `charge`.
+    pub fn new(charge: Charge) -> Self {
+        Self(Arc::new(Mutex::new(Some(charge))))
+    }
+
+    fn take(&self) -> Option<Charge> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
+/// Marks the answer to a POST that changed nothing, so that the answer can still be refused.
+#[derive(Debug, Clone, Copy)]
+pub struct ChangesNothing;
+
+/// Marks an answer whose bytes are in memory anyway, so that they do not count.
+#[derive(Debug, Clone, Copy)]
+pub struct Shared;
+
+/// The budgets of a node. Clients without a key have their own, so that they take nothing from the
+/// others.
+#[derive(Debug, Clone)]
+pub struct Budgets {
+    /// For request bodies of clients with a key.
+    pub requests: Arc<Budget>,
+    /// For request bodies of clients without a key.
+    pub anonymous_requests: Arc<Budget>,
+    /// For answers to clients with a key.
+    pub answers: Arc<Budget>,
+    /// For answers to clients without a key.
+    pub anonymous_answers: Arc<Budget>,
+}
+
+impl Budgets {
+    /// Checks that the answer to a write of `client` can be held. Afterwards it is too late to
+    /// refuse.
+    ///
+    /// # Errors
+    ///
+    /// If the client holds as many bytes as it can.
+    pub fn check_unread_answers(&self, client: Client) -> Result<(), Problem> {
+        match self.of_answers(client).is_exhausted(client) {
+            true => Err(too_much_unread(Full::Share)),
+            false => Ok(()),
+        }
+    }
+
+    fn of_answers(&self, client: Client) -> &Arc<Budget> {
+        client.choose(&self.answers, &self.anonymous_answers)
+    }
+}
+
+impl Default for Budgets {
+    fn default() -> Self {
+        let requests = (
+            limits::connections::REQUESTS_HELD_MAX_BYTES,
+            limits::connections::REQUESTS_HELD_PER_CLIENT_MAX_BYTES,
+        );
+        Self {
+            requests: Budget::new(requests.0, requests.1),
+            anonymous_requests: Budget::new(requests.0, requests.1),
+            answers: Budget::new(
+                limits::connections::ANSWERS_HELD_MAX_BYTES,
+                limits::connections::ANSWERS_HELD_PER_CLIENT_MAX_BYTES,
+            ),
+            anonymous_answers: Budget::new(
+                limits::connections::ANONYMOUS_ANSWERS_HELD_MAX_BYTES,
+                limits::connections::ANONYMOUS_ANSWERS_HELD_PER_ADDRESS_MAX_BYTES,
+            ),
+        }
+    }
+}
+
+/// The charge for the body of a request. Clones share it.
+#[derive(Debug, Clone)]
+pub struct BodyCharge(Arc<Mutex<Charge>>);
+
+impl BodyCharge {
+    /// Returns a charge of 0 bytes for a request of `client`.
+    pub fn new(budgets: &Budgets, client: Client) -> Self {
+        let budget = client.choose(&budgets.requests, &budgets.anonymous_requests);
+        Self(Arc::new(Mutex::new(budget.open(client))))
+    }
+
+    /// Holds `bytes` more.
+    ///
+    /// # Errors
+    ///
+    /// If a bound is reached.
+    pub fn add(&self, bytes: usize) -> Result<(), Problem> {
+        let mut charge = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        charge.add(bytes).map_err(|full| {
+            Problem::limit_reached(
+                full,
+                "This node has reached its limit for large request bodies. Nothing was done; try \
+                 again, or use another node.",
+                "You have reached your limit for large request bodies on this node. Nothing was \
+                 done; send fewer at the same time.",
+            )
+        })
+    }
+}
+
+/// Charges `response` to `client` until the last byte is sent.
+///
+/// # Errors
+///
+/// If a bound is reached and the request changed nothing.
+pub fn charged(
+    budgets: &Budgets,
+    client: Client,
+    method: &Method,
+    mut response: Response,
+) -> Result<Response, Problem> {
+    let reserved = response.extensions_mut().remove::<Reserved>();
+    if response.extensions().get::<Shared>().is_some() {
+        return Ok(response);
+    }
+    let Some(bytes) = held_by(&response) else { return Ok(response) };
+    let charge = match reserved.and_then(|reserved| reserved.take()) {
+        Some(mut charge) => {
+            charge.set(bytes);
+            charge
+        }
+        None => {
+            let can_be_refused = method.is_safe()
+                || response.status().is_client_error()
+                || response.extensions().get::<ChangesNothing>().is_some();
+            let mut charge = budgets.of_answers(client).open(client);
+            match charge.add(bytes) {
+                Err(full) if can_be_refused => return Err(too_much_unread(full)),
+                Err(_) => charge.set(bytes),
+                Ok(()) => {}
+            }
+            charge
+        }
+    };
+    let charge = Arc::new(charge);
+    Ok(response.map(|body| Body::new(ChargedBody { body, charge })))
+}
+
+/// Returns the refusal of another answer before the client has read the earlier ones.
+pub fn too_much_unread(full: Full) -> Problem {
+    Problem::limit_reached(
+        full,
+        "This node has reached its limit for large answers that clients have not read yet. Try \
+         again, or use another node.",
+        "You have reached your limit for large answers that you have not read yet on this node. \
+         Read them, or close their connections, and then try again.",
+    )
+}
+
+/// Returns the number of bytes that an answer holds until it is sent; `None` if it is too small to
+/// count.
+fn held_by(response: &Response) -> Option<usize> {
+    let Some(bytes) = response.body().size_hint().exact() else {
+        let kind = response.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
+        return Some(match kind {
+            Some(kind) if kind.starts_with(b"text/event-stream") => {
+                limits::connections::EVENT_STREAM_HELD_BYTES
+            }
+            _ => limits::connections::STREAM_HELD_BYTES,
+        });
+    };
+    let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+    (bytes > limits::connections::UNCOUNTED_MAX_BYTES).then_some(bytes)
+}
+
+/// A body whose parts share a charge.
+struct ChargedBody {
+    body: Body,
+    charge: Arc<Charge>,
+}
+
+/// A part of a [`ChargedBody`].
+struct ChargedBytes {
+    bytes: Bytes,
+    _charge: Arc<Charge>,
+}
+
+impl AsRef<[u8]> for ChargedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl HttpBody for ChargedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
+        let charged =
+            |bytes| Bytes::from_owner(ChargedBytes { bytes, _charge: Arc::clone(&self.charge) });
+        Poll::Ready(frame.map(|frame| frame.map(|frame| frame.map_data(charged))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,132 @@
+//! The queue for signature checks of unknown tokens, and of the credentials of agents.
+//!
+//! A verification finds an issued token by its hash. Any other token costs a signature check, and
+//! clients can send such tokens without a key. The same threads also serve the log and the leases.
+//! Therefore only a few checks run at the same time, clients take turns, and each check yields to
+//! other tasks. This module must not know the result of a check.
+
+use crate::{
+    api::{extract::client::Payer, problem::Problem},
+    fair::{Capacity, FairQueue, Full, Limiter, Permit},
+    limits,
+};
+
+/// The queue of a node. Clones share it.
+#[derive(Clone)]
+pub struct SignatureChecks {
+    waiting: Limiter<Payer>,
+    turns: FairQueue<Payer>,
+}
+
+impl Default for SignatureChecks {
+    fn default() -> Self {
+        let waiting = limits::verification::SIGNATURE_CHECKS_WAITING_MAX;
+        let (total, per_client) = (
+            limits::verification::SIGNATURE_CHECKS_MAX,
+            limits::verification::SIGNATURE_CHECKS_PER_CLIENT_MAX,
+        );
+        Self {
+            // Behind a proxy, all clients share one network.
+            waiting: Limiter::new(Capacity::new(waiting, waiting)),
+            turns: FairQueue::new(Capacity::new(total, per_client)),
+        }
+    }
+}
+
+impl SignatureChecks {
+    /// Takes a place in the queue for a request of `client`.
+    ///
+    /// # Errors
+    ///
+    /// If the queue, or the client's share of it, is full.
+    pub fn enter(&self, client: impl Into<Payer>) -> Result<Permit<Payer>, Problem> {
+        self.waiting.enter(client.into()).map_err(too_many)
+    }
+
+    /// Runs `check` for a request of `client`.
+    ///
+    /// # Errors
+    ///
+    /// As [`SignatureChecks::enter`].
+    pub async fn run<T>(&self, client: Payer, check: impl FnOnce() -> T) -> Result<T, Problem> {
+        let _permit = self.enter(client)?;
+        Ok(self.in_turn(client, check).await)
+    }
+
+    /// Waits for the turn of `client`, then runs `check`.
+    pub async fn in_turn<T>(&self, client: impl Into<Payer>, check: impl FnOnce() -> T) -> T {
+        let _turn = self.turns.take(client.into(), 1).await;
+        let found = check();
+        // Yields before the next turn begins.
+        tokio::task::yield_now().await;
+        found
+    }
+}
+
+fn too_many(full: Full) -> Problem {
+    Problem::limit_reached(
+        full,
+        "This node has too many concurrent verifications of unknown tokens. Try again shortly, or \
+         use another node; until then treat the token as not valid.",
+        "You have too many concurrent verifications of unknown tokens on this node. Wait until \
+         some are answered; until then treat the token as not valid.",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        net::IpAddr,
+        sync::{
+            Arc,
+            atomic::{AtomicUsize, Ordering},
+        },
+    };
+
+    use super::*;
+    use crate::{
+        api::extract::client::Client,
+        fair::check::{assert_fair_limiter, assert_fair_queue},
+    };
+
+    const ONE: Client = Client::Anonymous(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1)));
+    const OTHER: Client = Client::Anonymous(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2)));
+
+    #[test]
+    fn forged_tokens_from_one_network_do_not_delay_another() {
+        let checks = SignatureChecks::default();
+        assert_fair_limiter(&checks.waiting, ONE.into(), OTHER.into());
+        assert_fair_queue(&checks.turns, ONE.into(), OTHER.into());
+    }
+
+    /// Runs ten requests, each with as many forged tokens as possible, on one thread with a task
+    /// that represents the log and the leases.
+    #[tokio::test]
+    async fn other_tasks_of_the_thread_wait_for_one_turn_at_most() {
+        const REQUESTS: usize = 10;
+        let checks = SignatureChecks::default();
+        let done = Arc::new(AtomicUsize::new(0));
+        let mut requests = tokio::task::JoinSet::new();
+        for _ in 0..REQUESTS {
+            let (checks, done) = (checks.clone(), Arc::clone(&done));
+            requests.spawn(async move {
+                for _ in 0..limits::verification::VERIFY_BATCH_MAX {
+                    let check = || done.fetch_add(1, Ordering::Relaxed);
+                    checks.in_turn(ONE, check).await;
+                }
+            });
+        }
+        let all = REQUESTS * limits::verification::VERIFY_BATCH_MAX;
+        let (mut before, mut most) = (0, 0);
+        while before < all {
+            tokio::task::yield_now().await;
+            let now = done.load(Ordering::Relaxed);
+            (most, before) = (most.max(now - before), now);
+        }
+        assert!(
+            (1..=limits::verification::SIGNATURE_CHECKS_PER_CLIENT_MAX).contains(&most),
+            "{most} at once"
+        );
+        requests.join_all().await;
+    }
+}

@@ -1,0 +1,31 @@
+//! The extractor for routes that take no key. A valid key still decides whose shares the request
+//! uses, and how much `AuthRAI-Min-Index` reveals.
+
+use axum::{extract::FromRequestParts, http::request::Parts};
+
+use super::{auth::client_of, client::Client, notes::Notes};
+use crate::api::{
+    app::App,
+    freshness::catch_up::{catch_up_for_min_index, wait_for_min_index},
+    problem::Problem,
+};
+
+/// A client with or without a key. This node has applied the log index that the request names.
+#[derive(Debug, Clone, Copy)]
+pub struct Anyone(pub Client);
+
+impl FromRequestParts<App> for Anyone {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
+        let client = client_of(app, &parts.headers, &parts.extensions);
+        match client {
+            Client::Organization(_) | Client::Urgent(_) => {
+                let _ = Notes::of(&parts.extensions).client.set(client);
+                wait_for_min_index(app, client, &parts.headers).await?;
+            }
+            Client::Anonymous(_) => catch_up_for_min_index(app, client, &parts.headers).await?,
+        }
+        Ok(Self(client))
+    }
+}

@@ -1,0 +1,77 @@
+//! The limits on the JSON of each route's body, which follow from its schema in the OpenAPI document.
+//!
+//! The document limits every list and every object, so a new route needs no limits of its own, and no
+//! valid body exceeds them. This module must not know any route.
+
+use std::{collections::HashMap, sync::Arc};
+
+use authrai_token::json::{Limits, OBJECT_VALUES};
+use axum::http::Method;
+use serde_json::Value;
+
+use crate::limits::admission::{BODY_JSON, BODY_JSON_MARGIN};
+
+/// The limits of the routes with a body, by path and method. Clones share them.
+#[derive(Debug, Clone)]
+pub struct BodyLimits(Arc<HashMap<String, Vec<(String, Limits)>>>);
+
+impl BodyLimits {
+    /// Derives the limits from the OpenAPI document.
+    pub fn of(document: &Value) -> Self {
+        let of_operation = |(method, operation): (&String, &Value)| {
+            let schema = operation["requestBody"]["content"]["application/json"].get("schema")?;
+            let Limits { values, depth } = largest(document, schema);
+            let values = (2 * values + BODY_JSON_MARGIN.values).min(BODY_JSON.values);
+            let depth = (depth + BODY_JSON_MARGIN.depth).min(BODY_JSON.depth);
+            Some((method.to_uppercase(), Limits { values, depth }))
+        };
+        let of_path = |(path, item): (&String, &Value)| {
+            (path.clone(), members(item).filter_map(of_operation).collect())
+        };
+        Self(Arc::new(members(&document["paths"]).map(of_path).collect()))
+    }
+
+    /// Returns the limits of the route with this pattern, if it takes JSON.
+    pub fn get(&self, method: &Method, route: &str) -> Option<Limits> {
+        let found = self.0.get(route)?.iter().find(|(known, _)| known == method.as_str());
+        found.map(|(_, limits)| *limits)
+    }
+}
+
+fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flatten()
+}
+
+/// Returns the size of the largest value that `schema` permits, up to [`BODY_JSON`].
+fn largest(document: &Value, schema: &Value) -> Limits {
+    let reference = schema["$ref"].as_str().map(|text| text.trim_start_matches('#'));
+    if let Some(target) = reference.and_then(|pointer| document.pointer(pointer)) {
+        return largest(document, target);
+    }
+    let of = |schema: &Value| largest(document, schema);
+    let listed = |name: &str| schema[name].as_array().into_iter().flatten().map(of);
+    let repeated = |name: &str, bound: &str| {
+        let one = of(schema.get(name).filter(|inner| inner.is_object())?);
+        let times = schema[bound].as_f64().map_or(BODY_JSON.values, |times| times as usize);
+        Some(Limits { values: one.values.saturating_mul(times).min(BODY_JSON.values), ..one })
+    };
+    let around =
+        |own: usize, inner: Limits| Limits { values: own + inner.values, depth: inner.depth + 1 };
+    let properties = members(&schema["properties"]).map(|(_, property)| of(property));
+    let object = properties.chain(repeated("additionalProperties", "maxProperties")).reduce(both);
+    let forms = [
+        object.map(|inner| around(OBJECT_VALUES, inner)),
+        repeated("items", "maxItems").map(|inner| around(1, inner)),
+        listed("allOf").reduce(both),
+    ];
+    let forms = forms.into_iter().flatten().chain(listed("oneOf")).chain(listed("anyOf"));
+    forms.fold(Limits { values: 1, depth: 0 }, either)
+}
+
+fn both(one: Limits, other: Limits) -> Limits {
+    Limits { values: one.values + other.values, depth: one.depth.max(other.depth) }
+}
+
+fn either(one: Limits, other: Limits) -> Limits {
+    Limits { values: one.values.max(other.values), depth: one.depth.max(other.depth) }
+}

@@ -1,0 +1,111 @@
+//! The client of a request, whose shares of this node's capacity the request uses.
+
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+
+use authrai_core::id::{OrgId, Tenant};
+use axum::{extract::ConnectInfo, http::Extensions};
+
+/// The client of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Client {
+    /// The organisation of the API key; [`OrgId::SYSTEM`] for all operator keys together.
+    Organization(OrgId),
+    /// The same for urgent requests, which have shares of their own.
+    Urgent(OrgId),
+    /// The network of a client without a valid key, see [`network`].
+    Anonymous(IpAddr),
+}
+
+/// The party that is charged for checking a credential or reading a body, before the work begins.
+///
+/// Many clients can share one address. So a client of one authorization server takes nothing from those
+/// of another, and no other request takes anything from a revocation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Payer {
+    pub client: Client,
+    /// The tenant of the authorization server, for a request to one.
+    pub server: Option<Tenant>,
+    /// Whether the request takes a right away.
+    pub is_urgent: bool,
+}
+
+impl From<Client> for Payer {
+    fn from(client: Client) -> Self {
+        Self { client, server: None, is_urgent: false }
+    }
+}
+
+impl Client {
+    /// Returns the client that sent the request with these extensions, without regard to its key. A
+    /// request that another node forwarded belongs to that node.
+    pub fn anonymous(extensions: &Extensions) -> Self {
+        let peer = extensions.get::<ConnectInfo<SocketAddr>>();
+        let unknown = Ipv6Addr::UNSPECIFIED.into();
+        Self::Anonymous(peer.map_or(unknown, |ConnectInfo(peer)| network(peer.ip())))
+    }
+
+    /// Returns whether this is a node that forwards the requests of others.
+    pub fn is_node(self) -> bool {
+        let Self::Anonymous(IpAddr::V6(address)) = self else { return false };
+        (1..1 << 32).contains(&(address.to_bits() >> 64))
+    }
+
+    /// Returns the value for clients of this kind.
+    pub fn choose<T>(self, organization: T, anonymous: T) -> T {
+        match self {
+            Self::Organization(_) | Self::Urgent(_) => organization,
+            Self::Anonymous(_) => anonymous,
+        }
+    }
+}
+
+/// Returns the client address of the requests that a node forwards without a key: a /64 network for each
+/// node, in the reserved range 0000::/32.
+pub fn address_of_node(node: u64) -> SocketAddr {
+    SocketAddr::new(Ipv6Addr::from_bits(u128::from(node) << 64).into(), 0)
+}
+
+/// The prefix with which a translator writes an IPv4 client as IPv6 (RFC 6052, section 2.1).
+const NAT64: [u16; 6] = [0x64, 0xff9b, 0, 0, 0, 0];
+
+/// Returns the network whose clients share one limit: the address itself for IPv4, also when it is
+/// written as IPv6, and the /64 prefix for IPv6, because one host can use a whole /64.
+pub fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.into(),
+        IpAddr::V6(address) if address.segments().starts_with(&NAT64) => {
+            let [.., a, b, c, d] = address.octets();
+            [a, b, c, d].into()
+        }
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_address_of_a_node_is_one() {
+        let client = |address: IpAddr| Client::Anonymous(network(address));
+        assert!(client(address_of_node(1).ip()).is_node());
+        for other in
+            ["::1", "192.0.2.7", "::ffff:192.0.2.7", "64:ff9b:1::7", "2001:db8::1", "fe80::1"]
+        {
+            assert!(!client(other.parse().unwrap()).is_node(), "{other}");
+        }
+    }
+
+    #[test]
+    fn an_ipv6_address_shares_the_limit_of_its_64_prefix() {
+        for (address, expected) in [
+            ("192.0.2.7", "192.0.2.7"),
+            ("::ffff:192.0.2.7", "192.0.2.7"),
+            ("64:ff9b::192.0.2.7", "192.0.2.7"),
+            ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2::"),
+            ("::1", "::"),
+        ] {
+            assert_eq!(network(address.parse().unwrap()), expected.parse::<IpAddr>().unwrap());
+        }
+    }
+}

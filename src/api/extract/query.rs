@@ -1,0 +1,235 @@
+//! Validation of query strings, with all errors in one answer, as [`super::fields`] does for
+//! bodies.
+//!
+//! Malformed percent-encoding and malformed numbers are a 400. Unknown words, unknown or repeated
+//! parameters and numbers out of range are a 422. This module must not know any route.
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
+
+use axum::{
+    extract::FromRequestParts,
+    http::{Uri, request::Parts},
+};
+use percent_encoding::percent_decode_str;
+
+use super::{fields::shortened, rules};
+use crate::{
+    api::problem::{Code, FieldError, Problem},
+    limits::admission::PARAMETERS_MAX,
+};
+
+/// The query parameters of a route.
+pub trait FromQuery: Sized {
+    /// Reads the parameters. After an error was recorded in `parameters`, the result is not used.
+    fn read(parameters: &mut Parameters) -> Self;
+}
+
+/// A valid query string.
+#[derive(Debug)]
+pub struct Query<T>(pub T);
+
+impl FromQuery for () {
+    fn read(_: &mut Parameters) {}
+}
+
+/// Reads the first part before the second.
+impl<T: FromQuery, U: FromQuery> FromQuery for (T, U) {
+    fn read(parameters: &mut Parameters) -> Self {
+        (T::read(parameters), U::read(parameters))
+    }
+}
+
+impl<S: Send + Sync, T: FromQuery> FromRequestParts<S> for Query<T> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        read(&parts.uri).map(Self)
+    }
+}
+
+/// The parameters that were not read yet, and the errors so far.
+#[derive(Debug, Default)]
+pub struct Parameters {
+    unread: BTreeMap<String, Vec<String>>,
+    unreadable: Vec<FieldError>,
+    invalid: Vec<FieldError>,
+}
+
+/// Reads the query string of `uri`.
+///
+/// # Errors
+///
+/// A 400 or a 422 that names each invalid parameter.
+pub fn read<T: FromQuery>(uri: &Uri) -> Result<T, Problem> {
+    let mut parameters = Parameters::default();
+    let pairs = uri.query().unwrap_or_default().split('&');
+    if pairs.clone().nth(PARAMETERS_MAX).is_some() {
+        let detail = format!("The query string has more than {PARAMETERS_MAX} parameters.");
+        return Err(Code::INVALID_QUERY.problem(detail));
+    }
+    for pair in pairs.filter(|pair| !pair.is_empty()) {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        let (Some(name), Some(value)) = (decode(name), decode(value)) else {
+            let detail = "The query string is not percent-encoded UTF-8.";
+            return Err(Code::INVALID_QUERY.problem(detail));
+        };
+        parameters.unread.entry(name).or_default().push(value);
+    }
+    let read = T::read(&mut parameters);
+    for name in std::mem::take(&mut parameters.unread).into_keys() {
+        parameters.refuse(&name, "is not a parameter of this route");
+    }
+    if !parameters.unreadable.is_empty() {
+        let problem = Code::INVALID_QUERY.problem("The query string cannot be read; see errors.");
+        return Err(Problem { errors: parameters.unreadable, ..problem });
+    }
+    if !parameters.invalid.is_empty() {
+        return Err(Problem::invalid(parameters.invalid));
+    }
+    Ok(read)
+}
+
+/// Decodes a name or a value, in which `+` is a space. `None` if an escape is incomplete, which the
+/// crate would let pass, or if the result is not UTF-8.
+fn decode(text: &str) -> Option<String> {
+    let is_escape = |rest: &str| {
+        rest.as_bytes().get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
+    };
+    let text = text.replace('+', " ");
+    let decoded = percent_decode_str(&text).decode_utf8().ok()?;
+    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned())
+}
+
+impl Parameters {
+    /// Takes the text of a parameter that can be given once.
+    fn take(&mut self, name: &str) -> Option<String> {
+        let mut texts = self.unread.remove(name)?;
+        if texts.len() > 1 {
+            self.refuse(name, "is given more than once");
+        }
+        texts.pop()
+    }
+
+    /// Takes all texts of a parameter that can be repeated.
+    pub fn repeated(&mut self, name: &str) -> Vec<String> {
+        self.unread.remove(name).unwrap_or_default()
+    }
+
+    /// Reads a whole number in this range.
+    pub fn integer(&mut self, name: &str, range: RangeInclusive<u64>) -> Option<u64> {
+        let text = self.take(name)?;
+        let digits = text.strip_prefix('-').unwrap_or(&text);
+        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+            let message = "must be a whole number".to_owned();
+            self.unreadable.push(FieldError { field: name.into(), message });
+            return None;
+        }
+        let number = text.parse().ok().filter(|number| range.contains(number));
+        if number.is_none() {
+            let (least, most) = (range.start(), range.end());
+            let got = shortened(&text);
+            self.refuse(name, format!("must be between {least} and {most}; got {got}"));
+        }
+        number
+    }
+
+    /// Reads the word for one of these values.
+    pub fn one_of<T: Copy, const N: usize>(
+        &mut self,
+        name: &str,
+        values: [T; N],
+        word: fn(T) -> &'static str,
+    ) -> Option<T> {
+        self.read_with(name, |text| {
+            let found = values.into_iter().find(|value| word(*value) == text);
+            found.ok_or_else(|| format!("must be one of: {}", values.map(word).join(", ")))
+        })
+    }
+
+    /// Reads text that parses as a `T`. `expected` completes the message "must be …".
+    pub fn parsed<T: std::str::FromStr>(&mut self, name: &str, expected: &str) -> Option<T> {
+        self.read_with(name, |text| text.parse().map_err(|_| format!("must be {expected}")))
+    }
+
+    /// Reads text without control characters whose length is in this range.
+    pub fn text(&mut self, name: &str, chars: RangeInclusive<usize>) -> Option<String> {
+        self.read_with(name, |text| rules::check_line(text, &chars).map(|()| text.to_owned()))
+    }
+
+    /// Returns the rest of each unread name that begins with `prefix`.
+    pub fn names_after(&self, prefix: &str) -> Vec<String> {
+        let names = self.unread.keys().filter_map(|name| name.strip_prefix(prefix));
+        names.map(str::to_owned).collect()
+    }
+
+    /// Reads text with `read`, whose error names the allowed values.
+    pub fn read_with<T>(
+        &mut self,
+        name: &str,
+        read: impl FnOnce(&str) -> Result<T, String>,
+    ) -> Option<T> {
+        match read(&self.take(name)?) {
+            Ok(read) => Some(read),
+            Err(message) => {
+                self.refuse(name, message);
+                None
+            }
+        }
+    }
+
+    /// Records that the parameter is invalid.
+    pub fn refuse(&mut self, name: &str, message: impl Into<String>) {
+        self.invalid.push(FieldError { field: shortened(name), message: message.into() });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, PartialEq)]
+    struct Sample(Option<u64>, Option<bool>);
+
+    impl FromQuery for Sample {
+        fn read(parameters: &mut Parameters) -> Self {
+            let limit = parameters.integer("limit", 1..=100);
+            let word = |on| if on { "on" } else { "off" };
+            Self(limit, parameters.one_of("status", [true, false], word))
+        }
+    }
+
+    fn outcome(query: &str) -> Result<Sample, (u16, Vec<String>)> {
+        read(&format!("/x?{query}").parse().unwrap()).map_err(|problem: Problem| {
+            let names = problem.errors.iter().map(|error| error.field.clone()).collect();
+            (problem.code.status, names)
+        })
+    }
+
+    #[test]
+    fn a_valid_query_is_read() {
+        assert_eq!(outcome(""), Ok(Sample(None, None)));
+        assert_eq!(outcome("limit=100&status=off"), Ok(Sample(Some(100), Some(false))));
+        assert_eq!(outcome("%6cimit=1&&"), Ok(Sample(Some(1), None)));
+    }
+
+    #[test]
+    fn malformed_is_400_and_not_allowed_is_422() {
+        for (query, status, named) in [
+            ("limit=x", 400, &["limit"][..]),
+            ("limit=", 400, &["limit"]),
+            ("limit=1.5", 400, &["limit"]),
+            ("limit=%ff", 400, &[]),
+            ("limit=%f", 400, &[]),
+            ("limit=0", 422, &["limit"]),
+            ("limit=101", 422, &["limit"]),
+            ("limit=-1", 422, &["limit"]),
+            ("limit=99999999999999999999999", 422, &["limit"]),
+            ("limit=1&limit=2", 422, &["limit"]),
+            ("status=maybe&limit=0", 422, &["limit", "status"]),
+            ("stauts=on", 422, &["stauts"]),
+        ] {
+            let named = named.iter().map(|name| (*name).to_owned()).collect();
+            assert_eq!(outcome(query), Err((status, named)), "{query}");
+        }
+    }
+}

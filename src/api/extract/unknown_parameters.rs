@@ -1,0 +1,92 @@
+//! Refuses every query parameter on the routes that have none, and every field on the writing routes
+//! that take no body.
+//!
+//! A route with parameters or a body reads them with an extractor, which refuses unknown names. The
+//! others ignore both, so a misspelt or misplaced input would have no effect. The OpenAPI document
+//! lists the routes, so no handler needs a check of its own. This module must not know the names of
+//! parameters.
+
+use std::{collections::HashMap, sync::Arc};
+
+use axum::{
+    body::{Body, HttpBody},
+    extract::{MatchedPath, Request},
+    http::Method,
+};
+
+use super::{
+    body::{read, receive},
+    fields::{Fields, FromFields},
+    query,
+};
+use crate::api::{openapi::route::Route, problem::Problem};
+
+/// Longest body whose fields a refusal names. The caller is not known yet, so no more is parsed.
+const NAMED_MAX_BYTES: usize = 1_024;
+
+/// The API's routes, to find those without query parameters or a body, by method and path. Clones share them.
+#[derive(Debug, Clone)]
+pub struct Parameterless(Arc<HashMap<(String, String), Route>>);
+
+/// A body without fields.
+struct NoFields;
+
+impl FromFields for NoFields {
+    fn read(_: &mut Fields) -> Option<Self> {
+        Some(Self)
+    }
+}
+
+impl Parameterless {
+    /// Selects the routes below `/v1`.
+    pub fn of(routes: Vec<Route>) -> Self {
+        let routes = routes.into_iter().filter(|route| route.path.starts_with("/v1/"));
+        let by_name = routes.map(|route| ((route.method.clone(), route.path.clone()), route));
+        Self(Arc::new(by_name.collect()))
+    }
+
+    fn route(&self, request: &Request) -> Option<&Route> {
+        let path = request.extensions().get::<MatchedPath>()?;
+        let method = match request.method() {
+            &Method::HEAD => &Method::GET,
+            other => other,
+        };
+        self.0.get(&(method.to_string(), path.as_str().to_owned()))
+    }
+
+    /// Returns the request, unless it has a body with fields and its route takes none.
+    ///
+    /// # Errors
+    ///
+    /// A 422 that names each field, or the errors of a body that cannot be read.
+    pub async fn check_body(&self, request: Request) -> Result<Request, Problem> {
+        let is_empty = request.method().is_safe() || request.body().is_end_stream();
+        if is_empty || self.route(&request).is_none_or(|route| route.has_body) {
+            return Ok(request);
+        }
+        let (parts, body) = request.into_parts();
+        let bytes = receive(&parts, body).await?;
+        if bytes.len() > NAMED_MAX_BYTES {
+            return Err(Problem::invalid_field("body", "must be empty: this route takes none"));
+        }
+        if !matches!(bytes.trim_ascii(), b"" | b"{}") {
+            read::<NoFields>(&parts, bytes, false).await?;
+        }
+        Ok(Request::from_parts(parts, Body::empty()))
+    }
+
+    /// Checks the query string of a request.
+    ///
+    /// # Errors
+    ///
+    /// A 422 that names each parameter, if the route has none.
+    pub fn check(&self, request: &Request) -> Result<(), Problem> {
+        if request.uri().query().is_none_or(str::is_empty) {
+            return Ok(());
+        }
+        match self.route(request).is_some_and(|route| !route.has_query) {
+            true => query::read::<()>(request.uri()),
+            false => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Reads that need more than this node has applied: the node first catches up with the leader.
+//!
+//! A token with a good signature that this node does not know, an unknown id, and the header
+//! `AuthRAI-Min-Index` cause a read-index round ([`super::rounds`]). This module must not know the
+//! purpose of a read.
+
+use std::time::Duration;
+
+use authrai_cluster::Unavailable;
+use axum::http::{HeaderMap, HeaderName};
+
+use super::serving::{serve, unavailable};
+use crate::{
+    api::{
+        app::App,
+        extract::client::Client,
+        problem::{Code, Problem, error::shutting_down},
+    },
+    fair::Full,
+    limits,
+};
+
+const MIN_INDEX_WAIT: Duration = Duration::from_millis(limits::MIN_INDEX_WAIT_MS);
+
+/// The log index that a node must have applied before it answers.
+pub static MIN_INDEX: HeaderName = HeaderName::from_static("authrai-min-index");
+
+/// Waits until this node has applied every entry that was committed before the call.
+pub async fn catch_up(app: &App, client: Client) -> Result<(), Problem> {
+    let _permit = app.rounds.enter(client).map_err(too_many_wait)?;
+    let committed = committed_index(app, client).await?;
+    wait_applied(app, committed).await
+}
+
+/// Returns the result of `search`. Without a result, the node catches up and searches again, because a
+/// client of another node can have created the record a moment ago. A node without a lease fails at once
+/// instead, because it would wait for a leader in vain.
+pub async fn find<T>(
+    app: &App,
+    client: Client,
+    search: impl Fn() -> Result<Option<T>, Problem>,
+) -> Result<Option<T>, Problem> {
+    if let Some(found) = search()? {
+        return Ok(Some(found));
+    }
+    serve(app)?;
+    catch_up(app, client).await?;
+    search()
+}
+
+/// Waits until this node has applied the log index that the request of a caller with a key names,
+/// if any. Returns whether a wait was necessary.
+pub async fn wait_for_min_index(
+    app: &App,
+    client: Client,
+    headers: &HeaderMap,
+) -> Result<bool, Problem> {
+    let Some(wanted) = min_index(headers)? else { return Ok(false) };
+    if app.handle.applied_index() >= wanted {
+        return Ok(false);
+    }
+    let _permit = app.rounds.enter(client).map_err(too_many_wait)?;
+    if app.handle.last_log_index() < wanted {
+        let committed = committed_index(app, client).await?;
+        let last = committed.max(app.handle.last_log_index());
+        if last < wanted {
+            return Err(Code::INDEX_UNKNOWN.problem(format!(
+                "AuthRAI-Min-Index is {wanted}, but the log of this cluster ends at {last}. Send \
+                 the AuthRAI-Log-Index from the answer to a write of this cluster."
+            )));
+        }
+    }
+    wait_applied(app, wanted).await?;
+    Ok(true)
+}
+
+/// Does the same for a client without a key, which must not learn the length of the log. The node
+/// always catches up with every committed entry, so neither the answer nor its time depends on the
+/// index. Only an index far beyond the log is refused.
+pub async fn catch_up_for_min_index(
+    app: &App,
+    client: Client,
+    headers: &HeaderMap,
+) -> Result<(), Problem> {
+    let Some(wanted) = min_index(headers)? else { return Ok(()) };
+    let _permit = app.rounds.enter(client).map_err(too_many_wait)?;
+    let committed = committed_index(app, client).await?;
+    wait_applied(app, committed).await?;
+    if is_far_beyond(wanted, committed) {
+        return Err(Code::INDEX_UNKNOWN.problem(
+            "AuthRAI-Min-Index is far beyond the end of this cluster's log. Send the \
+             AuthRAI-Log-Index from the answer to a write of this cluster.",
+        ));
+    }
+    Ok(())
+}
+
+/// An index beyond the log by at least this factor is refused to a client without a key.
+const FAR_FACTOR: u128 = 1_024;
+
+/// Whether `wanted` is more than [`FAR_FACTOR`] times the first power of [`FAR_FACTOR`] that `last`
+/// does not exceed. A client that tries many indexes learns that power of `last` and no more.
+fn is_far_beyond(wanted: u64, last: u64) -> bool {
+    let mut power = FAR_FACTOR;
+    while power < u128::from(last) {
+        power *= FAR_FACTOR;
+    }
+    u128::from(wanted) > power * FAR_FACTOR
+}
+
+fn min_index(headers: &HeaderMap) -> Result<Option<u64>, Problem> {
+    let Some(value) = headers.get(&MIN_INDEX) else { return Ok(None) };
+    let wanted = value.to_str().ok().and_then(|text| text.parse().ok());
+    wanted.map(Some).ok_or_else(|| {
+        Code::INVALID_HEADER.problem(
+            "AuthRAI-Min-Index must be a whole number: the AuthRAI-Log-Index from the answer to a \
+             write.",
+        )
+    })
+}
+
+fn too_many_wait(full: Full) -> Problem {
+    Problem::limit_reached(
+        full,
+        "Too many requests wait for this node to catch up with the leader. Try again shortly, or \
+         use another node.",
+        "Too many of your requests wait for this node to catch up with the leader. Wait until some \
+         are answered, or use another node.",
+    )
+}
+
+/// Returns the commit index of the leader. The caller holds a permit for the queue.
+async fn committed_index(app: &App, client: Client) -> Result<u64, Problem> {
+    let handle = app.handle.clone();
+    let round = move || async move { handle.read_index(MIN_INDEX_WAIT).await };
+    match app.rounds.of(client).next(round).await {
+        Ok(index) => Ok(index),
+        Err(Unavailable::ShuttingDown) => Err(shutting_down()),
+        Err(_) => Err(unavailable(app)),
+    }
+}
+
+async fn wait_applied(app: &App, index: u64) -> Result<(), Problem> {
+    match app.handle.wait_applied(index, MIN_INDEX_WAIT).await {
+        Ok(_) => Ok(()),
+        Err(Unavailable::ShuttingDown) => Err(shutting_down()),
+        Err(_) => Err(Code::INDEX_NOT_REACHED.problem(
+            "This node is behind the leader, and did not catch up in time. Try again shortly, or \
+             use another node.",
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_far_beyond;
+
+    #[test]
+    fn the_bound_reveals_only_the_length_of_the_log_as_a_power_of_1024() {
+        let bound = |last: u64| {
+            let (mut low, mut high) = (0, u64::MAX);
+            while low < high {
+                let middle = low + (high - low) / 2;
+                if is_far_beyond(middle, last) { high = middle } else { low = middle + 1 }
+            }
+            low
+        };
+        for (logs, found) in [
+            ([0, 5, 1_024], (1 << 20) + 1),
+            ([1_025, 70_000, 1 << 20], (1 << 30) + 1),
+            ([(1 << 20) + 1, 5_000_000, 1 << 30], (1 << 40) + 1),
+            ([(1 << 50) + 1, 1 << 55, 1 << 60], u64::MAX),
+        ] {
+            for last in logs {
+                assert_eq!(bound(last), found, "{last}");
+            }
+        }
+    }
+}

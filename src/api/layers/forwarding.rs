@@ -1,0 +1,469 @@
+//! Forwarding of requests from a node without a vote (a learner) to a voter.
+//!
+//! A learner answers reads and verifications, and forwards writes as they are. The voter checks the
+//! key as for its own clients, so a learner can do no more than its clients can. This module must
+//! not know the work of a route.
+
+use std::{sync::Arc, time::Duration};
+
+use authrai_cluster::{Answerer, Answering, AskError, Handle};
+use authrai_core::codec;
+use axum::{
+    Router,
+    body::{Body, Bytes, to_bytes},
+    extract::{ConnectInfo, Request, State},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
+    middleware::Next,
+    response::Response,
+};
+use serde::{Deserialize, Serialize};
+use tokio_util::{either::Either, sync::CancellationToken};
+use tower::ServiceExt;
+
+use super::{
+    malformed,
+    request::{charge_body, unless_aborted},
+    request_id::RequestId,
+};
+use crate::{
+    api::{
+        admission::{
+            auth_failures::FAILED,
+            budget,
+            purpose::{self, Purpose},
+        },
+        app::App,
+        extract::{
+            auth::{client_of, key_id},
+            body::receive,
+            client::{Client, Payer, address_of_node},
+            reply::LOG_INDEX,
+        },
+        handover::FORWARDED_REQUEST,
+        oauth,
+        problem::{Code, Problem, error_format::ErrorFormat, internal_error},
+        routes::session,
+    },
+    fair::{Capacity, FairQueue, Full, Limiter, Permit},
+    limits,
+    machine::AuthMachine,
+};
+
+/// A request or an answer without the body.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Head {
+    /// Empty for an answer.
+    method: String,
+    /// The path and query of a request; empty for an answer.
+    target: String,
+    /// 0 for a request.
+    status: u16,
+    headers: Vec<(String, Vec<u8>)>,
+}
+
+/// Returns a request in the format in which nodes send it to each other.
+fn encode_request(head: &Head, body: &[u8]) -> Vec<u8> {
+    [&[FORWARDED_REQUEST], encode(head, body).as_slice()].concat()
+}
+
+/// Returns the length of the head (u32, big-endian), the head, and the body.
+fn encode(head: &Head, body: &[u8]) -> Vec<u8> {
+    let head = codec::encode(head);
+    // A head is far below 4 GiB, because the server bounds the size of header fields.
+    let length = u32::try_from(head.len()).unwrap_or(u32::MAX).to_be_bytes();
+    [length.as_slice(), &head, body].concat()
+}
+
+fn decode(bytes: &[u8]) -> Option<(Head, &[u8])> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
+    let (head, body) = rest.split_at_checked(length)?;
+    Some((codec::decode(head).ok()?, body))
+}
+
+/// Headers for one connection only (RFC 9110, section 7.6.1), and the length of the body, which the
+/// receiver computes.
+const HOP_BY_HOP: &[&str] = &[
+    "connection",
+    "content-length",
+    "expect",
+    "keep-alive",
+    "proxy-connection",
+    "te",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+];
+
+fn to_fields(headers: &HeaderMap) -> Vec<(String, Vec<u8>)> {
+    let kept = headers.iter().filter(|(name, _)| !HOP_BY_HOP.contains(&name.as_str()));
+    kept.map(|(name, value)| (name.to_string(), value.as_bytes().to_vec())).collect()
+}
+
+fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
+    let header = |(name, value): (String, Vec<u8>)| {
+        let name: HeaderName = name.parse().ok()?;
+        Some((name, HeaderValue::from_bytes(&value).ok()?))
+    };
+    // `collect` would keep only the last of several headers with one name.
+    headers.into_iter().map(header).try_fold(HeaderMap::new(), |mut all, one| {
+        let (name, value) = one?;
+        all.append(name, value);
+        Some(all)
+    })
+}
+
+/// The stream never ends, and the clock is that of this node, so neither can be forwarded.
+const NOT_FORWARDED: [&str; 2] = ["/v1/audit/stream", "/v1/cluster/clock"];
+
+/// Whether a learner answers a request itself: a read, a verification, the end of a session, or a
+/// confirmation of its own clock. It forwards all other requests of a browser's session, because only voters have the key
+/// file that opens it.
+fn is_local(method: &Method, path: &str, has_session: bool) -> bool {
+    if session::is_end(method, path) {
+        return true;
+    }
+    if has_session {
+        return NOT_FORWARDED.contains(&path);
+    }
+    method.is_safe()
+        || !["/v1/", "/o/", "/oauth/"].iter().any(|start| path.starts_with(start))
+        || path.ends_with("/oauth/introspect")
+        || path.starts_with("/v1/tokens/verify")
+        || path.starts_with("/v1/forward-auth")
+        || path == "/v1/cluster/clock"
+}
+
+/// The layer around all routes of a learner, which forwards requests to a voter.
+pub async fn forward_writes(
+    State((app, forwarding)): State<(App, ForwardingLimits)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let id = RequestId::from_headers(request.headers());
+    let format = ErrorFormat::of(&request);
+    let failed = |problem: Problem| format.finish(problem, id.as_str());
+    let has_session = session::is_used(&app, &request);
+    let (request, has_assertion) = match find_assertion(&app, request).await {
+        Ok(found) => found,
+        Err(problem) => return failed(problem),
+    };
+    if !has_assertion && is_local(request.method(), request.uri().path(), has_session) {
+        return next.run(request).await;
+    }
+    let forwarded = async {
+        malformed::check(&request)?;
+        let request = purpose::mark(request).await?;
+        let payer = Payer {
+            client: Client::anonymous(request.extensions()),
+            server: oauth::tenant_in(request.uri().path()),
+            is_urgent: Purpose::of(request.extensions()) == Purpose::Urgent,
+        };
+        let is_of_agent =
+            oauth::is_endpoint(request.uri().path()) && key_of(&app, request.headers()).is_none();
+        if is_of_agent {
+            app.auth_failures.admit(payer)?;
+        }
+        let answer = forward(&app, &forwarding, payer, request, &id);
+        let mut response = unless_aborted(&app, false, answer).await??;
+        let has_failed = response.headers_mut().remove(&FAILED).is_some();
+        if is_of_agent && (has_failed || response.status() == StatusCode::UNAUTHORIZED) {
+            app.auth_failures.fail(payer)?;
+        }
+        Ok(response)
+    };
+    forwarded.await.unwrap_or_else(failed)
+}
+
+/// Returns the id of the valid key in `headers`, which OAuth clients can send as HTTP Basic credentials.
+fn key_of(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
+    match oauth::bearer_of_basic(headers) {
+        Some(bearer) => key_id(app, &HeaderMap::from_iter([(header::AUTHORIZATION, bearer)])),
+        None => key_id(app, headers),
+    }
+}
+
+/// The start of a form parameter with which an agent authenticates itself.
+const ASSERTION: &[u8] = b"client_assertion=";
+
+/// Returns the request, and whether an agent authenticates itself with an assertion to ask about a token.
+/// Only the log can use up an assertion.
+async fn find_assertion(app: &App, mut request: Request) -> Result<(Request, bool), Problem> {
+    if !request.uri().path().ends_with("/oauth/introspect") {
+        return Ok((request, false));
+    }
+    charge_body(app, &mut request);
+    let (parts, body) = request.into_parts();
+    let body = receive(&parts, body).await?;
+    let found = body.windows(ASSERTION.len()).any(|part| part == ASSERTION);
+    Ok((Request::from_parts(parts, Body::from(body)), found))
+}
+
+/// The limits on the requests that a learner forwards. Organisations and clients without a key have
+/// separate limits, so that neither displaces the other. Urgent requests are never refused: they have a
+/// queue, in which each key takes its turn.
+#[derive(Clone)]
+pub struct ForwardingLimits {
+    organizations: Limiter<Client>,
+    anonymous: Limiter<Client>,
+    urgent: FairQueue<UrgentCaller>,
+}
+
+/// The sender of an urgent request, with the id of its key if it has a valid one.
+type UrgentCaller = (Payer, Option<[u8; 16]>);
+
+impl Default for ForwardingLimits {
+    fn default() -> Self {
+        let capacity = Capacity::new(limits::FORWARDED_MAX, limits::FORWARDED_PER_CLIENT_MAX);
+        let urgent = Capacity::new(
+            limits::admission::URGENT_FORWARDED_MAX,
+            limits::admission::URGENT_FORWARDED_PER_CALLER_MAX,
+        );
+        Self {
+            organizations: Limiter::new(capacity),
+            anonymous: Limiter::new(capacity),
+            urgent: FairQueue::new(urgent),
+        }
+    }
+}
+
+impl ForwardingLimits {
+    fn enter(&self, client: Client) -> Result<Permit<Client>, Problem> {
+        client.choose(&self.organizations, &self.anonymous).enter(client).map_err(too_many)
+    }
+}
+
+fn too_many(full: Full) -> Problem {
+    Problem::limit_reached(
+        full,
+        "This node has no vote and forwards writes, and has reached its limit of forwarded writes. \
+         Nothing was done; try again shortly, or use another node.",
+        "This node has no vote and forwards writes, and you have reached your limit of forwarded \
+         writes. Nothing was done; wait until some are answered, or use another node.",
+    )
+}
+
+async fn forward(
+    app: &App,
+    forwarding: &ForwardingLimits,
+    payer: Payer,
+    mut request: Request,
+    id: &RequestId,
+) -> Result<Response, Problem> {
+    let client = client_of(app, request.headers(), request.extensions());
+    charge_body(app, &mut request);
+    let (mut parts, body) = request.into_parts();
+    let body = receive(&parts, body).await?;
+    let _place = match payer.is_urgent && body.len() <= limits::oauth::FORM_MAX_BYTES {
+        true => Either::Left(forwarding.urgent.take((payer, key_of(app, &parts.headers)), 1).await),
+        false => Either::Right(forwarding.enter(client)?),
+    };
+    id.write_to(&mut parts.headers);
+    let head = Head {
+        method: parts.method.to_string(),
+        target: parts.uri.path_and_query().map_or("/", |target| target.as_str()).to_owned(),
+        status: 0,
+        headers: to_fields(&parts.headers),
+    };
+    let within = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
+    let answer = app.handle.ask_voter(encode_request(&head, &body), within).await;
+    let answer = answer.map_err(|error| match error {
+        AskError::NotAccepted => Code::NO_QUORUM.problem(
+            "This node has no vote and forwards writes, but cannot reach any node with a vote. \
+             Nothing was done; try again, or use another node.",
+        ),
+        AskError::Unknown => Code::OUTCOME_UNKNOWN.problem(
+            "This node has no vote and forwarded the request, but received no answer, so it is \
+             unknown whether the request took effect. Read the resource before you try again.",
+        ),
+    })?;
+    let response = answer_of(&answer).ok_or_else(|| {
+        tracing::error!(
+            "cannot decode the answer of a voter: run the same version of AuthRAI on every node"
+        );
+        internal_error()
+    })?;
+    read_your_writes(app, response.headers()).await;
+    budget::charged(&app.budgets, client, &parts.method, response)
+}
+
+fn answer_of(bytes: &[u8]) -> Option<Response> {
+    let (head, body) = decode(bytes)?;
+    let mut response = Response::new(Body::from(Bytes::copy_from_slice(body)));
+    *response.status_mut() = StatusCode::from_u16(head.status).ok()?;
+    *response.headers_mut() = from_fields(head.headers)?;
+    Some(response)
+}
+
+/// Waits until this node has applied the write, so that the next request to this node sees it.
+async fn read_your_writes(app: &App, headers: &HeaderMap) {
+    let index = headers.get(&LOG_INDEX).and_then(|index| index.to_str().ok()?.parse().ok());
+    if let Some(index) = index {
+        let within = Duration::from_millis(limits::MIN_INDEX_WAIT_MS);
+        // The write succeeded even if this wait does not. A client can send AuthRAI-Min-Index.
+        let _ = app.handle.wait_applied(index, within).await;
+    }
+}
+
+/// Resolves when no other voter accepts a request for a while, because each has stopped or is
+/// stopping.
+pub async fn other_voters_stop(handle: &Handle<AuthMachine>) {
+    let (method, target) = ("GET".to_owned(), "/healthz".to_owned());
+    let question = encode_request(&Head { method, target, status: 0, headers: Vec::new() }, &[]);
+    let within = Duration::from_millis(limits::STOP_WITH_OTHERS_MS);
+    while handle.ask_voter(question.clone(), within).await != Err(AskError::NotAccepted) {
+        tokio::time::sleep(Duration::from_millis(limits::STOP_LOOK_EVERY_MS)).await;
+    }
+}
+
+/// Answers the requests that learners forward.
+#[derive(Clone)]
+pub struct ForwardedRequests {
+    router: Router,
+    stopping: CancellationToken,
+}
+
+impl ForwardedRequests {
+    /// Returns an answerer that uses `router` until `stopping` is cancelled.
+    pub fn new(router: Router, stopping: CancellationToken) -> Arc<Self> {
+        Arc::new(Self { router, stopping })
+    }
+
+    async fn respond(self, from: u64, question: &[u8]) -> Option<Vec<u8>> {
+        let (head, body) = decode(question)?;
+        let mut request = Request::new(Body::from(Bytes::copy_from_slice(body)));
+        *request.method_mut() = head.method.parse().ok()?;
+        *request.uri_mut() = head.target.parse::<Uri>().ok()?;
+        *request.headers_mut() = from_fields(head.headers)?;
+        request.extensions_mut().insert(ConnectInfo(address_of_node(from)));
+        let Ok(response) = self.router.oneshot(request).await;
+        let (parts, body) = response.into_parts();
+        let mut head = Head {
+            method: String::new(),
+            target: String::new(),
+            status: parts.status.as_u16(),
+            headers: to_fields(&parts.headers),
+        };
+        let body = to_bytes(body, limits::FORWARDED_ANSWER_MAX_BYTES).await.unwrap_or_else(|_| {
+            head.status = StatusCode::INTERNAL_SERVER_ERROR.as_u16();
+            Bytes::new()
+        });
+        Some(encode(&head, &body))
+    }
+}
+
+impl Answerer for ForwardedRequests {
+    fn answer(&self, from: u64, question: Vec<u8>) -> Answering {
+        let forwarded = self.clone();
+        Box::pin(async move {
+            if forwarded.stopping.is_cancelled() {
+                return None;
+            }
+            tracing::debug!(node = from, "answering a forwarded request");
+            forwarded.respond(from, &question).await
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv6Addr;
+
+    use authrai_core::id::OrgId;
+    use axum::routing::post;
+
+    use super::*;
+    use crate::api::admission::rate::{AddressRates, limit_address};
+
+    fn posted(target: &str, headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
+        let (method, target, headers) = ("POST".into(), target.into(), to_fields(headers));
+        encode(&Head { method, target, status: 0, headers }, body)
+    }
+
+    #[test]
+    fn a_learner_answers_reads_verifications_and_clock_confirmations_itself() {
+        for (method, path, local) in [
+            (Method::GET, "/v1/agents", true),
+            (Method::HEAD, "/v1/agents", true),
+            (Method::POST, "/v1/tokens/verify", true),
+            (Method::POST, "/v1/tokens/verify/batch", true),
+            (Method::POST, "/docs", true),
+            (Method::POST, "/v1/tokens", false),
+            (Method::POST, "/v1/tokens/revoke", false),
+            (Method::POST, "/v1/cluster/clock", true),
+            (Method::POST, "/v1/cluster/keys/rotate", false),
+            (Method::DELETE, "/v1/cluster/nodes/3", false),
+            (Method::PATCH, "/v1/agents/x", false),
+        ] {
+            assert_eq!(is_local(&method, path, false), local, "{method} {path}");
+        }
+    }
+
+    #[test]
+    fn a_session_confirms_the_clock_of_the_learner_that_it_uses() {
+        for (method, path, local) in [
+            (Method::GET, "/v1/agents", false),
+            (Method::POST, "/v1/tokens", false),
+            (Method::GET, "/v1/audit/stream", true),
+            (Method::POST, "/v1/cluster/clock", true),
+        ] {
+            assert_eq!(is_local(&method, path, true), local, "{method} {path}");
+        }
+    }
+
+    #[test]
+    fn no_client_takes_all_places_for_forwarded_requests() {
+        let forwarding = ForwardingLimits::default();
+        let [one, two] = [1, 2].map(|org| Client::Organization(OrgId::from_ulid(org)));
+        let anonymous = Client::Anonymous(Ipv6Addr::LOCALHOST.into());
+        let mut held = Vec::new();
+        for client in [one, anonymous, two] {
+            let places = std::iter::from_fn(|| forwarding.enter(client).ok()).collect::<Vec<_>>();
+            assert_eq!(places.len(), limits::FORWARDED_PER_CLIENT_MAX);
+            held.push(places);
+        }
+    }
+
+    #[tokio::test]
+    async fn forwarded_requests_without_a_key_count_against_the_learner() {
+        let rates = AddressRates::new(1).expect("a limit");
+        let router = Router::new()
+            .route("/v1/tokens/verify", post(|| async {}))
+            .layer(axum::middleware::from_fn_with_state(rates, limit_address));
+        let forwarded = ForwardedRequests::new(router, CancellationToken::new());
+        let question = posted("/v1/tokens/verify", &HeaderMap::new(), b"");
+        let mut answered = Vec::new();
+        for node in [4, 4, 5] {
+            let answer = forwarded.answer(node, question.clone()).await.expect("taken");
+            answered.push(answer_of(&answer).expect("an answer").status().as_u16());
+        }
+        assert_eq!(answered, [200, 429, 200]);
+    }
+
+    #[tokio::test]
+    async fn forwarding_changes_neither_request_nor_answer() {
+        let echo = |uri: Uri, headers: HeaderMap, body: Bytes| async move {
+            let twice = headers.get_all("x-twice").iter().count();
+            let seen = format!("{uri} {twice} {}", headers.contains_key("connection"));
+            (StatusCode::CREATED, [("x-seen", seen)], body)
+        };
+        let router = Router::new().route("/v1/a", post(echo));
+        let forwarded = ForwardedRequests::new(router, CancellationToken::new());
+        let mut headers = HeaderMap::new();
+        for (name, value) in [("x-twice", "1"), ("x-twice", "2"), ("connection", "close")] {
+            headers.append(name, HeaderValue::from_static(value));
+        }
+        let question = posted("/v1/a?b=%20", &headers, b"body");
+        let answer = forwarded.answer(4, question.clone()).await.expect("taken");
+        let response = answer_of(&answer).expect("an answer");
+        assert_eq!(response.status(), StatusCode::CREATED);
+        assert_eq!(response.headers()["x-seen"], "/v1/a?b=%20 2 false");
+        assert_eq!(to_bytes(response.into_body(), 100).await.expect("a body"), "body");
+        // Truncated bytes are not a request, and a stopping node accepts none.
+        for cut in [0, 3, 10] {
+            assert_eq!(forwarded.answer(4, question[..cut].to_vec()).await, None);
+        }
+        forwarded.stopping.cancel();
+        assert_eq!(forwarded.answer(4, question).await, None);
+    }
+}

@@ -1,0 +1,103 @@
+//! The check for requests that a proxy and this node could read differently.
+//!
+//! This module must not know any route.
+
+use axum::{
+    body::HttpBody,
+    http::{HeaderMap, Request, Version, header},
+};
+
+use crate::api::problem::{Code, Problem};
+
+/// Marks a request whose end is ambiguous: it has both `Content-Length` and `Transfer-Encoding`, or
+/// its chunks or trailers are ambiguous.
+#[derive(Debug, Clone, Copy)]
+pub struct AmbiguousLength;
+
+/// Checks the framing, the host and the encoding of a request.
+///
+/// # Errors
+///
+/// The problem to answer with.
+pub fn check<B: HttpBody>(request: &Request<B>) -> Result<(), Problem> {
+    if request.extensions().get::<AmbiguousLength>().is_some() {
+        return Err(Code::BAD_REQUEST.problem(
+            "The end of the request is ambiguous: it has both Content-Length and \
+             Transfer-Encoding, or a line of its chunks or trailers does not end in CR LF. Nothing \
+             was done.",
+        ));
+    }
+    let mut hosts = request.headers().get_all(header::HOST).iter();
+    let (host, second) = (hosts.next(), hosts.next());
+    let authority = request.uri().authority().filter(|_| request.version() == Version::HTTP_2);
+    let differs = host.zip(authority).is_some_and(|(host, authority)| {
+        !host.as_bytes().eq_ignore_ascii_case(authority.as_str().as_bytes())
+    });
+    if second.is_some() || differs {
+        return Err(Code::BAD_REQUEST.problem(
+            "The request names more than one host. Nothing was done. Send one Host header, or in \
+             HTTP/2 one :authority.",
+        ));
+    }
+    // A proxy that asks about a request repeats its headers, without its body.
+    if !request.body().is_end_stream() && !is_identity(request.headers()) {
+        return Err(Code::UNSUPPORTED_ENCODING.problem(
+            "The request has a Content-Encoding, which this API does not support. Nothing was \
+             done. Send the body without an encoding.",
+        ));
+    }
+    Ok(())
+}
+
+/// Whether the body has no encoding, see RFC 9110, section 8.4.
+fn is_identity(headers: &HeaderMap) -> bool {
+    let codings = headers.get_all(header::CONTENT_ENCODING).iter();
+    codings.flat_map(|value| value.as_bytes().split(|byte| *byte == b',')).all(|coding| {
+        let coding = coding.trim_ascii();
+        coding.is_empty() || coding.eq_ignore_ascii_case(b"identity")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+
+    fn code(version: Version, uri: &str, headers: &[(&str, &str)]) -> Option<&'static str> {
+        let mut request = Request::new(Body::from("x"));
+        *request.version_mut() = version;
+        *request.uri_mut() = uri.parse().expect("a URI");
+        for (name, value) in headers {
+            let name: axum::http::HeaderName = name.parse().expect("a name");
+            request.headers_mut().append(name, value.parse().expect("a value"));
+        }
+        check(&request).err().map(|problem| problem.code.name)
+    }
+
+    #[test]
+    fn a_request_has_one_host_and_no_coding() {
+        let (one, two) = (Version::HTTP_11, Version::HTTP_2);
+        let bad = Some("bad_request");
+        for (version, uri, headers, expected) in [
+            (one, "/", &[("host", "a")][..], None),
+            (one, "/", &[("host", "a"), ("host", "a")], bad),
+            (one, "http://b/", &[("host", "a")], None),
+            (two, "http://a/", &[], None),
+            (two, "http://a/", &[("host", "A")], None),
+            (two, "http://a/", &[("host", "b")], bad),
+            (one, "/", &[("content-encoding", "identity")], None),
+            (one, "/", &[("content-encoding", "gzip")], Some("unsupported_encoding")),
+            (one, "/", &[("content-encoding", "identity, br")], Some("unsupported_encoding")),
+            (two, "/", &[("content-encoding", "x")], Some("unsupported_encoding")),
+        ] {
+            assert_eq!(code(version, uri, headers), expected, "{version:?} {uri} {headers:?}");
+        }
+    }
+
+    #[test]
+    fn a_request_without_a_body_can_have_any_coding() {
+        let request = Request::builder().header("content-encoding", "gzip");
+        assert!(check(&request.body(Body::empty()).expect("a request")).is_ok());
+    }
+}

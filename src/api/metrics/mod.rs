@@ -1,0 +1,446 @@
+//! Metrics of this node, in the Prometheus text format.
+//!
+//! The process has one recorder. The label of a route is its pattern, never the path of a request,
+//! so that clients cannot create series. Gauges are measured when a scrape arrives. This module
+//! must not know any route.
+
+pub mod series;
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, HashMap},
+    sync::{LazyLock, OnceLock},
+    time::Duration,
+};
+
+use authrai_cluster::{
+    Handle, LEASE_REFUSALS_METRIC, NotReady, REVOKE_WAIT_SECONDS_METRIC, Role,
+    SNAPSHOTS_REFUSED_METRIC,
+};
+use authrai_core::verify::Reason;
+use axum::{
+    Router,
+    extract::{Request, State},
+    http::{Method, StatusCode, header},
+    middleware::{self, Next},
+    response::{IntoResponse, Response},
+    routing::get,
+};
+use metrics::{
+    Counter, Histogram, counter, describe_counter, describe_gauge, describe_histogram, gauge,
+    histogram,
+};
+use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
+
+use super::{
+    admission::budget::{self, Budgets},
+    app::App,
+    extract::client::Client,
+    layers::{malformed, request_id::RequestId},
+    problem::with_problem_body,
+};
+use crate::{
+    actors::{ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC, OPEN_RETRIES_METRIC},
+    limits,
+    machine::AuthMachine,
+    sys::host::HostStatus,
+};
+
+const REQUESTS: &str = "authrai_http_requests_total";
+const REQUEST_SECONDS: &str = "authrai_http_request_seconds";
+const CONNECTIONS_SHED: &str = "authrai_connections_shed_total";
+const VERDICTS: &str = "authrai_verdicts_total";
+const SHORT_WAY: &str = "authrai_quick_verifications_total";
+const UNAVAILABLE: &str = "authrai_verification_unavailable_total";
+const MAY_SERVE: &str = "authrai_may_serve";
+const LEASE_LEFT: &str = "authrai_lease_left_seconds";
+const READY: &str = "authrai_ready";
+const NOT_READY: &str = "authrai_not_ready";
+const LEADS: &str = "authrai_leads";
+const APPLIED: &str = "authrai_applied_index";
+const LOG_END: &str = "authrai_last_log_index";
+const MESSAGES: &str = "authrai_peer_messages_total";
+const DISK_FREE: &str = "authrai_disk_free_bytes";
+const DISK_TOTAL: &str = "authrai_disk_total_bytes";
+const CERTIFICATE_END: &str = "authrai_certificate_expiry_timestamp_seconds";
+
+/// Why the node refuses or closes a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ShedReason {
+    /// The node has as many connections as it can take.
+    Total,
+    /// The address of the client has as many connections as it can have.
+    Address,
+    /// The node has no file descriptor left.
+    Descriptors,
+    /// The client sends nothing.
+    Silent,
+    /// The client does not read its responses.
+    Stalled,
+}
+
+impl ShedReason {
+    const ALL: [Self; 5] =
+        [Self::Total, Self::Address, Self::Descriptors, Self::Silent, Self::Stalled];
+
+    /// Returns the value of the label `reason`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Total => "total",
+            Self::Address => "address",
+            Self::Descriptors => "descriptors",
+            Self::Silent => "silent",
+            Self::Stalled => "stalled",
+        }
+    }
+}
+
+/// Buckets of request latencies, in seconds.
+const LATENCY_BUCKETS_S: &[f64] = &[
+    0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0,
+    5.0,
+];
+
+/// Buckets of the time that revokes wait, in seconds: for a message, a failed round, or a lease.
+const REVOKE_WAIT_BUCKETS_S: &[f64] =
+    &[0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0, 2.1, 5.0, 30.0];
+
+/// Buckets of the duration of webhook deliveries, in seconds.
+const DELIVERY_BUCKETS_S: &[f64] =
+    &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 15.0];
+
+static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+
+/// Returns the recorder of the process, and installs it first if necessary. `None` if another
+/// recorder is installed.
+fn recorder() -> Option<&'static PrometheusHandle> {
+    RECORDER
+        .get_or_init(|| {
+            let handle = PrometheusBuilder::new()
+                .set_buckets_for_metric(Matcher::Full(REQUEST_SECONDS.into()), LATENCY_BUCKETS_S)
+                .and_then(|builder| {
+                    let attempts = Matcher::Full(ATTEMPT_SECONDS_METRIC.into());
+                    builder.set_buckets_for_metric(attempts, DELIVERY_BUCKETS_S)
+                })
+                .and_then(|builder| {
+                    let waits = Matcher::Full(REVOKE_WAIT_SECONDS_METRIC.into());
+                    builder.set_buckets_for_metric(waits, REVOKE_WAIT_BUCKETS_S)
+                })
+                .and_then(PrometheusBuilder::install_recorder)
+                .inspect_err(|error| {
+                    tracing::warn!(%error, "no metrics: another recorder is installed");
+                })
+                .ok()?;
+            describe_counter!(REQUESTS, "Requests answered, by route and status.");
+            describe_histogram!(REQUEST_SECONDS, "Time from request to answer, seconds.");
+            describe_counter!(
+                CONNECTIONS_SHED,
+                "Connections refused or closed by the node, by reason."
+            );
+            describe_counter!(VERDICTS, "Tokens verified, by verdict: valid, or the reason.");
+            describe_counter!(SHORT_WAY, "Verifications that were answered before the router.");
+            describe_counter!(
+                ATTEMPTS_METRIC,
+                "Attempts to deliver webhooks, by outcome: delivered, or the failure."
+            );
+            describe_histogram!(
+                ATTEMPT_SECONDS_METRIC,
+                "Duration of the attempts to deliver webhooks, seconds."
+            );
+            describe_gauge!(OPEN_RETRIES_METRIC, "Webhook deliveries that wait for a retry.");
+            describe_cluster();
+            start_upkeep(handle.clone());
+            Some(handle)
+        })
+        .as_ref()
+}
+
+/// Starts a thread that moves measured times into the histograms. Until then the recorder stores
+/// each time separately, and without the thread it would grow until the next scrape.
+fn start_upkeep(recorder: PrometheusHandle) {
+    let every = Duration::from_secs(limits::METRICS_UPKEEP_EVERY_S);
+    let work = move || loop {
+        std::thread::sleep(every);
+        recorder.run_upkeep();
+    };
+    if let Err(error) = std::thread::Builder::new().name("metrics".into()).spawn(work) {
+        tracing::error!(
+            %error,
+            "cannot start the metrics thread, so memory grows between scrapes: scrape /metrics \
+             often, or restart the node"
+        );
+    }
+}
+
+fn describe_cluster() {
+    describe_histogram!(
+        REVOKE_WAIT_SECONDS_METRIC,
+        "Time from the commit of a revoke until no node could answer from an older view, seconds; \
+         on the leader."
+    );
+    describe_counter!(LEASE_REFUSALS_METRIC, "Refused lease requests of this node, by reason.");
+    describe_counter!(
+        SNAPSHOTS_REFUSED_METRIC,
+        "Snapshots that could not be read back, so that the previous one stayed."
+    );
+    describe_counter!(UNAVAILABLE, "Answers 503 verification_unavailable.");
+    describe_gauge!(MAY_SERVE, "1 while this node holds a lease and can verify.");
+    describe_gauge!(LEASE_LEFT, "Remaining time of this node's lease, seconds.");
+    describe_gauge!(READY, "1 while this node verifies and accepts writes.");
+    describe_gauge!(NOT_READY, "1 for the reason why this node is not ready.");
+    describe_gauge!(LEADS, "1 while this node is the leader.");
+    describe_gauge!(APPLIED, "Index of the last log entry that this node has applied.");
+    describe_gauge!(LOG_END, "Index of the last entry in this node's log.");
+    describe_counter!(MESSAGES, "Messages sent to other nodes, by kind.");
+    describe_gauge!(DISK_FREE, "Free space on the disk of the data directory, bytes.");
+    describe_gauge!(DISK_TOTAL, "Size of the disk of the data directory, bytes.");
+    describe_gauge!(CERTIFICATE_END, "End of the certificate for the API or for peers, Unix time.");
+}
+
+/// Installs the recorder. Nothing is counted before.
+pub fn install() {
+    recorder();
+}
+
+/// Returns the router for `/metrics`, on the address of the API or on its own. Answers that a
+/// client does not read count in `budgets`.
+pub fn metrics_router(app: &App, budgets: Budgets) -> Router {
+    Router::new()
+        .route("/metrics", get(render))
+        .layer(middleware::from_fn_with_state(budgets, layer))
+        .with_state(app.clone())
+}
+
+/// Does a part of the work of [`super::layers::request::layer`]: checks the request, writes problems and
+/// charges the answer.
+async fn layer(State(budgets): State<Budgets>, request: Request, next: Next) -> Response {
+    let id = RequestId::from_headers(request.headers());
+    let (method, client) = (request.method().clone(), Client::anonymous(request.extensions()));
+    let response = match malformed::check(&request) {
+        Err(problem) => problem.into_response(),
+        Ok(()) => next.run(request).await,
+    };
+    let response = with_problem_body(response, id.as_str());
+    let charged = budget::charged(&budgets, client, &method, response);
+    charged.unwrap_or_else(|problem| with_problem_body(problem.into_response(), id.as_str()))
+}
+
+/// Sets the gauges to the current status of the node.
+fn measure(handle: &Handle<AuthMachine>) {
+    let status = handle.status();
+    let node = status.node_id.to_string();
+    let show = |name, value: f64| gauge!(name, "node" => node.clone()).set(value);
+    show(MAY_SERVE, f64::from(u8::from(handle.may_serve())));
+    show(LEASE_LEFT, Duration::from_millis(status.lease_left_ms).as_secs_f64());
+    show(LEADS, f64::from(u8::from(status.role == Role::Leader)));
+    show(APPLIED, status.applied_index as f64);
+    show(LOG_END, status.last_log_index as f64);
+    let unready = handle.not_ready().filter(|reason| !reason.is_warning());
+    show(READY, f64::from(u8::from(unready.is_none())));
+    let current = unready.as_ref().map(NotReady::name);
+    for reason in NotReady::NAMES.into_iter().filter(|reason| *reason != NotReady::UNREACHABLE) {
+        let holds = f64::from(u8::from(current == Some(reason)));
+        gauge!(NOT_READY, "node" => node.clone(), "reason" => reason).set(holds);
+    }
+    for (kind, count) in handle.messages_sent() {
+        counter!(MESSAGES, "node" => node.clone(), "kind" => kind).absolute(count);
+    }
+}
+
+/// Sets the gauges of the machine.
+fn measure_host(host: &HostStatus) {
+    gauge!(DISK_FREE).set(host.disk_free_bytes as f64);
+    gauge!(DISK_TOTAL).set(host.disk_total_bytes as f64);
+    for certificate in &host.certificates {
+        gauge!(CERTIFICATE_END, "of" => certificate.of).set(certificate.expires_at_s as f64);
+    }
+}
+
+async fn render(State(app): State<App>) -> impl IntoResponse {
+    measure(&app.handle);
+    measure_host(&app.host.status());
+    let text = recorder().map(PrometheusHandle::render).unwrap_or_default();
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
+}
+
+/// The metrics that a thread has found for a route, by method and status.
+type KnownAnswers = HashMap<String, BTreeMap<(&'static str, StatusCode), Answers>>;
+
+/// Counts an answered request. Each thread looks the metrics of an answer up once.
+pub fn request(method: &Method, route: &str, status: StatusCode, took: Duration) {
+    thread_local!(static KNOWN: RefCell<KnownAnswers> = RefCell::default());
+    KNOWN.with_borrow_mut(|routes| {
+        let of_route = match routes.get_mut(route) {
+            Some(of_route) => of_route,
+            None => routes.entry(route.to_owned()).or_default(),
+        };
+        let answers = of_route.entry((known(method), status));
+        answers.or_insert_with(|| Answers::of(method, route, status)).count(took);
+    });
+}
+
+/// The metrics of the answers of one route with one status. A caller that answers very often keeps
+/// them, because finding them costs more than counting.
+pub struct Answers {
+    count: Counter,
+    seconds: Histogram,
+}
+
+impl Answers {
+    /// Finds the metrics, or registers them.
+    pub fn of(method: &Method, route: &str, status: StatusCode) -> Self {
+        let method = known(method);
+        let status = status.as_u16().to_string();
+        let route = route.to_owned();
+        let seconds = histogram!(REQUEST_SECONDS, "method" => method, "route" => route.clone());
+        let count = counter!(REQUESTS, "method" => method, "route" => route, "status" => status);
+        Self { count, seconds }
+    }
+
+    /// Counts an answered request.
+    pub fn count(&self, took: Duration) {
+        self.count.increment(1);
+        self.seconds.record(took);
+    }
+}
+
+/// Registers the series that do not depend on a route.
+pub fn register() {
+    for reason in ShedReason::ALL {
+        counter!(CONNECTIONS_SHED, "reason" => reason.as_str()).increment(0);
+    }
+    counter!(UNAVAILABLE).increment(0);
+    LazyLock::force(&VERDICT_COUNTERS);
+    LazyLock::force(&SHORT_WAY_COUNTER);
+}
+
+static SHORT_WAY_COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(SHORT_WAY));
+
+/// Counts a verification that took the short way.
+pub fn short_way() {
+    SHORT_WAY_COUNTER.increment(1);
+}
+
+/// Counts a connection that the node refused or closed.
+pub fn connection_shed(reason: ShedReason) {
+    counter!(CONNECTIONS_SHED, "reason" => reason.as_str()).increment(1);
+}
+
+/// Counts a 503 because of a missing lease or quorum.
+pub fn unavailable() {
+    counter!(UNAVAILABLE).increment(1);
+}
+
+/// Returns the label for a method. A client can send any word as a method.
+fn known(method: &Method) -> &'static str {
+    match *method {
+        Method::GET => "GET",
+        Method::POST => "POST",
+        Method::PUT => "PUT",
+        Method::PATCH => "PATCH",
+        Method::DELETE => "DELETE",
+        Method::HEAD => "HEAD",
+        Method::OPTIONS => "OPTIONS",
+        _ => "other",
+    }
+}
+
+/// One counter for each verdict: valid first, then each reason in order. They are registered once,
+/// so that to count a verdict is one atomic addition.
+static VERDICT_COUNTERS: LazyLock<Vec<Counter>> = LazyLock::new(|| {
+    let reasons = Reason::ALL.iter().map(|reason| reason.as_str());
+    std::iter::once("valid")
+        .chain(reasons)
+        .map(|verdict| counter!(VERDICTS, "verdict" => verdict))
+        .collect()
+});
+
+/// Counts a verdict; `None` is valid.
+pub fn verdict(reason: Option<Reason>) {
+    let place = reason.map_or(0, |reason| reason as usize + 1);
+    if let Some(counter) = VERDICT_COUNTERS.get(place) {
+        counter.increment(1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+    use tower::ServiceExt;
+
+    use super::*;
+    use crate::limits;
+
+    #[test]
+    fn the_documentation_lists_every_metric() {
+        let page = include_str!("../../../docs/observability.md");
+        let named: std::collections::BTreeSet<_> =
+            page.split('`').filter(|word| word.starts_with("authrai_")).collect();
+        let counted = [
+            REQUESTS,
+            REQUEST_SECONDS,
+            CONNECTIONS_SHED,
+            VERDICTS,
+            UNAVAILABLE,
+            SHORT_WAY,
+            REVOKE_WAIT_SECONDS_METRIC,
+            LEASE_REFUSALS_METRIC,
+            SNAPSHOTS_REFUSED_METRIC,
+            MAY_SERVE,
+            LEASE_LEFT,
+            READY,
+            NOT_READY,
+            LEADS,
+            APPLIED,
+            LOG_END,
+            MESSAGES,
+            DISK_FREE,
+            DISK_TOTAL,
+            CERTIFICATE_END,
+            ATTEMPTS_METRIC,
+            ATTEMPT_SECONDS_METRIC,
+            OPEN_RETRIES_METRIC,
+        ];
+        assert_eq!(named, counted.into_iter().collect());
+    }
+
+    #[tokio::test]
+    async fn unread_pages_count_in_the_budget_of_anonymous_answers() {
+        let page = || async {
+            vec![0; limits::connections::ANONYMOUS_ANSWERS_HELD_PER_ADDRESS_MAX_BYTES / 2]
+        };
+        let layer = middleware::from_fn_with_state(Budgets::default(), layer);
+        let router = Router::new().route("/metrics", get(page)).layer(layer);
+        let mut held = Vec::new();
+        for _ in 0..3 {
+            let request = Request::get("/metrics").body(Body::empty()).unwrap();
+            held.push(router.clone().oneshot(request).await.unwrap());
+        }
+        let statuses: Vec<_> = held.iter().map(|answer| answer.status().as_u16()).collect();
+        assert_eq!(statuses, [200, 200, 429]);
+    }
+
+    #[tokio::test]
+    async fn counted_values_are_rendered() {
+        install();
+        request(&Method::GET, "/v1/agents/{id}", StatusCode::OK, Duration::from_millis(1));
+        request(
+            &Method::from_bytes(b"BREW").unwrap(),
+            "unmatched",
+            StatusCode::NOT_FOUND,
+            Duration::ZERO,
+        );
+        verdict(None);
+        verdict(Some(Reason::InsufficientScope));
+        let text = recorder().unwrap().render();
+        for line in [
+            r#"authrai_http_requests_total{method="GET",route="/v1/agents/{id}",status="200"} "#,
+            r#"authrai_http_requests_total{method="other",route="unmatched",status="404"} "#,
+            r#"authrai_verdicts_total{verdict="valid"} "#,
+            r#"authrai_verdicts_total{verdict="insufficient_scope"} "#,
+            r#"authrai_http_request_seconds_bucket{method="GET",route="/v1/agents/{id}",le="0.001"} "#,
+        ] {
+            assert!(text.contains(line), "{line} in\n{text}");
+        }
+    }
+}

@@ -1,0 +1,438 @@
+//! The OpenAPI 3.1 document of the API, and the table of routes with their permissions.
+//!
+//! utoipa collects the fields, successful answers and permissions of each route. This module adds
+//! the errors and the headers that many routes share. This module must not know the work of a
+//! route.
+
+pub mod examples;
+pub mod route;
+pub mod rule_schema;
+pub mod schema;
+
+use authrai_core::limits;
+use axum::{Router, body::Bytes, http::header, middleware, response::Response, routing::get};
+use serde_json::{Map, Value, json};
+use utoipa::{
+    OpenApi,
+    openapi::{
+        RefOr,
+        security::{Http, HttpAuthScheme, SecurityScheme},
+    },
+};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_swagger_ui::{Config, SwaggerUi};
+
+use super::{
+    admission::budget::Shared,
+    app::App,
+    oauth,
+    problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetAnswer},
+};
+
+use route::{Access, Route, access, has_query};
+
+const INTRODUCTION: &str = "\
+Manage agents, issue and verify tokens. All endpoints use JSON for request and response bodies, \
+except for downloads and streams.
+
+**Authentication.** All API requests except verifications require an API key in the header \
+`Authorization: Bearer rai_pk_live_…`. A key belongs to one environment of one organisation, live \
+or test. Keep your API keys secret, never expose them in client-side code, use separate keys for \
+development and production environments, and rotate keys if you suspect they've been compromised.
+
+**Errors** are `application/problem+json` (RFC 9457) with a stable `code`. For an invalid request, \
+`errors` names each invalid field.
+
+**Idempotency.** The API applies a creating POST with an `Idempotency-Key` once, however often you \
+send it within 24 hours. Each repetition returns the first answer, including secrets, with \
+`Idempotent-Replayed: true`.
+
+**Limits.** The plan of the organisation limits agents, tokens per month and webhooks (402), and \
+the requests per second of each API key (429 with `Retry-After`). `RateLimit` and \
+`RateLimit-Policy` show the status of the limit.
+
+**Read your writes.** The answer to a write has the header `AuthRAI-Log-Index`. Send its value as \
+`AuthRAI-Min-Index` with a read or a verification, and any node waits until it has applied that \
+write.";
+
+#[derive(OpenApi)]
+#[openapi(
+    info(title = "AuthRAI API", license(name = "Apache-2.0", identifier = "Apache-2.0")),
+    components(schemas(ProblemBody, FieldError, PlanLimit, TargetAnswer)),
+    tags(
+        (name = "Agents", description = "Identities of agents."),
+        (name = "Tokens", description = "Short-lived, scoped tokens: issue, verify, revoke."),
+        (name = "OAuth", description = "The same with any OAuth client, as the agent itself."),
+        (name = "Policies", description = "Rules that decide which token requests are granted."),
+        (name = "Approvals", description = "Token requests that wait for an approver."),
+        (name = "Webhooks", description = "Endpoints that receive events."),
+        (name = "Audit Log", description = "Events in a hash chain, which makes changes evident."),
+        (name = "Verified Domains", description = "Domains that organisations control."),
+        (name = "Resources", description = "Services that accept tokens, such as MCP servers."),
+        (
+            name = "Trusted Issuers",
+            description = "Platforms and identity providers whose tokens agents can use.",
+        ),
+        (name = "API Keys", description = "Keys for programmatic access."),
+        (name = "Billing", description = "The plan, its limits and the current usage."),
+        (name = "Organizations", description = "Tenants of the cluster. For operators."),
+        (name = "Cluster", description = "Nodes, signing keys and operator keys. For operators."),
+        (name = "Sessions", description = "Keys in a browser, for the dashboard."),
+        (name = "Health", description = "For load balancers and supervisors."),
+    )
+)]
+struct Description;
+
+/// Returns a router without routes, whose description has the shared parts.
+pub fn described() -> OpenApiRouter<App> {
+    let mut description = Description::openapi();
+    description.info.description = Some(INTRODUCTION.to_owned());
+    let components = description.components.get_or_insert_default();
+    components.schemas.extend(schema::all());
+    for (name, description) in [
+        ("api_key", "An API key, `rai_pk_live_…` or `rai_pk_test_…`."),
+        ("operator_key", "An operator key, `rai_op_…`."),
+    ] {
+        let mut scheme = Http::new(HttpAuthScheme::Bearer);
+        scheme.description = Some(description.to_owned());
+        components.security_schemes.insert(name.to_owned(), RefOr::T(SecurityScheme::Http(scheme)));
+    }
+    OpenApiRouter::with_openapi(description)
+}
+
+/// Returns the router for `/openapi.json` and for Swagger UI at `/docs`.
+pub fn router(description: &utoipa::openapi::OpenApi, public_url: &str) -> Router<App> {
+    let mut document = with_oauth(description);
+    // Swagger UI sends its requests to the first server. A browser blocks those to another origin.
+    document["servers"] = json!([
+        {"url": "/", "description": "The node that serves this page."},
+        {"url": public_url, "description": "The public URL of the API."},
+    ]);
+    let document = Bytes::from(document.to_string());
+    let swagger: Router<App> = SwaggerUi::new("/docs")
+        .config(Config::from("/openapi.json").persist_authorization(false))
+        .into();
+    Router::new()
+        .route(
+            "/openapi.json",
+            get(move || async move { ([(header::CONTENT_TYPE, "application/json")], document) }),
+        )
+        .merge(swagger)
+        // These bytes are part of the program, or were rendered at the start.
+        .layer(middleware::map_response(|mut response: Response| async {
+            response.extensions_mut().insert(Shared);
+            response
+        }))
+}
+
+/// Returns every route in the OpenAPI document.
+pub fn route_table(description: &utoipa::openapi::OpenApi) -> Vec<Route> {
+    route::all(&complete(description))
+}
+
+/// Returns the complete document with the OAuth endpoints.
+pub fn with_oauth(description: &utoipa::openapi::OpenApi) -> Value {
+    let mut document = complete(description);
+    oauth::describe(&mut document);
+    document
+}
+
+/// Returns the document of the API below `/v1`, with the parts that many routes share.
+pub fn complete(description: &utoipa::openapi::OpenApi) -> Value {
+    let mut document = serde_json::to_value(description).unwrap_or_default();
+    let components = &mut document["components"];
+    if let Some(schemas) = components["schemas"].as_object_mut() {
+        rule_schema::split_by_effect(schemas);
+    }
+    components["parameters"] = parameters();
+    components["headers"] = headers();
+    components["responses"] = problem_responses();
+    for (path, item) in document["paths"].as_object_mut().into_iter().flatten() {
+        for (method, operation) in item.as_object_mut().into_iter().flatten() {
+            complete_operation(path, method, operation);
+        }
+    }
+    document
+}
+
+fn parameters() -> Value {
+    json!({
+        "RequestId": {
+            "name": "X-Request-Id", "in": "header", "required": false,
+            "description": "An id of your choice for the request: up to 128 visible ASCII \
+                            characters. The node replaces any other value.",
+            "schema": {"type": "string", "examples": ["req-7f3a"]},
+        },
+        "MinIndex": {
+            "name": "AuthRAI-Min-Index", "in": "header", "required": false,
+            "description": "The AuthRAI-Log-Index of an earlier write. The node waits for a \
+                            limited time until it has applied that write.",
+            "schema": {"type": "integer", "minimum": 0, "examples": [1]},
+        },
+        "IdempotencyKey": {
+            "name": "Idempotency-Key", "in": "header", "required": false,
+            "description": "An id of your choice for an operation to apply once: 1 to 255 visible \
+                            ASCII characters, such as a UUID. A repetition with the same body \
+                            within 24 hours returns the first answer; with another body it is a \
+                            422.",
+            "schema": {
+                "type": "string", "pattern": "^[!-~]+$",
+                "minLength": 1, "maxLength": limits::IDEMPOTENCY_KEY_MAX_BYTES,
+            },
+        },
+    })
+}
+
+fn headers() -> Value {
+    json!({
+        "RequestId": {
+            "description": "The id of this request: the one that you sent, or a new one.",
+            "required": true, "schema": {"type": "string"},
+        },
+        "LogIndex": {
+            "description": "The log index of this write, for AuthRAI-Min-Index.",
+            "required": true, "schema": {"type": "integer", "minimum": 1},
+        },
+        "RateLimit": {
+            "description": "The requests that remain for the key, and the seconds until the limit \
+                            is fully available again \
+                            (draft-ietf-httpapi-ratelimit-headers-11).",
+            "schema": {"type": "string", "examples": ["\"requests\";r=19;t=1"]},
+        },
+        "RateLimitPolicy": {
+            "description": "The number of requests that the key can make in a window, and the \
+                            length of the window in seconds.",
+            "schema": {"type": "string", "examples": ["\"requests\";q=20;w=1"]},
+        },
+        "IdempotentReplayed": {
+            "description": "`true` if this is the answer to an earlier request with the same \
+                            Idempotency-Key; absent otherwise.",
+            "schema": {"type": "string", "enum": ["true"]},
+        },
+        "RetryAfter": {
+            "description": "The number of seconds to wait before a retry.",
+            "required": true, "schema": {"type": "integer", "minimum": 1},
+        },
+        "Allow": {
+            "description": "The methods that this path accepts.",
+            "required": true, "schema": {"type": "string"},
+        },
+        "Challenge": {
+            "description": "The authentication scheme: Bearer.",
+            "required": true, "schema": {"type": "string"},
+        },
+    })
+}
+
+/// Returns a response for each error status. Its `code` lists the possible codes.
+fn problem_responses() -> Value {
+    let mut responses = Map::new();
+    for code in Code::ALL {
+        let response = responses.entry(code.status.to_string()).or_insert_with(|| {
+            json!({
+                "description": description_of(code.status),
+                "headers": problem_headers(code.status),
+                "content": {MEDIA_TYPE: {
+                    "schema": {
+                        "allOf": [{"$ref": "#/components/schemas/Problem"}],
+                        "properties": {
+                            "status": {"type": "integer", "enum": [code.status]},
+                            "code": {"type": "string", "enum": []},
+                        },
+                    },
+                    "example": {
+                        "type": format!("urn:authrai:problem:{}", code.name),
+                        "title": code.title, "status": code.status,
+                        "detail": "What happened, why, and what to do.",
+                        "code": code.name, "request_id": "req-7f3a",
+                    },
+                }},
+            })
+        });
+        let codes = &mut response["content"][MEDIA_TYPE]["schema"]["properties"]["code"]["enum"];
+        if let Some(codes) = codes.as_array_mut() {
+            codes.push(code.name.into());
+        }
+    }
+    if let Some(over) = responses.get_mut("402") {
+        let body = &mut over["content"][MEDIA_TYPE];
+        body["schema"]["allOf"] = json!([
+            {"$ref": "#/components/schemas/Problem"},
+            {"$ref": "#/components/schemas/PlanLimit"},
+        ]);
+        for (name, value) in [
+            ("quota", json!("agents")),
+            ("limit", json!(25)),
+            ("usage", json!(25)),
+            ("plan", json!("free")),
+            ("upgrade_to", json!("team")),
+        ] {
+            body["example"][name] = value;
+        }
+    }
+    responses.into()
+}
+
+fn header(name: &str) -> Value {
+    json!({"$ref": format!("#/components/headers/{name}")})
+}
+
+fn problem_headers(status: u16) -> Value {
+    let mut headers = json!({
+        "X-Request-Id": header("RequestId"),
+        "RateLimit": header("RateLimit"),
+        "RateLimit-Policy": header("RateLimitPolicy"),
+    });
+    match status {
+        401 => headers["WWW-Authenticate"] = header("Challenge"),
+        405 => headers["Allow"] = header("Allow"),
+        429 | 503 => headers["Retry-After"] = header("RetryAfter"),
+        _ => {}
+    }
+    headers
+}
+
+const fn description_of(status: u16) -> &'static str {
+    match status {
+        400 => "Invalid request body or parameters: malformed JSON, query or header.",
+        401 => "Missing or invalid API key.",
+        402 => {
+            "A limit of the plan is reached; `quota`, `limit`, `usage`, `plan` and `upgrade_to` \
+             describe it."
+        }
+        403 => "The key lacks a permission, or is of the wrong kind.",
+        404 => "The resource does not exist, or the key cannot access it.",
+        405 => "The path does not accept this method.",
+        408 => "The request arrived too slowly.",
+        409 => "The request conflicts with the current state.",
+        413 => "The body is too large.",
+        415 => "The body has a Content-Encoding.",
+        422 => "Validation failed: `errors` names each faulty field.",
+        429 => "A limit is reached.",
+        500 => "An error in AuthRAI.",
+        502 => "Another system, such as the DNS or the target of a webhook, failed.",
+        _ => "This node cannot answer now. Nothing was done, unless `code` says otherwise.",
+    }
+}
+
+/// Whether a route writes to the log. Public routes, simulations, tests of webhooks, checks of foreign
+/// tokens, sessions and confirmations of a node's own clock do not.
+fn is_write(path: &str, method: &str, access: &Access) -> bool {
+    let exempt = ["/simulate", "/test", "/check", "/cluster/clock", "/session"];
+    let is_exempt = exempt.iter().any(|end| path.ends_with(end));
+    method != "get" && !access.is_public() && !is_exempt
+}
+
+/// Whether a route creates a resource or a secret, and so accepts an `Idempotency-Key`.
+fn is_creating(path: &str, method: &str, operation: &Value) -> bool {
+    let creates = !operation["responses"]["201"].is_null();
+    let rotates = ["rotate-key", "rotate", "rotate-secret"]
+        .iter()
+        .any(|end| path.ends_with(&format!("{{id}}/{end}")));
+    method == "post" && (creates || rotates || path == "/v1/policies/apply")
+}
+
+/// Routes that create a resource with a plan limit.
+const LIMITED_BY_PLAN: &[&str] = &["/v1/agents", "/v1/tokens", "/v1/webhooks"];
+
+fn complete_operation(path: &str, method: &str, operation: &mut Value) {
+    let access = access(operation);
+    let is_write = is_write(path, method, &access);
+    let (mut parameters, mut headers) = (vec!["RequestId"], vec![("X-Request-Id", "RequestId")]);
+    if is_creating(path, method, operation) {
+        parameters.push("IdempotencyKey");
+        headers.push(("Idempotent-Replayed", "IdempotentReplayed"));
+    }
+    if is_write {
+        headers.push(("AuthRAI-Log-Index", "LogIndex"));
+    } else if path.starts_with("/v1/") {
+        parameters.push("MinIndex");
+    }
+    if !access.is_public() {
+        headers.extend([("RateLimit", "RateLimit"), ("RateLimit-Policy", "RateLimitPolicy")]);
+    }
+    let parameter = |name: &str| json!({"$ref": format!("#/components/parameters/{name}")});
+    let parameters = parameters.into_iter().map(parameter);
+    match operation["parameters"].as_array_mut() {
+        Some(own) => own.extend(parameters),
+        None => operation["parameters"] = parameters.collect(),
+    }
+    mark_optional_body(operation);
+    add_example(operation);
+    let statuses = error_statuses(path, method, &access, operation);
+    if let Some(responses) = operation["responses"].as_object_mut() {
+        for response in responses.values_mut() {
+            for (name, component) in &headers {
+                response["headers"][*name] = header(component);
+            }
+        }
+        for status in statuses {
+            let reference = json!({"$ref": format!("#/components/responses/{status}")});
+            responses.entry(status.to_string()).or_insert(reference);
+        }
+    }
+}
+
+/// Replaces the "object or null" that utoipa writes for an optional body by an object that is not
+/// required.
+fn mark_optional_body(operation: &mut Value) {
+    let Some(body) = operation.get_mut("requestBody").filter(|body| body.is_object()) else {
+        return;
+    };
+    let schema = &mut body["content"]["application/json"]["schema"];
+    let alternatives = schema["oneOf"].as_array().map(Vec::as_slice).unwrap_or_default();
+    if let [only, null] = alternatives
+        && null["type"] == "null"
+    {
+        *schema = only.clone();
+        body["required"] = false.into();
+    }
+}
+
+/// Adds the example of the request body.
+fn add_example(operation: &mut Value) {
+    let example = operation["operationId"].as_str().and_then(examples::body_of);
+    if let (Some(example), Some(body)) = (example, operation.get_mut("requestBody")) {
+        body["content"]["application/json"]["example"] = example;
+    }
+}
+
+/// Returns the error statuses that a route can answer with.
+fn error_statuses(path: &str, method: &str, access: &Access, operation: &Value) -> Vec<u16> {
+    let mut statuses = vec![405, 500, 503];
+    let has_body = !operation["requestBody"].is_null();
+    if path.starts_with("/v1/") {
+        // AuthRAI-Min-Index can be malformed, or beyond the log.
+        statuses.extend([400, 422]);
+    }
+    if has_body || has_query(operation) {
+        statuses.extend([400, 422]);
+    }
+    if has_body {
+        statuses.extend([408, 413, 415, 429]);
+    }
+    if !access.is_public() {
+        statuses.extend([401, 403, 429]);
+    }
+    if path.starts_with("/v1/tokens/verify") {
+        // If the rate of addresses is limited.
+        statuses.push(429);
+    }
+    if method == "post" && LIMITED_BY_PLAN.contains(&path) {
+        statuses.push(402);
+    }
+    let is_write = is_write(path, method, access);
+    // The body of a simulation names an agent.
+    if path.contains('{') || is_write || has_body && !access.is_public() {
+        statuses.push(404);
+    }
+    if is_write || path.ends_with("/simulate") {
+        statuses.extend([409, 413, 415, 429]);
+    }
+    if path == "/v1/domains/{id}/verify" || path.ends_with("/test") {
+        statuses.push(502);
+    }
+    statuses.sort_unstable();
+    statuses.dedup();
+    statuses
+}

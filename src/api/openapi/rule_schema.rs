@@ -1,0 +1,54 @@
+//! The schema of a policy's rule: one object for each effect, with the fields that it allows.
+//!
+//! utoipa describes a rule as one object with the fields of all effects. This module must not know
+//! the meaning of a field.
+
+use authrai_core::policy::Effect;
+use serde_json::{Map, Value, json};
+
+/// The names of the schemas, in the order of [`Effect::NAMES`].
+const SCHEMAS: [&str; Effect::NAMES.len()] =
+    ["AllowRule", "DenyRule", "ThrottleRule", "RequireApprovalRule"];
+
+/// The fields that only one effect allows, and whether it requires them.
+const OWN_FIELDS: [(&str, &str, bool); 5] = [
+    ("max_ttl", "allow", false),
+    ("limit", "throttle", true),
+    ("window_seconds", "throttle", true),
+    ("per", "throttle", false),
+    ("approval_ttl", "require_approval", false),
+];
+
+/// Replaces the schema `Rule` by a choice between one schema for each effect.
+pub fn split_by_effect(schemas: &mut Map<String, Value>) {
+    let Some(whole) = schemas.get("Rule").cloned() else { return };
+    let (mut choices, mut mapping) = (Vec::new(), Map::new());
+    for (effect, name) in Effect::NAMES.into_iter().zip(SCHEMAS) {
+        let reference = format!("#/components/schemas/{name}");
+        choices.push(json!({"$ref": reference}));
+        mapping.insert(effect.to_owned(), reference.into());
+        schemas.insert(name.to_owned(), of_effect(&whole, effect));
+    }
+    let rule = json!({
+        "description": whole["description"], "oneOf": choices,
+        "discriminator": {"propertyName": "effect", "mapping": mapping},
+    });
+    schemas.insert("Rule".to_owned(), rule);
+}
+
+fn of_effect(whole: &Value, effect: &str) -> Value {
+    let mut rule = whole.clone();
+    let mut required = vec!["effect"];
+    if let Some(fields) = rule["properties"].as_object_mut() {
+        for (field, owner, is_required) in OWN_FIELDS {
+            if owner != effect {
+                fields.remove(field);
+            } else if is_required {
+                required.push(field);
+            }
+        }
+    }
+    rule["properties"]["effect"] = json!({"type": "string", "enum": [effect]});
+    rule["required"] = json!(required);
+    rule
+}

@@ -1,0 +1,457 @@
+//! Schemas of field values in the OpenAPI document, built from the same limits as the validation.
+//!
+//! The schemas are types. Some contain the value of a field in an answer; DTOs name the others with
+//! `value_type`.
+
+use std::borrow::Cow;
+
+use authrai_cluster::{Role, lease};
+use authrai_core::{limits, verify};
+use serde::Serialize;
+use serde_json::{Value, json};
+use utoipa::{
+    PartialSchema, ToSchema,
+    openapi::{
+        ArrayBuilder, KnownFormat, ObjectBuilder, RefOr, Schema, SchemaFormat, Type,
+        schema::{AdditionalProperties, SchemaType},
+    },
+};
+
+use crate::{
+    audit::{Order, offline::Format},
+    sys::host,
+};
+
+/// The reason of a node that has not opened its store yet.
+pub const STARTING: &str = "starting";
+/// The reason of a voter without a signing key.
+pub const NO_SIGNING_KEY: &str = "no_signing_key";
+
+/// The kinds of resources that a restore suspends.
+pub const SUSPENDED_KINDS: [&str; 7] =
+    ["api_key", "agent", "trusted_issuer", "identity", "resource", "domain", "webhook"];
+/// The kinds of keys that give access to the API.
+pub const IDENTITY_KINDS: [&str; 2] = ["api_key", "operator_key"];
+pub const SIGNING_KEY_STATUSES: [&str; 3] = ["active", "retired", "revoked"];
+/// The statuses of an agent that a client can set.
+pub const SETTABLE_STATUSES: [authrai_core::agent::AgentStatus; 2] =
+    [authrai_core::agent::AgentStatus::Active, authrai_core::agent::AgentStatus::Paused];
+
+/// Returns the role of a member with or without a vote.
+pub const fn member_role(is_voter: bool) -> &'static str {
+    if is_voter { "voter" } else { "learner" }
+}
+
+/// Returns the status of an enabled or disabled webhook endpoint.
+pub const fn webhook_status(is_enabled: bool) -> &'static str {
+    if is_enabled { "enabled" } else { "disabled" }
+}
+
+/// Text without control characters.
+const TEXT: &str = "^[^\\u0000-\\u001F\\u007F-\\u009F]*$";
+/// The same, with line breaks.
+const LINES: &str = "^[^\\u0000-\\u0009\\u000B\\u000C\\u000E-\\u001F\\u007F-\\u009F]*$";
+/// The same, but not blank.
+const NOT_BLANK: &str = "^[^\\u0000-\\u001F\\u007F-\\u009F]*[^\\s\\u0000-\\u001F\\u007F-\\u009F][^\\u0000-\\u001F\\u007F-\\u009F]*$";
+/// Names of visible ASCII characters except `"`, `\`, `.`, `,` and `*`.
+const SCOPE: &str = "^(\\*|[!#-)+\\-/-\\[\\]-~]+(\\.[!#-)+\\-/-\\[\\]-~]+)*(\\.\\*)?)$";
+/// The same without a final `*`.
+const EXACT_SCOPE: &str = "^[!#-)+\\-/-\\[\\]-~]+(\\.[!#-)+\\-/-\\[\\]-~]+)*$";
+const PUBLIC_KEY: &str = "^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$";
+/// A name in ASCII. Any other name is stored in its `xn--…` form.
+const DOMAIN: &str = "^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\\.)+[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
+
+/// A word from a list.
+type Word = &'static str;
+
+macro_rules! schemas {
+    ($( $(#[$meta:meta])* $name:ident $(($value:ty))? = $build:expr; )+) => { $(
+        $(#[$meta])*
+        #[derive(Debug, Serialize)]
+        pub struct $name($(pub $value)?);
+
+        impl PartialSchema for $name {
+            fn schema() -> RefOr<Schema> {
+                RefOr::T($build.into())
+            }
+        }
+
+        impl ToSchema for $name {
+            fn name() -> Cow<'static, str> {
+                stringify!($name).into()
+            }
+        }
+    )+
+
+    /// Returns all schemas by name. Some occur only in parameters, where utoipa does not find them.
+    pub fn all() -> impl Iterator<Item = (String, RefOr<Schema>)> {
+        [$( (stringify!($name).to_owned(), $name::schema()) ),+].into_iter()
+    }
+    };
+}
+
+fn string() -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::String)
+}
+
+/// Text without control characters.
+fn text(chars_max: usize, example: &str) -> ObjectBuilder {
+    string().max_length(Some(chars_max)).pattern(Some(TEXT)).examples([json!(example)])
+}
+
+/// The same, but not blank.
+fn not_blank(chars_max: usize, example: &str) -> ObjectBuilder {
+    text(chars_max, example).min_length(Some(1)).pattern(Some(NOT_BLANK))
+}
+
+/// An id with this prefix.
+fn id(prefix: &str) -> ObjectBuilder {
+    const CHARS: usize = "_01j1qz4zk8e6m2v7x9c3b5n0ah".len();
+    string()
+        .max_length(Some(prefix.len() + CHARS))
+        .pattern(Some(format!("^{prefix}_[0-7][0-9a-hjkmnp-tv-z]{{25}}$")))
+        .examples([json!(format!("{prefix}_01j1qz4zk8e6m2v7x9c3b5n0ah"))])
+}
+
+fn url(chars_max: usize, example: &str) -> ObjectBuilder {
+    not_blank(chars_max, example).format(Some(SchemaFormat::Custom("uri".to_owned())))
+}
+
+fn words(words: impl IntoIterator<Item = &'static str>) -> ObjectBuilder {
+    string().enum_values(Some(words))
+}
+
+fn integer(least: u64, most: u64) -> ObjectBuilder {
+    ObjectBuilder::new()
+        .schema_type(Type::Integer)
+        .minimum(Some(least as f64))
+        .maximum(Some(most as f64))
+}
+
+fn scopes(least: usize) -> ArrayBuilder {
+    ArrayBuilder::new()
+        .items(string().pattern(Some(SCOPE)).max_length(Some(limits::SCOPE_MAX_BYTES)))
+        .min_items(Some(least))
+        .max_items(Some(limits::SCOPES_MAX))
+        .unique_items(true)
+        .examples([json!(["secrets.read", "db.write"])])
+}
+
+fn metadata(entry: impl Into<Schema>) -> ObjectBuilder {
+    let key = not_blank(limits::METADATA_KEY_MAX_CHARS, "region");
+    ObjectBuilder::new()
+        .schema_type(Type::Object)
+        .max_properties(Some(limits::METADATA_ENTRIES_MAX))
+        .property_names(Some(Schema::from(key)))
+        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(entry.into()))))
+        .examples([json!({"region": "eu-west-1"})])
+}
+
+fn patterns(item: ObjectBuilder, example: &str) -> ArrayBuilder {
+    ArrayBuilder::new()
+        .items(item)
+        .min_items(Some(1))
+        .max_items(Some(limits::PATTERNS_MAX))
+        .examples([json!([example])])
+}
+
+/// A JWK Set (RFC 7517, section 5) with public keys. Members that are unknown here are ignored.
+fn jwk_set(keys_max: usize) -> ObjectBuilder {
+    let value = string().max_length(Some(crate::limits::oauth::JWK_MEMBER_MAX_BYTES));
+    let jwk = ObjectBuilder::new()
+        .schema_type(Type::Object)
+        .max_properties(Some(crate::limits::oauth::JWK_MEMBERS_MAX))
+        .property_names(Some(Schema::from(string().max_length(Some(limits::JWK_ID_MAX_BYTES)))))
+        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(value.into()))));
+    let keys = ArrayBuilder::new().items(jwk).min_items(Some(1)).max_items(Some(keys_max));
+    ObjectBuilder::new()
+        .schema_type(Type::Object)
+        .property("keys", keys)
+        .required("keys")
+        .additional_properties(Some(AdditionalProperties::FreeForm(false)))
+        .examples([json!({"keys": [{
+            "kty": "OKP", "crv": "Ed25519", "kid": "1",
+            "x": "XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc",
+        }]})])
+}
+
+schemas! {
+    /// A name or an owner.
+    Name = not_blank(limits::NAME_MAX_CHARS, "data-processor");
+    /// A description, which can have several lines.
+    Description = text(limits::DESCRIPTION_MAX_CHARS, "Cleans the nightly export")
+        .pattern(Some(LINES));
+    /// A model, its provider or a framework.
+    Model = text(limits::DESCRIPTION_MAX_CHARS, "langchain");
+    TokenText = string()
+        .max_length(Some(limits::TOKEN_MAX_BYTES))
+        .examples([json!("rai_live_…")]);
+    /// The purpose of a token, which can have several lines.
+    Intent = text(limits::INTENT_MAX_CHARS, "Rotate the database password").pattern(Some(LINES));
+    /// The service that accepts a token.
+    TargetService = not_blank(limits::TARGET_SERVICE_MAX_CHARS, "billing-api");
+    /// A scope without `*`.
+    Scope = string()
+        .pattern(Some(EXACT_SCOPE))
+        .max_length(Some(limits::SCOPE_MAX_BYTES))
+        .examples([json!("files.read")]);
+    /// The scopes of a new token.
+    Scopes = scopes(1);
+    /// The scopes that a verification requires.
+    RequiredScopes = scopes(0);
+    /// The life of a token, in seconds.
+    TtlSeconds(u64) = integer(1, limits::TTL_MAX_S);
+    /// The time since the last lease of a node ended, in seconds.
+    StalenessSeconds = integer(0, crate::limits::verification::STALENESS_MAX_S);
+    /// The time for which an old secret stays valid, in seconds.
+    GraceSeconds = integer(0, limits::ROTATION_GRACE_MAX_S);
+    /// Keys and values that the owner of an agent chooses.
+    Metadata = metadata(text(limits::METADATA_VALUE_MAX_CHARS, "eu-west-1"));
+    /// Metadata in the names of query parameters.
+    MetadataFilter = ObjectBuilder::new()
+        .schema_type(Type::Object)
+        .property_names(Some(Schema::from(string().pattern(Some("^metadata\\.")))))
+        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(
+            text(limits::METADATA_VALUE_MAX_CHARS, "eu-west-1").into(),
+        ))))
+        .examples([json!({"metadata.region": "eu-west-1"})]);
+    /// Metadata to set; null removes an entry.
+    MetadataPatch = metadata(
+        text(limits::METADATA_VALUE_MAX_CHARS, "eu-west-1")
+            .schema_type(SchemaType::Array(vec![Type::String, Type::Null])),
+    );
+    /// An Ed25519 public key: base64url of 32 bytes, without padding.
+    PublicKey(String) = string()
+        .max_length(Some(43))
+        .pattern(Some(PUBLIC_KEY))
+        // Nobody has the private key of this example.
+        .examples([json!("XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc")]);
+    /// Public keys of an agent.
+    AgentJwks(Value) = jwk_set(limits::AGENT_KEYS_MAX);
+    /// Public keys of a trusted issuer.
+    TrustedJwks(Value) = jwk_set(limits::TRUSTED_KEYS_MAX);
+    /// How many times a token can change hands.
+    DelegationDepth(u8) = integer(0, limits::DELEGATION_DEPTH_MAX.into());
+    /// A time in UTC.
+    Timestamp(String) = string()
+        .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
+        .examples([json!("2026-07-01T14:00:00Z")]);
+    /// A time in the future.
+    FutureTimestamp = string()
+        .max_length(Some(crate::limits::TIMESTAMP_MAX_BYTES))
+        .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
+        .examples([json!("2099-01-01T00:00:00Z")]);
+    /// A permission of an API key.
+    Permission(Word) = words(authrai_core::Permission::ALL.iter().map(|known| known.as_str()));
+    /// Permissions without duplicates.
+    Permissions = ArrayBuilder::new()
+        .items(words(authrai_core::Permission::ALL.iter().map(|known| known.as_str())))
+        .min_items(Some(1))
+        .max_items(Some(authrai_core::Permission::ALL.len()))
+        .unique_items(true)
+        .examples([json!(["agents:read", "tokens:issue"])]);
+    /// One of two separate environments of an organisation.
+    Environment(Word) = words(authrai_core::id::Environment::ALL.map(authrai_core::id::Environment::as_str));
+    AgentStatus(Word) = words(authrai_core::agent::AgentStatus::ALL.map(authrai_core::agent::AgentStatus::as_str));
+    /// A status that a client can set. Only a revocation can set the other one.
+    SettableStatus = words(SETTABLE_STATUSES.map(authrai_core::agent::AgentStatus::as_str));
+    /// The decision on a token request that no policy matches.
+    DefaultEffect(Word) = words(authrai_core::organization::DefaultEffect::ALL.map(authrai_core::organization::DefaultEffect::as_str));
+    OrganizationStatus(Word) =
+        words(authrai_core::organization::OrganizationStatus::ALL.map(authrai_core::organization::OrganizationStatus::as_str));
+    /// A status that a client can set. Only a deletion can set the other one.
+    SettableOrganizationStatus =
+        words(authrai_core::organization::OrganizationStatus::SETTABLE.map(authrai_core::organization::OrganizationStatus::as_str));
+    /// The reason why a token is not valid: the first that applies, in this order.
+    Reason(Word) = words(verify::Reason::ALL.iter().map(|reason| reason.as_str()));
+    /// Always true.
+    True = ObjectBuilder::new().schema_type(Type::Boolean).enum_values(Some([true]));
+    /// Always false.
+    False = ObjectBuilder::new().schema_type(Type::Boolean).enum_values(Some([false]));
+    NodeId(u64) = integer(1, crate::limits::NODE_ID_MAX).examples([json!(2)]);
+    /// The current Raft role of a node.
+    NodeRole(Word) = words(Role::ALL.map(Role::as_str));
+    /// Whether a member has a vote.
+    MemberRole(Word) = words([true, false].map(member_role));
+    /// A data directory.
+    DirectoryId(String) = string()
+        .max_length(Some(16))
+        .pattern(Some("^[0-9a-f]{16}$"))
+        .examples([json!("5f1d7a4c9be03d62")]);
+    /// The reason why the leader refused a lease.
+    LeaseRefusal(Word) = words(lease::Reason::ALL.map(lease::Reason::as_str));
+    /// The use of a node's certificate.
+    CertificateOf(Word) = words(host::CERTIFICATES);
+    /// The reason why a node is not ready.
+    NotReady(Word) = words(
+        authrai_cluster::NotReady::NAMES.into_iter().chain([NO_SIGNING_KEY, STARTING])
+    );
+    /// A kind of resource that a restore suspends.
+    IdentityKind(Word) = words(IDENTITY_KINDS);
+    /// The kind of a suspended resource.
+    SuspendedKind(Word) = words(SUSPENDED_KINDS);
+    /// The id of a trusted issuer, an identity, a resource, a domain or a webhook.
+    TrustAnchorId = id("tis").pattern(Some("^(tis|idn|res|dom|wh)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
+    SigningKeyStatus(Word) = words(SIGNING_KEY_STATUSES);
+    AgentId(String) = id("agent");
+    TokenId(String) = id("tok");
+    ApiKeyId(String) = id("key");
+    OperatorKeyId(String) = id("op");
+    /// A signing key's id, which a token has as `kid`.
+    SigningKeyId(String) = id("sig");
+    PolicyId(String) = id("pol");
+    ApprovalId(String) = id("apr");
+    ApprovalStatus(Word) = words(authrai_core::approval::ApprovalStatus::ALL.map(authrai_core::approval::ApprovalStatus::as_str));
+    /// The effect of a rule.
+    Effect(Word) = words(authrai_core::policy::Effect::NAMES);
+    /// The group whose tokens a throttle counts together.
+    Per(Word) = words(authrai_core::policy::Per::ALL.map(authrai_core::policy::Per::as_str));
+    /// The priority of a rule. The highest decides.
+    Priority(u16) = integer(0, limits::PRIORITY_MAX.into());
+    /// The revision of a policy.
+    Revision(u64) = integer(1, limits::JSON_INTEGER_MAX);
+    /// The number of tokens that a throttle allows in a window.
+    ThrottleLimit(u64) = integer(1, limits::THROTTLE_LIMIT_MAX);
+    /// The length of a window, in seconds.
+    WindowSeconds(u64) = integer(1, limits::THROTTLE_WINDOW_MAX_S);
+    /// The time after which an approval expires, in seconds.
+    ApprovalTtlSeconds(u64) = integer(1, limits::APPROVAL_TTL_MAX_S);
+    /// A CEL expression.
+    Condition(String) = string()
+        .max_length(Some(limits::CONDITION_MAX_BYTES))
+        .examples([json!("request.ttl <= 300 && agent.owner == 'engineering'")]);
+    /// Texts in which `*` matches any sequence of characters.
+    Patterns(Vec<String>) = patterns(string()
+        .max_length(Some(limits::PATTERN_MAX_BYTES))
+        .pattern(Some(TEXT)), "engineering*");
+    /// Scopes in which `*` matches any sequence of characters.
+    ScopePatterns(Vec<String>) = patterns(string()
+        .max_length(Some(limits::SCOPE_MAX_BYTES))
+        .pattern(Some("^[!#-+\\--\\[\\]-~]+$")), "db.*");
+    /// An audit event's id.
+    EventId(String) = id("evt");
+    /// The name of an audit event.
+    EventName(String) = string()
+        .pattern(Some("^[a-z_]+\\.[a-z_]+$"))
+        .max_length(Some(limits::EVENT_NAME_MAX_BYTES))
+        .examples([json!("token.issued")]);
+    /// The kind of actor that caused an event.
+    ActorType = words(authrai_core::Actor::TYPES);
+    /// The id of the actor that caused an event.
+    ActorId = string()
+        .pattern(Some("^((key|op)_[0-7][0-9a-hjkmnp-tv-z]{25}|0|[1-9][0-9]{0,18}|setup)$"))
+        .examples([json!("key_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
+    /// A SHA-256 in lowercase hex.
+    HashHex(String) = string()
+        .max_length(Some(64))
+        .pattern(Some("^[0-9a-f]{64}$"))
+        .examples([json!("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")]);
+    ExportFormatName = words(Format::ALL.map(Format::as_str));
+    /// The order of audit events.
+    OrderName = words(Order::ALL.map(Order::as_str));
+    OrganizationId(String) = id("org");
+    /// A webhook endpoint's id.
+    WebhookId(String) = id("wh");
+    DeliveryId(String) = id("dlv");
+    /// The target of a webhook: an https URL on the public internet.
+    WebhookUrl(String) = string()
+        .max_length(Some(limits::WEBHOOK_URL_MAX_BYTES))
+        .format(Some(SchemaFormat::Custom("uri".to_owned())))
+        .examples([json!("https://example.com/webhooks")]);
+    /// Names of events, or only `*` for all events.
+    WebhookEvents(Vec<String>) = ArrayBuilder::new()
+        .items(words(
+            std::iter::once(authrai_core::webhook::EVERY_EVENT).chain(authrai_core::event_names().iter().copied())
+        ))
+        .min_items(Some(1))
+        .max_items(Some(authrai_core::event_names().len()))
+        .unique_items(true)
+        .examples([json!(["token.issued", "token.denied"]), json!(["*"])]);
+    /// The status of a webhook endpoint.
+    WebhookStatus(Word) = words([true, false].map(webhook_status));
+    /// The reason why an endpoint is disabled.
+    DisabledReason(Word) = words(authrai_core::webhook::DisabledReason::ALL.map(authrai_core::webhook::DisabledReason::as_str));
+    DeliveryStatus(Word) = words(authrai_core::webhook::DeliveryStatus::ALL.map(authrai_core::webhook::DeliveryStatus::as_str));
+    /// The reason why an attempt failed.
+    DeliveryFault(Word) = words(authrai_core::webhook::DeliveryFault::ALL.map(authrai_core::webhook::DeliveryFault::as_str));
+    /// A signing secret: `whsec_` and the base64 of 32 bytes.
+    WebhookSecret = string()
+        .pattern(Some("^whsec_[A-Za-z0-9+/]{43}=$"))
+        .examples([json!("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSwMfKQ9r8GKYo=")]);
+    /// A protected resource's id.
+    ResourceId(String) = id("res");
+    TrustedIssuerId(String) = id("tis");
+    IdentityId(String) = id("idn");
+    PersonId(String) = string()
+        .max_length(Some(30))
+        .pattern(Some("^usr_[a-z2-7]{26}$"))
+        .examples([json!("usr_mfrggzdfmztwq2lkmfrggzdfmz")]);
+    /// An agent, or a person on whose behalf agents act.
+    SubjectId = string()
+        .max_length(Some(32))
+        .pattern(Some("^(agent_[0-7][0-9a-hjkmnp-tv-z]{25}|usr_[a-z2-7]{26})$"))
+        .examples([json!("agent_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
+    /// The agent that acts, and in its `act` the one that acted before (RFC 8693, section 4.1).
+    Act = ObjectBuilder::new()
+        .schema_type(Type::Object)
+        .property("sub", id("agent"))
+        .required("sub")
+        .property("act", ObjectBuilder::new().schema_type(Type::Object))
+        .examples([json!({"sub": "agent_01j1qz4zk8e6m2v7x9c3b5n0ah"})]);
+    /// The URL of a protected resource.
+    ResourceUrl(String) = url(limits::TARGET_SERVICE_MAX_CHARS, "https://mcp.example.com/mcp");
+    PageUrl(String) = url(limits::DOCUMENTATION_URL_MAX_CHARS, "https://docs.example.com/mcp");
+    /// The URL of an issuer, of its keys, or an audience.
+    IssuerUrl(String) = url(limits::ISSUER_MAX_CHARS, "https://platform.example.com");
+    /// The form of tokens for a resource.
+    TokenFormat(Word) = words(authrai_core::protected_resource::TokenFormat::ALL.map(authrai_core::protected_resource::TokenFormat::as_str));
+    /// The purpose of an issuer's tokens.
+    IssuerKind(Word) = words(authrai_core::trust::IssuerKind::ALL.map(authrai_core::trust::IssuerKind::as_str));
+    /// The accepted values of `aud`.
+    Audiences(Vec<String>) = ArrayBuilder::new()
+        .items(not_blank(limits::ISSUER_MAX_CHARS, "https://auth.example.com"))
+        .min_items(Some(1))
+        .max_items(Some(limits::AUDIENCES_MAX))
+        .unique_items(true)
+        .examples([json!(["https://auth.example.com"])]);
+    /// The `sub` of a person at an identity provider.
+    ExternalSubject = not_blank(limits::SUBJECT_MAX_BYTES, "248289761001");
+    /// A JWT of a trusted issuer.
+    ForeignToken = string()
+        .max_length(Some(crate::limits::oauth::ASSERTION_MAX_BYTES))
+        .examples([json!("eyJhbGciOiJSUzI1NiIsImtpZCI6IjEifQ…")]);
+    /// Algorithms of signatures.
+    Algorithms(Vec<Word>) = ArrayBuilder::new()
+        .items(words(authrai_token::Algorithm::ALL.map(authrai_token::Algorithm::as_str)))
+        .min_items(Some(1))
+        .max_items(Some(authrai_token::Algorithm::ALL.len()))
+        .unique_items(true)
+        .examples([json!(["RS256", "ES256"])]);
+    /// The highest age of a foreign token, in seconds.
+    ForeignTokenAge(u64) = integer(1, limits::FOREIGN_TOKEN_AGE_MAX_S);
+    /// The claims of an identity, by name or JSON pointer.
+    IdentityClaims(Value) = ObjectBuilder::new()
+        .schema_type(Type::Object)
+        .min_properties(Some(1))
+        .max_properties(Some(limits::IDENTITY_CLAIMS_MAX))
+        .property_names(Some(Schema::from(not_blank(limits::CLAIM_MAX_CHARS, "sub"))))
+        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(
+            not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
+                .schema_type(SchemaType::Array(vec![Type::String, Type::Integer, Type::Boolean]))
+                .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
+                .maximum(Some(limits::JSON_INTEGER_MAX))
+                .into(),
+        ))))
+        .examples([json!({"sub": "system:serviceaccount:prod:crawler"})]);
+    DomainId(String) = id("dom");
+    DomainName(String) = string()
+        .max_length(Some(limits::DOMAIN_NAME_MAX_BYTES))
+        .pattern(Some(DOMAIN))
+        .examples([json!("acme.example")]);
+    DomainStatus(Word) = words(authrai_core::dns_domain::DomainStatus::ALL.map(authrai_core::dns_domain::DomainStatus::as_str));
+    PlanName(String) = string()
+        .min_length(Some(1))
+        .max_length(Some(limits::PLAN_NAME_MAX_BYTES))
+        .pattern(Some("^[a-z0-9_-]+$"))
+        .examples([json!("unlimited")]);
+}

@@ -1,0 +1,113 @@
+//! Answers to requests that never reach a route: the node is full or still starting, or the request
+//! has too many header fields.
+//!
+//! This module must not know how the server detects these cases.
+
+use std::time::Duration;
+
+use axum::{
+    extract::Request,
+    http::Method,
+    response::{IntoResponse, Response},
+};
+
+use super::{Code, Extension, Problem, error_format::ErrorFormat};
+use crate::{
+    api::{
+        extract::body::Json, layers::request_id::RequestId, metrics, openapi::schema::STARTING,
+        routes::health::Health,
+    },
+    fair::Full,
+    limits,
+};
+
+/// The route of requests that have none, in the metrics.
+const UNMATCHED: &str = "unmatched";
+
+/// Answers a request beyond the number that the node, or the client, can have at the same time.
+pub fn too_many_requests<B>(request: &Request<B>, full: Full) -> Response {
+    let detail = match full {
+        Full::Node => {
+            "This node has reached its limit of concurrent requests. Nothing was done; try again, \
+             or use another node."
+        }
+        Full::Share => {
+            "Your address has reached its limit of concurrent requests on this node. Nothing was \
+             done; wait for some of the answers."
+        }
+    };
+    refused(request, Code::OVERLOADED.problem(detail))
+}
+
+/// Answers a request with too many header fields.
+pub fn too_many_fields<B>(request: &Request<B>) -> Response {
+    let code = Code { status: 431, ..Code::BAD_REQUEST };
+    let most = limits::connections::HEADER_FIELDS_MAX;
+    let detail = format!("The request has more than {most} header fields. Nothing was done.");
+    refused(request, code.problem(detail))
+}
+
+/// Answers a request to a node that has not opened its store yet. Only `/healthz` succeeds.
+pub fn starting<B>(request: &Request<B>) -> Response {
+    let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+    if is_read && request.uri().path() == "/healthz" {
+        return Json(Health { status: "ok" }).into_response();
+    }
+    let detail = "This node is starting: it is opening its store, or waiting until an operator \
+                  admits it to the cluster. Its log says which. Nothing was done; use another node \
+                  meanwhile.";
+    let problem = Code::NOT_READY.problem(detail).with(Extension::NotReady(STARTING));
+    refused(request, problem)
+}
+
+/// Returns the response with `problem`, and counts it.
+fn refused<B>(request: &Request<B>, problem: Problem) -> Response {
+    let id = RequestId::from_headers(request.headers());
+    let mut response = ErrorFormat::of(request).finish(problem, id.as_str());
+    id.write_to(response.headers_mut());
+    metrics::request(request.method(), UNMATCHED, response.status(), Duration::ZERO);
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_full_or_starting_node_gives_oauth_clients_the_errors_of_oauth() {
+        for (path, expected) in [
+            ("/oauth/token", Some("temporarily_unavailable")),
+            ("/o/org_1/live/oauth/revoke", Some("temporarily_unavailable")),
+            ("/v1/tokens", None),
+            ("/v1/forward-auth/oauth/token", None),
+        ] {
+            let request = Request::post(path).body(()).unwrap();
+            for response in [starting(&request), too_many_requests(&request, Full::Node)] {
+                assert_eq!(response.status(), 503);
+                let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+                let body: Value = serde_json::from_slice(&body).unwrap();
+                assert_eq!(body["error"].as_str(), expected, "{path}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_full_or_starting_node_answers_a_request_for_metadata_without_a_server_error() {
+        let document = "/.well-known/oauth-authorization-server";
+        for (path, status) in [
+            (document.to_owned(), 404),
+            (format!("{document}/o/org_1/live"), 404),
+            (format!("/o/org_1/live{document}"), 404),
+            (format!("/v1/forward-auth{document}"), 503),
+        ] {
+            let request = Request::get(&path).body(()).unwrap();
+            for response in [starting(&request), too_many_requests(&request, Full::Node)] {
+                assert_eq!(response.status(), status, "{path}");
+                assert_eq!(response.headers()["retry-after"], "1");
+                assert!(status == 503 || response.headers()["cache-control"] == "no-store");
+            }
+        }
+    }
+}

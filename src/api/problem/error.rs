@@ -1,0 +1,440 @@
+//! The problem, and so the HTTP status, for each refusal and each failed command.
+//!
+//! Every detail contains the event, its cause and a remedy. This module must not know secrets;
+//! refusals contain none.
+
+use authrai_core::{
+    EventsSpent, LimitReached, Refusal, ResourceKind,
+    agent::AgentStatus,
+    approval::ApprovalStatus,
+    billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
+    policy::RuleRef,
+    reply::Throttled,
+    rfc3339,
+};
+
+use super::{Code, Extension, FieldError, PlanLimit, Problem};
+use crate::{actors::CommandError, requests::DomainCheckError};
+
+impl From<CommandError> for Problem {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Refused(refusal) => refusal.into(),
+            CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.problem(
+                "This request succeeded before. Only the API key that sent it then, with the \
+                 secret that it had then, can see the secret in the answer again. Nothing was \
+                 done. Revoke or rotate the resource, or send the request with another \
+                 Idempotency-Key.",
+            ),
+            CommandError::TooLarge { bytes, limit } => Code::BODY_TOO_LARGE.problem(format!(
+                "The log entry for this request would have {bytes} bytes, and the limit is \
+                 {limit}. Nothing was done. Split the request."
+            )),
+            CommandError::DecodedTooLarge { limit } => Code::BODY_TOO_LARGE.problem(format!(
+                "The log entry for this request would exceed the limit of {limit} bytes, in which \
+                 each text and each list counts as 8 bytes more than its size. Nothing was done. \
+                 Split the request."
+            )),
+            CommandError::Unreadable(why) => {
+                tracing::error!(
+                    %why,
+                    "refused a command that could not be read back from the log: please report \
+                     this error"
+                );
+                Code::NOT_STORABLE.problem(
+                    "This node cannot store the request in a form that every node can read. \
+                     Nothing was done. Remove unusual values from the request; the node's log \
+                     contains the reason.",
+                )
+            }
+            CommandError::Overloaded => Code::OVERLOADED.problem(
+                "This node has reached its limit of concurrent writes. Nothing was done; try again \
+                 shortly.",
+            ),
+            CommandError::Share => Code::LIMIT_REACHED.problem(
+                "Your organisation has reached its limit of concurrent writes on this node. \
+                 Nothing was done; wait until some of your requests are answered.",
+            ),
+            CommandError::NoQuorum => Code::NO_QUORUM.problem(
+                "No majority of the cluster's nodes can be reached, so nothing can be written. \
+                 Nothing was done; try again, or use another node.",
+            ),
+            CommandError::OutcomeUnknown => Code::OUTCOME_UNKNOWN.problem(
+                "The cluster did not confirm the write in time, so it is unknown whether the write \
+                 took effect. Read the resource before you try again. A token or key from this \
+                 request is lost.",
+            ),
+            CommandError::NotReady(why) => Code::NOT_READY.problem(format!(
+                "This node cannot process the request yet: {why}. Nothing was done; try again \
+                 shortly."
+            )),
+            CommandError::ShuttingDown => shutting_down(),
+            CommandError::Failed(why) => {
+                tracing::error!(
+                    %why,
+                    "a command failed because this node has failed: see the earlier errors, then \
+                     restart the node"
+                );
+                Code::NOT_READY.problem(
+                    "This node has failed, and an operator must repair it. Use another node; the \
+                     node's log contains the reason.",
+                )
+            }
+        }
+    }
+}
+
+/// Returns the refusal of a node that is stopping.
+pub fn shutting_down() -> Problem {
+    Code::SHUTTING_DOWN
+        .problem("This node is stopping. Nothing was done; try again, or use another node.")
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::CallerUnknown(()) => Code::INVALID_API_KEY.problem(
+                "The key expired, or was deleted, disabled or rotated, during the request. Use a \
+                 valid key.",
+            ),
+            Refusal::NotFound(kind) => not_found(kind),
+            Refusal::Forbidden(why) => Code::FORBIDDEN.problem(sentence(&why)),
+            Refusal::AgentNotActive(status) => agent_not_active(status),
+            Refusal::IdTaken(kind) => Code::CONFLICT.problem(format!(
+                "The id that this node generated for the new {} exists already. Try again.",
+                noun(kind)
+            )),
+            Refusal::SigningKeyDead(()) => Code::NOT_READY.problem(
+                "This node's signing key was just replaced. Nothing was issued; try again.",
+            ),
+            Refusal::IssuedAtOff(_) => Code::NOT_READY.problem(
+                "This node's clock differs too much from the cluster's time, so the node cannot \
+                 issue tokens. Nothing was issued; use another node, and correct the clock of this \
+                 one.",
+            ),
+            Refusal::TtlTooLong(most) => {
+                Problem::invalid_field("ttl", format!("must be at most {most} seconds"))
+            }
+            Refusal::TooMany(LimitReached { limit, what }) => Code::LIMIT_REACHED
+                .problem(format!(
+                    "The limit of {limit} {what} is reached. Remove some, or wait until some \
+                     expire."
+                ))
+                .retry_after(LIMIT_RETRY_AFTER_S),
+            Refusal::LastOne(kind) => Code::LAST_ONE.problem(format!(
+                "This is the last {}, and without one all access would be lost. Create another one \
+                 first.",
+                noun(kind)
+            )),
+            Refusal::Invalid((field, message)) => Problem::invalid_field(field, message),
+            Refusal::AgentKeyReplaced(()) => Code::AGENT_KEY_REPLACED.problem(
+                "The agent's key was replaced during the request. Nothing was done; use the new \
+                 key.",
+            ),
+            Refusal::SignatureRequired(()) => Code::SIGNATURE_REQUIRED.problem(
+                "This agent must sign its token requests with its secret key (RFC 9421), and this \
+                 one is not signed.",
+            ),
+            Refusal::Stale(()) => Code::NOT_READY.problem(
+                "The policies or the agent changed repeatedly during the evaluation of the \
+                 request. Nothing was issued; try again.",
+            ),
+            Refusal::SignatureOutOfTime(_) => Code::INVALID_SIGNATURE.problem(
+                "The request's signature has expired or is from the future. A signature is valid \
+                 for 60 seconds after its `created`. Sign the request again, and check your clock.",
+            ),
+            Refusal::NonceUsed(()) => Code::NONCE_USED.problem(
+                "An earlier request used this nonce, and each nonce is valid only once. Sign the \
+                 request again with a new nonce.",
+            ),
+            Refusal::ApprovalStale(()) => Code::APPROVAL_STALE.problem(
+                "The rule that required this approval, or the agent, has changed since the \
+                 approval was created. Send the request again without approval_id to create a new \
+                 approval.",
+            ),
+            Refusal::ApprovalNot(status) => approval_not(status),
+            Refusal::ApprovalElsewhere(()) => Problem::invalid_field(
+                "approval_id",
+                "is an approval of another request; send the request exactly as it was approved",
+            ),
+            Refusal::PoliciesTooExpensive(most) => Problem::invalid_field(
+                "rules",
+                format!(
+                    "would make all active policies together take more than {most} steps to \
+                     evaluate; use fewer conditions and patterns, or deactivate a policy"
+                ),
+            ),
+            Refusal::PolicyChanged(id) => Code::POLICY_CHANGED.problem(format!(
+                "The policy {id} was changed or deleted since you read it. No change was made. Read \
+                 the policies again, and repeat the request if it still makes sense."
+            )),
+            Refusal::WebhookDisabled(()) => Code::WEBHOOK_DISABLED.problem(
+                "The webhook is disabled, so nothing is sent to it. Enable it first: PATCH it with \
+                 {\"enabled\": true}.",
+            ),
+            Refusal::WebhookSecretMoved(()) => Code::CONFLICT.problem(
+                "Another request rotated the webhook's secret at the same time. Rotate the secret \
+                 again if you still need to.",
+            ),
+            Refusal::DomainListed(id) => Code::DOMAIN_EXISTS.problem(format!(
+                "Your organisation has this domain already, as {id}. Verify that one, or delete it \
+                 first."
+            )),
+            Refusal::DomainHeld(()) => Code::DOMAIN_TAKEN.problem(
+                "The record is correct, but another organisation has verified this domain, and \
+                 only one organisation can have it at a time. The other organisation must delete \
+                 the domain, or remove its record from the DNS, which this cluster notices within \
+                 a day. Then verify again.",
+            ),
+            Refusal::DomainCheckStale(()) => Code::CONFLICT.problem(
+                "Other requests checked the domain at the same time, so the result of this check \
+                 was not recorded. Try again.",
+            ),
+            Refusal::Exists(kind) => Code::ALREADY_EXISTS.problem(format!(
+                "This environment already has a {} with the same identifier. Nothing was done. \
+                 Change that one, or delete it first.",
+                noun(kind)
+            )),
+            Refusal::ProofRefused(()) => Code::ASSERTION_REFUSED.problem(
+                "The token of the trusted issuer was used before or has expired, or the issuer or \
+                 the agent's identity was changed during the request. Get a new token from the \
+                 issuer.",
+            ),
+            Refusal::CallerSuspended(()) => api_key_suspended(),
+            Refusal::OrganizationSuspended(()) => organization_suspended(),
+            Refusal::OrganizationDeleted(()) => Code::ORGANIZATION_DELETED.problem(
+                "The organisation was deleted, which is final. Only its audit log remains. Create a \
+                 new organisation.",
+            ),
+            Refusal::AgentSuspended(()) => Code::AGENT_SUSPENDED.problem(
+                "The agent is suspended because the cluster was restored from a backup, which can \
+                 be older than a revocation of the agent. The agent gets no tokens until an \
+                 operator of the cluster lifts the suspension (authrai backup lift --agent ID).",
+            ),
+            Refusal::PlanLimitReached(reached) => plan_limit_reached(reached),
+            Refusal::EventsSpent(spent) => events_spent(&spent),
+            Refusal::PlanTooSmall(too_small) => plan_too_small(&too_small),
+            Refusal::PlanNotSelfService(plan) => Code::PLAN_NOT_SELF_SERVICE.problem(format!(
+                "Only an operator can assign the plan {plan}, so nothing was changed. Ask the \
+                 operator of this cluster, or choose a plan that GET /v1/billing/plans lists as \
+                 self_service."
+            )),
+            Refusal::IdempotencyKeyReused(()) => Code::IDEMPOTENCY_KEY_REUSED.problem(
+                "A request to this route with another body used this Idempotency-Key in the last \
+                 24 hours. Nothing was done; use a new key for each new request.",
+            ),
+        }
+    }
+}
+
+/// Returns the refusal of a key that a restore has suspended, or whose creator is suspended.
+pub fn api_key_suspended() -> Problem {
+    Code::API_KEY_SUSPENDED.problem(
+        "The key is suspended because the cluster was restored from a backup, which can be older \
+         than a revocation of the key. The key is not valid until an operator of the cluster lifts \
+         its suspension, and that of each key from which it descends (authrai backup lift \
+         --api-key ID). Nothing was done.",
+    )
+}
+
+/// Returns the refusal of a caller whose organisation an operator has suspended.
+pub fn organization_suspended() -> Problem {
+    Code::ORGANIZATION_SUSPENDED.problem(
+        "An operator of this cluster has suspended your organisation. Nothing was done. Ask the \
+         operator to activate the organisation again.",
+    )
+}
+
+/// Expiry frees most limits within minutes.
+const LIMIT_RETRY_AFTER_S: u64 = 60;
+
+/// Returns the 404 for a resource that does not exist or that the caller cannot see.
+pub fn not_found(kind: ResourceKind) -> Problem {
+    let noun = noun(kind);
+    Code::NOT_FOUND.problem(format!(
+        "This key can access no such {noun}: the id is wrong, the {noun} no longer exists, or it \
+         belongs to another organisation or environment."
+    ))
+}
+
+fn agent_not_active(status: AgentStatus) -> Problem {
+    match status {
+        AgentStatus::Revoked => {
+            Code::AGENT_REVOKED.problem("The agent is revoked, which is final. Create a new agent.")
+        }
+        AgentStatus::Paused => Code::AGENT_PAUSED
+            .problem("The agent is paused and gets no tokens. Set its status to active first."),
+        AgentStatus::Active => {
+            Code::CONFLICT.problem("The agent was activated during the request. Try again.")
+        }
+    }
+}
+
+fn approval_not(status: ApprovalStatus) -> Problem {
+    let (code, detail) = match status {
+        ApprovalStatus::Pending => {
+            (Code::APPROVAL_PENDING, "The approval has no decision yet. Wait, or ask an approver.")
+        }
+        ApprovalStatus::Approved => (Code::APPROVAL_APPROVED, "The request is approved already."),
+        ApprovalStatus::Denied => (
+            Code::APPROVAL_DENIED,
+            "The approval was denied. Send the request again without approval_id.",
+        ),
+        ApprovalStatus::Expired => (
+            Code::APPROVAL_EXPIRED,
+            "The approval has expired. Send the request again without approval_id.",
+        ),
+        ApprovalStatus::Consumed => (
+            Code::APPROVAL_CONSUMED,
+            "The token for this approval was issued already, which happens only once. Send the \
+             request again without approval_id.",
+        ),
+    };
+    code.problem(detail)
+}
+
+fn plan_limit_reached(reached: PlanLimitReached) -> Problem {
+    let PlanLimitReached { quota, limit, usage, plan, upgrade_to } = reached;
+    let (what, instead) = match quota {
+        Quota::Agents => ("agents", "Revoke one"),
+        Quota::TokensPerMonth => ("tokens in a calendar month", "Wait for the next month (UTC)"),
+        Quota::Webhooks => ("webhooks", "Remove one"),
+        Quota::StateBytes => (
+            "bytes of stored data",
+            "Delete policies or webhooks, revoke tokens, or wait until tokens expire",
+        ),
+    };
+    let advice = match &upgrade_to {
+        Some(better) => {
+            format!(
+                "{instead}, or change to the plan {better}: with PUT /v1/billing/plan if the plan \
+                 is self_service, and through the operator otherwise."
+            )
+        }
+        None => format!("{instead}; no available plan allows more."),
+    };
+    let detail = format!("The plan {plan} allows {limit} {what}, and {usage} are in use. {advice}");
+    let reached = PlanLimit { quota: quota.as_str(), limit, usage, plan, upgrade_to };
+    Code::PLAN_LIMIT_REACHED.problem(detail).with(Extension::PlanLimit(reached))
+}
+
+fn events_spent(spent: &EventsSpent) -> Problem {
+    let EventsSpent { limit, usage, plan, retry_after_s } = spent;
+    let detail = format!(
+        "The plan {plan} allows {limit} bytes of audit events in a day (UTC), and today's events \
+         have {usage}. Nothing was done. Wait for the next day, or change to a larger plan. You \
+         can still revoke, delete, disable and pause."
+    );
+    Code::EVENT_QUOTA_REACHED.problem(detail).retry_after(*retry_after_s)
+}
+
+fn plan_too_small(too_small: &PlanTooSmall) -> Problem {
+    let resets_at = rfc3339::seconds(too_small.period_ends_at / 1000);
+    let excess = |excess: &Excess| {
+        let Excess { quota, limit, usage } = *excess;
+        let over = usage.saturating_sub(limit);
+        let message = match quota {
+            Quota::Agents => {
+                format!("{usage} agents are in use and {limit} are allowed: revoke {over}")
+            }
+            Quota::TokensPerMonth => format!(
+                "{usage} tokens were issued in this month and {limit} are allowed: wait until \
+                 {resets_at}"
+            ),
+            Quota::Webhooks => {
+                format!("{usage} webhooks are in use and {limit} are allowed: remove {over}")
+            }
+            Quota::StateBytes => {
+                format!("{usage} bytes of data are stored and {limit} are allowed: remove {over}")
+            }
+        };
+        FieldError { field: quota.as_str().to_owned(), message }
+    };
+    let errors: Vec<FieldError> = too_small.excess.iter().map(excess).collect();
+    let reasons: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
+    let detail = format!(
+        "The current usage exceeds the limits of the plan {}, so nothing was changed: {}.",
+        too_small.plan,
+        reasons.join("; ")
+    );
+    Problem { errors, ..Code::PLAN_TOO_SMALL.problem(detail) }
+}
+
+/// Returns the refusal of a token that a rule denies, or that no rule allows.
+pub fn policy_denied(rule: Option<RuleRef>) -> Problem {
+    let detail = match rule {
+        Some(RuleRef { policy, rule }) => format!(
+            "Rule {rule} of the policy {policy} denies this token. POST /v1/policies/simulate \
+             shows the rules that match."
+        ),
+        None => {
+            "No policy allows this token, and the default_effect of the environment is deny. Add \
+             an allow rule that covers the request."
+                .into()
+        }
+    };
+    Code::POLICY_DENIED.problem(detail).with(rule.map(|rule| Extension::Policy(rule.policy)))
+}
+
+/// Returns the refusal of a token beyond the limit of a throttle.
+pub fn policy_throttled(by: &Throttled) -> Problem {
+    let RuleRef { policy, rule } = by.rule;
+    let detail = format!(
+        "Rule {rule} of the policy {policy} has reached its limit of tokens for now. Try again in \
+         {} seconds.",
+        by.retry_after_s
+    );
+    let problem = Code::POLICY_THROTTLED.problem(detail).with(Extension::Policy(policy));
+    problem.retry_after(by.retry_after_s)
+}
+
+/// Returns the problem for a check of a domain that failed.
+pub fn domain_check_failed(error: DomainCheckError) -> Problem {
+    match error {
+        DomainCheckError::Command(error) => error.into(),
+        DomainCheckError::Full(full) => Problem::limit_reached(
+            full,
+            "This node has reached its limit of concurrent domain checks. Nothing was done; try \
+             again shortly.",
+            "Your organisation has reached its limit of concurrent domain checks on this node. \
+             Wait until one has finished.",
+        ),
+        DomainCheckError::NoAnswer(why) => Code::DNS_FAILED.problem(format!(
+            "The DNS query failed, so the state of the record is unknown and nothing was changed: \
+             {why}. Try again. If this continues, check the domain's name servers, and dns.servers \
+             in this node's configuration."
+        )),
+    }
+}
+
+const fn noun(kind: ResourceKind) -> &'static str {
+    match kind {
+        ResourceKind::Organization(()) => "organisation",
+        ResourceKind::ApiKey(()) => "API key",
+        ResourceKind::OperatorKey(()) => "operator key",
+        ResourceKind::Agent(()) => "agent",
+        ResourceKind::Token(()) => "active token",
+        ResourceKind::SigningKey(()) => "signing key",
+        ResourceKind::Policy(()) => "policy",
+        ResourceKind::Approval(()) => "approval",
+        ResourceKind::Webhook(()) => "webhook",
+        ResourceKind::Delivery(()) => "delivery",
+        ResourceKind::Domain(()) => "domain",
+        ResourceKind::ProtectedResource(()) => "resource",
+        ResourceKind::TrustedIssuer(()) => "trusted issuer",
+        ResourceKind::Identity(()) => "identity",
+    }
+}
+
+/// Returns a reason of the state machine as a sentence.
+fn sentence(why: &str) -> String {
+    let mut text: String = why.chars().take(1).flat_map(char::to_uppercase).collect();
+    text.extend(why.chars().skip(1));
+    if !text.ends_with('.') {
+        text.push('.');
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,68 @@
+//! The format of a request's errors: problems (RFC 9457), or the errors of OAuth (RFC 6749, section 5.2).
+//!
+//! The path decides, and not the handler, because a node that starts, is full or cannot reach a voter
+//! refuses a request before any handler runs. This module must not know the cause of an error.
+
+use axum::{
+    http::{HeaderValue, Request, header},
+    response::{IntoResponse, Response},
+};
+
+use super::{with_converted_problem_body, with_problem_body};
+use crate::api::oauth::{challenge_for, is_endpoint, is_metadata, oauth_for, without_server_error};
+
+/// The errors that a client can read.
+#[derive(Clone, Copy)]
+pub enum ErrorFormat {
+    /// `application/problem+json`.
+    Problem,
+    /// A problem that is never a server error, for the metadata of an authorization server.
+    Metadata,
+    /// An object with `error` and `error_description`.
+    OAuth {
+        /// The `WWW-Authenticate` of a 401.
+        challenge: Option<&'static str>,
+    },
+}
+
+impl ErrorFormat {
+    /// Returns the format that the sender of `request` expects.
+    pub fn of<B>(request: &Request<B>) -> Self {
+        match request.uri().path() {
+            path if is_endpoint(path) => {
+                Self::OAuth { challenge: challenge_for(request.headers()) }
+            }
+            path if is_metadata(path) => Self::Metadata,
+            _ => Self::Problem,
+        }
+    }
+
+    /// Writes the body of an error, and adds the headers that every answer in this format has.
+    pub fn finish(self, answer: impl IntoResponse, request_id: &str) -> Response {
+        let response = answer.into_response();
+        match self {
+            Self::Problem => with_problem_body(response, request_id),
+            Self::Metadata => with_oauth_headers(with_converted_problem_body(
+                response,
+                request_id,
+                without_server_error,
+            )),
+            Self::OAuth { challenge } => {
+                let convert = |problem| oauth_for(challenge, problem);
+                with_oauth_headers(with_converted_problem_body(response, request_id, convert))
+            }
+        }
+    }
+}
+
+/// Lets programs in browsers read the answer. Forbids caching (RFC 6749, section 5.1), unless the answer
+/// states how long caches can keep it.
+fn with_oauth_headers(mut response: Response) -> Response {
+    let headers = response.headers_mut();
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    if !headers.contains_key(header::CACHE_CONTROL) {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        headers.insert(header::PRAGMA, HeaderValue::from_static("no-cache"));
+    }
+    response
+}

@@ -1,0 +1,185 @@
+//! Agents, the identities to which tokens are issued.
+
+use authrai_core::{
+    State,
+    agent::{RevokeAgent, RevokeAgentTokens},
+    collections::Span,
+    id::AgentId,
+};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::api::{
+    App,
+    extract::{
+        auth::{Caller, perm},
+        body::Json,
+        pagination::{List, Page},
+        query::Query,
+        reply::{Answer, Id, Reply, Written},
+    },
+    openapi::schema,
+    wire::agent::{
+        Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
+        filter::AgentFilter,
+    },
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(create, list))
+        .routes(routes!(get, update, revoke))
+        .routes(routes!(rotate_key))
+        .routes(routes!(revoke_tokens))
+}
+
+/// Create an agent
+///
+/// Creates an agent in the environment of the API key. Returns the agent with its secret key, with
+/// which the agent can sign token requests. The secret key appears only in this response. If you
+/// send your own `public_key`, there is no secret key.
+///
+/// Fails with 402 `plan_limit_reached` if the organisation's plan allows no more agents.
+#[utoipa::path(
+    post, path = "/agents", tag = "Agents", operation_id = "createAgent",
+    responses(
+        (status = 201, description = "The new agent and its secret key.", body = AgentWithSecret),
+    ),
+    security(("api_key" = ["agents:write"])),
+)]
+async fn create(
+    caller: Caller<perm::AgentsWrite>,
+    Json(body): Json<CreateAgent>,
+) -> Written<AgentWithSecret> {
+    caller.check_unread_answers()?;
+    let new = body.into_new(caller.tenant());
+    let completed = caller.app.requests.agents().create(caller.idempotent_context(), new).await?;
+    Ok(Reply::created(
+        completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
+    ))
+}
+
+/// List agents
+///
+/// Returns the agents of the environment that match all filters, newest first. Without `status`,
+/// the list includes revoked agents. The other filters examine 100,000 agents for each page; if there
+/// are more, `searched` says so, and a page can be short or empty although more follow.
+#[utoipa::path(
+    get, path = "/agents", tag = "Agents", operation_id = "listAgents",
+    params(Page, AgentFilter),
+    responses((status = 200, description = "A page of agents.", body = List<Agent>)),
+    security(("api_key" = ["agents:read"])),
+)]
+async fn list(
+    caller: Caller<perm::AgentsRead>,
+    Query((filter, span)): Query<(AgentFilter, Span<AgentId>)>,
+) -> Answer<Response> {
+    let tenant = caller.tenant();
+    let make = move |state: &State| {
+        let found = state.agents.search(tenant, &filter.into(), span);
+        List::of(&span, found, |agent| Agent::new(&agent))
+    };
+    caller.list(make).await
+}
+
+/// Get an agent
+///
+/// Returns the agent with this id, even if it is revoked. Fails with 404 `not_found` if the
+/// environment has no such agent.
+#[utoipa::path(
+    get, path = "/agents/{id}", tag = "Agents", operation_id = "getAgent",
+    params(("id" = schema::AgentId, Path, description = "The agent's id.")),
+    responses((status = 200, description = "The agent.", body = Agent)),
+    security(("api_key" = ["agents:read"])),
+)]
+async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Json<Agent>> {
+    let agent = caller.find_agent(id).await?;
+    Ok(Json(Agent::new(&agent)))
+}
+
+/// Update an agent
+///
+/// Changes the fields that the request contains, and returns the updated agent. To pause the agent,
+/// set `status` to `paused`. A paused agent gets no tokens, and its existing tokens are not valid
+/// until you set `status` to `active`.
+///
+/// Fails with 409 `agent_revoked` if the agent is revoked. To set `require_signature` to false, or to
+/// change the `jwks` of an agent that must sign, the API key also needs the permission
+/// `api_keys:write`.
+#[utoipa::path(
+    patch, path = "/agents/{id}", tag = "Agents", operation_id = "updateAgent",
+    params(("id" = schema::AgentId, Path, description = "The agent's id.")),
+    responses((status = 200, description = "The updated agent.", body = Agent)),
+    security(("api_key" = ["agents:write"])),
+)]
+async fn update(
+    caller: Caller<perm::AgentsWrite>,
+    Id(id): Id<AgentId>,
+    Json(body): Json<PatchAgent>,
+) -> Written<Agent> {
+    caller.check_unread_answers()?;
+    let completed =
+        caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
+    Ok(Reply::ok(completed.map(|agent| Agent::new(&agent))))
+}
+
+/// Rotate an agent's secret key
+///
+/// Replaces the secret key, and returns the new one only in this response. The agent can no longer
+/// sign requests with the old key. Tokens that were already issued remain valid.
+///
+/// Fails with 409 `agent_revoked` if the agent is revoked. If `require_signature` is true, the API
+/// key also needs the permission `api_keys:write`.
+#[utoipa::path(
+    post, path = "/agents/{id}/rotate-key", tag = "Agents", operation_id = "rotateAgentKey",
+    params(("id" = schema::AgentId, Path, description = "The agent's id.")),
+    responses(
+        (status = 200, description = "The agent and its new secret key.", body = AgentWithSecret),
+    ),
+    security(("api_key" = ["agents:write"])),
+)]
+async fn rotate_key(
+    caller: Caller<perm::AgentsWrite>,
+    Id(id): Id<AgentId>,
+) -> Written<AgentWithSecret> {
+    let (context, environment) = (caller.idempotent_context(), caller.tenant().environment);
+    let completed = caller.app.requests.agents().rotate_key(context, id, environment).await?;
+    Ok(Reply::ok(
+        completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
+    ))
+}
+
+/// Revoke an agent's tokens
+///
+/// Revokes all active tokens of the agent. Once this request has succeeded, every node rejects
+/// these tokens. The agent itself does not change and can get new tokens.
+#[utoipa::path(
+    post, path = "/agents/{id}/revoke-tokens", tag = "Agents", operation_id = "revokeAgentTokens",
+    params(("id" = schema::AgentId, Path, description = "The agent's id.")),
+    responses((status = 200, description = "The number of revoked tokens.", body = TokensRevoked)),
+    security(("api_key" = ["agents:write"])),
+)]
+async fn revoke_tokens(
+    caller: Caller<perm::AgentsWrite>,
+    Id(id): Id<AgentId>,
+) -> Written<TokensRevoked> {
+    let completed =
+        caller.app.requests.agents().change(caller.context(), RevokeAgentTokens(id)).await?;
+    Ok(Reply::ok(completed.map(Into::into)))
+}
+
+/// Revoke an agent
+///
+/// Permanently revokes the agent and all its active tokens. Once this request has succeeded, every
+/// node rejects these tokens. A revoked agent cannot be updated or reactivated, but remains in the
+/// list of agents for 40 days. Revoking an agent twice succeeds.
+#[utoipa::path(
+    delete, path = "/agents/{id}", tag = "Agents", operation_id = "revokeAgent",
+    params(("id" = schema::AgentId, Path, description = "The agent's id.")),
+    responses((status = 200, description = "The agent is revoked.", body = AgentRevoked)),
+    security(("api_key" = ["agents:write"])),
+)]
+async fn revoke(caller: Caller<perm::AgentsWrite>, Id(id): Id<AgentId>) -> Written<AgentRevoked> {
+    let completed = caller.app.requests.agents().change(caller.context(), RevokeAgent(id)).await?;
+    Ok(Reply::ok(completed.map(Into::into)))
+}

@@ -1,0 +1,134 @@
+//! Approvals: token requests that need the consent of a second person.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    Action, Decide, Millis, State, approval::Approve, collections::Span, id::ApprovalId,
+};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    api::{
+        App,
+        extract::{
+            auth::{Caller, perm},
+            body::{Json, OptionalBody},
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, Id, PathId, Reply, Written},
+        },
+        openapi::schema,
+        wire::approval::{Approval, ApprovalFilter, DenyApproval},
+    },
+    sys::clock,
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(list))
+        .routes(routes!(get))
+        .routes(routes!(approve))
+        .routes(routes!(deny))
+}
+
+/// Returns the time by which approvals of `state` expire.
+fn now(state: &State) -> Millis {
+    clock::now_ms().max(state.clock)
+}
+
+/// List approvals
+///
+/// Returns the approvals of the environment, newest first. An approval is deleted 7 days after its
+/// `expires_at`.
+#[utoipa::path(
+    get, path = "/approvals", tag = "Approvals", operation_id = "listApprovals",
+    params(Page, ApprovalFilter),
+    responses((status = 200, description = "A page of approvals.", body = List<Approval>)),
+    security(("api_key" = ["approvals:read"])),
+)]
+async fn list(
+    caller: Caller<perm::ApprovalsRead>,
+    Query((filter, span)): Query<(ApprovalFilter, Span<ApprovalId>)>,
+) -> Answer<Response> {
+    let tenant = caller.tenant();
+    let make = move |state: &State| {
+        let at = now(state);
+        let mut found = state.approvals.page_of(tenant, filter.status, span);
+        // Within a second after an approval has expired, `total` can still count it as open.
+        found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));
+        List::of(&span, found, |approval| Approval::new(state, &approval, at))
+    };
+    caller.list(make).await
+}
+
+/// Get an approval
+///
+/// Returns the approval with the complete token request and the current data of the agent. Fails
+/// with 404 `not_found` if the environment has no such approval.
+#[utoipa::path(
+    get, path = "/approvals/{id}", tag = "Approvals", operation_id = "getApproval",
+    params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
+    responses((status = 200, description = "The approval.", body = Approval)),
+    security(("api_key" = ["approvals:read"])),
+)]
+async fn get(
+    caller: Caller<perm::ApprovalsRead>,
+    Id(id): Id<ApprovalId>,
+) -> Answer<Json<Approval>> {
+    let find = |state: &State| {
+        let approval = state.approvals.find(caller.tenant(), id)?;
+        Some(Json(Approval::new(state, approval, now(state))))
+    };
+    caller.find(ApprovalId::KIND, find).await
+}
+
+/// Approve a token request
+///
+/// Approves a pending token request. This does not issue the token: to collect the token, the
+/// requester sends the same request again with the `approval_id`, before the approval expires.
+///
+/// Fails with 403 `forbidden` if this API key requested the token. The key that approves a request
+/// cannot collect the token either. Fails with 409 `approval_stale` if the agent has changed since
+/// the request, and with another 409 if the approval is no longer pending.
+#[utoipa::path(
+    post, path = "/approvals/{id}/approve", tag = "Approvals", operation_id = "approve",
+    params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
+    responses((status = 200, description = "The approval with its new status.", body = Approval)),
+    security(("api_key" = ["approvals:write"])),
+)]
+async fn approve(
+    caller: Caller<perm::ApprovalsWrite>,
+    Id(id): Id<ApprovalId>,
+) -> Written<Approval> {
+    decide(&caller, Approve(id)).await
+}
+
+/// Deny a token request
+///
+/// Denies a pending token request, or withdraws an approval whose token has not been collected yet.
+/// A repeated denial succeeds, and keeps the first `reason`.
+/// Fails with 409 if the approval has expired or the token has been issued.
+#[utoipa::path(
+    post, path = "/approvals/{id}/deny", tag = "Approvals", operation_id = "deny",
+    request_body = Option<DenyApproval>,
+    params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
+    responses((status = 200, description = "The approval with its new status.", body = Approval)),
+    security(("api_key" = ["approvals:write"])),
+)]
+async fn deny(
+    caller: Caller<perm::ApprovalsWrite>,
+    Id(id): Id<ApprovalId>,
+    OptionalBody(body): OptionalBody<DenyApproval>,
+) -> Written<Approval> {
+    decide(&caller, authrai_core::approval::DenyApproval { id, reason: body.reason }).await
+}
+
+async fn decide<P>(
+    caller: &Caller<P>,
+    command: impl Decide<Reply = Arc<authrai_core::approval::Approval>> + Into<Action>,
+) -> Written<Approval> {
+    let completed = caller.propose(command).await?;
+    let state = &caller.app.views.without_lease().state;
+    Ok(Reply::ok(completed.map(|approval| Approval::new(state, &approval, now(state)))))
+}

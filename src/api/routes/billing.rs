@@ -1,0 +1,97 @@
+//! The organisation's plan, with its limits and usage. Live and test keys read the same values;
+//! only a live key can change the plan.
+
+use authrai_core::{State, billing::Period, collections::Span, id::OrgId};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    api::{
+        App,
+        extract::{
+            auth::{Caller, perm},
+            body::Json,
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, PathId, Reply, Written},
+        },
+        wire::billing::{Billing, ChangePlan, Plan},
+    },
+    sys::clock,
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(get))
+        .routes(routes!(list_plans))
+        .routes(routes!(change_plan))
+}
+
+/// Returns the billing data of the caller's organisation.
+async fn billing<P>(caller: &Caller<P>) -> Answer<Billing> {
+    let org = caller.org();
+    let find = |state: &State| {
+        let at = clock::now_ms().max(state.clock);
+        Some(Billing::of(org, state.plan_of(org)?, state.usage_of(org, at), Period::of(at)))
+    };
+    caller.find(OrgId::KIND, find).await
+}
+
+/// Get plan and usage
+///
+/// Returns the organisation's plan, its limits, and the current usage of both environments
+/// together.
+#[utoipa::path(
+    get, path = "/billing", tag = "Billing", operation_id = "getBilling",
+    responses((status = 200, description = "Plan, limits and usage.", body = Billing)),
+    security(("api_key" = ["billing:read"])),
+)]
+async fn get(caller: Caller<perm::BillingRead>) -> Answer<Json<Billing>> {
+    billing(&caller).await.map(Json)
+}
+
+/// List plans
+///
+/// Returns the available plans, the lowest first. `starting_after` takes the name of a plan. If that
+/// plan is not offered, the list begins again, so that none is missed.
+#[utoipa::path(
+    get, path = "/billing/plans", tag = "Billing", operation_id = "listPlans",
+    params(Page),
+    responses((status = 200, description = "A page of plans.", body = List<Plan>)),
+    security(("api_key" = ["billing:read"])),
+)]
+async fn list_plans(
+    caller: Caller<perm::BillingRead>,
+    Query(span): Query<Span<String>>,
+) -> Answer<Response> {
+    let make = move |state: &State| {
+        let plans = state.plans.all_offered();
+        let named = plans.iter().position(|plan| span.after.as_ref() == Some(&plan.name));
+        let rest = plans.iter().skip(named.map_or(0, |place| place + 1));
+        let found = span.cut(rest.map(|plan| (plan.name.clone(), plan)), plans.len() as u64);
+        List::of(&span, found, |plan| Plan::new(plan))
+    };
+    caller.list(make).await
+}
+
+/// Change the plan
+///
+/// Changes the organisation's plan with immediate effect, and returns the new limits. Needs a live
+/// API key.
+///
+/// Fails with 409 `plan_too_small` if the current usage exceeds the new plan; `errors` then names
+/// each excess. Fails with 403 `plan_not_self_service` if only an operator can assign the plan.
+#[utoipa::path(
+    put, path = "/billing/plan", tag = "Billing", operation_id = "changePlan",
+    responses((status = 200, description = "Plan, limits and usage.", body = Billing)),
+    security(("api_key" = ["billing:write"])),
+)]
+async fn change_plan(
+    caller: Caller<perm::BillingWrite>,
+    Json(ChangePlan { plan }): Json<ChangePlan>,
+) -> Written<Billing> {
+    let completed =
+        caller.propose(authrai_core::billing::ChangePlan { org: caller.org(), plan }).await?;
+    let billing = billing(&caller).await?;
+    Ok(Reply::ok(completed.map(|_| billing)))
+}

@@ -1,0 +1,130 @@
+//! Verified domains: DNS names that an organisation has proved to control.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    State,
+    collections::Span,
+    dns_domain::{DeleteDomain, DnsDomain},
+    id::DomainId,
+};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::api::{
+    App,
+    extract::{
+        auth::{Caller, perm},
+        body::Json,
+        pagination::{List, Page},
+        query::Query,
+        reply::{Answer, Id, PathId, Reply, Written},
+    },
+    openapi::schema,
+    problem::error::domain_check_failed,
+    wire::{
+        Deleted,
+        domain::{CreateDomain, Domain},
+    },
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(create, list))
+        .routes(routes!(get, delete))
+        .routes(routes!(verify))
+}
+
+/// Add a domain
+///
+/// Adds a domain to the organisation. Returns the TXT record that proves control of the domain:
+/// create this record in the DNS, then verify the domain. Both environments share the domains of
+/// the organisation. Changing them needs a live API key.
+///
+/// Fails with 409 `domain_exists` if the organisation already has the domain, and with 422
+/// `validation_failed` for a public suffix such as `co.uk`.
+#[utoipa::path(
+    post, path = "/domains", tag = "Verified Domains", operation_id = "createDomain",
+    responses((status = 201, description = "The new domain with its TXT record.", body = Domain)),
+    security(("api_key" = ["domains:write"])),
+)]
+async fn create(
+    caller: Caller<perm::DomainsWrite>,
+    Json(CreateDomain { domain }): Json<CreateDomain>,
+) -> Written<Domain> {
+    let completed = caller.app.requests.create_domain(caller.idempotent_context(), domain).await?;
+    Ok(Reply::created(completed.map(|domain| domain.as_ref().into())))
+}
+
+/// List domains
+///
+/// Returns the domains of the organisation, newest first.
+#[utoipa::path(
+    get, path = "/domains", tag = "Verified Domains", operation_id = "listDomains",
+    params(Page),
+    responses((status = 200, description = "A page of domains.", body = List<Domain>)),
+    security(("api_key" = ["domains:read"])),
+)]
+async fn list(
+    caller: Caller<perm::DomainsRead>,
+    Query(span): Query<Span<DomainId>>,
+) -> Answer<Response> {
+    let org = caller.org();
+    let make =
+        move |state: &State| List::<Domain>::of_records(&span, state.domains.page(&[org], span));
+    caller.list(make).await
+}
+
+/// Get a domain
+///
+/// Returns the domain with the result of the latest check. Fails with 404 `not_found` if the
+/// organisation has no such domain.
+#[utoipa::path(
+    get, path = "/domains/{id}", tag = "Verified Domains", operation_id = "getDomain",
+    params(("id" = schema::DomainId, Path, description = "The domain's id.")),
+    responses((status = 200, description = "The domain.", body = Domain)),
+    security(("api_key" = ["domains:read"])),
+)]
+async fn get(caller: Caller<perm::DomainsRead>, Id(id): Id<DomainId>) -> Answer<Json<Domain>> {
+    Ok(Json(find_domain(&caller, id).await?.as_ref().into()))
+}
+
+/// Returns the domain with this id, if the caller's organisation has it.
+async fn find_domain<P>(caller: &Caller<P>, id: DomainId) -> Answer<Arc<DnsDomain>> {
+    caller.find(DomainId::KIND, |state| state.domains.find(caller.org(), id).cloned()).await
+}
+
+/// Delete a domain
+///
+/// Deletes a domain from the organisation. Token verifications no longer list the domain, and
+/// another organisation can verify it.
+#[utoipa::path(
+    delete, path = "/domains/{id}", tag = "Verified Domains", operation_id = "deleteDomain",
+    params(("id" = schema::DomainId, Path, description = "The domain's id.")),
+    responses((status = 200, description = "The domain is deleted.", body = Deleted)),
+    security(("api_key" = ["domains:write"])),
+)]
+async fn delete(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Written<Deleted> {
+    Ok(Reply::deleted(caller.propose(DeleteDomain(id)).await?, id))
+}
+
+/// Verify a domain
+///
+/// Looks up the TXT record in the DNS, and returns the domain with its new status. A missing or
+/// wrong record is not an error: `status` is then `failed`, and `seen` contains the DNS answer.
+/// AuthRAI repeats the check of a verified domain every day.
+///
+/// Fails with 409 `domain_taken` if another organisation has verified the domain, and with 502
+/// `dns_failed` if the DNS query fails. Neither changes the status.
+#[utoipa::path(
+    post, path = "/domains/{id}/verify", tag = "Verified Domains", operation_id = "verifyDomain",
+    params(("id" = schema::DomainId, Path, description = "The domain's id.")),
+    responses((status = 200, description = "The domain with its new status.", body = Domain)),
+    security(("api_key" = ["domains:write"])),
+)]
+async fn verify(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Written<Domain> {
+    find_domain(&caller, id).await?;
+    let checked = caller.app.requests.check_domain(caller.context(), caller.org(), id).await;
+    let completed = checked.map_err(domain_check_failed)?;
+    Ok(Reply::ok(completed.map(|domain| domain.as_ref().into())))
+}

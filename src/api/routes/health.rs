@@ -1,0 +1,213 @@
+//! Routes outside `/v1`, for load balancers and relying parties: health, readiness and the public
+//! keys.
+
+use authrai_cluster::NotReady;
+use axum::{
+    extract::State,
+    http::header,
+    middleware::from_fn,
+    response::{IntoResponse, Redirect},
+    routing::get,
+};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::api::{
+    app::App,
+    extract::{body::Json, reply::Answer},
+    freshness::{
+        last_known::{Stale, is_only_behind},
+        serving::{advice, now_ms, unavailable},
+    },
+    oauth,
+    openapi::schema::NO_SIGNING_KEY,
+    problem::{Check, Code, Extension},
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(healthz))
+        .routes(routes!(readyz))
+        .routes(routes!(can_verify))
+        .merge(OpenApiRouter::new().routes(routes!(jwks)).layer(from_fn(oauth::allow_browsers)))
+        .route("/", get(|| async { Redirect::temporary("/docs/") }))
+}
+
+/// The health of a node.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Health {
+    /// Always `ok`.
+    #[schema(examples("ok"))]
+    pub status: &'static str,
+}
+
+/// The readiness of a node.
+#[derive(Debug, Serialize, ToSchema)]
+struct Readiness {
+    /// Always `ready`.
+    #[schema(examples("ready"))]
+    status: &'static str,
+    /// Conditions that an operator should resolve before the node stops being ready. Usually none.
+    /// `snapshot_refused`: the node cannot read its newest snapshot back. The node keeps the
+    /// previous snapshot and the whole log, so no data is lost, but the log grows. `time_stands`:
+    /// the cluster's time is ahead of the clocks and waits for them, so a token with a short life
+    /// is expired when it is issued.
+    warnings: Vec<Check>,
+}
+
+/// Check that the process is running
+///
+/// Succeeds as soon as the process answers requests, even if the node is not ready.
+#[utoipa::path(
+    get, path = "/healthz", tag = "Health", operation_id = "getHealth",
+    responses((status = 200, description = "The process is running.", body = Health)),
+    security(()),
+)]
+async fn healthz() -> Json<Health> {
+    Json(Health { status: "ok" })
+}
+
+/// Check that the node verifies and accepts writes
+///
+/// If the node is not ready, `failed_checks` names each check that failed, the most serious first,
+/// and contains the remedies. The node's log and, for operators, `GET /v1/cluster` contain more
+/// details. A fault of the leader can fail this check at every node, so load balancers use
+/// `/readyz/verify`.
+#[utoipa::path(
+    get, path = "/readyz", tag = "Health", operation_id = "getReadiness",
+    responses((status = 200, description = "The node is ready.", body = Readiness)),
+    security(()),
+)]
+async fn readyz(State(app): State<App>) -> Answer<Json<Readiness>> {
+    let mut reasons = app.handle.reasons_not_ready();
+    if app.stopping.is_cancelled() && !reasons.contains(&NotReady::Stopping) {
+        reasons.insert(0, NotReady::Stopping);
+    }
+    let (warnings, failures): (Vec<_>, Vec<_>) =
+        reasons.iter().partition(|reason| reason.is_warning());
+    let lacks_key = app.voter && !app.keys.can_sign();
+    let no_key =
+        lacks_key.then(|| Check { code: NO_SIGNING_KEY, detail: NO_SIGNING_KEY_WHY.into() });
+    let failed: Vec<_> = failures.into_iter().map(check).chain(no_key).collect();
+    let Some(first) = failed.first() else {
+        let warnings = warnings.into_iter().map(check).chain(snapshot_refused(&app)).collect();
+        return Ok(Json(Readiness { status: "ready", warnings }));
+    };
+    Err(Code::NOT_READY.problem(first.detail.clone()).with(Extension::FailedChecks(failed)))
+}
+
+/// Check that the node can verify
+///
+/// For load balancers and readiness probes. Succeeds exactly while the node holds a lease and is
+/// not stopping, whether or not the cluster accepts writes.
+#[utoipa::path(
+    get, path = "/readyz/verify", tag = "Health", operation_id = "getVerificationReadiness",
+    responses((status = 200, description = "The node can verify.", body = Health)),
+    security(()),
+)]
+async fn can_verify(State(app): State<App>) -> Answer<Json<Health>> {
+    let reason = match (app.stopping.is_cancelled(), app.handle.may_serve()) {
+        (false, true) => return Ok(Json(Health { status: "ok" })),
+        (true, _) => NotReady::Stopping,
+        (false, false) => app.handle.not_ready().unwrap_or(NotReady::CatchingUp),
+    };
+    let failed = Extension::FailedChecks(vec![check(&reason)]);
+    Err(Code::NOT_READY.problem(advice(&reason).into_owned()).with(failed))
+}
+
+fn check(reason: &NotReady) -> Check {
+    Check { code: reason.name(), detail: advice(reason) }
+}
+
+fn snapshot_refused(app: &App) -> Option<Check> {
+    let detail = "The node cannot read its newest snapshot back. It keeps the previous snapshot and \
+                  the whole log, so the log grows. Watch the free disk space, and run a version of \
+                  AuthRAI that can write the snapshot. The node's log and `GET /v1/cluster` contain \
+                  the reason; see docs/recovery.md.";
+    let refused = app.handle.snapshot_refused();
+    refused.map(|_| Check { code: "snapshot_refused", detail: detail.into() })
+}
+
+const NO_SIGNING_KEY_WHY: &str = "This node has no active signing key yet, so it cannot issue \
+                                  tokens. It creates one as soon as the cluster accepts writes; \
+                                  use another node meanwhile.";
+
+/// Get the public keys
+///
+/// Returns the public keys that verify tokens, as a JWK Set (RFC 7517, RFC 8037). A key stays in
+/// the set until its last token has expired, or until the key is revoked. An offline check of a
+/// token does not detect a revocation.
+///
+/// A node without a quorum returns the keys of its last state, with the header `AuthRAI-Stale: true`.
+#[utoipa::path(
+    get, path = "/.well-known/jwks.json", tag = "Tokens", operation_id = "getJwks",
+    responses((status = 200, description = "The keys.", body = Jwks)),
+    security(()),
+)]
+async fn jwks(State(app): State<App>) -> Answer<impl IntoResponse> {
+    let stale = Stale::of(&app);
+    let state = &app.views.without_lease().state;
+    let keys = state.signing_keys.published(now_ms(&app, state));
+    let keys: Vec<_> = keys.map(|key| Jwk::ed25519(key.id.to_string(), &key.public_key)).collect();
+    // A service replaces its keys by this set, so no answer is better than an empty or a wrong one.
+    if stale.0 && (keys.is_empty() || !is_only_behind(&app)) {
+        return Err(unavailable(&app));
+    }
+    // A revoked key must disappear at once, so no cache can keep the set.
+    Ok((stale, [(header::CACHE_CONTROL, "no-cache")], Json(Jwks { keys })))
+}
+
+/// A JWK Set.
+#[derive(Serialize, ToSchema)]
+struct Jwks {
+    /// The keys, in no particular order.
+    keys: Vec<Jwk>,
+}
+
+/// The public key of a signing key.
+#[derive(Serialize, ToSchema)]
+struct Jwk {
+    /// Key type: an octet key pair.
+    #[schema(examples("OKP"))]
+    kty: &'static str,
+    /// Always `Ed25519`.
+    #[schema(examples("Ed25519"))]
+    crv: &'static str,
+    /// The use of the key: signatures.
+    #[serde(rename = "use")]
+    #[schema(examples("sig"))]
+    usage: &'static str,
+    /// Always `EdDSA`.
+    #[schema(examples("EdDSA"))]
+    alg: &'static str,
+    /// The id of the key, which a token has as `kid`.
+    kid: String,
+    /// The 32 bytes of the key, base64url without padding.
+    x: String,
+}
+
+impl Jwk {
+    fn ed25519(kid: String, public_key: &[u8; 32]) -> Self {
+        let x = URL_SAFE_NO_PAD.encode(public_key);
+        Self { kty: "OKP", crv: "Ed25519", usage: "sig", alg: "EdDSA", kid, x }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_published_in_the_format_of_rfc_8037() {
+        // RFC 8037, appendix A.2.
+        let key = hex::decode("d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a");
+        let keys = vec![Jwk::ed25519("sig_1".into(), &key.unwrap().try_into().unwrap())];
+        let text = concat!(
+            r#"{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","alg":"EdDSA","kid":"sig_1","#,
+            r#""x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#
+        );
+        assert_eq!(serde_json::to_string(&Jwks { keys }).unwrap(), text);
+    }
+}

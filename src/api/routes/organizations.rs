@@ -1,0 +1,152 @@
+//! Organisations, the tenants of a cluster, and their first API keys. For operators. Of an
+//! organisation's other data, they can read only the audit log.
+
+use authrai_core::{
+    Permission, State,
+    collections::Span,
+    id::OrgId,
+    organization::{DeleteOrganization, UpdateOrganization},
+};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::api::{
+    App,
+    extract::{
+        auth::Operator,
+        body::Json,
+        pagination::{List, Page},
+        query::Query,
+        reply::{Answer, Id, PathId, Reply, Written},
+    },
+    openapi::schema,
+    wire::{
+        Deleted,
+        api_key::{ApiKey, CreateApiKey},
+        organization::{CreateOrganization, Organization, PatchOrganization},
+    },
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(create, list))
+        .routes(routes!(get, update, delete))
+        .routes(routes!(create_api_key))
+}
+
+/// Create an organisation
+///
+/// Creates an organisation. To give it access, create its first API key.
+#[utoipa::path(
+    post, path = "/organizations", tag = "Organizations", operation_id = "createOrganization",
+    responses((status = 201, description = "The new organisation.", body = Organization)),
+    security(("operator_key" = [])),
+)]
+async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Written<Organization> {
+    let CreateOrganization { name, plan } = body;
+    let (context, app) = (operator.idempotent_context(), &operator.app);
+    let plan = plan.unwrap_or_else(|| app.default_plan.to_string());
+    let completed = app.requests.create_organization(context, name, plan).await?;
+    Ok(Reply::created(completed.map(|new| Organization::new(&new))))
+}
+
+/// List organisations
+///
+/// Returns the organisations of the cluster, newest first.
+#[utoipa::path(
+    get, path = "/organizations", tag = "Organizations", operation_id = "listOrganizations",
+    params(Page),
+    responses((status = 200, description = "A page of organisations.", body = List<Organization>)),
+    security(("operator_key" = [])),
+)]
+async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Response> {
+    let make = move |state: &State| {
+        let found = state.organizations.page(&[()], span);
+        List::of(&span, found, |organization| Organization::new(&organization))
+    };
+    operator.list(make).await
+}
+
+/// Get an organisation
+///
+/// Returns the organisation with this id. Fails with 404 `not_found` if there is none.
+#[utoipa::path(
+    get, path = "/organizations/{id}", tag = "Organizations", operation_id = "getOrganization",
+    params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
+    responses((status = 200, description = "The organisation.", body = Organization)),
+    security(("operator_key" = [])),
+)]
+async fn get(operator: Operator, Id(id): Id<OrgId>) -> Answer<Json<Organization>> {
+    let find = |state: &State| Some(Organization::new(state.organizations.get(&id)?));
+    operator.find(OrgId::KIND, find).await.map(Json)
+}
+
+/// Update an organisation
+///
+/// Changes the fields that the request contains, and returns the updated organisation. A new
+/// plan applies at once.
+///
+/// The answer to a suspension arrives once it applies on every node. All data of the organisation
+/// remains, and the status `active` restores its access.
+///
+/// Fails with 409 `plan_too_small` if the current usage exceeds the new plan.
+#[utoipa::path(
+    patch, path = "/organizations/{id}", tag = "Organizations", operation_id = "updateOrganization",
+    params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
+    responses((status = 200, description = "The updated organisation.", body = Organization)),
+    security(("operator_key" = [])),
+)]
+async fn update(
+    operator: Operator,
+    Id(id): Id<OrgId>,
+    Json(body): Json<PatchOrganization>,
+) -> Written<Organization> {
+    let PatchOrganization { name, suspended, plan } = body;
+    let completed = operator.propose(UpdateOrganization { id, name, suspended, plan }).await?;
+    Ok(Reply::ok(completed.map(|organization| Organization::new(&organization))))
+}
+
+/// Delete an organisation
+///
+/// Ends the API keys and tokens of an organisation, and deletes its webhook endpoints and domains.
+/// The response arrives once no node accepts them. This cannot be undone; to end access for some
+/// time, suspend the organisation.
+///
+/// The organisation remains in lists, with the status `deleted`. To read its audit log, send its
+/// `organization_id` with the requests of the section Audit Log.
+#[utoipa::path(
+    delete, path = "/organizations/{id}", tag = "Organizations",
+    operation_id = "deleteOrganization",
+    params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
+    responses((status = 200, description = "The organisation is deleted.", body = Deleted)),
+    security(("operator_key" = [])),
+)]
+async fn delete(operator: Operator, Id(id): Id<OrgId>) -> Written<Deleted> {
+    Ok(Reply::deleted(operator.propose(DeleteOrganization(id)).await?, id))
+}
+
+/// Create an API key for an organisation
+///
+/// Creates the first API key of an organisation, or a new one if the organisation has lost all its
+/// keys. The key itself appears only in this response.
+///
+/// Without `permissions`, the key has all permissions except `billing:write`, so the organisation
+/// cannot change its plan. To let it do so, name all permissions of the key.
+#[utoipa::path(
+    post, path = "/organizations/{id}/api-keys", tag = "Organizations",
+    operation_id = "createOrganizationApiKey",
+    params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
+    responses((status = 201, description = "The new API key.", body = ApiKey)),
+    security(("operator_key" = [])),
+)]
+async fn create_api_key(
+    operator: Operator,
+    Id(id): Id<OrgId>,
+    Json(body): Json<CreateApiKey>,
+) -> Written<ApiKey> {
+    let all_but_plans = Permission::ALL.into_iter().filter(|one| *one != Permission::BillingWrite);
+    let new = body.into_new(id, all_but_plans.collect());
+    let context = operator.idempotent_context();
+    let completed = operator.app.requests.create_api_key(context, new).await?;
+    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key))))
+}

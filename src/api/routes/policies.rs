@@ -1,0 +1,225 @@
+//! Policies, whose rules decide token requests.
+
+use authrai_core::{State, collections::Span, id::PolicyId, limits, policy::DeletePolicy};
+use authrai_policy::FieldFault;
+use axum::{
+    Extension,
+    http::header,
+    response::{IntoResponse, Response},
+};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    actors::{CheckError, Explained},
+    api::{
+        App,
+        admission::budget::ChangesNothing,
+        extract::{
+            auth::{Caller, perm},
+            body::Json,
+            client::Client,
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, Id, PathId, Reply, Written},
+        },
+        freshness::catch_up::catch_up,
+        oauth::issuer_of,
+        openapi::schema,
+        problem::{FieldError, Problem, internal_error},
+        wire::{
+            Deleted,
+            policy::{
+                CreatePolicy, PatchPolicy, Policy, PolicyFilter,
+                change::{AppliedChanges, ApplyPolicies},
+                simulation::{Simulate, SimulatedRequest, Simulation},
+            },
+        },
+    },
+    sys::clock,
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(create, list))
+        .routes(routes!(apply))
+        .routes(routes!(simulate))
+        .routes(routes!(get, update, delete))
+}
+
+impl From<CheckError> for Problem {
+    fn from(error: CheckError) -> Self {
+        match error {
+            CheckError::Command(error) => error.into(),
+            CheckError::Faults(faults) => {
+                let to_field_error = |FieldFault { field, message }| FieldError { field, message };
+                Self::invalid(faults.into_iter().map(to_field_error).collect())
+            }
+        }
+    }
+}
+
+/// Create a policy
+///
+/// Creates a policy with rules that allow, deny or throttle token requests, or require an approval.
+/// Once this request has succeeded, the policy applies to every new token. Tokens that were already
+/// issued remain valid.
+///
+/// Fails with 422 `validation_failed` if a rule is invalid; `errors` names each invalid field.
+#[utoipa::path(
+    post, path = "/policies", tag = "Policies", operation_id = "createPolicy",
+    responses((status = 201, description = "The new policy.", body = Policy)),
+    security(("api_key" = ["policies:write"])),
+)]
+async fn create(
+    caller: Caller<perm::PoliciesWrite>,
+    Json(body): Json<CreatePolicy>,
+) -> Written<Policy> {
+    caller.check_unread_answers()?;
+    let context = caller.idempotent_context();
+    let completed = caller.app.requests.create_policy(context, body.into()).await?;
+    Ok(Reply::created(completed.map(|policy| policy.as_ref().into())))
+}
+
+/// List policies
+///
+/// Returns the policies of the environment, newest first. Without `is_active`, the list includes
+/// inactive ones.
+#[utoipa::path(
+    get, path = "/policies", tag = "Policies", operation_id = "listPolicies",
+    params(Page, PolicyFilter),
+    responses((status = 200, description = "A page of policies.", body = List<Policy>)),
+    security(("api_key" = ["policies:read"])),
+)]
+async fn list(
+    caller: Caller<perm::PoliciesRead>,
+    Query((filter, span)): Query<(PolicyFilter, Span<PolicyId>)>,
+) -> Answer<Response> {
+    let tenant = caller.tenant();
+    let make = move |state: &State| {
+        let is_wanted = |policy: &authrai_core::policy::Policy| {
+            filter.is_active.is_none_or(|wanted| policy.is_active == wanted)
+        };
+        let most = limits::POLICIES_PER_TENANT_MAX;
+        List::<Policy>::of_records(&span, state.policies.search(&[tenant], most, span, is_wanted))
+    };
+    caller.list(make).await
+}
+
+/// Get a policy
+///
+/// Returns the policy with its rules. Fails with 404 `not_found` if the environment has no such
+/// policy.
+#[utoipa::path(
+    get, path = "/policies/{id}", tag = "Policies", operation_id = "getPolicy",
+    params(("id" = schema::PolicyId, Path, description = "The policy's id.")),
+    responses((status = 200, description = "The policy.", body = Policy)),
+    security(("api_key" = ["policies:read"])),
+)]
+async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> Answer<Json<Policy>> {
+    let find = |state: &State| state.policies.find(caller.tenant(), id).cloned();
+    Ok(Json(caller.find(PolicyId::KIND, find).await?.as_ref().into()))
+}
+
+/// Update a policy
+///
+/// Changes the fields that the request contains, and returns the updated policy. To switch the
+/// policy on or off, set `is_active`. A new list of `rules` replaces all old rules.
+#[utoipa::path(
+    patch, path = "/policies/{id}", tag = "Policies", operation_id = "updatePolicy",
+    params(("id" = schema::PolicyId, Path, description = "The policy's id.")),
+    responses((status = 200, description = "The updated policy.", body = Policy)),
+    security(("api_key" = ["policies:write"])),
+)]
+async fn update(
+    caller: Caller<perm::PoliciesWrite>,
+    Id(id): Id<PolicyId>,
+    Json(body): Json<PatchPolicy>,
+) -> Written<Policy> {
+    caller.check_unread_answers()?;
+    let completed = caller.app.requests.update_policy(caller.context(), id, body.into()).await?;
+    Ok(Reply::ok(completed.map(|policy| policy.as_ref().into())))
+}
+
+/// Delete a policy
+///
+/// Permanently deletes a policy, and first deactivates it if it is active. Once this request has
+/// succeeded, its rules apply to no new token.
+#[utoipa::path(
+    delete, path = "/policies/{id}", tag = "Policies", operation_id = "deletePolicy",
+    params(("id" = schema::PolicyId, Path, description = "The policy's id.")),
+    responses((status = 200, description = "The policy is deleted.", body = Deleted)),
+    security(("api_key" = ["policies:write"])),
+)]
+async fn delete(caller: Caller<perm::PoliciesWrite>, Id(id): Id<PolicyId>) -> Written<Deleted> {
+    Ok(Reply::deleted(caller.propose(DeletePolicy(id)).await?, id))
+}
+
+/// Change several policies
+///
+/// Creates, updates and deletes policies in one step: either all changes take effect, or none does.
+/// No token request sees only some of them. With `dry_run`, nothing is changed, and the request
+/// fails whenever the real one would.
+///
+/// Fails with 409 `policy_changed` if a policy no longer has the `revision` that its change names,
+/// with 404 `not_found` if a change without a revision names an unknown policy, and with 422
+/// `validation_failed` if a change is invalid.
+#[utoipa::path(
+    post, path = "/policies/apply", tag = "Policies", operation_id = "applyPolicies",
+    responses((status = 200, description = "The changes are made, or possible.", body = AppliedChanges)),
+    security(("api_key" = ["policies:write"])),
+)]
+async fn apply(
+    caller: Caller<perm::PoliciesWrite>,
+    Json(body): Json<ApplyPolicies>,
+) -> Written<AppliedChanges> {
+    caller.check_unread_answers()?;
+    let (app, dry_run) = (&caller.app, body.dry_run.unwrap_or(false));
+    let changes = app.requests.check_changes(caller.org(), body.changes).await?;
+    let completed = if dry_run {
+        // The real request would be decided after every earlier write.
+        catch_up(app, Client::Organization(caller.org())).await?;
+        app.policies.rehearse(caller.context(), changes).await?
+    } else {
+        app.requests.propose(caller.idempotent_context(), changes).await?
+    };
+    Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run))))
+}
+
+/// Simulate a decision
+///
+/// Evaluates a token request without issuing a token. Returns the decision, the rule that
+/// determines it, and all matching rules. A simulation does not change any data and does not count
+/// towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
+///
+/// Fails with 404 `not_found` if the environment has no such agent, and with 422
+/// `validation_failed` if the scopes would make the token longer than 8 KiB.
+#[utoipa::path(
+    post, path = "/policies/simulate", tag = "Policies", operation_id = "simulatePolicies",
+    request_body = Simulate,
+    responses((status = 200, description = "The simulated decision.", body = Simulation)),
+    security(("api_key" = ["policies:read"])),
+)]
+async fn simulate(
+    caller: Caller<perm::PoliciesRead>,
+    Json(body): Json<SimulatedRequest>,
+) -> Answer<Response> {
+    let app = &caller.app;
+    let (request, changes) = body.into_request(issuer_of(app, caller.tenant()));
+    caller.find_agent(request.agent).await?;
+    request.check_size(&app.views.without_lease().state)?;
+    let changes = app.requests.check_changes(caller.org(), changes).await?;
+    if !changes.0.is_empty() {
+        // The changes can name a policy that another node has just written.
+        catch_up(app, Client::Organization(caller.org())).await?;
+    }
+    let show = |explained: &Explained| {
+        let at = clock::now_ms().max(explained.view.state.clock);
+        serde_json::to_vec(&Simulation::new(explained, at))
+    };
+    let shown = app.policies.explain(request, changes, show).await?.map_err(|error| {
+        tracing::error!(%error, "cannot write a simulation as JSON: this is an error in AuthRAI");
+        internal_error()
+    })?;
+    let kind = [(header::CONTENT_TYPE, "application/json")];
+    Ok((Extension(ChangesNothing), kind, shown).into_response())
+}

@@ -1,0 +1,193 @@
+//! Protected resources: the services that accept tokens.
+
+use authrai_core::{
+    State,
+    collections::Span,
+    id::ResourceId,
+    protected_resource::{DeleteResource, TokenFormat},
+};
+use axum::{
+    extract::State as AppState,
+    http::{HeaderName, header},
+    middleware::from_fn,
+    response::Response,
+};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    api::{
+        App,
+        extract::{
+            anyone::Anyone,
+            auth::{Caller, perm},
+            body::Json,
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, Id, PathId, Reply, Written},
+        },
+        freshness::{catch_up::find, last_known::Stale},
+        oauth::{allow_browsers, is_of_another, issuer_of},
+        openapi::schema,
+        problem::{Problem, error::not_found},
+        wire::{
+            Deleted,
+            resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
+        },
+    },
+    oauth::resource_key,
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    let for_browsers =
+        OpenApiRouter::new().routes(routes!(metadata)).layer(from_fn(allow_browsers));
+    OpenApiRouter::new()
+        .routes(routes!(create, list))
+        .routes(routes!(get, update, delete))
+        .merge(for_browsers)
+}
+
+/// Register a resource
+///
+/// Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
+/// tokens for it with its URL, and get only its scopes.
+///
+/// Fails with 409 `already_exists` if the environment has a resource with this URL. An `agent_id` also
+/// needs the permission `agents:write`, because that agent can exchange the tokens for the service.
+#[utoipa::path(
+    post, path = "/resources", tag = "Resources", operation_id = "createResource",
+    responses((status = 201, description = "The new resource.", body = Resource)),
+    security(("api_key" = ["resources:write"])),
+)]
+async fn create(
+    caller: Caller<perm::ResourcesWrite>,
+    Json(body): Json<CreateResource>,
+) -> Written<Resource> {
+    caller.check_unread_answers()?;
+    let context = caller.idempotent_context();
+    let CreateResource {
+        identifier,
+        name,
+        scopes,
+        default_scope,
+        token_format,
+        agent_id,
+        documentation,
+    } = body;
+    // The body was accepted, so the URL has a key.
+    let key = resource_key(&identifier).unwrap_or_default();
+    if is_of_another(&caller.app.views.without_lease().state, caller.org(), &key) {
+        let message = "belongs to the verified domain of another organisation";
+        return Err(Problem::invalid_field("identifier", message));
+    }
+    let new = |id| authrai_core::protected_resource::CreateResource {
+        id,
+        identifier,
+        key,
+        name,
+        scopes,
+        default_scope,
+        token_format: token_format.unwrap_or(TokenFormat::Jwt),
+        agent: agent_id,
+        documentation,
+    };
+    let completed = caller.app.requests.create_resource(context, new).await?;
+    Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))
+}
+
+/// List resources
+///
+/// Returns the resources of the environment, newest first.
+#[utoipa::path(
+    get, path = "/resources", tag = "Resources", operation_id = "listResources",
+    params(Page),
+    responses((status = 200, description = "A page of resources.", body = List<Resource>)),
+    security(("api_key" = ["resources:read"])),
+)]
+async fn list(
+    caller: Caller<perm::ResourcesRead>,
+    Query(span): Query<Span<ResourceId>>,
+) -> Answer<Response> {
+    let tenant = caller.tenant();
+    let make = move |state: &State| {
+        List::<Resource>::of_records(&span, state.resources.page(&[tenant], span))
+    };
+    caller.list(make).await
+}
+
+/// Get a resource
+///
+/// Returns the resource. Fails with 404 `not_found` if the environment has no such resource.
+#[utoipa::path(
+    get, path = "/resources/{id}", tag = "Resources", operation_id = "getResource",
+    params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
+    responses((status = 200, description = "The resource.", body = Resource)),
+    security(("api_key" = ["resources:read"])),
+)]
+async fn get(
+    caller: Caller<perm::ResourcesRead>,
+    Id(id): Id<ResourceId>,
+) -> Answer<Json<Resource>> {
+    let find = |state: &State| state.resources.find(caller.tenant(), id).cloned();
+    Ok(Json(caller.find(ResourceId::KIND, find).await?.as_ref().into()))
+}
+
+/// Update a resource
+///
+/// Changes the fields that the request contains, and returns the updated resource. The changes apply to
+/// new tokens. Another `agent_id` also needs the permission `agents:write`.
+#[utoipa::path(
+    patch, path = "/resources/{id}", tag = "Resources", operation_id = "updateResource",
+    params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
+    responses((status = 200, description = "The updated resource.", body = Resource)),
+    security(("api_key" = ["resources:write"])),
+)]
+async fn update(
+    caller: Caller<perm::ResourcesWrite>,
+    Id(id): Id<ResourceId>,
+    Json(body): Json<PatchResource>,
+) -> Written<Resource> {
+    caller.check_unread_answers()?;
+    let completed = caller.propose(body.into_update(id)).await?;
+    Ok(Reply::ok(completed.map(|resource| resource.as_ref().into())))
+}
+
+/// Delete a resource
+///
+/// Deletes the registration of a service. Its tokens remain valid until they expire.
+#[utoipa::path(
+    delete, path = "/resources/{id}", tag = "Resources", operation_id = "deleteResource",
+    params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
+    responses((status = 200, description = "The resource is deleted.", body = Deleted)),
+    security(("api_key" = ["resources:write"])),
+)]
+async fn delete(caller: Caller<perm::ResourcesWrite>, Id(id): Id<ResourceId>) -> Written<Deleted> {
+    Ok(Reply::deleted(caller.propose(DeleteResource(id)).await?, id))
+}
+
+/// Get the public metadata of a resource
+///
+/// Returns the document from which OAuth clients learn where to get tokens for the service (RFC 9728).
+/// The service must serve it itself, at `/.well-known/oauth-protected-resource` and the path of its URL;
+/// a reverse proxy can pass that path on to this route. Needs no API key.
+#[utoipa::path(
+    get, path = "/resources/{id}/metadata", tag = "Resources", operation_id = "getResourceMetadata",
+    params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
+    responses((status = 200, description = "The metadata.", body = ResourceMetadata)),
+    security(()),
+)]
+async fn metadata(
+    Anyone(client): Anyone,
+    AppState(app): AppState<App>,
+    Id(id): Id<ResourceId>,
+) -> Answer<(Stale, [(HeaderName, &'static str); 1], Json<ResourceMetadata>)> {
+    let stale = Stale::of(&app);
+    let search = || {
+        let state = &app.views.without_lease().state;
+        let resource = state.resources.get(&id).cloned();
+        Ok(resource.filter(|resource| state.organizations.is_open(resource.tenant.org)))
+    };
+    let resource = find(&app, client, search).await?.ok_or_else(|| not_found(ResourceId::KIND))?;
+    let issuer = issuer_of(&app, resource.tenant);
+    let headers = [(header::CACHE_CONTROL, "max-age=300")];
+    Ok((stale, headers, Json(ResourceMetadata::new(&resource, issuer))))
+}

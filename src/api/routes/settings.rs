@@ -1,0 +1,54 @@
+//! The settings of the caller's environment.
+
+use authrai_core::organization::UpdateSettings;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::api::{
+    App,
+    extract::{
+        auth::{Caller, perm},
+        body::Json,
+        reply::{Reply, Written},
+    },
+    oauth::issuer_of,
+    wire::settings::{PatchSettings, Settings},
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new().routes(routes!(get, update))
+}
+
+/// Get the settings
+///
+/// Returns the settings of the API key's environment, and the issuer of its tokens.
+#[utoipa::path(
+    get, path = "/settings", tag = "Policies", operation_id = "getSettings",
+    responses((status = 200, description = "The settings.", body = Settings)),
+    security(("api_key" = ["policies:read"])),
+)]
+async fn get(caller: Caller<perm::PoliciesRead>) -> Json<Settings> {
+    let settings = caller.app.views.without_lease().state.organizations.settings(caller.tenant());
+    Json(shown(&caller, settings))
+}
+
+/// Update the settings
+///
+/// Changes the fields that the request contains, for the API key's environment only, and returns
+/// the settings. The response arrives once they apply on every node.
+#[utoipa::path(
+    patch, path = "/settings", tag = "Policies", operation_id = "updateSettings",
+    responses((status = 200, description = "The updated settings.", body = Settings)),
+    security(("api_key" = ["policies:write"])),
+)]
+async fn update(
+    caller: Caller<perm::PoliciesWrite>,
+    Json(body): Json<PatchSettings>,
+) -> Written<Settings> {
+    let completed = caller.propose(UpdateSettings::from(body)).await?;
+    Ok(Reply::ok(completed.map(|settings| shown(&caller, settings))))
+}
+
+fn shown<P>(caller: &Caller<P>, settings: authrai_core::organization::Settings) -> Settings {
+    let tenant = caller.tenant();
+    Settings::new(settings, tenant.environment, issuer_of(&caller.app, tenant))
+}

@@ -1,0 +1,256 @@
+//! Tokens: issue, list and revoke them. The module `verify` verifies them.
+
+use authrai_core::{
+    Refusal, State,
+    approval::ApprovalStatus,
+    collections::Span,
+    id::{ApprovalId, TokenId},
+    limits,
+    person::{PersonId, RevokePerson},
+};
+use axum::{
+    extract::FromRequestParts,
+    http::request::Parts,
+    response::{IntoResponse, Response},
+};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    actors::{CommandError, Completed, TokenAnswer, TokenPermit},
+    api::{
+        App,
+        extract::{
+            auth::{Caller, perm},
+            body::Json,
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, Id, PathId, Reply, Written},
+            signed::{self, SignedBody},
+        },
+        freshness::serving::now_s,
+        oauth::issuer_of,
+        openapi::schema,
+        problem::{
+            Problem,
+            error::{policy_denied, policy_throttled},
+        },
+        wire::{
+            approval::PendingApproval,
+            token::{
+                IssueToken, IssuedToken, Token, TokenFilter,
+                revocation::{RevokeSubject, RevokeToken, RevokedSubject, RevokedToken, TokenName},
+            },
+        },
+    },
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(issue, list))
+        .routes(routes!(get))
+        .routes(routes!(revoke))
+        .routes(routes!(revoke_subject))
+}
+
+/// A caller whose token request this node has admitted. A node with too many requests refuses the others
+/// before it reads their bodies.
+struct Admitted(Caller<perm::TokensIssue>, TokenPermit);
+
+impl FromRequestParts<App> for Admitted {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
+        let caller = Caller::<perm::TokensIssue>::from_request_parts(parts, app).await?;
+        let permit = app.requests.agents().admit(caller.org())?;
+        Ok(Self(caller, permit))
+    }
+}
+
+/// Issue a token
+///
+/// Issues a short-lived, scoped token to an agent. The token appears only in this response. It
+/// consists of the prefix `rai_live_` or `rai_test_` and a JWT that is signed with Ed25519. Without
+/// the prefix, any JWT library can check it with the keys from `/.well-known/jwks.json`.
+///
+/// The policies of the environment decide on each request:
+///
+/// - If they allow the token, the response is a 201.
+/// - If they require an approval, the response is a 202 with an `approval_id`. Once the request is
+///   approved, send it again with this id.
+/// - If they deny the token, the request fails with 403 `policy_denied`, or with 429
+///   `policy_throttled` if the limit of a throttle is reached.
+///
+/// An agent can sign its request with its secret key, and must do so if its `require_signature` is
+/// true. The signature follows RFC 9421 and covers at least `"@method" "@path" "content-digest"`.
+/// Its parameters are `created`, `nonce`, the agent's id as `keyid`, and optionally `expires`, `tag`
+/// and `alg="ed25519"`.
+///
+/// Fails with 409 `agent_paused` or `agent_revoked` if the agent is not active, with 402
+/// `plan_limit_reached` if the plan allows no more tokens this month, and with 422
+/// `validation_failed` if the scopes would make the token longer than 8 KiB.
+#[utoipa::path(
+    post, path = "/tokens", tag = "Tokens", operation_id = "issueToken",
+    request_body = IssueToken,
+    params(
+        ("Content-Digest" = Option<String>, Header, nullable = false,
+            description = "For signed requests: the digest of the body (RFC 9530)."),
+        ("Signature-Input" = Option<String>, Header, nullable = false,
+            description = "For signed requests: the parameters of the signature (RFC 9421)."),
+        ("Signature" = Option<String>, Header, nullable = false,
+            description = "For signed requests: the signature (RFC 9421)."),
+    ),
+    responses(
+        (status = 201, description = "The new token.", body = IssuedToken),
+        (status = 202, description = "The request needs an approval.", body = PendingApproval),
+    ),
+    security(("api_key" = ["tokens:issue"])),
+)]
+async fn issue(
+    Admitted(caller, permit): Admitted,
+    SignedBody { body, signature }: SignedBody<IssueToken>,
+) -> Answer<Response> {
+    caller.check_unread_answers()?;
+    let app = &caller.app;
+    let agent = caller.find_agent(body.agent_id).await?;
+    let now_s = || now_s(app, &app.views.without_lease().state);
+    let signed = signature.map(|it| signed::verify(&it, &agent, now_s())).transpose()?;
+    let (approval, issuer) = (body.approval_id, issuer_of(app, caller.tenant()));
+    let request = body.into_request(issuer.clone(), signed);
+    request.check_size(&app.views.without_lease().state)?;
+    let answer = app.requests.agents().request_token(permit, caller.idempotent_context(), request);
+    let completed = match answer.await {
+        // The approval is still pending.
+        Err(CommandError::Refused(Refusal::ApprovalNot(ApprovalStatus::Pending))) => {
+            return still_pending(&caller, approval).await;
+        }
+        answer => answer?,
+    };
+    let Completed { index, value, replayed } = completed;
+    match value {
+        TokenAnswer::Issued(issued) => {
+            let value = IssuedToken::new(&issued, (!replayed).then_some(&issuer));
+            Ok(Reply::created(Completed { index, value, replayed }).into_response())
+        }
+        TokenAnswer::Pending(approval) => {
+            let value = PendingApproval::from(approval.as_ref());
+            Ok(Reply::accepted(Completed { index, value, replayed }).into_response())
+        }
+        TokenAnswer::Denied(rule) => Err(policy_denied(rule)),
+        TokenAnswer::Throttled(by) => Err(policy_throttled(&by)),
+    }
+}
+
+/// Returns the same 202 as the first request for the approval.
+async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> Answer<Response> {
+    let find = |state: &State| {
+        Some(PendingApproval::from(state.approvals.find(caller.tenant(), id?)?.as_ref()))
+    };
+    let value = caller.find(ApprovalId::KIND, find).await?;
+    let index = caller.app.views.without_lease().index;
+    Ok(Reply::accepted(Completed { index, value, replayed: false }).into_response())
+}
+
+/// List active tokens
+///
+/// Returns the tokens of the environment that have neither expired nor been revoked, newest first.
+/// The list describes the tokens, but does not contain the tokens themselves.
+///
+/// A token that has ended with an ancestor, or with the person on whose behalf it acts, is neither listed
+/// nor counted. If the tokens derive from more than 100,000 parent tokens and grants, `total` can include
+/// such tokens, and the answer has `searched`.
+#[utoipa::path(
+    get, path = "/tokens", tag = "Tokens", operation_id = "listTokens",
+    params(Page, TokenFilter),
+    responses((status = 200, description = "A page of active tokens.", body = List<Token>)),
+    security(("api_key" = ["tokens:read"])),
+)]
+async fn list(
+    caller: Caller<perm::TokensRead>,
+    Query((filter, span)): Query<(TokenFilter, Span<TokenId>)>,
+) -> Answer<Response> {
+    let (app, tenant) = (caller.app.clone(), caller.tenant());
+    let issuer = issuer_of(&app, tenant);
+    let make = move |state: &State| {
+        // Within a second after a token has expired, `total` can still count it.
+        let found = state.tokens_page(tenant, &(&filter).into(), now_s(&app, state), span);
+        List::of(&span, found, |token| Token::of(&token, state, &issuer))
+    };
+    caller.list(make).await
+}
+
+/// Get an active token
+///
+/// Returns the description of a token, but not the token itself. Fails with 404 `not_found` if the
+/// environment has no such token, or if the token has expired or was revoked.
+#[utoipa::path(
+    get, path = "/tokens/{token_id}", tag = "Tokens", operation_id = "getToken",
+    params(("token_id" = schema::TokenId, Path, description = "The token's id.")),
+    responses((status = 200, description = "The description of the token.", body = Token)),
+    security(("api_key" = ["tokens:read"])),
+)]
+async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> Answer<Json<Token>> {
+    let issuer = issuer_of(&caller.app, caller.tenant());
+    let find = |state: &State| {
+        let now_s = now_s(&caller.app, state);
+        let token = state.token(caller.tenant(), id).filter(|token| token.expires_at > now_s)?;
+        Some(Token::of(&token, state, &issuer))
+    };
+    caller.find(TokenId::KIND, find).await.map(Json)
+}
+
+/// Revoke a token
+///
+/// Revokes a token and all tokens that derive from it. Send either the token itself or its id. Once this
+/// request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
+///
+/// Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
+#[utoipa::path(
+    post, path = "/tokens/revoke", tag = "Tokens", operation_id = "revokeToken",
+    request_body = RevokeToken,
+    responses((status = 200, description = "The token is revoked.", body = RevokedToken)),
+    security(("api_key" = ["tokens:revoke"])),
+)]
+async fn revoke(
+    caller: Caller<perm::TokensRevoke>,
+    Json(name): Json<TokenName>,
+) -> Written<RevokedToken> {
+    let revoke =
+        authrai_core::token::RevokeToken(name.meant(&caller.app.views.without_lease().state));
+    let completed = caller.propose(revoke).await?;
+    let state = &caller.app.views.without_lease().state;
+    let now_s = now_s(&caller.app, state);
+    let most = limits::DERIVED_COUNTED_MAX;
+    Ok(Reply::ok(
+        completed.map(|revoked| {
+            RevokedToken::new(&revoked, state.count_derived(revoked.id, now_s, most))
+        }),
+    ))
+}
+
+/// Revoke the tokens on behalf of a person
+///
+/// Revokes all tokens that agents hold on behalf of the person, and all tokens that derive from them.
+/// Once this request has succeeded, every node rejects these tokens. Agents can get new ones.
+#[utoipa::path(
+    post, path = "/subjects/revoke", tag = "Tokens", operation_id = "revokeSubject",
+    responses((status = 200, description = "The tokens are revoked.", body = RevokedSubject)),
+    security(("api_key" = ["tokens:revoke"])),
+)]
+async fn revoke_subject(
+    caller: Caller<perm::TokensRevoke>,
+    Json(RevokeSubject { issuer, subject }): Json<RevokeSubject>,
+) -> Written<RevokedSubject> {
+    let person = PersonId::of(&issuer, &subject);
+    let is_known = |person| {
+        let view = caller.app.views.without_lease();
+        view.state.persons.known.get(&(caller.tenant(), person)).is_some()
+    };
+    if !is_known(person) && subject.parse().is_ok_and(is_known) {
+        let message = "is the id of a person in AuthRAI, and nothing was revoked; send the sub that the \
+                       identity provider gives this person, which tokens have in sub_id";
+        return Err(Problem::invalid_field("subject", message));
+    }
+    let completed = caller.propose(RevokePerson(person)).await?;
+    let had_tokens = is_known(person);
+    Ok(Reply::ok(completed.map(|revoked| RevokedSubject::new(&revoked, had_tokens))))
+}

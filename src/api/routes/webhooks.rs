@@ -1,0 +1,260 @@
+//! Webhooks: endpoints that receive events.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    State,
+    collections::Span,
+    id::{DeliveryId, WebhookId},
+    limits,
+    webhook::{DeleteWebhook, RetryDelivery, UpdateWebhook},
+};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    api::{
+        App,
+        extract::{
+            auth::{Caller, perm},
+            body::{Json, OptionalBody},
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, Id, Ids, PathId, Reply, Written},
+        },
+        openapi::schema,
+        problem::{Code, Extension, Problem},
+        wire::{
+            Deleted,
+            webhook::{CreateWebhook, Delivery, PatchWebhook, RotateSecret, TestResult, Webhook},
+        },
+    },
+    outbound::fault,
+    requests::NewWebhook,
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(create, list))
+        .routes(routes!(get, update, delete))
+        .routes(routes!(test))
+        .routes(routes!(rotate_secret))
+        .routes(routes!(deliveries))
+        .routes(routes!(retry))
+}
+
+/// Checks that webhooks can use the URL.
+fn check_url(app: &App, url: &str) -> Answer<()> {
+    app.requests.check_webhook_url(url).map_err(|fault| Problem::invalid_field("url", fault))
+}
+
+/// Create a webhook
+///
+/// Registers an endpoint for the events of the environment. The endpoint receives the events that
+/// happen from then on, each at least once and signed according to Standard Webhooks 1.0. The
+/// signing secret appears only in this response. Because a webhook receives the audit log, the API
+/// key also needs the permission `audit:read`.
+///
+/// Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
+#[utoipa::path(
+    post, path = "/webhooks", tag = "Webhooks", operation_id = "createWebhook",
+    responses((status = 201, description = "The new webhook and its secret.", body = Webhook)),
+    security(("api_key" = ["webhooks:write", "audit:read"])),
+)]
+async fn create(
+    caller: Caller<(perm::WebhooksWrite, perm::AuditRead)>,
+    Json(CreateWebhook { url, events, description }): Json<CreateWebhook>,
+) -> Written<Webhook> {
+    check_url(&caller.app, &url)?;
+    let new = NewWebhook { tenant: caller.tenant(), url, events, description };
+    let completed = caller.app.requests.create_webhook(caller.idempotent_context(), new).await?;
+    Ok(Reply::created(completed.map(Webhook::from)))
+}
+
+/// List webhooks
+///
+/// Returns the webhooks of the environment, newest first.
+#[utoipa::path(
+    get, path = "/webhooks", tag = "Webhooks", operation_id = "listWebhooks",
+    params(Page),
+    responses((status = 200, description = "A page of webhooks.", body = List<Webhook>)),
+    security(("api_key" = ["webhooks:read"])),
+)]
+async fn list(
+    caller: Caller<perm::WebhooksRead>,
+    Query(span): Query<Span<WebhookId>>,
+) -> Answer<Response> {
+    let tenant = caller.tenant();
+    let make = move |state: &State| {
+        List::<Webhook>::of_records(&span, state.webhooks.page(&[tenant], span))
+    };
+    caller.list(make).await
+}
+
+/// Get a webhook
+///
+/// Returns the webhook without its signing secret. Fails with 404 `not_found` if the environment
+/// has no such webhook.
+#[utoipa::path(
+    get, path = "/webhooks/{id}", tag = "Webhooks", operation_id = "getWebhook",
+    params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
+    responses((status = 200, description = "The webhook.", body = Webhook)),
+    security(("api_key" = ["webhooks:read"])),
+)]
+async fn get(caller: Caller<perm::WebhooksRead>, Id(id): Id<WebhookId>) -> Answer<Json<Webhook>> {
+    Ok(Json(find_webhook(&caller, id).await?.as_ref().into()))
+}
+
+/// Returns the webhook with this id, if the caller's tenant has it.
+async fn find_webhook<P>(
+    caller: &Caller<P>,
+    id: WebhookId,
+) -> Answer<Arc<authrai_core::webhook::Webhook>> {
+    caller.find(WebhookId::KIND, |state| state.webhooks.find(caller.tenant(), id).cloned()).await
+}
+
+/// Update a webhook
+///
+/// Changes the fields that the request contains, and returns the updated webhook. To disable or
+/// enable the webhook, set `enabled`. Events that happen while a webhook is disabled are never sent
+/// to it.
+#[utoipa::path(
+    patch, path = "/webhooks/{id}", tag = "Webhooks", operation_id = "updateWebhook",
+    params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
+    responses((status = 200, description = "The updated webhook.", body = Webhook)),
+    security(("api_key" = ["webhooks:write", "audit:read"])),
+)]
+async fn update(
+    caller: Caller<(perm::WebhooksWrite, perm::AuditRead)>,
+    Id(id): Id<WebhookId>,
+    Json(PatchWebhook { url, events, description, enabled }): Json<PatchWebhook>,
+) -> Written<Webhook> {
+    if let Some(url) = &url {
+        check_url(&caller.app, url)?;
+    }
+    let completed = caller.propose(UpdateWebhook { id, url, events, description, enabled }).await?;
+    Ok(Reply::ok(completed.map(|webhook| webhook.as_ref().into())))
+}
+
+/// Delete a webhook
+///
+/// Permanently deletes a webhook. Events that are still waiting for delivery are not sent.
+#[utoipa::path(
+    delete, path = "/webhooks/{id}", tag = "Webhooks", operation_id = "deleteWebhook",
+    params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
+    responses((status = 200, description = "The webhook is deleted.", body = Deleted)),
+    security(("api_key" = ["webhooks:write"])),
+)]
+async fn delete(caller: Caller<perm::WebhooksWrite>, Id(id): Id<WebhookId>) -> Written<Deleted> {
+    Ok(Reply::deleted(caller.propose(DeleteWebhook(id)).await?, id))
+}
+
+/// Test a webhook
+///
+/// Sends a signed message of type `webhook.test` to the endpoint, even if the webhook is disabled,
+/// and returns the response of the endpoint. The message is sent only once and does not appear in
+/// the list of deliveries.
+///
+/// Fails with 502 `webhook_test_failed` if the endpoint does not accept the message; `target` then
+/// contains its response.
+#[utoipa::path(
+    post, path = "/webhooks/{id}/test", tag = "Webhooks", operation_id = "testWebhook",
+    params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
+    responses((status = 200, description = "The response of the endpoint.", body = TestResult)),
+    security(("api_key" = ["webhooks:write"])),
+)]
+async fn test(
+    caller: Caller<perm::WebhooksWrite>,
+    Id(id): Id<WebhookId>,
+) -> Answer<Json<TestResult>> {
+    find_webhook(&caller, id).await?;
+    let answer = caller.app.requests.test_webhook(caller.tenant(), id).await?;
+    let cause = answer.fault.map(fault::explain).unwrap_or_default();
+    TestResult::of(answer).map(Json).map_err(|target| {
+        let detail = match target.response_status {
+            Some(status @ 300..400) => format!(
+                "The target answered with the status {status}, a redirect, which is not followed. \
+                 Register the final URL."
+            ),
+            Some(status) => format!("The target answered with the status {status}, and not 2xx."),
+            None => format!("The test failed after {} ms: {cause}.", target.latency_ms),
+        };
+        Code::WEBHOOK_TEST_FAILED.problem(detail).with(Extension::Target(target))
+    })
+}
+
+/// Rotate a webhook's signing secret
+///
+/// Creates a new signing secret, and returns it only in this response. During the grace period,
+/// each message has two signatures, one with each secret. The body is optional; without it, the
+/// grace period is one day.
+#[utoipa::path(
+    post, path = "/webhooks/{id}/rotate-secret", tag = "Webhooks",
+    operation_id = "rotateWebhookSecret",
+    params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
+    request_body = Option<RotateSecret>,
+    responses((status = 200, description = "The webhook and its new secret.", body = Webhook)),
+    security(("api_key" = ["webhooks:write"])),
+)]
+async fn rotate_secret(
+    caller: Caller<perm::WebhooksWrite>,
+    Id(id): Id<WebhookId>,
+    OptionalBody(body): OptionalBody<RotateSecret>,
+) -> Written<Webhook> {
+    let (context, tenant) = (caller.idempotent_context(), caller.tenant());
+    find_webhook(&caller, id).await?;
+    let grace_s = body.grace_seconds.unwrap_or(limits::WEBHOOK_GRACE_DEFAULT_S);
+    let requests = &caller.app.requests;
+    let completed = requests.rotate_webhook_secret(context, tenant, id, grace_s).await?;
+    Ok(Reply::ok(completed.map(Webhook::from)))
+}
+
+/// List deliveries
+///
+/// Returns the deliveries to a webhook, that of the newest event first. The list contains the 100
+/// deliveries with the latest attempts.
+#[utoipa::path(
+    get, path = "/webhooks/{id}/deliveries", tag = "Webhooks", operation_id = "listDeliveries",
+    params(("id" = schema::WebhookId, Path, description = "The webhook's id."), Page),
+    responses((status = 200, description = "A page of deliveries.", body = List<Delivery>)),
+    security(("api_key" = ["webhooks:write"])),
+)]
+async fn deliveries(
+    caller: Caller<perm::WebhooksWrite>,
+    Query(span): Query<Span<DeliveryId>>,
+    Id(id): Id<WebhookId>,
+) -> Answer<Response> {
+    let find = |state: &State| {
+        state.webhooks.find(caller.tenant(), id).and_then(|_| state.webhooks.outbox(&id)).cloned()
+    };
+    let outbox = caller.find(WebhookId::KIND, find).await?;
+    let make = move || {
+        let found = span.sort(outbox.log.iter().map(|delivery| (delivery.id, delivery.as_ref())));
+        List::of(&span, found, Delivery::from)
+    };
+    caller.app.pages.render(caller.org(), make).await
+}
+
+/// Retry a delivery
+///
+/// Sends an event to the webhook again at once, even if it was delivered before or all attempts
+/// have failed.
+///
+/// Fails with 409 `webhook_disabled` if the webhook is disabled.
+#[utoipa::path(
+    post, path = "/webhooks/{id}/deliveries/{dlv}/retry", tag = "Webhooks",
+    operation_id = "retryDelivery",
+    params(
+        ("id" = schema::WebhookId, Path, description = "The webhook's id."),
+        ("dlv" = schema::DeliveryId, Path, description = "The delivery's id."),
+    ),
+    responses((status = 200, description = "The delivery, which is due now.", body = Delivery)),
+    security(("api_key" = ["webhooks:write"])),
+)]
+async fn retry(
+    caller: Caller<perm::WebhooksWrite>,
+    Ids(webhook, delivery): Ids<WebhookId, DeliveryId>,
+) -> Written<Delivery> {
+    let completed = caller.propose(RetryDelivery { webhook, delivery }).await?;
+    Ok(Reply::ok(completed.map(|delivery| delivery.as_ref().into())))
+}

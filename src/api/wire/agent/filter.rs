@@ -1,0 +1,70 @@
+//! The filter of the list of agents.
+
+use std::collections::BTreeMap;
+
+use authrai_core::{
+    agent::{AgentConditions, AgentStatus},
+    limits,
+};
+use utoipa::IntoParams;
+
+use crate::api::{
+    extract::{
+        query::{FromQuery, Parameters},
+        rules,
+    },
+    wire::schema,
+};
+
+/// The start of the parameters that name an entry of the metadata.
+const METADATA: &str = "metadata.";
+
+/// The filter of the list of agents.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct AgentFilter {
+    /// Only return agents with this status.
+    #[param(value_type = Option<schema::AgentStatus>, nullable = false)]
+    pub status: Option<AgentStatus>,
+    /// Only return agents of this owner.
+    #[param(value_type = Option<schema::Name>, nullable = false)]
+    pub owner: Option<String>,
+    /// Only return agents whose name begins with this text.
+    #[param(value_type = Option<schema::Name>, nullable = false)]
+    pub name: Option<String>,
+    /// Only return agents with these metadata: `metadata.<key>=<value>` for each entry.
+    #[param(value_type = schema::MetadataFilter, required = false, style = Form, explode)]
+    pub metadata: BTreeMap<String, String>,
+}
+
+impl FromQuery for AgentFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        let name_chars = || 1..=limits::NAME_MAX_CHARS;
+        Self {
+            status: parameters.one_of("status", AgentStatus::ALL, AgentStatus::as_str),
+            owner: parameters.text("owner", name_chars()),
+            name: parameters.text("name", name_chars()),
+            metadata: read_metadata(parameters),
+        }
+    }
+}
+
+fn read_metadata(parameters: &mut Parameters) -> BTreeMap<String, String> {
+    let mut metadata = BTreeMap::new();
+    for key in parameters.names_after(METADATA) {
+        let name = format!("{METADATA}{key}");
+        let value = parameters.text(&name, 0..=limits::METADATA_VALUE_MAX_CHARS);
+        if let Err(message) = rules::check_line(&key, &(1..=limits::METADATA_KEY_MAX_CHARS)) {
+            parameters.refuse(&name, format!("after the dot {message}"));
+        }
+        metadata.extend(value.map(|value| (key, value)));
+    }
+    metadata
+}
+
+impl From<AgentFilter> for AgentConditions {
+    fn from(filter: AgentFilter) -> Self {
+        let AgentFilter { status, owner, name, metadata } = filter;
+        Self { status, owner, name, metadata }
+    }
+}

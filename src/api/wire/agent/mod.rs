@@ -1,0 +1,370 @@
+//! DTOs of agents.
+
+pub mod filter;
+
+use std::collections::BTreeMap;
+
+use authrai_core::{
+    agent::{AgentStatus, ClientChanges, ClientSettings, UpdateAgent},
+    id::{AgentId, Tenant},
+    limits,
+    reply::AgentTokensRevoked,
+};
+use authrai_token::NamedKey;
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use super::{
+    description,
+    jwks::{jwks, to_jwks},
+    name, public_key, schema, time,
+    token::scopes,
+};
+use crate::{
+    actors::NewAgent,
+    api::extract::{
+        fields::{Checked, request_body},
+        rules,
+    },
+    secrets::Secret,
+};
+
+request_body! {
+    /// The fields with which an agent is registered.
+    pub struct CreateAgent {
+        /// The name of the agent. Policies can refer to it.
+        required name: String as schema::Name = name,
+        /// The team or service that owns the agent. Policies can refer to it.
+        required owner: String as schema::Name = name,
+        /// The purpose of the agent.
+        optional description: String as schema::Description = description,
+        /// The provider of the model, such as `openai` or `anthropic`.
+        optional model_provider: String as schema::Model = model,
+        /// The name of the model, such as `gpt-4` or `claude-3`.
+        optional model_name: String as schema::Model = model,
+        /// The framework of the agent, such as `langchain` or `autogen`.
+        optional framework: String as schema::Model = model,
+        /// Additional key-value pairs of your choice.
+        optional metadata: BTreeMap<String, String> as schema::Metadata = metadata(metadata_value),
+        /// The public part of your own Ed25519 key. If you send it, AuthRAI does not create a
+        /// secret key, and the agent authenticates at the OAuth endpoints with signed assertions.
+        optional public_key: [u8; 32] as schema::PublicKey = public_key::strong,
+        /// Whether the agent must sign its token requests with its secret key. Defaults to false.
+        optional require_signature: bool,
+        /// Further public keys with which the agent can sign assertions: a JWK Set (RFC 7517) with
+        /// up to 4 keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need
+        /// one.
+        optional jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
+        /// The scopes that the agent's tokens can have. By default, only policies limit them.
+        optional allowed_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The scopes of the agent's OAuth requests that name none.
+        optional default_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0
+        /// means that no other agent can exchange it.
+        optional max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
+    }
+}
+
+impl CreateAgent {
+    /// Returns the agent to create for `tenant`.
+    pub fn into_new(self, tenant: Tenant) -> NewAgent {
+        NewAgent {
+            tenant,
+            name: self.name,
+            owner: self.owner,
+            description: self.description,
+            model_provider: self.model_provider,
+            model_name: self.model_name,
+            framework: self.framework,
+            metadata: self.metadata.unwrap_or_default(),
+            public_key: self.public_key,
+            require_signature: self.require_signature.unwrap_or(false),
+            client: ClientSettings {
+                keys: self.jwks.unwrap_or_default(),
+                allowed_scope: self.allowed_scope,
+                default_scope: self.default_scope,
+                max_delegation_depth: self
+                    .max_delegation_depth
+                    .map_or(limits::DELEGATION_DEPTH_DEFAULT, depth),
+            },
+        }
+    }
+}
+
+/// The rule for the number of times that a token can change hands.
+fn delegation_depth(value: Value) -> Checked<u64> {
+    rules::integer(0..=limits::DELEGATION_DEPTH_MAX.into(), "")(value)
+}
+
+fn depth(number: u64) -> u8 {
+    u8::try_from(number).unwrap_or(u8::MAX)
+}
+
+request_body! {
+    /// Changes to an agent, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    /// null removes a value.
+    #[derive(Default, PartialEq, Eq)]
+    pub struct PatchAgent {
+        /// The name of the agent. Policies can refer to it.
+        changeable name: String as schema::Name = name,
+        /// The team or service that owns the agent. Policies can refer to it.
+        changeable owner: String as schema::Name = name,
+        /// The purpose of the agent.
+        clearable description: String as schema::Description = description,
+        /// The provider of the model, such as `openai` or `anthropic`.
+        clearable model_provider: String as schema::Model = model,
+        /// The name of the model, such as `gpt-4` or `claude-3`.
+        clearable model_name: String as schema::Model = model,
+        /// The framework of the agent, such as `langchain` or `autogen`.
+        clearable framework: String as schema::Model = model,
+        /// Key-value pairs to set. A pair with the value null is removed. To remove all pairs, send
+        /// null instead of an object.
+        clearable metadata: BTreeMap<String, Option<String>> as schema::MetadataPatch =
+            metadata(metadata_change),
+        /// Whether the agent must sign its token requests with its secret key.
+        changeable require_signature: bool,
+        /// Further public keys with which the agent can sign assertions, instead of the old ones: a
+        /// JWK Set (RFC 7517) with up to 4 keys, Ed25519, P-256, P-384 or RSA.
+        clearable jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
+        /// The scopes that the agent's tokens can have.
+        clearable allowed_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// The scopes of the agent's OAuth requests that name none.
+        clearable default_scope: Vec<String> as schema::Scopes = scopes(1),
+        /// How many times a token of the agent can change hands by token exchange.
+        changeable max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
+        /// Set `paused` to suspend the agent and all its tokens, and `active` to resume.
+        changeable status: AgentStatus as schema::SettableStatus =
+            rules::one_of(schema::SETTABLE_STATUSES, AgentStatus::as_str),
+    }
+}
+
+impl PatchAgent {
+    /// Returns the changes of the agent with this id.
+    pub fn into_update(self, id: AgentId) -> UpdateAgent {
+        let client = ClientChanges {
+            keys: self.jwks.map(Option::unwrap_or_default),
+            allowed_scope: self.allowed_scope,
+            default_scope: self.default_scope,
+            max_delegation_depth: self.max_delegation_depth.map(depth),
+        };
+        UpdateAgent {
+            id,
+            name: self.name,
+            owner: self.owner,
+            description: self.description,
+            model_provider: self.model_provider,
+            model_name: self.model_name,
+            framework: self.framework,
+            metadata: self.metadata,
+            require_signature: self.require_signature,
+            paused: self.status.map(|status| status == AgentStatus::Paused),
+            client,
+        }
+    }
+}
+
+/// The rule for models, their providers and frameworks.
+fn model(value: Value) -> Checked<String> {
+    rules::text(0..=limits::DESCRIPTION_MAX_CHARS)(value)
+}
+
+fn metadata<T>(
+    entry: impl Fn(Value) -> Checked<T>,
+) -> impl Fn(Value) -> Checked<BTreeMap<String, T>> {
+    rules::map(limits::METADATA_ENTRIES_MAX, 1..=limits::METADATA_KEY_MAX_CHARS, entry)
+}
+
+fn metadata_value(value: Value) -> Checked<String> {
+    rules::text(0..=limits::METADATA_VALUE_MAX_CHARS)(value)
+}
+
+fn metadata_change(value: Value) -> Checked<Option<String>> {
+    match value {
+        Value::Null => Ok(None),
+        value => metadata_value(value).map(Some),
+    }
+}
+
+/// The identity of a program that gets tokens, in one environment of an organisation.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Agent {
+    /// The unique identifier of the agent.
+    pub id: schema::AgentId,
+    /// A label that policies can refer to. It need not be unique.
+    pub name: String,
+    /// The team or service that owns the agent.
+    pub owner: String,
+    /// The purpose of the agent.
+    #[schema(required)]
+    pub description: Option<String>,
+    /// The provider of the model, such as `openai` or `anthropic`.
+    #[schema(required)]
+    pub model_provider: Option<String>,
+    /// The name of the model, such as `gpt-4` or `claude-3`.
+    #[schema(required)]
+    pub model_name: Option<String>,
+    /// The framework of the agent, such as `langchain` or `autogen`.
+    #[schema(required)]
+    pub framework: Option<String>,
+    /// Additional key-value pairs of your choice.
+    pub metadata: BTreeMap<String, String>,
+    /// The public part of the agent's Ed25519 key.
+    pub public_key: schema::PublicKey,
+    /// Whether the agent must sign its token requests with its secret key.
+    pub require_signature: bool,
+    /// Further public keys with which the agent can sign assertions, or null.
+    #[schema(required)]
+    pub jwks: Option<schema::AgentJwks>,
+    /// The scopes that the agent's tokens can have, or null if only policies limit them.
+    #[schema(required)]
+    pub allowed_scope: Option<Vec<String>>,
+    /// The scopes of the agent's OAuth requests that name none, or null.
+    #[schema(required)]
+    pub default_scope: Option<Vec<String>>,
+    /// How many times a token of the agent can change hands by token exchange.
+    pub max_delegation_depth: schema::DelegationDepth,
+    /// The status of the agent. Only an `active` agent can get and use tokens. `revoked` is
+    /// permanent.
+    pub status: schema::AgentStatus,
+    /// The environment to which the agent belongs.
+    pub environment: schema::Environment,
+    /// The time at which the agent was created.
+    pub created_at: schema::Timestamp,
+    /// The time of the last change to the agent.
+    pub updated_at: schema::Timestamp,
+    /// The time at which the agent was revoked, or null if it was not.
+    #[schema(required)]
+    pub revoked_at: Option<schema::Timestamp>,
+}
+
+impl Agent {
+    /// Returns the agent as the API shows it.
+    pub fn new(agent: &authrai_core::agent::Agent) -> Self {
+        let settings = agent.client.clone();
+        Self {
+            id: schema::AgentId(agent.id.to_string()),
+            name: agent.name.clone(),
+            owner: agent.owner.clone(),
+            description: agent.description.clone(),
+            model_provider: agent.model_provider.clone(),
+            model_name: agent.model_name.clone(),
+            framework: agent.framework.clone(),
+            metadata: agent.metadata.clone(),
+            public_key: public_key::text(&agent.public_key),
+            require_signature: agent.require_signature,
+            jwks: (!settings.keys.is_empty()).then(|| schema::AgentJwks(to_jwks(&settings.keys))),
+            allowed_scope: settings.allowed_scope,
+            default_scope: settings.default_scope,
+            max_delegation_depth: schema::DelegationDepth(settings.max_delegation_depth),
+            status: schema::AgentStatus(agent.status.as_str()),
+            environment: schema::Environment(agent.tenant.environment.as_str()),
+            created_at: time(agent.created_at),
+            updated_at: time(agent.updated_at),
+            revoked_at: agent.revoked_at.map(time),
+        }
+    }
+}
+
+/// An agent with its new secret key.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AgentWithSecret {
+    /// The same fields as in every other answer with an agent.
+    #[serde(flatten)]
+    pub agent: Agent,
+    /// The secret key, `sk_live_…` or `sk_test_…`, which contains the seed of the agent's Ed25519
+    /// key. Absent if you sent your own `public_key`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = String, required = false, examples("sk_live_…"))]
+    pub secret_key: Option<String>,
+}
+
+impl AgentWithSecret {
+    /// Returns the agent with its secret key, if the request created one.
+    pub fn new(agent: Agent, secret: Option<&Secret>) -> Self {
+        Self { agent, secret_key: secret.map(|secret| secret.expose().to_owned()) }
+    }
+}
+
+/// The result of revoking an agent, which also ends all its tokens.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AgentRevoked {
+    /// The agent that can no longer get or use tokens.
+    pub id: schema::AgentId,
+    /// Always `revoked`.
+    pub status: schema::AgentStatus,
+    /// The time at which the agent was first revoked.
+    pub revoked_at: schema::Timestamp,
+    /// The number of active tokens that were revoked with the agent. If its tokens derive from more than
+    /// 1,000 parent tokens and grants, the number can include some that had already ended with these.
+    pub tokens_invalidated: u64,
+}
+
+impl From<AgentTokensRevoked> for AgentRevoked {
+    fn from(revoked: AgentTokensRevoked) -> Self {
+        Self {
+            id: schema::AgentId(revoked.agent.to_string()),
+            status: schema::AgentStatus(AgentStatus::Revoked.as_str()),
+            revoked_at: time(revoked.at),
+            tokens_invalidated: revoked.tokens_invalidated,
+        }
+    }
+}
+
+/// The revocation of all tokens of an agent.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct TokensRevoked {
+    /// The id of the agent.
+    pub id: schema::AgentId,
+    /// The time at which the tokens were revoked.
+    pub revoked_at: schema::Timestamp,
+    /// The number of active tokens that were revoked. If they derive from more than 1,000 parent tokens
+    /// and grants, the number can include some that had already ended with these.
+    pub tokens_invalidated: u64,
+}
+
+impl From<AgentTokensRevoked> for TokensRevoked {
+    fn from(revoked: AgentTokensRevoked) -> Self {
+        Self {
+            id: schema::AgentId(revoked.agent.to_string()),
+            revoked_at: time(revoked.at),
+            tokens_invalidated: revoked.tokens_invalidated,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::api::extract::fields;
+
+    #[test]
+    fn a_merge_patch_keeps_removes_and_sets_fields() {
+        let patch: PatchAgent = fields::read(json!({
+            "description": null,
+            "framework": "x",
+            "metadata": {"keep": "1", "drop": null},
+            "status": "paused",
+        }))
+        .unwrap();
+        assert_eq!(
+            patch,
+            PatchAgent {
+                description: Some(None),
+                framework: Some(Some("x".into())),
+                metadata: Some(Some(BTreeMap::from([
+                    ("keep".into(), Some("1".into())),
+                    ("drop".into(), None)
+                ]))),
+                status: Some(AgentStatus::Paused),
+                ..PatchAgent::default()
+            }
+        );
+        let errors = fields::read::<PatchAgent>(json!({"name": null, "status": "revoked"}));
+        let errors = errors.unwrap_err();
+        assert_eq!(errors[0].message, "cannot be null: leave it out to keep it as it is");
+        assert_eq!(errors[1].message, "must be \"active\" or \"paused\"");
+    }
+}

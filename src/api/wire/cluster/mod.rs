@@ -1,0 +1,457 @@
+//! DTOs of the cluster, its signing keys and its operator keys.
+
+pub mod suspension;
+
+use authrai_cluster::{Admission, Handle, MemberStatus, WaitingNode};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::{name, public_key, round_trip::RoundTrip, schema, time, time_s};
+use crate::{
+    api::extract::{
+        fields::{Checked, request_body},
+        rules,
+    },
+    limits,
+    machine::AuthMachine,
+    requests::WithSecret,
+    secrets::KeyKind,
+    sys::host::{self, HostStatus},
+};
+
+use suspension::Restored;
+
+/// The status of the cluster, from the view of one node.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Cluster {
+    /// The random id of the cluster, in hex.
+    #[schema(examples("5f1d7a4c9be03d62"))]
+    pub cluster_id: String,
+    /// The id of the leader, or null if this node knows no leader.
+    #[schema(required)]
+    pub leader: Option<u64>,
+    /// The current Raft term.
+    pub term: u64,
+    /// The active version of the state machine, which determines rules and limits.
+    #[schema(examples(1))]
+    pub version: u32,
+    /// A newer version of the state machine that every member supports, or null if there is none.
+    /// `POST /v1/cluster/version` activates it.
+    #[schema(required, examples(2))]
+    pub version_available: Option<u32>,
+    /// The node that sent this response.
+    pub node: ClusterNode,
+    /// The members of the cluster, ordered by id.
+    pub members: Vec<ClusterMember>,
+    /// The ids of removed nodes. No other node can use them.
+    #[schema(examples(json!([3])))]
+    pub removed: Vec<u64>,
+    /// The nodes that wait for an operator to admit them, or to give them a vote, ordered by id. A
+    /// node leaves this list 30 seconds after its last request.
+    pub waiting: Vec<ClusterWaiting>,
+    /// The nodes that an operator has admitted, but that have not joined or caught up yet.
+    pub admitted: Vec<ClusterAdmitted>,
+    /// The restore from which the cluster originates, or null if it was not restored from a backup.
+    #[schema(required)]
+    pub restored: Option<Restored>,
+}
+
+/// A member of the cluster. Fields that the member did not report within a second are null.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ClusterMember {
+    /// The id of the node.
+    pub id: u64,
+    /// The address at which the other nodes reach this member. Empty in a cluster of one node.
+    #[schema(examples("10.0.0.1:7600"))]
+    pub address: String,
+    /// Whether the member has a vote. Otherwise it is a learner.
+    pub voter: bool,
+    /// The current Raft role.
+    #[schema(required)]
+    pub role: Option<schema::NodeRole>,
+    /// The current Raft term of the member.
+    #[schema(required)]
+    pub term: Option<u64>,
+    /// The index of the last entry in the member's log.
+    #[schema(required)]
+    pub last_log_index: Option<u64>,
+    /// The index of the last entry that the member has applied.
+    #[schema(required)]
+    pub applied_index: Option<u64>,
+    /// The number of entries in the longest log that the member has not applied yet.
+    #[schema(required)]
+    pub lag: Option<u64>,
+    /// The remaining time of the member's read lease, in milliseconds; 0 without a lease.
+    #[schema(required)]
+    pub lease_left_ms: Option<u64>,
+    /// The reason why the last request for a lease was refused, or null if it was granted.
+    /// `diverged` means that the member's state differs from the leader's. Such a member answers
+    /// nothing until you replace it.
+    #[schema(required)]
+    pub lease_refused: Option<schema::LeaseRefusal>,
+    /// The newest version of the state machine that the member supports.
+    #[schema(required, examples(1))]
+    pub newest_version: Option<u32>,
+    /// The reason why the member is not ready, as its `/readyz` reports it; `unreachable` if the
+    /// member does not answer, and null if it is ready.
+    #[schema(required)]
+    pub not_ready: Option<schema::NotReady>,
+    /// The member's `peers.round_trip_max_ms`.
+    #[schema(required, examples(200))]
+    pub round_trip_max_ms: Option<u64>,
+    /// The round trips that the member measures to the other voters that answer it.
+    pub round_trips: Vec<RoundTrip>,
+}
+
+impl ClusterMember {
+    /// Converts the status of a member. `longest` is the last index of the longest log.
+    fn new(member: MemberStatus, longest: u64) -> Self {
+        Self {
+            id: member.id,
+            address: member.address,
+            voter: member.voter,
+            role: member.role.map(|role| schema::NodeRole(role.as_str())),
+            term: member.term,
+            last_log_index: member.last_log_index,
+            applied_index: member.applied_index,
+            lag: member.applied_index.map(|applied| longest.saturating_sub(applied)),
+            lease_left_ms: member.lease_left_ms,
+            lease_refused: member.lease_refused.map(|why| schema::LeaseRefusal(why.as_str())),
+            newest_version: member.newest_version,
+            not_ready: member.not_ready.map(schema::NotReady),
+            round_trip_max_ms: member.round_trip_max_ms,
+            round_trips: member.round_trips_us.into_iter().map(RoundTrip::from).collect(),
+        }
+    }
+}
+
+/// A node that waits for an operator. The node itself has reported these values, except the
+/// certificate.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ClusterWaiting {
+    /// The node and the requested role.
+    #[serde(flatten)]
+    pub node: ClusterAdmitted,
+    /// The address at which the other nodes can reach the node.
+    #[schema(examples("10.0.0.2:7600"))]
+    pub address: String,
+}
+
+impl From<WaitingNode> for ClusterWaiting {
+    fn from(node: WaitingNode) -> Self {
+        let WaitingNode { id, address, directory, fingerprint, voter } = node;
+        let requested = Admission { node: id, fingerprint, directory, voter };
+        Self { node: requested.into(), address }
+    }
+}
+
+/// The identity and the role of a node that joins.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ClusterAdmitted {
+    /// The id of the node, from its certificate.
+    pub id: u64,
+    /// The SHA-256 of the node's certificate, in hex.
+    pub fingerprint: schema::HashHex,
+    /// The random id of the node's data directory, in hex.
+    pub directory: schema::DirectoryId,
+    /// The role of the node once it has joined and caught up.
+    pub role: schema::MemberRole,
+}
+
+impl From<Admission> for ClusterAdmitted {
+    fn from(admission: Admission) -> Self {
+        let Admission { node, fingerprint, directory, voter } = admission;
+        Self {
+            id: node,
+            fingerprint: schema::HashHex(hex::encode(fingerprint)),
+            directory: schema::DirectoryId(format!("{directory:016x}")),
+            role: schema::MemberRole(schema::member_role(voter)),
+        }
+    }
+}
+
+request_body! {
+    /// The admission of a node.
+    #[derive(PartialEq, Eq)]
+    pub struct AdmitNode {
+        /// The id of the node. Optional while the node waits to be admitted.
+        optional node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
+        /// The SHA-256 of the node's certificate, in hex, as the node printed it.
+        required fingerprint: [u8; 32] as schema::HashHex = hex_digits::<32>,
+        /// The id of the node's data directory, in hex, as the node printed it.
+        required directory: u64 as schema::DirectoryId =
+            |value| hex_digits(value).map(u64::from_be_bytes),
+        /// Whether the node gets a vote.
+        required role: bool as schema::MemberRole =
+            rules::one_of([true, false], schema::member_role),
+    }
+}
+
+/// A rule: as many bytes in hex.
+fn hex_digits<const BYTES: usize>(value: serde_json::Value) -> Checked<[u8; BYTES]> {
+    let text = rules::string(value)?;
+    let mut bytes = [0; BYTES];
+    let wrong = || format!("must be {} hex digits, as the node printed them", 2 * BYTES);
+    hex::decode_to_slice(text, &mut bytes).map_err(|_| wrong())?;
+    Ok(bytes)
+}
+
+request_body! {
+    /// The choice of a new leader.
+    #[derive(PartialEq, Eq)]
+    pub struct TransferLeader {
+        /// The voter that is to become the leader.
+        required node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
+    }
+}
+
+/// The active version of the state machine.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ClusterVersion {
+    /// The active version of the state machine, which determines rules and limits.
+    #[schema(examples(1))]
+    pub version: u32,
+}
+
+/// The result of confirming that a clock is right.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ConfirmedClock {
+    /// The time of the clock when it was confirmed.
+    pub now: schema::Timestamp,
+}
+
+impl ConfirmedClock {
+    /// Returns a clock that was confirmed at `now_ms`.
+    pub fn at(now_ms: u64) -> Self {
+        Self { now: time(now_ms) }
+    }
+}
+
+/// A node that was admitted or removed, or that became the leader.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ChangedMember {
+    /// The number that identifies the node in the cluster.
+    pub node_id: schema::NodeId,
+}
+
+/// The status of the node that sent the response.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ClusterNode {
+    /// The number that identifies the node in the cluster.
+    pub id: u64,
+    /// The current Raft role.
+    pub role: schema::NodeRole,
+    /// Whether the node holds a read lease, and so can answer reads and verify tokens.
+    pub may_serve: bool,
+    /// The remaining time of the node's read lease, in milliseconds; 0 without a lease.
+    pub lease_left_ms: u64,
+    /// The index of the last entry in the node's log.
+    pub last_log_index: u64,
+    /// The index of the last entry that the node has applied.
+    pub applied_index: u64,
+    /// The index of the last entry that the newest snapshot contains, or null if there is no
+    /// snapshot.
+    #[schema(required)]
+    pub snapshot_index: Option<u64>,
+    /// The size of the newest snapshot, in bytes.
+    pub snapshot_bytes: u64,
+    /// The reason why the node could not read its latest snapshot back, or null if it could. The
+    /// node then keeps the previous snapshot, and the log grows.
+    #[schema(required)]
+    pub snapshot_refused: Option<String>,
+    /// The size of the log and the audit journal on disk, in bytes.
+    pub store_bytes: u64,
+    /// The free space on the disk of the data directory, in bytes.
+    pub disk_free_bytes: u64,
+    /// The size of that disk, in bytes.
+    pub disk_total_bytes: u64,
+    /// The number of files and connections that the node can have open.
+    pub open_files_max: u64,
+    /// The node's own certificates.
+    pub certificates: Vec<NodeCertificate>,
+    /// The reason why the node is not ready, as its `/readyz` reports it, or null if it is ready.
+    #[schema(required)]
+    pub not_ready: Option<schema::NotReady>,
+    /// The same reason as text, with a remedy, or null if the node is ready.
+    #[schema(required)]
+    pub not_ready_detail: Option<String>,
+    /// Whether the node receives its data again from the other members, because its store was
+    /// damaged. Until it has finished, the node does not vote.
+    pub renewing: bool,
+    /// While this node is the leader: the members that have lost log entries which they had
+    /// acknowledged. A listed member that does not report `being_filled` runs on an old copy of its
+    /// data directory: remove it, and let a new node join with an empty directory.
+    #[schema(examples(json!([])))]
+    pub set_back: Vec<u64>,
+}
+
+/// The use and the expiry of a TLS certificate that a node presents.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct NodeCertificate {
+    /// Whether clients of the API or the other nodes see this certificate.
+    pub of: schema::CertificateOf,
+    /// The end of its validity.
+    pub expires_at: schema::Timestamp,
+}
+
+impl Cluster {
+    /// Returns the status from the view of the node with this handle and state.
+    pub fn new(
+        handle: &Handle<AuthMachine>,
+        host: &HostStatus,
+        members: Vec<MemberStatus>,
+        waiting: Vec<WaitingNode>,
+        state: &authrai_core::State,
+    ) -> Self {
+        let (status, unready) = (handle.status(), handle.not_ready());
+        let supported = members.iter().map(|member| member.newest_version);
+        let longest = members.iter().filter_map(|member| member.last_log_index).max().unwrap_or(0);
+        Self {
+            version_available: version_available(status.version, supported),
+            cluster_id: status.cluster_id_hex(),
+            leader: status.leader,
+            term: status.term,
+            version: status.version,
+            node: ClusterNode {
+                id: status.node_id,
+                role: schema::NodeRole(status.role.as_str()),
+                may_serve: handle.may_serve(),
+                lease_left_ms: status.lease_left_ms,
+                last_log_index: status.last_log_index,
+                applied_index: status.applied_index,
+                snapshot_index: status.snapshot_index,
+                snapshot_bytes: status.snapshot_bytes,
+                snapshot_refused: status.snapshot_refused,
+                store_bytes: status.store_bytes,
+                disk_free_bytes: host.disk_free_bytes,
+                disk_total_bytes: host.disk_total_bytes,
+                open_files_max: host.open_files_max,
+                certificates: host.certificates.iter().map(NodeCertificate::new).collect(),
+                not_ready: unready.as_ref().map(|reason| schema::NotReady(reason.name())),
+                not_ready_detail: unready.as_ref().map(ToString::to_string),
+                renewing: status.rebuilding,
+                set_back: status.rolled_back.into_iter().collect(),
+            },
+            members: members.into_iter().map(|one| ClusterMember::new(one, longest)).collect(),
+            removed: status.removed,
+            waiting: waiting.into_iter().map(Into::into).collect(),
+            admitted: handle.admitted().into_iter().map(Into::into).collect(),
+            restored: Restored::of(state),
+        }
+    }
+}
+
+impl NodeCertificate {
+    fn new(certificate: &host::Certificate) -> Self {
+        let expires_at = time(certificate.expires_at_s.saturating_mul(1000));
+        Self { of: schema::CertificateOf(certificate.of), expires_at }
+    }
+}
+
+/// Returns the newest version that all members support, if it is newer than the active one.
+fn version_available(active: u32, supported: impl Iterator<Item = Option<u32>>) -> Option<u32> {
+    // `None`, for a member that does not answer, is the minimum.
+    supported.min().flatten().filter(|version| *version > active)
+}
+
+/// The public part of a key with which a node signs tokens.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SigningKey {
+    /// The id of the key, which its tokens contain as `kid`.
+    pub kid: schema::SigningKeyId,
+    /// The id of the node that has the private key.
+    pub node_id: u64,
+    /// The Ed25519 public key.
+    pub public_key: schema::PublicKey,
+    /// An `active` key signs tokens. A `retired` key signs no more, but its tokens remain valid.
+    /// All tokens of a `revoked` key are invalid.
+    pub status: schema::SigningKeyStatus,
+    /// The time at which the key was registered.
+    pub created_at: schema::Timestamp,
+    /// The time at which the key stopped signing, or null if it still signs.
+    #[schema(required)]
+    pub retired_at: Option<schema::Timestamp>,
+    /// The time at which the key was revoked, or null if it was not.
+    #[schema(required)]
+    pub revoked_at: Option<schema::Timestamp>,
+    /// The time at which the last token of the key expires, or null if the key has signed none.
+    #[schema(required)]
+    pub last_token_expires_at: Option<schema::Timestamp>,
+}
+
+impl From<&authrai_core::signing_key::SigningKey> for SigningKey {
+    fn from(key: &authrai_core::signing_key::SigningKey) -> Self {
+        let [active, retired, revoked] = schema::SIGNING_KEY_STATUSES;
+        let status = match (key.revoked_at, key.retired_at) {
+            (Some(_), _) => revoked,
+            (None, Some(_)) => retired,
+            (None, None) => active,
+        };
+        Self {
+            kid: schema::SigningKeyId(key.id.to_string()),
+            node_id: key.node,
+            public_key: public_key::text(&key.public_key),
+            status: schema::SigningKeyStatus(status),
+            created_at: time(key.created_at),
+            retired_at: key.retired_at.map(time),
+            revoked_at: key.revoked_at.map(time),
+            last_token_expires_at: (key.last_expiry > 0).then(|| time_s(key.last_expiry)),
+        }
+    }
+}
+
+request_body! {
+    /// The fields with which an operator key is created.
+    #[derive(PartialEq, Eq)]
+    pub struct CreateOperatorKey {
+        /// A name that describes the purpose of the key.
+        required name: String as schema::Name = name,
+    }
+}
+
+/// A credential with which an operator manages the cluster and its organisations.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct OperatorKey {
+    /// The unique identifier of the operator key.
+    pub id: schema::OperatorKeyId,
+    /// A label for people. It need not be unique.
+    pub name: String,
+    /// The key itself in the response that creates it; in all other responses, only its prefix and
+    /// its last four characters.
+    #[schema(examples("rai_op_…x7Qz"))]
+    pub key: String,
+    /// The time at which the key was created.
+    pub created_at: schema::Timestamp,
+}
+
+impl OperatorKey {
+    /// Returns the key without its secret.
+    pub fn masked(key: &authrai_core::operator_key::OperatorKey) -> Self {
+        Self::new(key, format!("{}…{}", KeyKind::Operator.prefix(), key.last_four))
+    }
+
+    pub fn with_secret(key: &WithSecret<authrai_core::operator_key::OperatorKey>) -> Self {
+        Self::new(&key.value, key.secret.expose().to_owned())
+    }
+
+    fn new(key: &authrai_core::operator_key::OperatorKey, text: String) -> Self {
+        Self {
+            id: schema::OperatorKeyId(key.id.to_string()),
+            name: key.name.clone(),
+            key: text,
+            created_at: time(key.created_at),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_is_available_once_every_member_supports_it() {
+        let available = |supported: &[_]| version_available(1, supported.iter().copied());
+        assert_eq!(available(&[Some(2), Some(3)]), Some(2));
+        assert_eq!([available(&[Some(2), Some(1)]), available(&[Some(2), None])], [None; 2]);
+    }
+}

@@ -1,0 +1,226 @@
+//! DTOs of a restore and its suspensions.
+
+use std::ops::Bound;
+
+use authrai_core::{
+    State,
+    cluster::{Suspension, TrustAnchor},
+    id::{AgentId, ApiKeyId, Tenant},
+};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::api::{
+    extract::{
+        fields::{Fields, FromFields},
+        rules,
+    },
+    wire::{AN_AGENT_ID, schema, time},
+};
+
+/// The restore from which a cluster originates.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Restored {
+    /// The time of the restore.
+    pub restored_at: schema::Timestamp,
+    /// The id of the cluster that created the backup, in hex.
+    #[schema(examples("0d94a1e2c7f84b3a9d5e6f708192a3b4"))]
+    pub backup_cluster_id: String,
+    /// The log index up to which the backup contains all writes.
+    pub backup_index: u64,
+    /// The time up to which the backup reaches.
+    pub backup_made_at: schema::Timestamp,
+    /// The number of API keys that are still suspended. They are not valid until an operator lifts
+    /// their suspension.
+    pub suspended_api_keys: u64,
+    /// The number of agents that are still suspended. They get no tokens until an operator lifts
+    /// their suspension.
+    pub suspended_agents: u64,
+    /// The number of trusted issuers, identities, resources with an agent, domains and webhooks that
+    /// are still suspended.
+    pub suspended_trust_anchors: u64,
+}
+
+impl Restored {
+    /// Returns the restore of `state`, or `None` if the cluster was not restored.
+    pub fn of(state: &State) -> Option<Self> {
+        let restored = state.restored.as_ref()?;
+        let (suspended_api_keys, suspended_agents) = state.suspended();
+        Some(Self {
+            restored_at: time(restored.at),
+            backup_cluster_id: hex::encode(restored.backup.cluster),
+            backup_index: restored.backup.index,
+            backup_made_at: time(restored.backup.at),
+            suspended_api_keys,
+            suspended_agents,
+            suspended_trust_anchors: state.suspended_anchors.len() as u64,
+        })
+    }
+}
+
+/// A suspended API key, agent or trust anchor.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Suspended {
+    /// The kind of resource.
+    pub kind: schema::SuspendedKind,
+    /// The id with which you lift this suspension.
+    #[schema(examples("key_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
+    pub id: String,
+    /// Its name, URL or host. For an identity, the ids of its agent and its issuer.
+    pub name: String,
+    /// The organisation that owns the suspended resource.
+    pub organization_id: schema::OrganizationId,
+    /// The environment to which it belongs.
+    pub environment: schema::Environment,
+}
+
+/// The id of an item in the list of suspensions.
+#[derive(Debug, Clone, Copy)]
+pub enum SuspendedId {
+    ApiKey(ApiKeyId),
+    Agent(AgentId),
+    /// The id of a trust anchor.
+    Anchor(TrustAnchor),
+}
+
+impl std::str::FromStr for SuspendedId {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let caller = text.parse().map(Self::ApiKey).or_else(|_| text.parse().map(Self::Agent));
+        caller.or_else(|_| text.parse().map(Self::Anchor))
+    }
+}
+
+impl std::fmt::Display for SuspendedId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::ApiKey(id) => id.fmt(f),
+            Self::Agent(id) => id.fmt(f),
+            Self::Anchor(id) => id.fmt(f),
+        }
+    }
+}
+
+impl Suspended {
+    /// Returns the suspended API keys of `state`, then the agents, each newest first, and then the
+    /// trust anchors, as far as they follow `after`.
+    pub fn after(
+        state: &State,
+        after: Option<SuspendedId>,
+    ) -> impl Iterator<Item = (SuspendedId, Self)> {
+        let [api_key, agent, issuer, identity, resource, domain, webhook] = schema::SUSPENDED_KINDS;
+        let (all, none) = ([u8::MAX; 16], [0; 16]);
+        let (below_key, below_agent, from_anchor) = match after {
+            None => (ApiKeyId(all), AgentId(all), Bound::Unbounded),
+            Some(SuspendedId::ApiKey(id)) => (id, AgentId(all), Bound::Unbounded),
+            Some(SuspendedId::Agent(id)) => (ApiKeyId(none), id, Bound::Unbounded),
+            Some(SuspendedId::Anchor(id)) => (ApiKeyId(none), AgentId(none), Bound::Excluded(id)),
+        };
+        let keys = state.api_keys.suspended.range(..below_key).rev().filter_map(move |id| {
+            let key = state.api_keys.get(id)?;
+            Some((SuspendedId::ApiKey(*id), Self::new(api_key, id, &key.name, key.tenant)))
+        });
+        let agents = state.agents.suspended.range(..below_agent).rev().filter_map(move |id| {
+            let one = state.agents.get(id)?;
+            Some((SuspendedId::Agent(*id), Self::new(agent, id, &one.name, one.tenant)))
+        });
+        let anchors =
+            state.suspended_anchors.range::<_, TrustAnchor>((from_anchor, Bound::Unbounded));
+        let anchors = anchors.filter_map(move |anchor| {
+            let kind = match anchor {
+                TrustAnchor::Issuer(_) => issuer,
+                TrustAnchor::Identity(_) => identity,
+                TrustAnchor::Resource(_) => resource,
+                TrustAnchor::Domain(_) => domain,
+                TrustAnchor::Webhook(_) => webhook,
+            };
+            let (tenant, name) = state.find_anchor(*anchor).ok()?;
+            Some((SuspendedId::Anchor(*anchor), Self::new(kind, anchor, &name, tenant)))
+        });
+        keys.chain(agents).chain(anchors)
+    }
+
+    fn new(kind: &'static str, id: &impl ToString, name: &str, tenant: Tenant) -> Self {
+        Self {
+            kind: schema::SuspendedKind(kind),
+            id: id.to_string(),
+            name: name.to_owned(),
+            organization_id: schema::OrganizationId(tenant.org.to_string()),
+            environment: schema::Environment(tenant.environment.as_str()),
+        }
+    }
+}
+
+/// The suspensions to lift. Send exactly one of the fields.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[expect(dead_code, reason = "describes the body that domain::LiftSuspension reads")]
+pub struct LiftSuspension {
+    /// Lifts all suspensions.
+    #[schema(required = false)]
+    all: schema::True,
+    /// Lifts the suspension of this API key.
+    #[schema(required = false)]
+    api_key_id: schema::ApiKeyId,
+    /// Lifts the suspension of this agent.
+    #[schema(required = false)]
+    agent_id: schema::AgentId,
+    /// Lifts the suspension of this trusted issuer, identity, resource, domain or webhook.
+    #[schema(required = false)]
+    trust_anchor_id: schema::TrustAnchorId,
+}
+
+impl FromFields for authrai_core::cluster::LiftSuspension {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        let an_api_key = rules::parsed("an API key's id, key_ and 26 characters");
+        let all = fields.optional("all", rules::boolean);
+        let api_key = fields.optional("api_key_id", an_api_key);
+        let agent = fields.optional("agent_id", rules::parsed(AN_AGENT_ID));
+        let an_anchor =
+            "the id of a trusted issuer, an identity, a resource, a domain or a webhook";
+        let anchor = fields.optional("trust_anchor_id", rules::parsed(an_anchor));
+        match (all, api_key, agent, anchor) {
+            (Some(true), None, None, None) => return Some(Self(Suspension::All(()))),
+            (None, Some(id), None, None) => return Some(Self(Suspension::ApiKey(id))),
+            (None, None, Some(id), None) => return Some(Self(Suspension::Agent(id))),
+            (None, None, None, Some(id)) => return Some(Self(Suspension::Anchor(id))),
+            _ if fields.is_faultless() => {
+                let message = "must contain exactly one of all (true), api_key_id, agent_id and trust_anchor_id";
+                fields.fault("body", message);
+            }
+            _ => {}
+        }
+        None
+    }
+}
+
+/// The lifted and the remaining suspensions.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SuspensionsLifted {
+    /// The number of API keys whose suspension was lifted.
+    pub api_keys: u64,
+    /// The number of agents whose suspension was lifted.
+    pub agents: u64,
+    /// The number of trust anchors whose suspension was lifted.
+    pub trust_anchors: u64,
+    /// The number of API keys that are still suspended.
+    pub suspended_api_keys: u64,
+    /// The number of agents that are still suspended.
+    pub suspended_agents: u64,
+    /// The number of trust anchors that are still suspended.
+    pub suspended_trust_anchors: u64,
+}
+
+impl From<authrai_core::reply::SuspensionsLifted> for SuspensionsLifted {
+    fn from(lifted: authrai_core::reply::SuspensionsLifted) -> Self {
+        Self {
+            api_keys: lifted.api_keys,
+            agents: lifted.agents,
+            suspended_api_keys: lifted.api_keys_left,
+            suspended_agents: lifted.agents_left,
+            trust_anchors: lifted.trust_anchors,
+            suspended_trust_anchors: lifted.trust_anchors_left,
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! DTOs of policies.
+
+pub mod change;
+pub mod simulation;
+
+use authrai_core::{limits, policy::Effect};
+use authrai_policy::RuleDraft;
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::{IntoParams, ToSchema};
+
+use super::{description, name, schema, time};
+use crate::{
+    api::extract::{
+        fields::{self, Checked, Fields, FromFields, request_body},
+        query::{FromQuery, Parameters},
+        rules,
+    },
+    requests::{PolicyDraft, PolicyPatch},
+};
+
+/// A rule of a policy. It matches a token request if each of its fields matches; an omitted field
+/// matches every request. In lists, `*` matches any sequence of characters.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Rule {
+    /// The effect of the rule on matching requests.
+    pub effect: schema::Effect,
+    /// Scopes. An `allow` rule must cover every requested scope. Any other rule matches if it
+    /// overlaps with a requested scope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scopes: Option<schema::ScopePatterns>,
+    /// Ids or names of agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agents: Option<schema::Patterns>,
+    /// Owners of agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub owners: Option<schema::Patterns>,
+    /// Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    /// covers it. URLs are compared in their normal form.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target_services: Option<schema::Patterns>,
+    /// Model providers of agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub model_providers: Option<schema::Patterns>,
+    /// Model names of agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub model_names: Option<schema::Patterns>,
+    /// Frameworks of agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub frameworks: Option<schema::Patterns>,
+    /// Only for `allow`: the longest lifetime of a token that the rule allows, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_ttl: Option<schema::TtlSeconds>,
+    /// True matches only requests that the agent has signed, and false only those that it has not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signed: Option<bool>,
+    /// A CEL expression over `agent`, `request` and `now` that returns a boolean.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub condition: Option<schema::Condition>,
+    /// Only for `throttle`: the maximum number of tokens in a window.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<schema::ThrottleLimit>,
+    /// Only for `throttle`: the length of a window, in seconds. A window begins with its first
+    /// token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub window_seconds: Option<schema::WindowSeconds>,
+    /// Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
+    /// agents together. Defaults to `agent`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub per: Option<schema::Per>,
+    /// Only for `require_approval`: the time after which an approval expires, in seconds. Defaults
+    /// to 3600.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval_ttl: Option<schema::ApprovalTtlSeconds>,
+}
+
+fn patterns(value: Value) -> Checked<Vec<String>> {
+    rules::array(1..=limits::PATTERNS_MAX, rules::string)(value)
+}
+
+fn seconds(most: u64) -> impl Fn(Value) -> Checked<u64> {
+    rules::integer(1..=most, "seconds")
+}
+
+impl FromFields for RuleDraft {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        let effect = fields.required("effect", rules::string);
+        Some(Self {
+            scopes: fields.optional("scopes", patterns),
+            agents: fields.optional("agents", patterns),
+            owners: fields.optional("owners", patterns),
+            target_services: fields.optional("target_services", patterns),
+            model_providers: fields.optional("model_providers", patterns),
+            model_names: fields.optional("model_names", patterns),
+            frameworks: fields.optional("frameworks", patterns),
+            max_ttl: fields.optional("max_ttl", seconds(limits::TTL_MAX_S)),
+            signed: fields.optional("signed", rules::boolean),
+            condition: fields.optional("condition", rules::string),
+            limit: fields.optional("limit", rules::integer(1..=limits::THROTTLE_LIMIT_MAX, "")),
+            window_seconds: fields
+                .optional("window_seconds", seconds(limits::THROTTLE_WINDOW_MAX_S)),
+            per: fields.optional("per", rules::string),
+            approval_ttl: fields.optional("approval_ttl", seconds(limits::APPROVAL_TTL_MAX_S)),
+            effect: effect?,
+        })
+    }
+}
+
+impl From<&authrai_core::policy::Rule> for Rule {
+    fn from(rule: &authrai_core::policy::Rule) -> Self {
+        let patterns = |list: &Option<Vec<String>>| list.clone().map(schema::Patterns);
+        let (max_ttl, throttle, approval_ttl) = match rule.effect {
+            Effect::Allow(allow) => (allow.max_ttl_s, None, None),
+            Effect::Deny(()) => (None, None, None),
+            Effect::Throttle(throttle) => (None, Some(throttle), None),
+            Effect::RequireApproval(approval) => (None, None, Some(approval.approval_ttl_s)),
+        };
+        Self {
+            effect: schema::Effect(rule.effect.as_str()),
+            scopes: rule.scopes.clone().map(schema::ScopePatterns),
+            agents: patterns(&rule.agents),
+            owners: patterns(&rule.owners),
+            target_services: patterns(&rule.target_services),
+            model_providers: patterns(&rule.model_providers),
+            model_names: patterns(&rule.model_names),
+            frameworks: patterns(&rule.frameworks),
+            max_ttl: max_ttl.map(schema::TtlSeconds),
+            signed: rule.signed,
+            condition: rule.condition.clone().map(schema::Condition),
+            limit: throttle.map(|throttle| schema::ThrottleLimit(throttle.limit)),
+            window_seconds: throttle.map(|throttle| schema::WindowSeconds(throttle.window_s)),
+            per: throttle.map(|throttle| schema::Per(throttle.per.as_str())),
+            approval_ttl: approval_ttl.map(schema::ApprovalTtlSeconds),
+        }
+    }
+}
+
+fn rule_list(value: Value) -> Checked<Vec<RuleDraft>> {
+    rules::array(1..=limits::RULES_MAX, fields::object)(value)
+}
+
+fn priority(value: Value) -> Checked<u16> {
+    let whole = rules::integer(0..=limits::PRIORITY_MAX.into(), "")(value)?;
+    u16::try_from(whole).map_err(|_| "is too large".into())
+}
+
+request_body! {
+    /// The fields with which a policy is created.
+    #[derive(PartialEq, Eq)]
+    pub struct CreatePolicy {
+        /// A label that identifies the policy to people.
+        required name: String as schema::Name = name,
+        /// The purpose of the policy.
+        optional description: String as schema::Description = description,
+        /// The priority of the rules. The matching rule with the highest priority decides. Defaults
+        /// to 100.
+        optional priority: u16 as schema::Priority = priority,
+        /// The rules that token requests are compared with. All have the `priority` of the policy.
+        #[schema(min_items = 1, max_items = 100)]
+        required rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
+        /// Whether the policy applies to token requests. Defaults to true.
+        optional is_active: bool,
+    }
+}
+
+impl From<CreatePolicy> for PolicyDraft {
+    fn from(body: CreatePolicy) -> Self {
+        let CreatePolicy { name, description, priority, rules, is_active } = body;
+        let priority = priority.unwrap_or(limits::PRIORITY_DEFAULT);
+        Self { name, description, priority, rules, is_active: is_active.unwrap_or(true) }
+    }
+}
+
+request_body! {
+    /// Changes to a policy, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    /// null removes a value.
+    #[derive(PartialEq, Eq)]
+    pub struct PatchPolicy {
+        /// A label that identifies the policy to people.
+        changeable name: String as schema::Name = name,
+        /// The purpose of the policy.
+        clearable description: String as schema::Description = description,
+        /// The priority of the rules. The matching rule with the highest priority decides.
+        changeable priority: u16 as schema::Priority = priority,
+        /// The new rules, which replace all old ones.
+        #[schema(min_items = 1, max_items = 100)]
+        changeable rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
+        /// Whether the policy applies to token requests.
+        changeable is_active: bool,
+    }
+}
+
+impl From<PatchPolicy> for PolicyPatch {
+    fn from(body: PatchPolicy) -> Self {
+        let PatchPolicy { name, description, priority, rules, is_active } = body;
+        Self { name, description, priority, rules, is_active }
+    }
+}
+
+/// A named list of rules that allow, deny, throttle or hold back token requests.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Policy {
+    /// The unique identifier of the policy.
+    pub id: schema::PolicyId,
+    /// A label that identifies the policy to people.
+    pub name: String,
+    /// The purpose of the policy.
+    #[schema(required)]
+    pub description: Option<String>,
+    /// The priority of the rules. The matching rule with the highest priority decides. If
+    /// priorities are equal, `deny` comes first, then `require_approval`, `throttle` and `allow`.
+    pub priority: schema::Priority,
+    /// The rules that token requests are compared with. All have the `priority` of the policy.
+    pub rules: Vec<Rule>,
+    /// Whether the policy applies to token requests.
+    pub is_active: bool,
+    /// The environment to which the policy belongs.
+    pub environment: schema::Environment,
+    /// The time at which the policy was created.
+    pub created_at: schema::Timestamp,
+    /// The time of the last change to the policy.
+    pub updated_at: schema::Timestamp,
+    /// A number that grows with each change to the policy.
+    pub revision: schema::Revision,
+}
+
+impl From<&authrai_core::policy::Policy> for Policy {
+    fn from(policy: &authrai_core::policy::Policy) -> Self {
+        Self {
+            id: schema::PolicyId(policy.id.to_string()),
+            name: policy.name.clone(),
+            description: policy.description.clone(),
+            priority: schema::Priority(policy.priority),
+            rules: policy.rules.iter().map(Into::into).collect(),
+            is_active: policy.is_active,
+            environment: schema::Environment(policy.tenant.environment.as_str()),
+            created_at: time(policy.created_at),
+            updated_at: time(policy.updated_at),
+            revision: schema::Revision(policy.revision),
+        }
+    }
+}
+
+/// The filter of the list of policies.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct PolicyFilter {
+    /// Only return active policies, or only inactive ones.
+    #[param(nullable = false)]
+    pub is_active: Option<bool>,
+}
+
+impl FromQuery for PolicyFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        let word = |is_active| if is_active { "true" } else { "false" };
+        Self { is_active: parameters.one_of("is_active", [true, false], word) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_invalid_field_of_a_policy_is_named() {
+        for (body, expected) in [
+            (json!({"rules": [{"effect": "deny"}]}), "name is required"),
+            (json!({"name": "p"}), "rules is required"),
+            (json!({"name": "p", "rules": []}), "rules must have between 1 and 100 items; got 0"),
+            (
+                json!({"name": "p", "rules": [{"effect": "deny"}, {}]}),
+                "rules[1].effect is required",
+            ),
+            (
+                json!({"name": "p", "rules": [{"effect": "deny", "scope": ["a"]}]}),
+                "rules[0].scope is not a field of this request; did you mean scopes?",
+            ),
+            (
+                json!({"name": "p", "rules": [{"effect": "deny", "scopes": [1]}]}),
+                "rules[0].scopes[0] must be a string; got a number",
+            ),
+            (
+                json!({"name": "p", "rules": [{"effect": "allow", "max_ttl": 0}]}),
+                "rules[0].max_ttl must be between 1 and 86400 seconds; got 0",
+            ),
+            (
+                json!({"name": "p", "rules": [{"effect": "deny"}], "priority": 10_001}),
+                "priority must be between 0 and 10000; got 10001",
+            ),
+        ] {
+            let errors = fields::read::<CreatePolicy>(body).unwrap_err();
+            let errors: Vec<_> =
+                errors.iter().map(|error| format!("{} {}", error.field, error.message)).collect();
+            assert_eq!(errors, [expected]);
+        }
+    }
+
+    #[test]
+    fn a_rule_survives_conversion() {
+        for rule in [
+            json!({"effect": "allow", "scopes": ["db.*"], "max_ttl": 60}),
+            json!({"effect": "deny", "owners": ["sales"], "condition": "request.ttl > 60"}),
+            json!({"effect": "throttle", "limit": 5, "window_seconds": 60, "per": "owner"}),
+            json!({"effect": "require_approval", "signed": false, "approval_ttl": 60}),
+        ] {
+            let body = json!({"name": "p", "rules": [rule]});
+            let new: CreatePolicy = fields::read(body).expect("well-formed");
+            let checked = authrai_policy::check(&new.rules).expect("sound");
+            let written = Rule::from(&checked.rules[0]);
+            assert_eq!(serde_json::to_value(written).expect("writes"), rule);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! DTOs of revocations: of a token, and of all tokens on behalf of a person.
+
+use authrai_core::{
+    State,
+    id::TokenId,
+    limits,
+    reply::{PersonRevoked, TokenRevoked},
+    token::{TokenFingerprint, TokenRef},
+};
+use authrai_token::Prefix;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::api::{
+    extract::{
+        fields::{Fields, FromFields, request_body},
+        rules,
+    },
+    wire::{A_TOKEN_ID, schema, time},
+};
+
+/// The token to revoke.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes the body that TokenName reads")]
+pub enum RevokeToken {
+    /// Identified by the token itself.
+    Token(ByToken),
+    /// Identified by its id.
+    Id(ById),
+}
+
+/// A token, identified by itself.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[expect(dead_code, reason = "describes the body that TokenName reads")]
+pub struct ByToken {
+    /// The token to revoke, or its id.
+    token: schema::TokenText,
+}
+
+/// A token, identified by its id.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+#[expect(dead_code, reason = "describes the body that TokenName reads")]
+pub struct ById {
+    /// The id of the token to revoke.
+    token_id: schema::TokenId,
+}
+
+/// The name of a token in a request for its revocation.
+#[derive(PartialEq, Eq)]
+#[cfg_attr(test, derive(Debug))]
+pub enum TokenName {
+    /// A text that stands for the token.
+    Text(String),
+    Id(TokenId),
+}
+
+impl TokenName {
+    /// Returns the token that is meant.
+    ///
+    /// A text can be the token, its id, or its JWT without the prefix, also as it was copied from a
+    /// header or a file. To answer that there is no such token would leave a live one valid. A JWT
+    /// stands for itself unless `state` has it with a prefix, because OAuth issues tokens without one.
+    pub fn meant(&self, state: &State) -> TokenRef {
+        let text = match self {
+            Self::Id(id) => return TokenRef::Id(*id),
+            Self::Text(text) => text.trim().trim_matches(['"', '\'']),
+        };
+        let text = text.strip_prefix("Bearer ").unwrap_or(text);
+        if let Ok(id) = text.parse() {
+            return TokenRef::Id(id);
+        }
+        let with = |prefix: Prefix| TokenFingerprint::of(&format!("{}{text}", prefix.as_str()));
+        let mut prefixed = [Prefix::Live, Prefix::Test].into_iter().map(with);
+        let issued = prefixed.find(|it| state.tokens.find(it).is_some());
+        TokenRef::Text(issued.unwrap_or_else(|| TokenFingerprint::of(text)))
+    }
+}
+
+impl FromFields for TokenName {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        let token = fields.optional("token", rules::string);
+        let token_id = fields.optional("token_id", rules::parsed(A_TOKEN_ID));
+        match (token, token_id) {
+            (Some(token), None) => return Some(Self::Text(token)),
+            (None, Some(id)) => return Some(Self::Id(id)),
+            (Some(_), Some(_)) => {
+                fields.fault("token_id", "cannot be combined with token: send only one of them");
+            }
+            (None, None) if fields.is_faultless() => {
+                fields.fault("token", "is required, unless you send token_id");
+            }
+            (None, None) => {}
+        }
+        None
+    }
+}
+
+/// The result of revoking a token.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RevokedToken {
+    /// The `jti` of the token that is no longer valid.
+    pub token_id: schema::TokenId,
+    /// Always true.
+    #[schema(examples(true))]
+    pub revoked: bool,
+    /// The time at which the token was first revoked.
+    pub revoked_at: schema::Timestamp,
+    /// The number of tokens that are invalid because they derive from this one, up to 1,000.
+    #[schema(maximum = 1000)]
+    pub delegated_tokens: usize,
+}
+
+impl RevokedToken {
+    /// Returns the result of a revocation that has ended this number of derived tokens.
+    pub fn new(revoked: &TokenRevoked, delegated_tokens: usize) -> Self {
+        let token_id = schema::TokenId(revoked.id.to_string());
+        Self { token_id, revoked: true, revoked_at: time(revoked.at), delegated_tokens }
+    }
+}
+
+request_body! {
+    /// A person, as an identity provider names them.
+    #[derive(PartialEq, Eq)]
+    pub struct RevokeSubject {
+        /// The URL of the identity provider: the `iss` of its assertions.
+        required issuer: String as schema::IssuerUrl = rules::text(1..=limits::ISSUER_MAX_CHARS),
+        /// The `sub` of the person there.
+        required subject: String as schema::ExternalSubject =
+            rules::text(1..=limits::SUBJECT_MAX_BYTES),
+    }
+}
+
+/// The revocation of all tokens on behalf of a person.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RevokedSubject {
+    /// The id of the person, which is the `sub` of the revoked tokens.
+    pub subject_id: schema::PersonId,
+    /// The time at which the tokens were revoked.
+    pub revoked_at: schema::Timestamp,
+    /// Whether there were tokens on behalf of the person lately. If you expected some, check that `issuer`
+    /// and `subject` are exactly those of the assertions.
+    pub had_tokens: bool,
+}
+
+impl RevokedSubject {
+    /// Returns the result of a revocation.
+    pub fn new(revoked: &PersonRevoked, had_tokens: bool) -> Self {
+        let subject_id = schema::PersonId(revoked.id.to_string());
+        Self { subject_id, revoked_at: time(revoked.at), had_tokens }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::api::extract::fields;
+
+    fn faults(body: Value) -> Vec<String> {
+        let errors = fields::read::<TokenName>(body).unwrap_err();
+        errors.into_iter().map(|error| format!("{} {}", error.field, error.message)).collect()
+    }
+
+    #[test]
+    fn the_token_to_revoke_is_identified_in_exactly_one_way() {
+        let id = TokenId::from_ulid(1);
+        let by_id = fields::read(json!({"token_id": id.to_string()}));
+        assert_eq!(by_id, Ok(TokenName::Id(id)));
+        let by_token = fields::read(json!({"token": "rai_live_x"}));
+        assert_eq!(by_token, Ok(TokenName::Text("rai_live_x".into())));
+        for (body, expected) in [
+            (json!({}), "token is required, unless you send token_id"),
+            (
+                json!({"token": "x", "token_id": id.to_string()}),
+                "token_id cannot be combined with token: send only one of them",
+            ),
+            (json!({"token_id": "x"}), "token_id must be a token's id, tok_ and 26 characters"),
+            (json!({"token": 1}), "token must be a string; got a number"),
+        ] {
+            assert_eq!(faults(body), [expected]);
+        }
+    }
+}

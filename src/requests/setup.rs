@@ -1,0 +1,141 @@
+//! The setup of a new cluster: its first keys, and its configured plans. Also replaces a lost
+//! operator key.
+//!
+//! No caller can authenticate before the first key exists, so the node itself proposes these
+//! commands. The core accepts the first keys only while the cluster contains nothing that they could
+//! take over. This module must not know HTTP, or how keys are displayed.
+
+use std::time::Duration;
+
+use authrai_core::{
+    Actor, Permissions,
+    billing::{ChangePlan, Plan, SetPlans},
+    id::{Environment, OperatorKeyId, OrgId},
+    operator_key::ReplaceOperatorKey,
+};
+
+use crate::{
+    actors::{CommandError, ProposalResult, RequestContext},
+    requests::{NewApiKey, Requests, new_operator_key},
+    secrets::{KeyKind, Secret},
+    sys::mint,
+};
+
+/// How long a new node can take until it accepts writes.
+const READY_WITHIN: Duration = Duration::from_secs(30);
+
+/// The new keys of a development node. Keys from an earlier start cannot be displayed again.
+#[derive(Debug)]
+pub struct DevKeys {
+    /// An API key with all permissions.
+    pub api_key: Option<Secret>,
+    pub operator_key: Option<Secret>,
+}
+
+/// Creates the first operator key, unless the cluster has one.
+///
+/// `show` displays the key before the key is created. If it fails, no key is created: an operator
+/// key that nobody has seen would lock everybody out, because only an operator can create another.
+pub async fn first_operator_key(
+    requests: &Requests,
+    show: impl FnOnce(&Secret) -> Result<(), String>,
+) -> Result<Option<Secret>, CommandError> {
+    if !requests.views().load().state.operator_keys.is_empty() {
+        return Ok(None);
+    }
+    let secret = Secret::mint(KeyKind::Operator);
+    show(&secret).map_err(CommandError::Failed)?;
+    let create = new_operator_key("first operator".into(), &secret);
+    when_ready(requests.propose(context(), create)).await?;
+    Ok(Some(secret))
+}
+
+/// Replaces the lost operator key with the id `lost`.
+///
+/// `show` displays the new key before the key is created. If it fails, nothing is changed.
+pub async fn replace_operator_key(
+    requests: &Requests,
+    lost: OperatorKeyId,
+    show: impl FnOnce(&Secret) -> Result<(), String>,
+) -> Result<(), CommandError> {
+    let secret = Secret::mint(KeyKind::Operator);
+    show(&secret).map_err(CommandError::Failed)?;
+    let new = new_operator_key("replacement of a lost key".into(), &secret);
+    when_ready(requests.propose(context(), ReplaceOperatorKey { lost, new })).await?;
+    Ok(())
+}
+
+/// Applies the configured plans, unless they apply already.
+pub async fn plans(requests: &Requests, plans: &[Plan]) -> Result<(), CommandError> {
+    if !requests.views().load().state.plans.are_offered(plans) {
+        when_ready(requests.propose(context(), SetPlans(plans.to_vec()))).await?;
+    }
+    Ok(())
+}
+
+/// The desired contents of a development node.
+#[derive(Debug)]
+pub struct DevSetup<'a> {
+    /// A live API key to create if it does not exist.
+    pub api_key: Option<Secret>,
+    /// The configured plans.
+    pub plans: &'a [Plan],
+    /// The plan of the organisation. `None` keeps the plan of an existing one.
+    pub plan: Option<&'a str>,
+    /// The plan of a new organisation if `plan` is `None`.
+    pub default_plan: &'a str,
+}
+
+/// Creates an organisation, an API key and an operator key for a development node, unless they
+/// exist.
+pub async fn development(
+    requests: &Requests,
+    setup: DevSetup<'_>,
+) -> Result<DevKeys, CommandError> {
+    let DevSetup { api_key: fixed, plans: configured, plan, default_plan } = setup;
+    plans(requests, configured).await?;
+    let operator_key = first_operator_key(requests, |_| Ok(())).await?;
+    let existing = requests.views().load().state.organizations.values().next().cloned();
+    let is_new = existing.is_none();
+    let organization = match existing {
+        Some(organization) => organization,
+        None => {
+            let plan = plan.unwrap_or(default_plan).to_owned();
+            let name = "development".to_owned();
+            let create = requests.create_organization(context(), name, plan);
+            when_ready(create).await?
+        }
+    };
+    if let Some(plan) = plan.filter(|plan| organization.plan != *plan) {
+        let change = ChangePlan { org: organization.id, plan: plan.to_owned() };
+        when_ready(requests.propose(context(), change)).await?;
+    }
+    let name = if fixed.is_some() { "fixed" } else { "development" };
+    let api_key = fixed.or_else(|| is_new.then(|| Secret::mint(KeyKind::ApiLive)));
+    let exists =
+        |key: &&Secret| requests.views().load().state.api_keys.by_secret(&key.hash()).is_some();
+    if let Some(secret) = api_key.as_ref().filter(|key| !exists(key)) {
+        let new = NewApiKey {
+            org: organization.id,
+            environment: Environment::Live,
+            name: name.into(),
+            permissions: Permissions::all(),
+            expires_at: None,
+        };
+        when_ready(requests.create_api_key_with(context(), new, secret)).await?;
+    }
+    Ok(DevKeys { api_key, operator_key })
+}
+
+/// Returns the context of a setup command, with a new request id.
+fn context() -> RequestContext {
+    RequestContext::new(Actor::Setup(()), OrgId::SYSTEM, format!("setup-{:032x}", mint::ulid()))
+}
+
+/// Waits for a proposal on a new node, which needs a moment until it is the leader.
+async fn when_ready<T>(
+    proposal: impl Future<Output = ProposalResult<T>>,
+) -> Result<T, CommandError> {
+    let result = tokio::time::timeout(READY_WITHIN, proposal).await;
+    result.map_err(|_| CommandError::NoQuorum)?.map(|completed| completed.value)
+}

@@ -1,0 +1,467 @@
+//! A running node: [`Server`] starts the replicated store, the actors and the HTTP listeners in
+//! this order, and stops them in reverse. This module must not know the command line.
+
+mod admission;
+pub mod backup;
+mod configured_plans;
+mod connection;
+mod connection_limiter;
+mod connection_state;
+mod forwarded;
+mod framing;
+mod listener;
+mod permissions;
+mod request_body;
+mod request_limiter;
+mod response_body;
+mod response_progress;
+mod socket;
+mod start_error;
+mod tls;
+mod transport;
+
+use std::{
+    future::pending,
+    net::{SocketAddr, TcpListener},
+    path::PathBuf,
+    pin::pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use authrai_cluster::{
+    Fatal, Handle, JoinTarget, Node, PeerConfig, SkipEntry, Timing, lease::Params,
+};
+use futures_util::future::join_all;
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+pub use self::{configured_plans::plans, start_error::StartError};
+use authrai_core::{RootOrganization, cluster::ClusterOperation, verify::Views};
+
+use self::{
+    connection_limiter::ConnectionLimiter, forwarded::TrustedProxies, listener::Listener, tls::Tls,
+    transport::Transport,
+};
+use crate::{
+    actors::{KeyStore, NodeContext, Proposals, Supervisor, TrustedKeys},
+    api::{
+        self, Api,
+        handover::{self, Handover, HandoverError},
+    },
+    audit::AuditLog,
+    config::{self, Config, Peers, RootIssuer},
+    dns::Resolver,
+    limits,
+    machine::AuthMachine,
+    outbound::{Fetcher, Guard, Network},
+    requests::Requests,
+    secrets::KeyFile,
+    sys::{descriptors, host::Host},
+    webhooks::Deliverer,
+};
+
+/// Directory of the private signing keys, below the data directory.
+const SIGNING_KEYS: &str = "signing-keys";
+
+/// The action for an empty data directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Founding {
+    /// Create a new cluster, and the key file if it is missing.
+    Allowed,
+    /// Fail.
+    Refused,
+    /// Join the cluster of these members as a new node.
+    Joining(Vec<JoinTarget>),
+}
+
+/// A running node.
+pub struct Server {
+    app: api::App,
+    node: Node<AuthMachine>,
+    supervisor: Supervisor,
+    address: SocketAddr,
+    /// Listeners that wait for [`Server::serve`], with their routers.
+    prepared: Vec<(Listener, Api)>,
+    listeners: Vec<Listener>,
+    drain: Duration,
+    grace: Duration,
+}
+
+impl Server {
+    /// Opens the store and starts the actors. Until [`Server::serve`] is called, every request gets
+    /// the response that the node is starting.
+    ///
+    /// # Errors
+    ///
+    /// Returns a [`StartError`] after everything has been stopped again.
+    pub async fn start(config: &Config, founding: Founding) -> Result<Self, StartError> {
+        Self::start_skipping(config, founding, Vec::new()).await
+    }
+
+    /// As [`Server::start`], but skips commands of the log that no node can apply.
+    ///
+    /// # Errors
+    ///
+    /// As [`Server::start`]; also if the log has another command at the index of an entry to skip.
+    pub async fn start_skipping(
+        config: &Config,
+        founding: Founding,
+        skip_entries: Vec<SkipEntry>,
+    ) -> Result<Self, StartError> {
+        api::install_metrics();
+        descriptors::raise_limit();
+        permissions::restrict(&config.data_dir)?;
+        install_crypto_provider();
+        let network = Network::new(&config.outbound)?;
+        let transport = Transport {
+            limiter: connection_limiter::configured(&config.server),
+            tls: Tls::start(&config.tls)?,
+            proxies: TrustedProxies::new(&config.server),
+        };
+        let (listener, address) = listen(config.listen, "listen", transport)?;
+        // A joining node receives the key file with its vote, unless it has the file already.
+        let without_vote = !config.peers.voter;
+        let joins = matches!(founding, Founding::Joining(_));
+        let path = &config.secrets.key_file;
+        let mut lost = None;
+        let key_file = if path.exists() || !(joins || without_vote) {
+            match open_key_file(config, &founding) {
+                // The other voters have a copy.
+                Err(StartError::KeyFile(error))
+                    if error.is_lost()
+                        && config.peers.listen.is_some()
+                        && founding != Founding::Allowed =>
+                {
+                    warn!(%error, "the key file is lost; requesting a copy from the other voters");
+                    lost = Some(error);
+                    without_vote.then(KeyFile::in_memory)
+                }
+                opened => Some(opened?),
+            }
+        } else {
+            // Without a vote, a node neither encrypts nor decrypts secrets.
+            without_vote.then(KeyFile::in_memory)
+        };
+        let views = Views::default();
+        let node = open_store(config, &views, founding, skip_entries).await?;
+        let key_file = match key_file {
+            Some(key_file) => key_file,
+            None => match handover::fetch(&node, config.node_id, path).await {
+                Ok(key_file) => key_file,
+                Err(error) => {
+                    let error = match (lost, error) {
+                        // No later start would get a copy either.
+                        (Some(lost), HandoverError::NotGiven(_)) if !node.has_other_voters() => {
+                            lost.into()
+                        }
+                        (_, HandoverError::Stopped(fatal)) => node.failure(fatal).into(),
+                        (_, error) => error.into(),
+                    };
+                    // The missing key file is the error to report.
+                    let _ = node.shutdown().await;
+                    return Err(error);
+                }
+            },
+        };
+        let key_file = Arc::new(key_file);
+        let signing_keys = config.data_dir.join(SIGNING_KEYS);
+        let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
+        key_store.check()?;
+        let deliverer = Deliverer::new(Guard::of_system(config.webhooks.allow_private), &network);
+        let fetcher = Fetcher::new(Guard::of_system(config.oauth.allow_private), &network);
+        let root = root_organization(config);
+        let audit = AuditLog::new(Arc::new(node.handle().journal()));
+        let sessions = Arc::clone(&key_file);
+        let issuer: Arc<str> = config.tokens.issuer.as_str().into();
+        let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
+        let supervisor = Supervisor::start(NodeContext {
+            id: config.node_id,
+            voter: config.peers.voter,
+            handle: node.handle(),
+            views: views.clone(),
+            proposals: Proposals::new(node.handle(), views.clone()),
+            key_store,
+            rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
+            audit: audit.clone(),
+            key_file,
+            deliverer,
+            retry_schedule: config.webhooks.retry_schedule.steps_s().into(),
+            resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
+            recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
+            plans: plans(&config.plans.offered),
+        })
+        .await
+        .map_err(|error| StartError::Actors(error.to_string()))?;
+        let actors = supervisor.actors.clone();
+        let budgets = api::Budgets::default();
+        let app = api::App::from(api::Parts {
+            handle: node.handle(),
+            voter: config.peers.voter,
+            views: api::PublishedViews::new(views),
+            policies: actors.policies.clone(),
+            keys: actors.keys.clone(),
+            key_use: actors.key_use.clone(),
+            requests: Requests::new(actors),
+            audit,
+            issuer,
+            root,
+            trusted_keys: TrustedKeys::new(fetcher),
+            auth_failures: api::AuthFailures::new(config.rate_limits.oauth_per_address),
+            public_url: config.public_url.as_str().into(),
+            rounds: Arc::new(api::ReadRounds::default()),
+            signature_checks: api::SignatureChecks::default(),
+            long_work: api::LongWork::new()
+                .map_err(|error| StartError::Actors(error.to_string()))?,
+            refusals: api::Refusals::new(config.server.connections_per_address_max),
+            stopping: CancellationToken::new(),
+            aborting: CancellationToken::new(),
+            key_rates: Arc::new(api::KeyRates::default()),
+            address_rates: api::AddressRates::new(config.rate_limits.verify_per_address),
+            pages: api::PageRenderer::new(Arc::clone(&budgets.answers)),
+            budgets,
+            backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
+            key_file: sessions,
+            host: Host::watch(config),
+            default_plan: config.plans.default.as_str().into(),
+        });
+        let mut server = Self {
+            app,
+            node,
+            supervisor,
+            address,
+            prepared: Vec::new(),
+            listeners: Vec::new(),
+            drain: Duration::from_millis(config.server.drain_ms),
+            grace: Duration::from_secs(config.server.shutdown_grace_s),
+        };
+        server.route(config, listener)?;
+        Ok(server)
+    }
+
+    /// Sets up the API, and `/metrics` on the same address or on its own.
+    fn route(&mut self, config: &Config, listener: Listener) -> Result<(), StartError> {
+        let router = api::router(self.app.clone());
+        if self.app.voter {
+            let requests = api::ForwardedRequests::new(router.clone(), self.app.stopping.clone());
+            let keys = Arc::new(self.keys());
+            self.app.handle.answer_with(Arc::new(Handover { requests, keys }));
+        }
+        match config.metrics.listen {
+            Some(address) if address == config.listen => {
+                let metrics = api::metrics_router(&self.app, self.app.budgets.clone());
+                self.prepared.push((listener, Api::new(&self.app, router.merge(metrics))));
+            }
+            Some(address) => {
+                self.prepared.push((listener, Api::new(&self.app, router)));
+                let total = limits::connections::METRICS_CONNECTIONS_MAX;
+                let transport = Transport::plain(ConnectionLimiter::new(total, total));
+                let (own, _) = listen(address, "metrics.listen", transport)?;
+                // Separate limits, so that a busy API does not block the metrics.
+                let metrics = api::metrics_router(&self.app, api::Budgets::default());
+                self.prepared.push((own, Api::without_tokens(metrics)));
+            }
+            None => self.prepared.push((listener, Api::new(&self.app, router))),
+        }
+        Ok(())
+    }
+
+    /// Returns the key file in the form in which this node sends it to new voters.
+    fn keys(&self) -> handover::Keys {
+        let (handle, requests) = (self.app.handle.clone(), self.app.requests.clone());
+        handover::Keys {
+            file: Arc::clone(&self.supervisor.actors.node.key_file),
+            is_voter: Box::new(move |node| handle.is_voter(node)),
+            record: Box::new(move |node| {
+                let requests = requests.clone();
+                Box::pin(async move {
+                    let operation = ClusterOperation::KeyFileGiven(node);
+                    let recorded = requests.record_own_operation(operation).await;
+                    if let Err(error) = &recorded {
+                        warn!(
+                            node, %error,
+                            "cannot record the transfer of the key file, so it is not sent"
+                        );
+                    }
+                    recorded.is_ok()
+                })
+            }),
+        }
+    }
+
+    /// Starts to serve requests.
+    pub fn serve(&mut self) {
+        for (listener, api) in self.prepared.drain(..) {
+            listener.open(api);
+            self.listeners.push(listener);
+        }
+    }
+
+    /// Returns the address of the API, with the actual port.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Returns the shared state of the API, which setup also uses.
+    pub fn app(&self) -> &api::App {
+        &self.app
+    }
+
+    /// Returns the supervisor of the actors.
+    pub fn supervisor(&self) -> &Supervisor {
+        &self.supervisor
+    }
+
+    /// Resolves when a fatal error stops the node.
+    pub async fn fatal(&self) -> StartError {
+        self.node.failure(self.node.fatal().await).into()
+    }
+
+    /// Accepts no more requests, waits for those in flight for the grace period, and closes the
+    /// store.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be closed in order.
+    pub async fn stop(self) -> Result<(), Fatal> {
+        info!("stopping: requests in flight are finished first");
+        self.app.stopping.cancel();
+        self.listeners.iter().for_each(Listener::drain);
+        if !self.listeners.is_empty() {
+            tokio::time::sleep(self.drain).await;
+        }
+        self.listeners.iter().for_each(Listener::close);
+        let aborting = &self.app.aborting;
+        let listeners = self.listeners.into_iter();
+        let mut closed =
+            pin!(join_all(listeners.map(|listener| listener.closed(self.grace, aborting.clone()))));
+        tokio::select! {
+            _ = &mut closed => {}
+            () = requests_cannot_succeed(&self.app.handle) => {
+                aborting.cancel();
+                closed.await;
+            }
+        }
+        self.supervisor.stop().await;
+        drop(self.app);
+        self.node.shutdown().await
+    }
+}
+
+/// Resolves once the requests in flight of a stopping node can no longer succeed, because there is
+/// no quorum or the other voters stop too. A node that is the only voter completes its requests.
+async fn requests_cannot_succeed(handle: &Handle<AuthMachine>) {
+    let other_voters_stop = async {
+        match handle.members().await.iter().filter(|member| member.voter).count() {
+            0 | 1 => pending().await,
+            _ => api::other_voters_stop(handle).await,
+        }
+    };
+    tokio::select! {
+        () = without_quorum(handle) => {}
+        () = other_voters_stop => {}
+    }
+}
+
+/// Resolves once this node has had no quorum for [`limits::STOP_WITHOUT_QUORUM_MS`].
+async fn without_quorum(handle: &Handle<AuthMachine>) {
+    let wait_max = Duration::from_millis(limits::STOP_WITHOUT_QUORUM_MS);
+    let mut last_quorum = Instant::now();
+    while last_quorum.elapsed() < wait_max {
+        tokio::time::sleep(Duration::from_millis(limits::STOP_LOOK_EVERY_MS)).await;
+        if handle.may_serve() && handle.status().leader.is_some() {
+            last_quorum = Instant::now();
+        }
+    }
+}
+
+/// Selects the TLS implementation of this process. Later calls have no effect.
+pub fn install_crypto_provider() {
+    // Fails only if an earlier call has installed the same provider.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+}
+
+fn root_organization(config: &Config) -> RootOrganization {
+    match &config.oauth.root_organization {
+        None => RootOrganization::None,
+        Some(RootIssuer::First) => RootOrganization::First,
+        // The configuration accepts only ids.
+        Some(RootIssuer::Named(id)) => {
+            id.parse().map_or(RootOrganization::None, RootOrganization::Named)
+        }
+    }
+}
+
+/// Binds an address, and returns its listener and the actual address.
+fn listen(
+    address: SocketAddr,
+    key: &'static str,
+    transport: Transport,
+) -> Result<(Listener, SocketAddr), StartError> {
+    let listener = TcpListener::bind(address).and_then(|listener| {
+        listener.set_nonblocking(true)?;
+        let taken = listener.local_addr()?;
+        Ok((Listener::start(listener, transport)?, taken))
+    });
+    listener.map_err(|source| StartError::Listen { address, key, source })
+}
+
+fn open_key_file(config: &Config, founding: &Founding) -> Result<KeyFile, StartError> {
+    let path = &config.secrets.key_file;
+    // A new key file could not decrypt the existing signing keys.
+    let fresh = !config.data_dir.join(SIGNING_KEYS).exists();
+    if *founding == Founding::Allowed && fresh && !path.exists() {
+        if let Some(folder) = path.parent() {
+            std::fs::create_dir_all(folder)
+                .map_err(|source| StartError::DataDir { path: folder.to_owned(), source })?;
+        }
+        return Ok(KeyFile::create(path)?);
+    }
+    Ok(KeyFile::load(path)?)
+}
+
+async fn open_store(
+    config: &Config,
+    views: &Views,
+    founding: Founding,
+    skip_entries: Vec<SkipEntry>,
+) -> Result<Node<AuthMachine>, StartError> {
+    let storage = authrai_cluster::Config { skip_entries, ..storage(config)? };
+    let machine = AuthMachine::new(views.clone());
+    Ok(match founding {
+        Founding::Allowed => Box::pin(Node::start(storage, machine, true)).await?,
+        Founding::Refused => Box::pin(Node::start(storage, machine, false)).await?,
+        Founding::Joining(seeds) => {
+            Box::pin(Node::join(storage, machine, seeds, admission::announce)).await?
+        }
+    })
+}
+
+/// Converts the configuration to that of the cluster crate.
+fn storage(config: &Config) -> Result<authrai_cluster::Config, StartError> {
+    let mut storage = authrai_cluster::Config::new(config.data_dir.clone());
+    storage.node_id = config.node_id;
+    storage.snapshot_every_entries = config.storage.snapshot_every_entries;
+    storage.log_keep_entries = config.storage.log_keep_entries;
+    storage.cache_bytes = config.storage.cache_mib * 1024 * 1024;
+    storage.peers = peers(&config.peers)?;
+    storage.timing = Timing::new(Duration::from_millis(config.peers.round_trip_max_ms));
+    storage.voter = config.peers.voter;
+    let config::Lease { length_ms, renew_ms } = config.lease;
+    storage.lease = Params::default().shortened(length_ms * 1_000_000, renew_ms * 1_000_000)?;
+    Ok(storage)
+}
+
+/// Converts the configuration of the peer connections, if there is one.
+fn peers(peers: &Peers) -> Result<Option<PeerConfig>, StartError> {
+    let Some(listen) = peers.listen else { return Ok(None) };
+    let file = |path: &Option<PathBuf>, missing| path.clone().ok_or(StartError::Peers { missing });
+    Ok(Some(PeerConfig {
+        listen,
+        advertise: peers.advertise.clone().map(|address| address.0).unwrap_or_default(),
+        connect_from: peers.connect_from,
+        ca: file(&peers.ca_file, "peers.ca_file")?,
+        certificate: file(&peers.certificate_file, "peers.certificate_file")?,
+        key: file(&peers.key_file, "peers.key_file")?,
+    }))
+}

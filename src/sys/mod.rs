@@ -1,0 +1,7 @@
+//! What a node reads from its operating system: the clock, randomness for ids, the limit on open
+//! files, and the state of the machine.
+
+pub mod clock;
+pub mod descriptors;
+pub mod host;
+pub mod mint;
