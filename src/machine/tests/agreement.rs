@@ -312,7 +312,7 @@ const OTHER_EVENTS: [&str; 8] = [
     "cluster.node_removed",
 ];
 
-/// Refusals that need a full state. The tests in `domain` cover them.
+/// Refusals that need a full state. The tests of the core cover them.
 const OTHER_REFUSALS: [&str; 3] = ["EventsSpent", "PoliciesTooExpensive", "TooMany"];
 
 /// Without this coverage, the test above would prove little.

@@ -1,20 +1,18 @@
 //! Tests of snapshots: only a complete and unchanged snapshot restores the state.
 
-use std::sync::Arc;
-
 use authrai_core::{
-    Action, State, Tick,
-    api_key::{ApiKey, DeleteApiKey},
-    billing::Plans,
+    Action, Refusal, Tick,
+    api_key::DeleteApiKey,
+    codec,
     id::OrgId,
     idempotency::IdempotencyClaim,
-    limits,
-    organization::Organization,
+    reply::Outcome,
     testing::{samples::*, world::*},
     token::{RevokeToken, TokenRef},
 };
 
 use super::*;
+use crate::machine::EncodedReply;
 
 fn machine() -> AuthMachine {
     let mut machine = AuthMachine::default();
@@ -248,39 +246,11 @@ fn a_snapshot_is_accepted_only_if_it_restores_the_same_state() {
     assert!(!is_accepted(&AuthMachine::default(), &bytes), "the snapshot of another state");
 }
 
-/// No command leads to these states, but a bug could. Writing their snapshots succeeds.
 #[test]
-fn a_snapshot_of_an_inconsistent_state_is_refused_when_it_is_written() {
-    type Damage = fn(&mut State);
-    let cases: [(&str, Damage); 7] = [
-        ("an agent without its organisation", |state| {
-            state.organizations.remove(org(1));
-        }),
-        ("a token without its agent", |state| {
-            state.agents.remove(agent(1));
-        }),
-        ("two API keys with one secret", |state| {
-            let one = state.api_keys.get(&key(1)).unwrap().secret_hash;
-            let two = Arc::clone(state.api_keys.get(&key(2)).unwrap());
-            let two = ApiKey { secret_hash: one, ..(*two).clone() };
-            state.api_keys.insert(Arc::new(two));
-        }),
-        ("an organisation on an unknown plan", |state| {
-            state.plans = Plans::default();
-        }),
-        ("a signing key from the future", |state| state.signing_keys.next_number = 0),
-        ("a record that is too large", |state| {
-            let some = Arc::clone(state.organizations.values().next().unwrap());
-            let name = "x".repeat(limits::STORED_ITEM_MAX_BYTES);
-            state.organizations.insert(Arc::new(Organization { name, ..(*some).clone() }));
-        }),
+fn every_reply_keeps_its_meaning() {
+    let replies = [
+        EncodedReply::Outcome(Outcome::Done(())),
+        EncodedReply::Refusal(Refusal::CallerUnknown(())),
     ];
-    for (case, damage) in cases {
-        let mut damaged = machine();
-        damage(&mut damaged.state);
-        let mut bytes = Vec::new();
-        let written = AuthMachine::write_snapshot(&damaged.freeze(), &mut bytes);
-        assert!(written.is_err() || is_refused(&bytes), "{case}: restored");
-        assert!(written.is_err() || !is_accepted(&damaged, &bytes), "{case}: accepted");
-    }
+    assert_eq!(replies.map(|reply| hex::encode(codec::encode(&reply))), ["01010a", "010201"]);
 }

@@ -168,7 +168,7 @@ pub struct Agents {
     /// that of a small agent.
     digests: OrdMap<AgentId, Hash>,
     /// Agents that a restoration suspended, until an operator lifts that.
-    pub(crate) suspended: OrdSet<AgentId>,
+    pub suspended: OrdSet<AgentId>,
     /// The bytes of the revoked agents.
     pub(crate) revoked: RevokedBytes,
 }

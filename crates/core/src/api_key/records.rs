@@ -100,7 +100,7 @@ impl Record for ApiKey {
 pub struct ApiKeys {
     table: Table<ApiKey>,
     /// Keys that a restoration suspended, until an operator lifts that.
-    pub(crate) suspended: OrdSet<ApiKeyId>,
+    pub suspended: OrdSet<ApiKeyId>,
 }
 
 impl Deref for ApiKeys {

@@ -94,7 +94,7 @@ impl<Id: Clone> Span<Id> {
     }
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl<Id: Clone, T> Found<Id, T> {
     /// Returns the ids on the page, and the total.
     pub(crate) fn ids(&self) -> (Vec<Id>, u64) {

@@ -214,7 +214,7 @@ impl<R: Record> Table<R> {
     }
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl<R: Record> std::ops::Index<&R::Id> for Table<R> {
     type Output = Arc<R>;
 

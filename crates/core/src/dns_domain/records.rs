@@ -143,7 +143,7 @@ impl Record for DnsDomain {
 pub struct Domains {
     table: Table<DnsDomain>,
     /// Verified domains by name.
-    pub(crate) holders: OrdMap<Arc<str>, DomainId>,
+    pub holders: OrdMap<Arc<str>, DomainId>,
     /// The sorted names of each organisation's verified domains, as verification shows them.
     verified: OrdMap<OrgId, Arc<[Arc<str>]>>,
 }

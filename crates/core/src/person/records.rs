@@ -94,7 +94,7 @@ impl Expires for KnownPerson {
 /// The people on whose behalf agents hold tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Persons {
-    pub(crate) known: Expiring<(Tenant, PersonId), KnownPerson>,
+    pub known: Expiring<(Tenant, PersonId), KnownPerson>,
 }
 
 impl Persons {

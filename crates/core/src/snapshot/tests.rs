@@ -1,19 +1,18 @@
-//! Tests of the stored forms of snapshot records and replies.
+//! Tests of the stored forms of snapshot records, and of states that a snapshot must not have.
 
 use std::sync::Arc;
 
-use authrai::machine::EncodedReply;
-
 use super::contents::{Record, Singles};
 use crate::{
-    Head, Refusal,
-    billing::EventDay,
+    Head, State,
+    api_key::ApiKey,
+    billing::{EventDay, Plans},
     cluster::TrustAnchor,
-    codec,
     id::{Tenant, WebhookId},
+    limits,
+    organization::Organization,
     person::PersonId,
     policy::{Counted, Window},
-    reply::Outcome,
     testing::{client_samples::*, samples::*, world::*},
     tests::{golden::*, golden_clients::*, golden_plans::*, golden_policy::*, golden_webhook::*},
     token::DenialReason,
@@ -179,11 +178,43 @@ fn every_snapshot_record_keeps_its_meaning() {
     ]);
 }
 
+/// No command leads to these states, but a bug could. Writing their snapshots succeeds.
 #[test]
-fn every_reply_keeps_its_meaning() {
-    let replies = [
-        EncodedReply::Outcome(Outcome::Done(())),
-        EncodedReply::Refusal(Refusal::CallerUnknown(())),
+fn a_snapshot_of_an_inconsistent_state_is_refused_when_it_is_written() {
+    type Damage = fn(&mut State);
+    let cases: [(&str, Damage); 6] = [
+        ("an agent without its organisation", |state| {
+            state.organizations.remove(org(1));
+        }),
+        ("a token without its agent", |state| {
+            state.agents.remove(agent(1));
+        }),
+        ("two API keys with one secret", |state| {
+            let one = state.api_keys.get(&key(1)).unwrap().secret_hash;
+            let two = Arc::clone(state.api_keys.get(&key(2)).unwrap());
+            let two = ApiKey { secret_hash: one, ..(*two).clone() };
+            state.api_keys.insert(Arc::new(two));
+        }),
+        ("an organisation on an unknown plan", |state| {
+            state.plans = Plans::default();
+        }),
+        ("a signing key from the future", |state| state.signing_keys.next_number = 0),
+        ("a record that is too large", |state| {
+            let some = Arc::clone(state.organizations.values().next().unwrap());
+            let name = "x".repeat(limits::STORED_ITEM_MAX_BYTES);
+            state.organizations.insert(Arc::new(Organization { name, ..(*some).clone() }));
+        }),
     ];
-    assert_eq!(replies.map(|reply| hex::encode(codec::encode(&reply))), ["01010a", "010201"]);
+    let (whole, mut bytes) = (World::new().state, Vec::new());
+    super::write(&whole, &mut bytes).expect("written");
+    super::check(&whole, &mut bytes.as_slice()).expect("the state without damage reads back");
+    for (case, damage) in cases {
+        let mut state = whole.clone();
+        damage(&mut state);
+        let mut bytes = Vec::new();
+        if super::write(&state, &mut bytes).is_ok() {
+            assert!(super::read(&mut bytes.as_slice()).is_err(), "{case}: restored");
+            assert!(super::check(&state, &mut bytes.as_slice()).is_err(), "{case}: accepted");
+        }
+    }
 }

@@ -1,5 +1,5 @@
 //! Sample ids, commands and records of policies, webhook endpoints, domains and the cluster, for
-//! all domain tests.
+//! all tests.
 
 use std::collections::BTreeSet;
 

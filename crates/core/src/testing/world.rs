@@ -1,4 +1,4 @@
-//! The state in which domain tests run commands: two organisations with API keys and agents, a
+//! The state in which tests run commands: two organisations with API keys and agents, a
 //! signing key of one node, and a token.
 //!
 //! Functions such as [`key`] and [`tok`] return the id with a small number, and functions such as
@@ -277,6 +277,7 @@ impl World {
             .ids()
     }
 
+    #[allow(clippy::new_without_default, reason = "a default would suggest an empty state")]
     pub fn new() -> Self {
         let mut world = Self { state: State { clock: T0, ..State::default() } };
         for command in genesis() {

@@ -35,7 +35,7 @@ pub struct Tokens {
     /// Records in the order of their expiry.
     pub(super) by_expiry: Tree<(u32, TokenId)>,
     /// The last token in that order that was removed from its list because it had expired.
-    pub(crate) expired_through: (u32, TokenId),
+    pub expired_through: (u32, TokenId),
     /// The number of records of each tenant, revoked and expired tokens included.
     pub(crate) counts: Counts<Tenant>,
     /// The tokens that derive from others, or act on behalf of a person.

@@ -136,7 +136,7 @@ pub struct Outbox {
 
 impl Outbox {
     /// Returns the outbox of an endpoint that receives the events after `position`.
-    pub(crate) fn starting_after(position: u64) -> Self {
+    pub fn starting_after(position: u64) -> Self {
         let progress = Progress { position, ahead: BTreeSet::new(), failing_since: None };
         Self { progress, open: OrdMap::new(), log: Vector::new() }
     }

@@ -158,7 +158,7 @@ impl Record for Webhook {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Webhooks {
     pub(crate) table: Table<Webhook>,
-    pub(crate) outboxes: OrdMap<WebhookId, Arc<Outbox>>,
+    pub outboxes: OrdMap<WebhookId, Arc<Outbox>>,
 }
 
 impl Deref for Webhooks {
