@@ -5,134 +5,75 @@
 
 mod imports;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use imports::{Crate, Imports, cycles};
+use imports::{Crate, Imports, cycles, names_from};
 
 /// The largest number of lines in a source file.
 const LINES_MAX: usize = 500;
 
-/// Modules that every module can import.
-const COMMON: &[&str] = &["json", "limits", "rfc3339", "spelling"];
+/// The source folders of the crates that the program consists of.
+const CRATES: &[&str] = &[
+    "src",
+    "cluster/src",
+    "crates/codec/src",
+    "crates/core/src",
+    "crates/policy/src",
+    "crates/token/src",
+];
 
-/// Each module of `src/` with the modules that it can import in addition to [`COMMON`]. `cluster`
-/// stands for the crate `authrai_cluster`.
+/// The crates that `src/` imports. In [`MODULES`], `core` stands for `authrai_core`, and so on.
+const IMPORTED_CRATES: &[&str] = &["cluster", "core", "policy", "token"];
+
+/// The modules of these crates that every module can import. It can also import `limits`.
+const COMMON: &[(&str, &str)] =
+    &[("core", "codec"), ("core", "limits"), ("core", "rfc3339"), ("token", "json")];
+
+/// Each module of `src/` with the modules and crates that it can import, besides [`COMMON`].
 const MODULES: &[(&str, &[&str])] = &[
-    // The formats define their own limits, which this module re-exports.
-    ("limits", &["signature", "token"]),
-    ("json", &[]),
-    ("rfc3339", &[]),
-    ("spelling", &[]),
-    ("clock", &[]),
-    ("codec", &[]),
-    ("descriptors", &[]),
-    ("mint", &["domain"]),
-    ("config", &["dns"]),
+    ("limits", &[]),
     ("dns", &[]),
     ("fair", &[]),
-    ("handover", &["cluster", "secrets"]),
-    ("host", &["config"]),
-    ("token", &[]),
-    ("secrets", &["codec"]),
-    ("domain", &["token", "codec"]),
-    ("verify", &["domain", "token"]),
-    ("webhooks", &["descriptors", "dns", "domain", "outbound", "secrets"]),
-    ("policy", &["domain", "token"]),
-    ("signature", &[]),
-    ("oauth", &["domain", "policy", "token"]),
-    ("outbound", &["config", "dns", "domain"]),
-    ("audit/chain", &["domain", "token"]),
-    ("audit", &["domain", "token", "codec", "fair", "cluster"]),
-    ("machine", &["cluster", "domain", "audit", "verify", "codec"]),
+    ("secrets", &[]),
+    ("config", &["dns"]),
+    ("sys", &["config"]),
+    ("oauth", &["core", "policy", "token"]),
+    ("outbound", &["config", "core", "dns"]),
+    ("webhooks", &["core", "dns", "outbound", "secrets", "sys"]),
+    ("audit", &["cluster", "core", "fair", "token"]),
+    ("machine", &["cluster", "core"]),
     (
         "actors",
         &[
-            "cluster",
-            "machine",
-            "audit",
-            "verify",
-            "policy",
-            "dns",
-            "domain",
-            "token",
-            "secrets",
-            "codec",
-            "clock",
-            "descriptors",
-            "fair",
-            "mint",
-            "oauth",
-            "outbound",
-            "webhooks",
+            "audit", "cluster", "core", "dns", "fair", "machine", "oauth", "outbound", "policy",
+            "secrets", "sys", "token", "webhooks",
         ],
     ),
     (
         "requests",
-        &[
-            "actors", "clock", "dns", "domain", "fair", "limits", "mint", "outbound", "policy",
-            "secrets", "verify", "webhooks",
-        ],
+        &["actors", "core", "dns", "fair", "outbound", "policy", "secrets", "sys", "webhooks"],
     ),
-    ("setup", &["actors", "domain", "mint", "requests", "secrets", "verify"]),
     (
         "api",
         &[
-            "actors",
-            "audit",
-            "clock",
-            "cluster",
-            "codec",
-            "config",
-            "dns",
-            "domain",
-            "fair",
-            "handover",
-            "host",
-            "machine",
-            "mint",
-            "oauth",
-            "outbound",
-            "policy",
-            "requests",
-            "secrets",
-            "signature",
-            "token",
-            "verify",
-            "webhooks",
+            "actors", "audit", "cluster", "config", "core", "dns", "fair", "machine", "oauth",
+            "outbound", "policy", "requests", "secrets", "sys", "token", "webhooks",
         ],
     ),
     (
         "server",
         &[
-            "actors",
-            "api",
-            "audit",
-            "clock",
-            "cluster",
-            "codec",
-            "config",
-            "descriptors",
-            "dns",
-            "domain",
-            "fair",
-            "handover",
-            "host",
-            "machine",
-            "mint",
-            "outbound",
-            "requests",
-            "secrets",
-            "token",
-            "verify",
-            "webhooks",
+            "actors", "api", "audit", "cluster", "config", "core", "dns", "fair", "machine",
+            "outbound", "requests", "secrets", "sys", "token", "webhooks",
         ],
     ),
     (
         "cli",
         &[
-            "actors", "api", "audit", "clock", "cluster", "config", "domain", "oauth", "outbound",
-            "secrets", "server", "setup", "token", "webhooks",
+            "actors", "api", "audit", "cluster", "config", "core", "oauth", "outbound", "requests",
+            "secrets", "server", "sys", "token", "webhooks",
         ],
     ),
     ("main", &["cli"]),
@@ -143,8 +84,15 @@ const MODULES: &[(&str, &[&str])] = &[
 /// lower ones. All other files in that folder are the public interface, above all layers.
 const CLUSTER_LAYERS: &[&str] = &["base", "lease", "store", "peer", "node"];
 
-/// The layers of `src/domain/`, lowest first, by file name. Other files there have no layer.
-const DOMAIN_LAYERS: &[&str] = &["records.rs", "state.rs", "events.rs", "commands.rs"];
+/// The modules of the core on which the state is built, and those that are built on the state.
+const BELOW_STATE: &[&str] = &["codec", "limits", "rfc3339"];
+const ABOVE_STATE: &[&str] = &["audit", "snapshot", "verify"];
+
+/// The layers of the state, lowest first, by file name. Its other files have no such layer.
+const STATE_LAYERS: &[&str] = &["records.rs", "state.rs", "events.rs", "commands.rs"];
+
+/// The modules of `crates/token/` that must not know tokens.
+const BELOW_TOKENS: &[&str] = &["json", "signature"];
 
 /// Libraries that only some modules can use.
 const LIBRARIES: &[(&str, &[&str])] = &[
@@ -160,10 +108,9 @@ const LIBRARIES: &[(&str, &[&str])] = &[
     ("hickory_resolver", &["dns"]),
     ("idna", &["dns"]),
     ("psl", &["dns"]),
-    ("regex_automata", &["policy"]),
 ];
 
-/// Words that a pure module must not contain.
+/// Words that the core must not contain.
 const IMPURE: &[&str] = &[
     "SystemTime",
     "Instant",
@@ -182,7 +129,6 @@ const IMPURE: &[&str] = &[
     "println!",
     "tracing",
 ];
-const PURE_MODULES: &[&str] = &["domain", "audit/chain"];
 
 struct Source {
     path: PathBuf,
@@ -222,8 +168,8 @@ fn source(path: &Path) -> Source {
     let text = fs::read_to_string(path).unwrap();
     let path = path.strip_prefix(root()).unwrap().to_owned();
     let is_test = path
-        .components()
-        .any(|part| matches!(part.as_os_str().to_str(), Some("tests" | "tests.rs" | "benches")));
+        .iter()
+        .any(|part| matches!(part.to_str(), Some("tests" | "tests.rs" | "testing" | "benches")));
     let code = if is_test { String::new() } else { production_code(&text) };
     Source { module: module_of(&path), path, text, code }
 }
@@ -234,19 +180,11 @@ fn production_code(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns the module of a file in `src/`: the longest matching entry of [`MODULES`]. For other
-/// files, returns the top directory.
+/// Returns the top module of a file in `src/`. For other files, returns the name of the crate.
 fn module_of(path: &Path) -> String {
-    let path = path.with_extension("");
-    let path = path.to_string_lossy();
-    let Some(inside) = path.strip_prefix("src/") else {
-        return path.split('/').next().unwrap_or_default().to_owned();
-    };
-    let known = MODULES.iter().map(|(module, _)| *module).filter(|module| {
-        inside.strip_prefix(module).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    });
-    let fallback = inside.split('/').next().unwrap_or_default();
-    known.max_by_key(|module| module.len()).unwrap_or(fallback).to_owned()
+    let inside = path.strip_prefix("src").or_else(|_| path.strip_prefix("crates")).unwrap_or(path);
+    let top = inside.iter().next().unwrap_or_default().to_string_lossy();
+    top.trim_end_matches(".rs").to_owned()
 }
 
 /// Returns the imports of each file of a crate.
@@ -284,15 +222,16 @@ fn modules_import_only_permitted_modules() {
             violations.push(format!("{path}: no rule for the module `{}`", file.module));
             continue;
         };
-        let top = |module: &str| module.split('/').next().unwrap_or_default().to_owned();
         let files = imports.get(file.path.to_str().unwrap()).into_iter().flatten();
-        let mut imported: Vec<_> = files.map(|file| top(&module_of(Path::new(file)))).collect();
-        if path_heads(&file.code).any(|head| head == "authrai_cluster") {
-            imported.push("cluster".to_owned());
+        let mut imported: Vec<_> = files.map(|file| module_of(Path::new(file))).collect();
+        for name in IMPORTED_CRATES {
+            let names = names_from(&format!("authrai_{name}"), &file.code);
+            if names.iter().any(|inside| !COMMON.contains(&(name, inside))) {
+                imported.push((*name).to_owned());
+            }
         }
         imported.retain(|import| {
-            let import = import.as_str();
-            import != top(&file.module) && !COMMON.contains(&import) && !allowed.contains(&import)
+            *import != file.module && import != "limits" && !allowed.contains(&import.as_str())
         });
         for import in imported {
             violations.push(format!("{path}: `{}` must not import `{import}`", file.module));
@@ -310,9 +249,13 @@ fn every_module_in_a_rule_exists() {
         let is_library = LIBRARIES.iter().any(|(library, _)| library == name);
         names.iter().chain((!is_library).then_some(name))
     });
-    let in_src = rules.chain(COMMON).chain(PURE_MODULES);
-    let in_src = in_src.filter(|name| **name != "cluster").map(|name| format!("src/{name}"));
+    let in_src = rules.filter(|name| !IMPORTED_CRATES.contains(name));
+    let in_src = in_src.map(|name| format!("src/{name}"));
     let layers = CLUSTER_LAYERS.iter().map(|layer| format!("cluster/src/{layer}"));
+    let core = BELOW_STATE.iter().chain(ABOVE_STATE).map(|module| ("core", *module));
+    let token = BELOW_TOKENS.iter().map(|module| ("token", *module));
+    let modules = core.chain(token).chain(COMMON.iter().copied());
+    let layers = layers.chain(modules.map(|(name, module)| format!("crates/{name}/src/{module}")));
     let exists =
         |path: &str| root().join(path).is_dir() || root().join(format!("{path}.rs")).exists();
     let missing: Vec<String> = in_src.chain(layers).filter(|path| !exists(path)).collect();
@@ -321,32 +264,73 @@ fn every_module_in_a_rule_exists() {
 
 #[test]
 fn no_files_import_each_other_in_a_cycle() {
-    let found = [imports_of("src"), imports_of("cluster/src")];
-    let found = found.iter().flat_map(cycles).map(|cycle| cycle.join(", "));
+    let found = CRATES.iter().flat_map(|dir| cycles(&imports_of(dir)));
+    let found = found.map(|cycle| cycle.join(", "));
     let violations: Vec<_> =
         found.map(|files| format!("these files import each other in a cycle: {files}")).collect();
     assert_none(&violations);
 }
 
+/// Returns the layer of a file in its crate, if the crate has layers.
+fn crate_layer(file: &str) -> Option<usize> {
+    match file.trim_end_matches(".rs").split('/').collect::<Vec<_>>()[..] {
+        ["cluster", "src", top, ..] => {
+            let position = CLUSTER_LAYERS.iter().position(|name| *name == top);
+            Some(position.unwrap_or(CLUSTER_LAYERS.len()))
+        }
+        ["crates", "core", "src", top, ..] if BELOW_STATE.contains(&top) => Some(0),
+        ["crates", "core", "src", top, ..] if ABOVE_STATE.contains(&top) => Some(2),
+        ["crates", "token", "src", top, ..] if BELOW_TOKENS.contains(&top) => Some(0),
+        ["crates", "core" | "token", ..] => Some(1),
+        _ => None,
+    }
+}
+
+/// Returns the layer of a file of the state, if its name has one.
+fn state_layer(file: &str) -> Option<usize> {
+    let name = file.strip_prefix("crates/core/src/")?.rsplit('/').next()?;
+    STATE_LAYERS.iter().position(|layer| *layer == name)
+}
+
 #[test]
 fn layers_import_only_lower_ones() {
-    let layer = |file: &str| {
-        let parts: Vec<&str> = file.split('/').collect();
-        let position = |layers: &[&str], own: &str| layers.iter().position(|name| *name == own);
-        match parts[..] {
-            ["cluster", "src", top, ..] => {
-                Some(position(CLUSTER_LAYERS, top).unwrap_or(CLUSTER_LAYERS.len()))
-            }
-            ["src", "domain", .., name] => position(DOMAIN_LAYERS, name),
-            _ => None,
-        }
-    };
     let mut violations = Vec::new();
-    for (file, imports) in imports_of("cluster/src").into_iter().chain(imports_of("src")) {
-        let Some(own) = layer(&file) else { continue };
-        for import in imports.iter().filter(|import| layer(import) > Some(own)) {
-            violations
-                .push(format!("{file}: must not import {import}, which is in a higher layer"));
+    for (file, imports) in CRATES.iter().flat_map(|dir| imports_of(dir)) {
+        for layer in [crate_layer, state_layer] {
+            let Some(own) = layer(&file) else { continue };
+            for import in imports.iter().filter(|import| layer(import) > Some(own)) {
+                violations
+                    .push(format!("{file}: must not import {import}, which is in a higher layer"));
+            }
+        }
+    }
+    assert_none(&violations);
+}
+
+#[test]
+fn the_core_and_its_tests_depend_on_no_runtime_consensus_or_http() {
+    let lock = fs::read_to_string(root().join("Cargo.lock")).unwrap();
+    let (mut found, mut next) = (BTreeSet::new(), vec!["authrai-core"]);
+    while let Some(name) = next.pop() {
+        let start = format!("\nname = \"{name}\"\n");
+        for package in lock.split("[[package]]").filter(|package| package.starts_with(&start)) {
+            let entries = package.lines().filter_map(|line| line.strip_prefix(" \""));
+            let names = entries.filter_map(|entry| entry.split([' ', '"']).next());
+            next.extend(names.filter(|name| found.insert(*name)));
+        }
+    }
+    assert!(found.contains("authrai-token"), "{found:?}");
+    for library in ["tokio", "openraft", "axum"] {
+        assert!(!found.contains(library), "the core depends on {library}");
+    }
+}
+
+#[test]
+fn no_module_re_exports_all_names_of_another() {
+    let mut violations = Vec::new();
+    for file in sources(CRATES) {
+        if imports::has_glob_export(&file.text) {
+            violations.push(format!("{}: name each re-exported item", file.path.display()));
         }
     }
     assert_none(&violations);
@@ -355,9 +339,9 @@ fn layers_import_only_lower_ones() {
 #[test]
 fn libraries_are_used_only_by_their_modules() {
     let mut violations = Vec::new();
-    for file in sources(&["src", "cluster/src"]) {
+    for file in sources(CRATES) {
         for (library, owners) in LIBRARIES {
-            let top = file.module.split('/').next().unwrap_or_default();
+            let top = file.module.as_str();
             if path_heads(&file.code).any(|head| head == *library) && !owners.contains(&top) {
                 violations
                     .push(format!("{}: only {owners:?} use `{library}`", file.path.display()));
@@ -368,10 +352,9 @@ fn libraries_are_used_only_by_their_modules() {
 }
 
 #[test]
-fn pure_modules_use_no_clock_randomness_float_hash_order_io_lock_or_async() {
+fn the_core_uses_no_clock_randomness_float_hash_order_io_lock_or_async() {
     let mut violations = Vec::new();
-    for file in sources(&["src"]).iter().filter(|file| PURE_MODULES.contains(&file.module.as_str()))
-    {
+    for file in sources(&["crates/core/src"]) {
         for word in IMPURE {
             let found = file.code.match_indices(word).any(|(at, _)| {
                 let joins = |c: char| c.is_alphanumeric() || c == '_';
@@ -379,8 +362,7 @@ fn pure_modules_use_no_clock_randomness_float_hash_order_io_lock_or_async() {
                     && !file.code[at + word.len()..].starts_with(joins)
             });
             if found {
-                violations
-                    .push(format!("{}: a pure module mentions `{word}`", file.path.display()));
+                violations.push(format!("{}: the core mentions `{word}`", file.path.display()));
             }
         }
     }

@@ -218,7 +218,8 @@ fn char_end(text: &str) -> Option<usize> {
 /// Returns `code` without test-only items, and the names of the test modules among them.
 pub fn without_tests(code: &str) -> (String, Vec<String>) {
     let (mut kept, mut modules, mut rest) = (String::new(), Vec::new(), code);
-    while let Some(at) = rest.find("#[cfg(test)]").or_else(|| rest.find("#[cfg(any(test")) {
+    let first = |code: &str| ["#[cfg(test)]", "#[cfg(any(test"].map(|start| code.find(start));
+    while let Some(at) = first(rest).into_iter().flatten().min() {
         kept.push_str(&rest[..at]);
         let item = &rest[at..];
         let end = item_end(item);
@@ -334,6 +335,21 @@ fn inline_paths(code: &str) -> Vec<String> {
         }
     }
     paths
+}
+
+/// Returns the names that `code` takes from the root of another crate: modules and items.
+pub fn names_from(library: &str, code: &str) -> BTreeSet<String> {
+    let (uses, rest) = uses(code);
+    let start = format!("{library}::");
+    let used = uses.iter().flat_map(|(_, tree)| leaves(tree)).map(|(path, _)| path);
+    let inline = rest.match_indices(&start).map(|(at, _)| rest[at..].to_owned());
+    let name = |path: String| words(path.strip_prefix(&start)?).next().map(str::to_owned);
+    used.chain(inline).filter_map(name).collect()
+}
+
+/// Returns whether `text` re-exports all names of a module.
+pub fn has_glob_export(text: &str) -> bool {
+    uses(&without_text(text)).0.iter().any(|(exported, tree)| *exported && tree.contains('*'))
 }
 
 /// Returns the groups of files that import each other in a cycle, directly or indirectly.
