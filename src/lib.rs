@@ -1,9 +1,9 @@
 //! AuthRAI: identity and short-lived tokens for AI agents, self-hosted and clustered.
 //!
-//! `docs/architecture.md` describes the modules. In short: [`domain`] decides commands, the cluster
-//! crate replicates them, [`verify`] checks tokens in memory, [`audit`] reads and checks the audit
-//! log, [`actors`] run a node's background work, [`api`] serves HTTP, and [`cli`] is the command
-//! line.
+//! `docs/architecture.md` describes the crates and modules. In short: [`authrai_core`] decides
+//! commands and checks tokens in memory, and [`authrai_cluster`] replicates the commands. This crate
+//! is the node: [`audit`] reads and checks the audit log, [`actors`] run the background work,
+//! [`api`] serves HTTP, and [`cli`] is the command line.
 
 pub mod actors;
 pub mod api;

@@ -18,10 +18,10 @@ PARTS = {
     "allocating, copying and freeing memory": r"^_?mi_|alloc|^free$|mem(cpy|move|set|cmp)",
     "signatures (Ed25519)": r"curve25519|ed25519|sha512|subtle",
     "hashes (SHA-256)": r"sha2|sha256|digest",
-    "policies": r"authrai::policy|authrai::actors::polic|cel::|regex",
-    "JSON": r"serde_json|serde_path|authrai::json|json_canonicalizer|ryu|itoa",
+    "policies": r"authrai_policy|authrai::actors::polic|cel::|regex",
+    "JSON": r"serde_json|serde_path|authrai_token::json|json_canonicalizer|ryu|itoa",
     "log and store": r"authrai_cluster|authrai_codec|openraft|sled|crossbeam|bincode|crc32|fxhash",
-    "decision, events, audit chain": r"authrai::(domain|machine|audit|verify|codec|token)|imbl",
+    "decision, events, audit chain": r"authrai_core|authrai_token|authrai::(machine|audit)|imbl",
     "HTTP/1.1": r"hyper|httparse|http::|http_body|authrai::server",
     "routing, layers, handlers": r"axum|tower|matchit|authrai",
     # A name without a path is a function of libc, such as `syscall` or `clock_gettime`.

@@ -1,9 +1,10 @@
-//! The HTTP API: one file for each noun, with its routes.
+//! The HTTP API.
 //!
-//! The type of the caller proves authority (`auth`), and the type `freshness::serving::Serving` proves
-//! freshness. A handler turns a DTO into a command and the result into a DTO. `wire` has the DTOs,
-//! `error` the HTTP status of each refusal, and `openapi` the document that is generated from the
-//! same code.
+//! A request passes `layers` and `admission`, and reaches a handler in `routes` or `oauth`. The type
+//! of the caller proves authority (`extract`), and the type `Serving` proves freshness
+//! (`freshness`). A handler turns a DTO into a command and the result into a DTO. `wire` has the
+//! DTOs, `problem` the HTTP status of each refusal, and `openapi` the document that is generated
+//! from the same code.
 
 mod admission;
 mod app;

@@ -1,7 +1,7 @@
 //! The audit log: one hash chain per tenant, appended in the same step as the change.
 //!
-//! [`chain`] appends and checks without I/O. Queries and exports read the journal. This module does
-//! not know how a change was decided, and does not know HTTP.
+//! [`authrai_core::audit::chain`] appends and checks without I/O. Queries and exports read the
+//! journal. This module does not know how a change was decided, and does not know HTTP.
 
 mod check;
 mod export;

@@ -1,4 +1,4 @@
-//! Limits on audit events and on requests that read the audit log.
+//! Limits on requests that read the audit log.
 
 /// Records that one audit query reads when a filter has no index. Then the page ends early.
 pub const AUDIT_SCAN_MAX_RECORDS: u64 = 20_000;

@@ -1,4 +1,5 @@
 //! The limits on requests and on the resources of a node. The name of each limit contains its unit.
+//! Those on the state and on commands are in [`authrai_core::limits`].
 //!
 //! A request that exceeds a limit gets an error that names the limit. No limit applies silently.
 

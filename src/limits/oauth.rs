@@ -1,4 +1,4 @@
-//! Limits of OAuth: clients, resources, trusted issuers and delegation.
+//! Limits on OAuth requests, and on the documents that a node fetches from trusted issuers.
 
 /// The longest body of an OAuth request.
 pub const FORM_MAX_BYTES: usize = 64 * 1024;

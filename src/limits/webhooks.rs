@@ -1,4 +1,4 @@
-//! Limits on webhook endpoints and on their deliveries.
+//! Limits on the deliveries of webhooks.
 
 /// Longest delivery attempt, from the lookup of the name to the end of the response.
 pub const WEBHOOK_TIMEOUT_S: u64 = 15;

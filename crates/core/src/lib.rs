@@ -6,8 +6,10 @@
 //! time, ids and randomness arrive in the command, and maps are ordered.
 //!
 //! Each kind of resource has a folder with its records, commands, events and tests. `commands` is
-//! the table of all commands, `events` the table of all events. This module must not know clocks,
-//! randomness, floats, the order of hash maps, I/O, locks, `async`, HTTP or the log.
+//! the table of all commands, `events` the table of all events. Three modules are built on the
+//! state: [`verify`] decides on a token, [`audit`] links events to a chain, and [`snapshot`] writes
+//! the state as a stream. This crate must not know clocks, randomness, floats, the order of hash
+//! maps, files, locks, `async`, HTTP or the log.
 
 pub mod agent;
 pub mod api_key;

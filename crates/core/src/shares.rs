@@ -1,8 +1,8 @@
 //! Fair shares of a limit that all tenants share.
 //!
 //! If the first tenants could use up such a limit, they could stop all others. So a tenant can
-//! never hold more than is free: the dynamic threshold with which [`authrai::fair`] divides the
-//! resources of a node, here for replicated records. However much some tenants hold, there is room
+//! never hold more than is free: the dynamic threshold with which a node divides its own
+//! resources (`src/fair/`), here for replicated records. However much some tenants hold, there is room
 //! for the next.
 
 use super::Refusal;

@@ -1,7 +1,7 @@
 //! Policies decide whether a token request is granted.
 //!
 //! [`check()`] validates a policy when it is written, and every node compiles the policies into a
-//! [`PolicySet`]. A decision is a pure function of the set and a [`PolicyInput`]. This module does
+//! [`PolicySet`]. A decision is a pure function of the set and a [`PolicyInput`]. This crate does
 //! not know counters, the origin of a request, actors or HTTP.
 
 mod check;

@@ -1,8 +1,9 @@
-//! The formats of tokens and keys: claims, compact JWS, signatures, JWKs, scopes and targets.
+//! The formats that other programs also read: claims, compact JWS, signatures, JWKs, scopes and
+//! targets, with strict JSON ([`json`]) and signed requests ([`signature`]).
 //!
 //! Without the prefix `rai_live_` or `rai_test_`, any JWT library can read a token (RFC 7519, RFC
-//! 8037, RFC 9068). This module must not know the state, such as issued or revoked tokens, so that
-//! an SDK can reuse it.
+//! 8037, RFC 9068). This crate must not know the state, such as issued or revoked tokens, so that an
+//! SDK can reuse it.
 
 mod claims;
 #[cfg(any(test, feature = "testing"))]

@@ -1,5 +1,5 @@
-//! Tests of rules that concern all kinds of resources, tests of the stored forms, and the state in
-//! which all domain tests run commands. Tests of one kind of resource are in its folder.
+//! Tests of rules that concern all kinds of resources, of the stored forms, and of the cost of
+//! commands. Tests of one kind of resource are in its folder.
 
 mod bounds;
 mod caller;
