@@ -3,13 +3,15 @@
 use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
 
+type AnyCommand = Box<dyn Any + Send>;
+
 /// A decoded command, if this node has one. It is neither stored nor sent, and all values are equal.
 #[derive(Clone, Default)]
-pub(crate) struct Decoded(Option<Arc<Mutex<Option<Box<dyn Any + Send>>>>>);
+pub(crate) struct Decoded(Option<Arc<Mutex<Option<AnyCommand>>>>);
 
 impl Decoded {
     pub(crate) fn new<C: Send + 'static>(command: Option<C>) -> Decoded {
-        let erase = |command| Box::new(command) as Box<dyn Any + Send>;
+        let erase = |command| Box::new(command) as AnyCommand;
         Decoded(command.map(|command| Arc::new(Mutex::new(Some(erase(command))))))
     }
 

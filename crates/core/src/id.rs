@@ -133,6 +133,13 @@ ids! {
     IdentityId = "idn",
 }
 
+/// The lowest id, which no token has.
+impl Default for TokenId {
+    fn default() -> Self {
+        Self::from_ulid(0)
+    }
+}
+
 impl OrgId {
     /// Owns the audit chain of the cluster itself. No tenant has this id.
     pub const SYSTEM: Self = Self([0; 16]);

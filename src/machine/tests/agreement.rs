@@ -184,8 +184,8 @@ fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
             matching(&|token| Some(token.signing_key) == number)
         }
         Action::RevokePerson(RevokePerson(id)) => {
-            let is_for = |id: &TokenId| {
-                let origin = before.tokens.get(id).and_then(|token| token.origin.as_ref());
+            let is_for = |token: &TokenId| {
+                let origin = before.tokens.get(token).and_then(|token| token.origin.as_ref());
                 let person = origin.and_then(|origin| origin.person.as_ref());
                 person.is_some_and(|(person, _)| person.id == *id)
             };

@@ -221,7 +221,7 @@ fn webhooks_domains_and_signatures_of_the_backup_do_not_count() {
         let mut new = new_token(u128::from(nonce), 1, at / 1000, 300);
         new.signing_key = sig(2);
         new = hashed(new);
-        new.signed = Some(signed(nonce, created_s));
+        new.request.signed = Some(signed(nonce, created_s));
         Action::IssueToken(new)
     };
     let out_of_time = Refusal::SignatureOutOfTime(at / 1000);

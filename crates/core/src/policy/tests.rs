@@ -381,7 +381,7 @@ fn a_signature_is_accepted_once_and_only_in_its_time_window() {
     // A stale evaluation uses up no nonce, because the node evaluates again and proposes a new
     // command.
     let mut stale = issue(&world, 11, 1, Vec::new());
-    stale.signed = Some(signed(2, S0));
+    stale.request.signed = Some(signed(2, S0));
     stale.evaluation.policy_epoch = 7;
     world.refuses("stale", ALICE, Action::IssueToken(stale), Refusal::Stale(()));
     assert_eq!(world.events(ALICE, issue_signed(signed(2, S0))), ["-", "token.issued"]);

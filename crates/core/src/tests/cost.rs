@@ -111,7 +111,7 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
 /// change.
 fn pending_for_old_agent(n: u128) -> Arc<Approval> {
     Arc::new(Approval {
-        scope: new_token(9, 1, S0, 300).scope,
+        scope: new_token(9, 1, S0, 300).request.scope,
         ttl_s: 300,
         target_service: "any".into(),
         intent: None,

@@ -25,7 +25,7 @@ fn audited(
 fn the_event_of_an_issued_token_shows_its_claims() {
     let mut world = World::new();
     let mut new = new_token(2, 1, S0, 300);
-    new.intent = Some("nightly".into());
+    new.request.intent = Some("nightly".into());
     let events = audited(&mut world, ALICE, Action::IssueToken(hashed(new)));
     let data = json!({
         "scope": ["db.read", "mail.*"],

@@ -26,7 +26,7 @@ impl TokenFingerprint {
     /// Returns the fingerprint of any text. If the text is no issued token, no record matches it.
     pub fn of(text: &str) -> Self {
         let id = authrai_token::peek_id(text).and_then(|id| str::from_utf8(&id).ok()?.parse().ok());
-        Self { id: id.unwrap_or(TokenId::from_ulid(0)), hash: authrai_token::hash(text) }
+        Self { id: id.unwrap_or_default(), hash: authrai_token::hash(text) }
     }
 }
 

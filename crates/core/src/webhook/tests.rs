@@ -172,7 +172,7 @@ fn events_of_an_endpoint_show_neither_its_secret_nor_the_query_of_its_url() {
         WebhookEvent::SecretRotated(webhook.clone()),
         WebhookEvent::Deleted(webhook, T0),
     ] {
-        let text = fact.data().to_string();
+        let text = fact.data().expect("JSON").to_string();
         assert!(text.contains(&wh(1).to_string()), "{text}");
         assert!(!text.contains("secret\"") && !text.contains("token="), "{text}");
     }

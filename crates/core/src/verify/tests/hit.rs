@@ -4,7 +4,6 @@ use std::{fmt::Debug, sync::LazyLock};
 
 use super::*;
 use crate::{
-    Hash,
     id::{AgentId, TokenId},
     token::Origin,
 };
