@@ -25,6 +25,7 @@ from session import Session
 MISSED, USAGE = 1, 64
 #: The share of the processors that may be in use before a measurement without a note.
 BUSY_MAX = 0.1
+PATH_OPTIONS = "--binary", "--tools", "--peer-tools", "--json"
 
 
 class Parser(argparse.ArgumentParser):
@@ -44,7 +45,9 @@ def _arguments() -> argparse.Namespace:
     )
     parser.add_argument("--only", metavar="ROW,…", help="measure only these rows")
     parser.add_argument("--binary", metavar="PATH", type=Path, help="measure this authrai")
+    parser.add_argument("--tools", metavar="PATH", type=Path, help="use this authrai-bench")
     parser.add_argument("--peers", action="store_true", help="also measure other products")
+    parser.add_argument("--peer-tools", metavar="PATH", type=Path, help="with --peers: use this authrai-peers")
     parser.add_argument("--full", action="store_true", help="5 M events; ten minutes of overload")
     parser.add_argument("--json", metavar="FILE", type=Path, help="also write the table as JSON")
     parser.add_argument("--publish", action="store_true", help="also write docs/performance.md")
@@ -63,8 +66,11 @@ def _arguments() -> argparse.Namespace:
             parser.error(f"unknown row {name}")
         if needs and not getattr(arguments, needs):
             parser.error(f"the row {name} needs --{needs}")
-    if arguments.binary and not arguments.binary.is_file():
-        parser.error(f"{arguments.binary} is not a file")
+    for program in (arguments.binary, arguments.tools, arguments.peer_tools):
+        if program and not program.is_file():
+            parser.error(f"{program} is not a file")
+    if arguments.peer_tools and not arguments.peers:
+        parser.error("--peer-tools needs --peers")
     if arguments.accept and not arguments.quick:
         parser.error("--accept needs --quick")
     arguments.only = [name for name in GROUPS if name in names]
@@ -101,9 +107,9 @@ def _command() -> str:
     words = iter(sys.argv[1:])
     kept = ["scripts/bench"]
     for word in words:
-        if word in ("--binary", "--json"):
+        if word in PATH_OPTIONS:
             next(words, None)
-        elif word != "--publish" and not word.startswith(("--binary=", "--json=")):
+        elif word != "--publish" and word.partition("=")[0] not in PATH_OPTIONS:
             kept.append(word)
     return shlex.join(kept)
 
@@ -140,9 +146,9 @@ def main() -> int:
     """Runs the command, and returns its exit status."""
     arguments = _arguments()
     signal.signal(signal.SIGTERM, _stop)
-    built = programs.build(arguments.binary, arguments.peers)
+    built = programs.build(arguments.binary, arguments.tools, arguments.peer_tools, arguments.peers)
     scratch = built.target / "bench"
-    scratch.mkdir(exist_ok=True)
+    scratch.mkdir(parents=True, exist_ok=True)
     directory = Path(tempfile.mkdtemp(dir=scratch))
     session = Session(built.authrai, built.tools, built.peers, directory, arguments.full)
     try:

@@ -83,7 +83,7 @@ class Client:
 
     def answers(self, port: int, requests: RequestFile, count: int, save: Path) -> list[bytes]:
         """Sends requests until `count` are accepted, and returns the bodies of the answers."""
-        running = self.start(port, requests, connections=256, seconds=600, count=count, save=save)
+        running = self.start(port, requests, connections=min(count, 256), seconds=600, count=count, save=save)
         report = result(running)
         if set(report.statuses) - {200, 201} or report.errors:
             raise RuntimeError(f"requests were refused: {report.statuses}, {report.errors} errors")

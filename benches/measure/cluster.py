@@ -28,6 +28,8 @@ class Cluster:
         self.operator = Api(base, described["operator_key"])
         leader = self.operator.call("GET", "/v1/cluster")["leader"]
         ports = {node["id"]: int(node["url"].rpartition(":")[2]) for node in described["nodes"]}
+        #: The processes of all nodes.
+        self.pids = [int(node["pid"]) for node in described["nodes"]]
         #: The port of the leader.
         self.port = ports.pop(leader)
         #: The port of another node.

@@ -33,6 +33,8 @@ class Etcd:
     leader: str
     #: Another member, or the leader of a cluster of one.
     follower: str
+    #: The processes of all members.
+    pids: list[int]
 
     def put(self, url: str, *, clients: int, seconds: float) -> Puts:
         """Puts new keys with values of 300 bytes through the member at `url`."""
@@ -80,7 +82,8 @@ def cluster(program: Path, directory: Path, members: int) -> Iterator[Etcd]:
         for process, client in zip(processes, clients, strict=True):
             wait_for_port(process, int(client.rpartition(":")[2]))
         leader = next(url for url in clients if _leads(url))
-        yield Etcd(program, leader, next((url for url in clients if url != leader), leader))
+        follower = next((url for url in clients if url != leader), leader)
+        yield Etcd(program, leader, follower, [process.pid for process in processes])
 
 
 def _leads(url: str) -> bool:

@@ -52,12 +52,12 @@ class Api:
             raise RuntimeError(f"{method} {path}: {response.status} {text}")
         return json.loads(text)
 
-    def organization(self, name: str) -> Api:
-        """Creates an organisation, and returns a client with its first key. Needs an operator."""
+    def organization(self, name: str) -> tuple[str, Api]:
+        """Creates an organisation, and returns its id and a client with its first key. Needs an operator."""
         made = self.call("POST", "/v1/organizations", {"name": name})
         path = f"/v1/organizations/{made['id']}/api-keys"
         key = self.call("POST", path, {"name": "first", "environment": "live"})
-        return Api(self.port, key["key"])
+        return made["id"], Api(self.port, key["key"])
 
 
 class Node:

@@ -15,12 +15,13 @@ from urllib.parse import urlencode
 
 from process import Process, free_port, running, wait_for_port
 from programs import ROOT
-from wrk import RequestFile
+from wrk import RequestFile, post_form
 
 SOURCE = ROOT / "benches/peers/oidc"
 #: Tokens to introspect. The provider keeps 1,000 at most.
 TOKENS = 500
-AUTHORIZATION = "Basic " + base64.b64encode(b"crawler:bench").decode()
+CLIENT = "crawler", "bench"
+AUTHORIZATION = "Basic " + base64.b64encode(":".join(CLIENT).encode()).decode()
 FORM = "application/x-www-form-urlencoded"
 
 
@@ -45,24 +46,15 @@ def provider(directory: Path, core: str) -> Iterator[Oidc]:
     with running(Process(command, directory / "log", core)) as process:
         wait_for_port(process, port)
         grant = {"grant_type": "client_credentials", "scope": "db.read"}
-        issue = _post("/token", {**grant, "resource": "urn:billing"})
+        issue = post_form("/token", {**grant, "resource": "urn:billing"}, CLIENT)
         tokens = [_token(port, grant) for _ in range(TOKENS)]
-        introspections = (_post("/token/introspection", {"token": token}) for token in tokens)
+        introspections = (post_form("/token/introspection", {"token": token}, CLIENT) for token in tokens)
         yield Oidc(
             process,
             port,
             RequestFile.write(directory / "issue", [issue]),
             RequestFile.write(directory / "introspect", introspections),
         )
-
-
-def _post(path: str, form: dict[str, str]) -> bytes:
-    content = urlencode(form)
-    head = (
-        f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: {AUTHORIZATION}\r\n"
-        f"Content-Type: {FORM}\r\nContent-Length: {len(content)}\r\n\r\n"
-    )
-    return (head + content).encode()
 
 
 def _token(port: int, grant: dict[str, str]) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+import ceiling
 import core
 import issue
 import overload
@@ -40,8 +41,7 @@ def five_million(session: Session) -> list[Row]:
 
 
 GROUPS = {
-    "issue": Group("tokens issued by one node", issue.one_node),
-    "cluster": Group("tokens issued by three nodes", issue.three_nodes),
+    "ceiling": Group("tokens issued by one node and by three, beside the ceiling", ceiling.issue),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),
     "verify": Group("verifications, 100,000 live tokens", verify.against_noop),
     "overload": Group("four times as many requests as a node can take", overload.issue),

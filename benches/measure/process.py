@@ -20,6 +20,13 @@ def pinned(command: Sequence[str | Path], cores: str | None) -> list[str]:
     return [*(["taskset", "-c", cores] if cores else []), *map(str, command)]
 
 
+def cpu_times(pid: int) -> tuple[float, float]:
+    """Returns the processor time that any process has used, outside and inside the kernel."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    ticks = os.sysconf("SC_CLK_TCK")
+    return int(fields[11]) / ticks, int(fields[12]) / ticks
+
+
 class Process:
     """A running program whose output goes to a log file."""
 
@@ -53,9 +60,7 @@ class Process:
 
     def cpu_times(self) -> tuple[float, float]:
         """Returns the processor time that the process has used, outside and inside the kernel."""
-        fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
-        ticks = os.sysconf("SC_CLK_TCK")
-        return int(fields[11]) / ticks, int(fields[12]) / ticks
+        return cpu_times(self.pid)
 
     def stop(self, number: signal.Signals = signal.SIGTERM) -> None:
         """Ends the process and waits for its end."""

@@ -23,21 +23,22 @@ class Programs:
     peers: Path | None
 
 
-def build(binary: Path | None, with_peers: bool) -> Programs:
-    """Builds the node, unless `binary` is one, and the programs that measure it."""
+def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peers: bool) -> Programs:
+    """Builds the node and the programs that measure it, except those that are given."""
     metadata = ["cargo", "metadata", "--locked", "--no-deps", "--format-version", "1"]
     shown = subprocess.run(metadata, cwd=ROOT, check=True, capture_output=True, text=True)
     target = Path(json.loads(shown.stdout)["target_directory"])
     if binary is None:
         _cargo("--bin", "authrai")
         binary = target / "release" / "authrai"
-    _cargo("--package", "authrai-bench")
-    peers = None
-    if with_peers:
+    if tools is None:
+        _cargo("--package", "authrai-bench")
+        tools = target / "release" / "authrai-bench"
+    if with_peers and peers is None:
         manifest = ROOT / "benches/peers/Cargo.toml"
         _cargo("--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
         peers = target / "peers" / "release" / "authrai-peers"
-    return Programs(target, binary.resolve(), target / "release" / "authrai-bench", peers)
+    return Programs(target, binary.resolve(), tools.resolve(), peers and peers.resolve())
 
 
 def _cargo(*what: str) -> None:

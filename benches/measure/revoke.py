@@ -7,6 +7,7 @@ from disk import sync_note
 from figures import Row, Spread, Unit, beside, repeat
 from progress import say
 from session import Session
+from tenant import Tenant
 from wrk import RequestFile, post
 
 TOKENS = 20_000
@@ -16,7 +17,8 @@ TIMES = 5
 
 def three_nodes(session: Session) -> list[Row]:
     """Measures with one client at the leader of three nodes."""
-    nodes, tenant = session.cluster
+    nodes = session.cluster
+    tenant = Tenant(nodes, session.client)
     tenant.fill(TOKENS)
     key = tenant.api.key
     revoke = RequestFile.write(

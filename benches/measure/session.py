@@ -65,12 +65,12 @@ class Session:
         return Large(node, tenant, memory, disk)
 
     @cached_property
-    def cluster(self) -> tuple[Cluster, Tenant]:
+    def cluster(self) -> Cluster:
         """Three nodes with hardly any data."""
         say("starting a cluster of three nodes")
         cluster = Cluster(self.binary, self.directory / "cluster")
         self._running.append(cluster)
-        return cluster, Tenant(cluster, self.client)
+        return cluster
 
     def stop(self) -> None:
         """Stops all nodes."""

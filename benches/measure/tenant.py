@@ -11,7 +11,7 @@ from client import Client
 from cluster import Cluster
 from node import Node
 from progress import say
-from wrk import RequestFile, post
+from wrk import RequestFile, post, post_form
 
 #: The usual number of agents.
 AGENTS = 10_000
@@ -22,6 +22,8 @@ SHORT_TTL_S = 60
 #: Tokens between two lines of progress.
 STEP = 100_000
 
+SCOPE = ["db.read", "files.read"]
+GRANT = {"grant_type": "client_credentials", "scope": " ".join(SCOPE)}
 POLICY = {
     "name": "bench",
     "rules": [
@@ -38,12 +40,15 @@ class Tenant:
         self._node = node
         self._client = client
         self._name = name
-        self.api = node.operator.organization(name)
+        self.id, self.api = node.operator.organization(name)
+        #: The path of the organisation's OAuth server.
+        self.server = f"/o/{self.id}/live"
         self._policy = f"/v1/policies/{self.api.call('POST', '/v1/policies', POLICY)['id']}"
         body = {"name": "crawler", "owner": "search"}
         create = RequestFile.write(self._file("create"), [post("/v1/agents", body, self.api.key)])
         answers = client.answers(node.port, create, agents, self._file("answers"))
-        self.agents = [json.loads(answer)["id"] for answer in answers]
+        #: The secret of each agent, by its id.
+        self.agents = {agent["id"]: agent["secret_key"] for agent in map(json.loads, answers[:agents])}
         #: Requests that issue tokens with a short life.
         self.issue = self._issue_requests(SHORT_TTL_S)
         self._fill = self._issue_requests(LONG_TTL_S)
@@ -85,13 +90,23 @@ class Tenant:
         requests = (post("/v1/tokens/verify", {"token": token}) for token in self.tokens(count))
         return RequestFile.write(self._file("verify"), requests)
 
+    def plain_requests(self) -> RequestFile:
+        """Returns a `POST /v1/tokens` for each agent, with the fields that the README sends."""
+        requests = (post("/v1/tokens", {"agent_id": agent, "scope": SCOPE}, self.api.key) for agent in self.agents)
+        return RequestFile.write(self._file("plain"), requests)
+
+    def client_credentials(self) -> RequestFile:
+        """Returns a request for the same token as an OAuth client sends it, with the secret of each agent."""
+        requests = (post_form(f"{self.server}/oauth/token", GRANT, agent) for agent in self.agents.items())
+        return RequestFile.write(self._file("grant"), requests)
+
     def events(self) -> int:
         """Returns the number of audit events."""
         return int(self.api.call("GET", "/v1/audit?limit=1")["total"])
 
     def _issue_requests(self, ttl_s: int) -> RequestFile:
         def request(agent: str) -> bytes:
-            body = {"agent_id": agent, "scope": ["db.read", "files.read"], "ttl": ttl_s}
+            body = {"agent_id": agent, "scope": SCOPE, "ttl": ttl_s}
             return post("/v1/tokens", body, self.api.key)
 
         return RequestFile.write(self._file(f"issue-{ttl_s}"), map(request, self.agents))

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import itertools
 import json
 import subprocess
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlencode
 
 from process import pinned
 
@@ -40,12 +42,22 @@ class RequestFile:
 
 
 def post(path: str, body: object, key: str | None = None) -> bytes:
-    """Returns the bytes of a POST."""
+    """Returns the bytes of a POST with JSON."""
     content = json.dumps(body, separators=(",", ":")).encode()
-    authorization = f"Authorization: Bearer {key}\r\n" if key else ""
+    return _post(path, "application/json", content, key and f"Bearer {key}")
+
+
+def post_form(path: str, form: dict[str, str], client: tuple[str, str] | None = None) -> bytes:
+    """Returns the bytes of a POST with a form. `client` is the id and the secret of an OAuth client."""
+    credentials = client and "Basic " + base64.b64encode(":".join(client).encode()).decode()
+    return _post(path, "application/x-www-form-urlencoded", urlencode(form).encode(), credentials)
+
+
+def _post(path: str, kind: str, content: bytes, credentials: str | None) -> bytes:
+    authorization = f"Authorization: {credentials}\r\n" if credentials else ""
     head = (
         f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n{authorization}"
-        f"Content-Type: application/json\r\nContent-Length: {len(content)}\r\n\r\n"
+        f"Content-Type: {kind}\r\nContent-Length: {len(content)}\r\n\r\n"
     )
     return head.encode() + content
 

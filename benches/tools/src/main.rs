@@ -1,5 +1,6 @@
 //! The programs of `scripts/bench`, which builds and runs them. Each prints one line of JSON.
 
+mod ceiling;
 mod client;
 mod connection;
 mod latencies;
@@ -9,7 +10,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-/// The allocator of the `authrai` binary, so that the no-op server differs only in its work.
+/// The allocator of the `authrai` binary, so that these servers differ only in their work.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -17,6 +18,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 enum Command {
     /// Serve a fixed answer to every verification
     Noop(noop::Noop),
+    /// Issue signed, durable tokens with the least possible work
+    Ceiling(ceiling::Ceiling),
     /// Send requests over many connections, and count the answers by status
     Load(client::Load),
 }
@@ -25,6 +28,7 @@ enum Command {
 async fn main() -> ExitCode {
     let result = match Command::parse() {
         Command::Noop(noop) => noop::run(&noop).await,
+        Command::Ceiling(ceiling) => ceiling::run(&ceiling).await,
         Command::Load(load) => client::run(load).await,
     };
     match result {

@@ -1,0 +1,213 @@
+//! A server that does the least work that a signed, durable token needs with our libraries.
+//!
+//! The handler signs a JWT. One thread takes all waiting tokens, chains an audit record for each,
+//! stores them as one row, and syncs once. There is no Raft, no policy, no check of a key and no
+//! index.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    fs::File,
+    io::{self, Write},
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+        mpsc,
+    },
+};
+
+use axum::{Json, Router, extract::State, http::StatusCode, routing::post};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use clap::{Args, ValueEnum};
+use ed25519_dalek::{Signer, SigningKey};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use tokio::{net::TcpListener, sync::oneshot};
+
+/// The largest number of tokens in one row.
+const BATCH_MAX: usize = 128;
+/// The usual size of a token's part of a row.
+const RECORD_BYTES: usize = 320;
+/// The number of tokens that stay in sled, as a Raft log keeps the entries since its last snapshot.
+const RETAINED: u64 = 100_000;
+const CACHE_BYTES: u64 = 64 << 20;
+/// The time of all tokens, which only needs to have the length of a real one.
+const ISSUED_AT: u64 = 1_800_000_000;
+const HEADER: &str = r#"{"alg":"EdDSA","typ":"at+jwt","kid":"kid_01makgc00yq1sa0389eec35mfm"}"#;
+
+/// The command `ceiling`.
+#[derive(Debug, Args)]
+pub struct Ceiling {
+    /// The address to listen on
+    #[arg(long)]
+    listen: SocketAddr,
+    /// The directory for the log
+    #[arg(long)]
+    directory: PathBuf,
+    /// Where the log is stored
+    #[arg(long, value_enum, default_value = "sled")]
+    store: Store,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Store {
+    Sled,
+    File,
+}
+
+/// The body of `POST /v1/tokens`.
+#[derive(Deserialize)]
+struct Request {
+    agent_id: String,
+    scope: Vec<String>,
+    #[serde(default = "default_ttl")]
+    ttl: u64,
+}
+
+fn default_ttl() -> u64 {
+    300
+}
+
+/// A token that waits for the disk.
+struct Job {
+    hash: [u8; 32],
+    record: String,
+    done: oneshot::Sender<()>,
+}
+
+struct Issuer {
+    key: SigningKey,
+    next: AtomicU64,
+    jobs: mpsc::Sender<Job>,
+}
+
+/// Serves until the process is ended.
+pub async fn run(ceiling: &Ceiling) -> io::Result<()> {
+    let log = Log::open(&ceiling.directory, ceiling.store)?;
+    let (jobs, waiting) = mpsc::channel();
+    std::thread::spawn(move || {
+        if let Err(error) = write_batches(&waiting, log) {
+            eprintln!("authrai-bench: cannot write the log: {error}");
+        }
+    });
+    let issuer = Issuer { key: SigningKey::from_bytes(&[7; 32]), next: AtomicU64::new(0), jobs };
+    let router = Router::new().route("/v1/tokens", post(issue)).with_state(Arc::new(issuer));
+    axum::serve(TcpListener::bind(ceiling.listen).await?, router).await
+}
+
+async fn issue(
+    State(issuer): State<Arc<Issuer>>,
+    Json(request): Json<Request>,
+) -> Result<(StatusCode, Json<Value>), StatusCode> {
+    let id = format!("tok_{:026}", issuer.next.fetch_add(1, Ordering::Relaxed));
+    let expires_at = ISSUED_AT + request.ttl;
+    let record = claims(&request, &id, expires_at);
+    let token = sign(&issuer.key, &record);
+    let (done, stored) = oneshot::channel();
+    let job = Job { hash: Sha256::digest(token.as_bytes()).into(), record, done };
+    issuer.jobs.send(job).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    stored.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    let answer = json!({
+        "token": token,
+        "token_id": id,
+        "agent_id": request.agent_id,
+        "scope": request.scope,
+        "expires_at": expires_at,
+    });
+    Ok((StatusCode::CREATED, Json(answer)))
+}
+
+/// Returns claims like those of a real token. Nothing is escaped, because nobody reads them.
+fn claims(request: &Request, id: &str, expires_at: u64) -> String {
+    format!(
+        concat!(
+            r#"{{"iss":"http://127.0.0.1:8080","sub":"{agent}","client_id":"{agent}","#,
+            r#""aud":"any","scope":"{scope}","iat":{iat},"exp":{exp},"jti":"{jti}","#,
+            r#""org":"org_01makgc00yq1sa0389eec35mfm","env":"live"}}"#,
+        ),
+        agent = request.agent_id,
+        scope = request.scope.join(" "),
+        iat = ISSUED_AT,
+        exp = expires_at,
+        jti = id,
+    )
+}
+
+fn sign(key: &SigningKey, claims: &str) -> String {
+    let mut token =
+        format!("{}.{}", URL_SAFE_NO_PAD.encode(HEADER), URL_SAFE_NO_PAD.encode(claims));
+    let signature = key.sign(token.as_bytes());
+    token.push('.');
+    URL_SAFE_NO_PAD.encode_string(signature.to_bytes(), &mut token);
+    token
+}
+
+/// Stores all waiting tokens as one row and then answers them, again and again.
+fn write_batches(jobs: &mpsc::Receiver<Job>, mut log: Log) -> io::Result<()> {
+    let mut live: HashMap<[u8; 32], u64> = HashMap::new();
+    let mut head = [0_u8; 32];
+    let mut index = 0_u64;
+    while let Ok(first) = jobs.recv() {
+        let batch: Vec<Job> =
+            std::iter::once(first).chain(jobs.try_iter().take(BATCH_MAX - 1)).collect();
+        let mut row: Vec<u8> = Vec::with_capacity(batch.len() * RECORD_BYTES);
+        for job in &batch {
+            head = Sha256::new().chain_update(head).chain_update(&job.record).finalize().into();
+            row.extend_from_slice(&job.hash);
+            row.extend_from_slice(job.record.as_bytes());
+            live.insert(job.hash, index);
+        }
+        // Nothing reads the chain or the live tokens, so the compiler could omit the work for them.
+        std::hint::black_box((&head, &live));
+        log.append(index, row)?;
+        index += batch.len() as u64;
+        for job in batch {
+            // The client may have left.
+            let _ = job.done.send(());
+        }
+    }
+    Ok(())
+}
+
+/// The rows on the disk.
+struct Log {
+    /// The database, unless the rows go straight into the file.
+    db: Option<sled::Db>,
+    /// The file to sync. The flush of sled does not wait for the disk.
+    file: File,
+    /// The keys of the rows in the database, the oldest first.
+    rows: VecDeque<u64>,
+}
+
+impl Log {
+    fn open(directory: &Path, store: Store) -> io::Result<Self> {
+        std::fs::create_dir_all(directory)?;
+        let (db, file) = match store {
+            Store::Sled => {
+                let path = directory.join("sled");
+                let db = sled::Config::new().path(&path).cache_capacity(CACHE_BYTES).open()?;
+                (Some(db), File::open(path.join("db"))?)
+            }
+            Store::File => (None, File::create(directory.join("log"))?),
+        };
+        Ok(Self { db, file, rows: VecDeque::new() })
+    }
+
+    /// Stores the row whose first token has this index, and waits for the disk.
+    fn append(&mut self, index: u64, row: Vec<u8>) -> io::Result<()> {
+        if let Some(db) = &self.db {
+            db.insert(index.to_be_bytes(), row)?;
+            self.rows.push_back(index);
+            while let Some(oldest) = self.rows.front().copied().filter(|it| it + RETAINED < index) {
+                db.remove(oldest.to_be_bytes())?;
+                self.rows.pop_front();
+            }
+            db.flush()?;
+        } else {
+            self.file.write_all(&row)?;
+        }
+        self.file.sync_data()
+    }
+}
