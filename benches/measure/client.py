@@ -65,8 +65,13 @@ class Client:
         rate: float | None = None,
         count: int | None = None,
         save: Path | None = None,
+        source: str | None = None,
+        idle: bool = False,
     ) -> subprocess.Popen[str]:
-        """Starts to send the requests in turn. `result` waits for the end."""
+        """Starts to send the requests in turn. `result` waits for the end.
+
+        `source` is the client's own address. An `idle` client only gets processor time that nothing else wants.
+        """
         options = {
             "address": f"127.0.0.1:{port}",
             "requests": requests.path,
@@ -76,9 +81,11 @@ class Client:
             "rate": rate,
             "count": count,
             "save": save,
+            "source": source,
         }
         given = [f"--{name}={value}" for name, value in options.items() if value is not None]
-        command = pinned([self._program, "load", *given], cores)
+        priority = ["chrt", "--idle", "0"] if idle else []
+        command = pinned([*priority, self._program, "load", *given], cores)
         return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
     def answers(self, port: int, requests: RequestFile, count: int, save: Path) -> list[bytes]:

@@ -19,10 +19,11 @@ class Unit(Enum):
     PERCENT = " %"
     MICROSECONDS = " µs"
     TIMES = "×"
+    COUNT = ""
 
     def text(self, value: float) -> str:
         """Returns the number with three significant digits, or as a whole number."""
-        digits = 0 if value >= 100 else 1 if value >= 10 else 2
+        digits = 0 if value >= 100 or self is Unit.COUNT else 1 if value >= 10 else 2
         return f"{value:,.{digits}f}"
 
 

@@ -112,7 +112,7 @@ def forged(session: Session) -> list[Row]:
     node, tenant = session.small
     tenant.fill(TOKENS)
     valid = tenant.verifications(TOKENS)
-    wrong = (post("/v1/tokens/verify", {"token": _forge(token)}) for token in tenant.tokens(TOKENS))
+    wrong = (post("/v1/tokens/verify", {"token": forge(token)}) for token in tenant.tokens(TOKENS))
     requests = RequestFile.write(session.directory / "forged", wrong)
     node.running_on(NODE_CORE)
     target = _Target(session.client, node, requests)
@@ -138,7 +138,7 @@ def _in_turn(tenants: list[Tenant]) -> Iterator[bytes]:
         yield from requests
 
 
-def _forge(token: str) -> str:
+def forge(token: str) -> str:
     """Changes the first character of the signature."""
     signed, _, signature = token.rpartition(".")
     return f"{signed}.{'B' if signature[0] == 'A' else 'A'}{signature[1:]}"

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 import ceiling
 import core
+import flood
 import issue
 import overload
 import providers
@@ -46,6 +47,7 @@ GROUPS = {
     "verify": Group("verifications, 100,000 live tokens", verify.against_noop),
     "overload": Group("four times as many requests as a node can take", overload.issue),
     "forged": Group("a flood of forged tokens", overload.forged),
+    "flood": Group("revocations and another tenant while an agent and a stranger flood", flood.measure),
     "oidc": Group("oidc-provider (needs --peers)", providers.against_oidc, "peers"),
     "memory": Group("memory for each live token", store.memory),
     "million": Group("verifications, 1,000,000 live tokens", verify.million),

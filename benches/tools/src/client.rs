@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     fs::File,
     io::{self, BufWriter, Write},
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     path::PathBuf,
     sync::{
         Arc, Mutex, PoisonError,
@@ -31,6 +31,9 @@ pub struct Load {
     /// The address of the server
     #[arg(long)]
     address: SocketAddr,
+    /// The local address of the connections
+    #[arg(long)]
+    source: Option<IpAddr>,
     /// A file of complete HTTP requests, one after the other
     #[arg(long)]
     requests: PathBuf,
@@ -117,7 +120,7 @@ pub async fn run(load: Load) -> io::Result<()> {
 /// Sends requests over one connection until the end of the run.
 async fn client(shared: Arc<Shared>) -> io::Result<(Report, Latencies)> {
     let (mut report, mut latencies) = (Report::default(), Latencies::default());
-    let mut connection = Connection::new(shared.load.address);
+    let mut connection = Connection::new(shared.load.address, shared.load.source);
     while shared.is_open() {
         let request = shared.next_request().await;
         let begin = Instant::now();
@@ -128,7 +131,7 @@ async fn client(shared: Arc<Shared>) -> io::Result<(Report, Latencies)> {
         };
         let Ok(response) = response else {
             report.errors += 1;
-            connection = Connection::new(shared.load.address);
+            connection = Connection::new(shared.load.address, shared.load.source);
             tokio::time::sleep(PAUSE_AFTER_ERROR).await;
             continue;
         };

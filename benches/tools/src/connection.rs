@@ -1,11 +1,14 @@
 //! One keep-alive HTTP/1.1 connection, which reads only as much of a response as the load generator
 //! needs.
 
-use std::{io, net::SocketAddr};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+};
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+    net::{TcpSocket, TcpStream},
 };
 
 /// The parts of a response that are counted.
@@ -20,6 +23,8 @@ pub struct Response<'a> {
 /// A connection that opens itself again after the server has closed it.
 pub struct Connection {
     address: SocketAddr,
+    /// The local address, unless the system chooses it.
+    source: Option<IpAddr>,
     stream: Option<TcpStream>,
     buffer: Vec<u8>,
 }
@@ -34,19 +39,15 @@ struct Head {
 
 impl Connection {
     /// Creates a connection that is opened by the first request.
-    pub fn new(address: SocketAddr) -> Self {
-        Self { address, stream: None, buffer: Vec::with_capacity(16 * 1024) }
+    pub fn new(address: SocketAddr, source: Option<IpAddr>) -> Self {
+        Self { address, source, stream: None, buffer: Vec::with_capacity(16 * 1024) }
     }
 
     /// Sends the bytes of a request and reads the response.
     pub async fn send(&mut self, request: &[u8]) -> io::Result<Response<'_>> {
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
-            None => {
-                let stream = TcpStream::connect(self.address).await?;
-                stream.set_nodelay(true)?;
-                stream
-            }
+            None => connect(self.address, self.source).await?,
         };
         stream.write_all(request).await?;
         self.buffer.clear();
@@ -64,6 +65,16 @@ impl Connection {
         let Head { status, has_retry_after, body, .. } = head;
         Ok(Response { status, has_retry_after, body: &self.buffer[body] })
     }
+}
+
+async fn connect(address: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    if let Some(source) = source {
+        socket.bind(SocketAddr::new(source, 0))?;
+    }
+    let stream = socket.connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }
 
 /// Returns `None` while the response is incomplete.

@@ -1,0 +1,144 @@
+"""Revocations and another tenant's verifications, while an agent and a stranger flood all that they can reach.
+
+A real attacker does not use the processors of the node, so these only get the time that nothing else wants. In a
+control, they flood a second node instead. It shows how much slower the other tenant is merely on a busy machine.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
+from itertools import islice
+
+import attacks
+from client import Report, result
+from figures import Row, Spread, Unit, beside, repeat
+from node import Node
+from process import running
+from progress import say
+from session import Session
+from tenant import Tenant
+from wrk import RequestFile
+
+STRANGER, AGENT = "127.0.0.2", "127.0.0.3"
+#: Failed authentications lock an address out, which would also stop the agent's valid requests. So it has a second one.
+AGENT_FAILING = "127.0.0.4"
+#: The connections of each attack. The bodies of two attacks with 1 MiB still fit into the share of an address.
+CONNECTIONS = 14
+REVOCATIONS = 50
+#: The verifications of the other tenant in a second, and its connections.
+RATE, VERIFY_CONNECTIONS = 500, 16
+SECONDS = 3
+#: The time for which a flood runs before a measurement, and after it.
+LEAD_S, TAIL_S = 1.5, 0.5
+TIMES = 3
+
+
+class _Other:
+    """A tenant that verifies its tokens at a steady rate."""
+
+    def __init__(self, session: Session, node: Node) -> None:
+        self._session, self._node = session, node
+        tenant = Tenant(node, session.client, "other", agents=1)
+        tenant.fill(100)
+        self._requests = tenant.verifications(100)
+
+    def p99(self, meanwhile: Callable[[], None] = lambda: None) -> float:
+        """Returns the p99 in milliseconds, and fails unless every answer says that the token is valid."""
+        save = self._node.directory / "verdicts"
+        verifying = self._session.client.start(
+            self._node.port, self._requests, connections=VERIFY_CONNECTIONS, seconds=SECONDS, rate=RATE, save=save
+        )
+        meanwhile()
+        report = result(verifying)
+        valid = sum(json.loads(line)["valid"] for line in save.read_bytes().splitlines())
+        if not valid or valid < sum(report.statuses.values()) or report.errors:
+            raise RuntimeError(f"{valid} valid verdicts among {report.statuses}; {report.errors} connections broke")
+        return report.p99_ms
+
+
+class _Flooded:
+    """A node with a tenant on the plan `free`, whose agent is hostile."""
+
+    def __init__(self, session: Session, node: Node) -> None:
+        self._client, self._node = session.client, node
+        self._tenant = tenant = Tenant(node, session.client, "flooded", agents=1)
+        tenant.fill(1 + TIMES * REVOCATIONS)
+        self._tokens = iter(list(tenant.tokens(tenant.count)))
+        token = next(self._tokens)
+        senders = {
+            ("agent", AGENT): attacks.of_agent(tenant, token),
+            ("agent", AGENT_FAILING): attacks.of_failing_agent(tenant, node.directory),
+            ("stranger", STRANGER): attacks.of_stranger(tenant, token),
+        }
+        self._attacks = {
+            f"{who}, {name}": (source, RequestFile.write(node.directory / f"attack {name}", requests))
+            for (who, source), named in senders.items()
+            for name, requests in named.items()
+        }
+        node.operator.call("PATCH", f"/v1/organizations/{tenant.id}", {"plan": "free"})
+        #: The results of each attack, in all floods.
+        self.reports: dict[str, list[Report]] = {name: [] for name in self._attacks}
+        #: The number of revocations that succeeded during each flood.
+        self.revoked: list[int] = []
+
+    def flood(self, other: _Other) -> float:
+        """Floods this node and revokes tokens, and returns the p99 of the other tenant meanwhile."""
+        options = {"connections": CONNECTIONS, "seconds": LEAD_S + SECONDS + TAIL_S, "idle": True}
+        end, done = time.monotonic() + options["seconds"], []
+        with ExitStack() as stack:
+            floods = {
+                name: stack.enter_context(self._client.start(self._node.port, requests, source=source, **options))
+                for name, (source, requests) in self._attacks.items()
+            }
+            time.sleep(LEAD_S)
+            p99 = other.p99(lambda: done.extend(self._revoke(end)))
+            for name, flood in floods.items():
+                self.reports[name].append(result(flood))
+        verdicts = (self._tenant.api.call("POST", attacks.VERIFY, {"token": token}) for token in done)
+        self.revoked.append(sum(verdict.get("reason") == "revoked" for verdict in verdicts))
+        # The node finishes the work that the attackers have left behind.
+        time.sleep(TAIL_S)
+        return p99
+
+    def _revoke(self, end: float) -> Iterator[str]:
+        """Tries each revocation once, and returns the tokens for which it succeeded before the end of the flood."""
+        begin = time.monotonic()
+        for number, token in enumerate(islice(self._tokens, REVOCATIONS)):
+            time.sleep(max(0, begin + number * (SECONDS - TAIL_S) / REVOCATIONS - time.monotonic()))
+            with suppress(RuntimeError, OSError):
+                self._tenant.api.call("POST", "/v1/tokens/revoke", {"token": token})
+                if time.monotonic() < end:
+                    yield token
+
+
+def measure(session: Session) -> list[Row]:
+    """Measures without a flood, with one at the same node, and with one at a second node, in turn."""
+    say("flooding a node as an agent and as a stranger")
+    node, second = session.node("flooded"), session.node("control")
+    with running(node.running_on(None)), running(second.running_on(None)):
+        other, flooded, control = _Other(session, node), _Flooded(session, node), _Flooded(session, second)
+        times = repeat(TIMES, other.p99, lambda: flooded.flood(other), lambda: control.flood(other))
+    quiet, during, elsewhere = (Spread(p99, Unit.MILLISECONDS) for p99 in times)
+    revoked, what = Spread(flooded.revoked, Unit.COUNT), "Flood: p99 of another tenant"
+    return [
+        Row(
+            "Flood: revocations that succeed", revoked, target=f"{REVOCATIONS}", met=min(revoked.values) == REVOCATIONS
+        ),
+        beside(f"{what}; beside: before it", (during, quiet), ("≤", 3)),
+        beside(f"{what}, with the flood at a second node; beside: before it", (elsewhere, quiet), None),
+        *(_attack(name, reports, control.reports[name]) for name, reports in flooded.reports.items()),
+    ]
+
+
+def _attack(name: str, reports: list[Report], control: list[Report]) -> Row:
+    """Returns the rate of an attack at both nodes, with the answers of the first one."""
+    rates = [[sum(run.statuses.values()) / run.seconds for run in runs] for runs in (reports, control)]
+    statuses = sum((Counter(run.statuses) for run in reports), Counter())
+    answers = ", ".join(f"{count:,} × {status}" for status, count in sorted(statuses.items()))
+    note = f"Answers: {answers or 'none'}; {sum(run.errors for run in reports):,} broken connections."
+    ours, theirs = (Spread(rate, Unit.PER_SECOND) for rate in rates)
+    return Row(f"Flood: {name}; beside: at the second node", ours, theirs, notes=[note])
