@@ -13,7 +13,7 @@
 //! | resource | key | mechanism |
 //! | --- | --- | --- |
 //! | commands | keys or agents of a tenant | limit, then queue for the log; urgent ones have their own |
-//! | token requests | organisation | limit, then queue; both adapt to the load |
+//! | token requests | organisation | a limit that adapts to the load, then the queue of the agents actor |
 //! | delayed refusals | network | limit |
 //! | large bodies, many keys, many identities | organisation, or network and tenant | limit, turn, then queue for threads |
 //! | policy evaluations, simulations, checks | organisation | limit, then queue for threads |

@@ -86,8 +86,9 @@ pub const POLICY_STEPS_PER_COST_UNIT: u64 = 1_000;
 /// Highest total cost of the policies that a node keeps compiled, in units of that queue. Policies
 /// use some 100 KB of memory for each unit. Those of one tenant cost at least one unit.
 pub const COMPILED_POLICIES_COST_MAX: u64 = 5_000;
-/// How often a token request is evaluated again because its policies or its agent have changed.
-pub const EVALUATION_ATTEMPTS_MAX: usize = 3;
+/// How often a token request is evaluated if its policies or its agent keep changing. Each attempt also
+/// waits for a batch, which gives a series of changes the time to overtake it several times.
+pub const EVALUATION_ATTEMPTS_MAX: usize = 8;
 
 /// Most TXT records that are read from one DNS response.
 pub const DNS_RECORDS_MAX: usize = 100;

@@ -3,11 +3,7 @@
 //! In memory and in the log an id has 16 bytes; the prefix exists only in text. Nodes generate ids
 //! outside the core, and commands carry them.
 
-use std::{
-    cmp::Ordering,
-    fmt::{self, Write},
-    str::FromStr,
-};
+use std::{cmp::Ordering, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use ulid::{ULID_LEN, Ulid};
@@ -22,16 +18,19 @@ pub struct NotAnId(pub &'static str);
 /// The text of [`OrgId::SYSTEM`], the only id that is not written as a ULID.
 const SYSTEM_TEXT: &str = "org_system";
 
+const PREFIX_MAX_BYTES: usize = 5;
+
 fn write_id(prefix: &str, id: [u8; 16], f: &mut fmt::Formatter<'_>) -> fmt::Result {
     if prefix == "org" && id == OrgId::SYSTEM.0 {
         return f.write_str(SYSTEM_TEXT);
     }
-    let mut text = [0; ULID_LEN];
-    let text = Ulid::from_bytes(id).array_to_str(&mut text);
-    text.make_ascii_lowercase();
-    f.write_str(prefix)?;
-    f.write_char('_')?;
-    f.write_str(text)
+    // One write, because a string would grow for each part.
+    let mut buffer = [b'_'; PREFIX_MAX_BYTES + 1 + ULID_LEN];
+    let text = &mut buffer[PREFIX_MAX_BYTES - prefix.len()..];
+    let (start, ulid) = text.split_last_chunk_mut().ok_or(fmt::Error)?;
+    start[..prefix.len()].copy_from_slice(prefix.as_bytes());
+    Ulid::from_bytes(id).array_to_str(ulid).make_ascii_lowercase();
+    f.write_str(str::from_utf8(text).map_err(|_| fmt::Error)?)
 }
 
 fn read_id(prefix: &str, text: &str) -> Option<[u8; 16]> {
@@ -51,6 +50,8 @@ macro_rules! ids {
             $(#[$meta])*
             #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
             pub struct $name(pub [u8; 16]);
+
+            const _: () = assert!($prefix.len() <= PREFIX_MAX_BYTES);
 
             impl $name {
                 /// Returns the id with this 128-bit ULID.
@@ -192,9 +193,7 @@ impl Tenant {
     /// Returns the key of the tenant's audit chain in the journal: 16 bytes for the organisation, 1
     /// for the environment.
     pub fn chain_key(self) -> Vec<u8> {
-        let mut key = self.org.0.to_vec();
-        key.push(self.environment.into());
-        key
+        [self.org.0.as_slice(), &[self.environment.into()]].concat()
     }
 
     /// Returns the tenant whose chain has this key.

@@ -33,7 +33,7 @@ fn text(ms: u64) -> [u8; 23] {
 
 fn ended(text: &[u8]) -> String {
     let mut ended = String::with_capacity(text.len() + 1);
-    ended.extend(text.iter().copied().map(char::from));
+    ended.push_str(&String::from_utf8_lossy(text));
     ended.push('Z');
     ended
 }

@@ -119,7 +119,10 @@ impl Claims<'_> {
 
 /// Returns the JSON form of strings, integers and objects of them.
 pub(super) fn json(members: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(members).expect("strings and integers have a JSON form")
+    // Usual claims fit, so the memory is allocated once.
+    let mut text = Vec::with_capacity(512);
+    serde_json::to_writer(&mut text, members).expect("strings and integers have a JSON form");
+    text
 }
 
 /// Splits a `scope` claim into its scopes.

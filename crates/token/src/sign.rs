@@ -46,10 +46,14 @@ impl Signer {
     /// Signs a token. The same claims always give the same token (RFC 8032). If the claims are too
     /// long, the token exceeds [`super::TOKEN_MAX_BYTES`] and is never valid: see [`signed_len`].
     pub fn sign(&self, prefix: Prefix, claims: &Claims<'_>) -> String {
-        let mut token = String::from(prefix.as_str());
+        let payload = claims.to_json();
+        let encoded = (payload.len() + Signature::BYTE_SIZE) * 4 / 3;
+        // The rest is for the prefix, the dots and rounding.
+        let mut token = String::with_capacity(self.header.len() + encoded + 16);
+        token.push_str(prefix.as_str());
         token.push_str(&self.header);
         token.push('.');
-        URL_SAFE_NO_PAD.encode_string(claims.to_json(), &mut token);
+        URL_SAFE_NO_PAD.encode_string(payload, &mut token);
         let signature = self.key.sign(&token.as_bytes()[prefix.as_str().len()..]);
         token.push('.');
         URL_SAFE_NO_PAD.encode_string(signature.to_bytes(), &mut token);

@@ -11,38 +11,22 @@ use authrai_core::{
     id::{AgentId, Environment, Tenant},
 };
 use ed25519_dalek::SigningKey;
-use tokio::sync::oneshot;
-use tracing::{Instrument, Span};
+use tracing::Span;
 use zeroize::Zeroizing;
 
-use super::{Agents, mailbox::AgentsMessage};
+use super::{
+    Agents,
+    mailbox::{AgentsMessage, Change},
+};
 use crate::{
     actors::{
-        CommandError, NodeContext, ProposalResult, RequestContext,
-        proposals::{Admitted, ReplySecret, Untyped, typed},
+        CommandError, ProposalResult, RequestContext,
+        proposals::{ReplySecret, typed},
         slot::call,
     },
     secrets::{self, KeyKind, Secret},
     sys::mint,
 };
-
-/// An admitted change.
-pub(in crate::actors) struct Change {
-    admitted: Admitted,
-    /// The span of the request.
-    span: Span,
-    reply: oneshot::Sender<Untyped>,
-}
-
-impl Change {
-    /// Proposes the change in a task of its own.
-    pub(super) fn start(self, node: Arc<NodeContext>) {
-        let Self { admitted, span, reply } = self;
-        // Sending fails if the client has disconnected.
-        let propose = async move { drop(reply.send(node.proposals.commit(admitted).await)) };
-        tokio::spawn(propose.instrument(span));
-    }
-}
 
 /// An agent to create.
 #[derive(Debug, Clone)]

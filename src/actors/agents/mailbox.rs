@@ -9,29 +9,49 @@ use std::{
 };
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use tokio::{task::yield_now, time::sleep};
+use tokio::{sync::oneshot, task::yield_now, time::sleep};
+use tracing::{Instrument, Span};
 
 use super::{
     admission::Admission,
     batch::{self, Waiting},
-    changes::Change,
     pace::Pace,
     queue::Queue,
 };
 use crate::{
-    actors::{CommandError, Keys, NodeContext},
+    actors::{
+        CommandError, Keys, NodeContext,
+        proposals::{Admitted, Untyped},
+    },
     limits,
 };
 
 pub(in crate::actors) enum AgentsMessage {
     /// An admitted token request, whose policies are evaluated.
     Token(Box<Waiting>),
-    /// An admitted change of an agent.
     Change(Box<Change>),
     /// A batch with this many requests has ended.
     BatchEnded(usize),
     /// A task had to wait this long for a thread.
     Measured(Duration),
+}
+
+/// An admitted change of an agent.
+pub(in crate::actors) struct Change {
+    pub(super) admitted: Admitted,
+    /// The span of the request.
+    pub(super) span: Span,
+    pub(super) reply: oneshot::Sender<Untyped>,
+}
+
+impl Change {
+    /// Proposes the change in a task of its own.
+    fn start(self, node: Arc<NodeContext>) {
+        let Self { admitted, span, reply } = self;
+        // Sending fails if the client has disconnected.
+        let propose = async move { drop(reply.send(node.proposals.commit(admitted).await)) };
+        tokio::spawn(propose.instrument(span));
+    }
 }
 
 pub(in crate::actors) struct AgentsActor;
@@ -40,7 +60,7 @@ pub(in crate::actors) struct AgentsState {
     node: Arc<NodeContext>,
     keys: Keys,
     admission: Admission,
-    queue: Queue<Waiting>,
+    queue: Queue<Box<Waiting>>,
     pace: Pace,
     /// The batches in flight, and the requests in them.
     batches: usize,
@@ -80,7 +100,7 @@ impl Actor for AgentsActor {
         state: &mut AgentsState,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            AgentsMessage::Token(waiting) => state.queue.push(waiting.permit.org(), *waiting),
+            AgentsMessage::Token(waiting) => state.queue.push(waiting.permit.org(), waiting),
             AgentsMessage::Change(change) => change.start(Arc::clone(&state.node)),
             AgentsMessage::BatchEnded(requests) => state.end_batch(requests),
             AgentsMessage::Measured(task_wait) => {
@@ -116,7 +136,7 @@ impl AgentsState {
             && let Some(waiting) = self.queue.pop()
         {
             bytes += waiting.bytes();
-            requests.push(waiting);
+            requests.push(*waiting);
         }
         self.batches += 1;
         self.in_flight += requests.len();

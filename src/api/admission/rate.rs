@@ -68,7 +68,7 @@ impl RateStatus {
         let policy = format!("\"requests\";q={per_second};w=1");
         let status = format!("\"requests\";r={remaining};t={reset_s}");
         for (name, text) in [(&RATE_LIMIT_POLICY, policy), (&RATE_LIMIT, status)] {
-            if let Ok(value) = HeaderValue::from_str(&text) {
+            if let Ok(value) = HeaderValue::try_from(text) {
                 headers.insert(name.clone(), value);
             }
         }

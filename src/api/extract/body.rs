@@ -11,7 +11,7 @@ use authrai_token::json::{self, JsonError, Limits};
 use axum::{
     body::Body,
     extract::{FromRequest, Request},
-    http::{Extensions, HeaderMap, header, request::Parts},
+    http::{Extensions, HeaderMap, HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
 };
 use http_body_util::BodyExt;
@@ -28,7 +28,7 @@ use super::{
 use crate::{
     api::{
         admission::{budget::BodyCharge, long_work::LongWork},
-        problem::{Code, FieldError, Problem},
+        problem::{Code, FieldError, Problem, internal_error},
     },
     limits,
     outbound::fault,
@@ -41,7 +41,14 @@ pub struct Json<T>(pub T);
 
 impl<T: Serialize> IntoResponse for Json<T> {
     fn into_response(self) -> Response {
-        axum::Json(self.0).into_response()
+        // A token and most other answers fit, so the memory is allocated once.
+        let mut text = Vec::with_capacity(1_280);
+        if let Err(error) = serde_json::to_writer(&mut text, &self.0) {
+            tracing::error!(%error, "cannot write an answer as JSON: this is an error in AuthRAI");
+            return internal_error().into_response();
+        }
+        let kind = (header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        ([kind], Body::from(text)).into_response()
     }
 }
 

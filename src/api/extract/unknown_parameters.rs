@@ -24,9 +24,9 @@ use crate::api::{openapi::route::Route, problem::Problem};
 /// Longest body whose fields a refusal names. The caller is not known yet, so no more is parsed.
 const NAMED_MAX_BYTES: usize = 1_024;
 
-/// The API's routes, to find those without query parameters or a body, by method and path. Clones share them.
+/// The API's routes, to find those without query parameters or a body, by path. Clones share them.
 #[derive(Debug, Clone)]
-pub struct Parameterless(Arc<HashMap<(String, String), Route>>);
+pub struct Parameterless(Arc<HashMap<String, Vec<Route>>>);
 
 /// A body without fields.
 struct NoFields;
@@ -40,9 +40,11 @@ impl FromFields for NoFields {
 impl Parameterless {
     /// Selects the routes below `/v1`.
     pub fn of(routes: Vec<Route>) -> Self {
-        let routes = routes.into_iter().filter(|route| route.path.starts_with("/v1/"));
-        let by_name = routes.map(|route| ((route.method.clone(), route.path.clone()), route));
-        Self(Arc::new(by_name.collect()))
+        let mut by_path = HashMap::<_, Vec<_>>::new();
+        for route in routes.into_iter().filter(|route| route.path.starts_with("/v1/")) {
+            by_path.entry(route.path.clone()).or_default().push(route);
+        }
+        Self(Arc::new(by_path))
     }
 
     fn route(&self, request: &Request) -> Option<&Route> {
@@ -51,7 +53,7 @@ impl Parameterless {
             &Method::HEAD => &Method::GET,
             other => other,
         };
-        self.0.get(&(method.to_string(), path.as_str().to_owned()))
+        self.0.get(path.as_str())?.iter().find(|route| route.method == method.as_str())
     }
 
     /// Returns the request, unless it has a body with fields and its route takes none.

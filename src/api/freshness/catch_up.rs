@@ -141,7 +141,8 @@ async fn committed_index(app: &App, client: Client) -> Result<u64, Problem> {
 }
 
 async fn wait_applied(app: &App, index: u64) -> Result<(), Problem> {
-    match app.handle.wait_applied(index, MIN_INDEX_WAIT).await {
+    // Boxed, because the future of every handler would otherwise contain this large and rare one.
+    match Box::pin(app.handle.wait_applied(index, MIN_INDEX_WAIT)).await {
         Ok(_) => Ok(()),
         Err(Unavailable::ShuttingDown) => Err(shutting_down()),
         Err(_) => Err(Code::INDEX_NOT_REACHED.problem(

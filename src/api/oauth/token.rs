@@ -12,7 +12,6 @@ use authrai_core::{
     token::{GrantType, TokenRequest},
 };
 use axum::{
-    Json,
     extract::{Request as HttpRequest, State},
     http::HeaderValue,
     response::{IntoResponse, Response},
@@ -30,7 +29,7 @@ use crate::{
     api::{
         app::App,
         extract::{
-            body::receive,
+            body::{Json, receive},
             reply::{Answer, LOG_INDEX},
         },
         freshness::catch_up::catch_up_for_min_index,

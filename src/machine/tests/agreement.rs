@@ -10,8 +10,9 @@ use authrai_core::{
 use proptest::{collection::vec, prelude::*};
 
 use super::{
-    commands::{Step, policy_setup, step},
+    commands::{policy_setup, step},
     restoration_commands::assert_suspensions_are_valid,
+    step::Step,
     webhook_commands::assert_outboxes_are_valid,
     *,
 };

@@ -11,7 +11,7 @@ use proptest::{collection::vec, option, prelude::*};
 
 use super::{
     agreement::Replicas,
-    commands::{Jump, Step},
+    step::{Jump, Step},
 };
 
 const AGENTS: std::ops::Range<u8> = 4..7;

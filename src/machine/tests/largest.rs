@@ -21,7 +21,8 @@ use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::{
     agreement::Replicas,
-    commands::{Step, policy_setup, step},
+    commands::{policy_setup, step},
+    step::Step,
     *,
 };
 

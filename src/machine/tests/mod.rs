@@ -14,6 +14,7 @@ mod proposable;
 mod restoration_commands;
 mod restore;
 mod seeds;
+mod step;
 mod webhook_commands;
 
 use authrai_cluster::{Applied, LogPosition, Machine, Record};

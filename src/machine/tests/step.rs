@@ -1,0 +1,148 @@
+//! A step of a random test. Its command is generated without a state, and fitted to the one that it meets.
+
+use authrai_core::{
+    approval::*,
+    id::*,
+    policy::*,
+    testing::{client_samples::*, world::*},
+    token::*,
+    *,
+};
+
+use super::{client_commands, domain_commands, webhook_commands};
+
+/// A command, and the jump of the leader's clock before it.
+#[derive(Debug, Clone)]
+pub(super) struct Step {
+    pub(super) jump: Jump,
+    pub(super) command: Command,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Jump {
+    Forward(u64),
+    Back(u64),
+    Far,
+}
+
+impl Jump {
+    /// Returns the timestamp that follows `at`.
+    pub(super) fn from(self, at: Millis) -> Millis {
+        match self {
+            Self::Forward(by) => at.saturating_add(by),
+            Self::Back(by) => at.saturating_sub(by),
+            Self::Far => u64::MAX,
+        }
+    }
+}
+
+impl Step {
+    /// Returns the command for a log entry at `at`. Its times move from the time of the initial
+    /// state to the present, and ids and hashes that name a record are replaced by existing ones.
+    pub(super) fn command_in(&self, state: &State, at: Millis) -> Command {
+        let mut command = self.command.clone();
+        match &mut command.action {
+            Action::IssueToken(new) => {
+                move_to_present(state, at, new);
+                match new.request.source == source() {
+                    true => collect_existing_approval(state, new),
+                    false => client_commands::fit_issue(state, at, new),
+                }
+                make_issue_current(state, at, new);
+            }
+            Action::DenyToken(new) => {
+                client_commands::fit_source(state, at, new.request.agent, &mut new.request.source);
+                make_current(
+                    state,
+                    new.request.agent,
+                    at,
+                    &mut new.evaluation,
+                    new.request.signed.as_mut(),
+                );
+            }
+            Action::RemoveIdentity(remove) => client_commands::fit_identity(state, remove),
+            Action::RevokePerson(revoke) => client_commands::fit_person(state, revoke),
+            Action::UseAssertion(UseAssertion(signed)) => {
+                signed.created_s += at.max(state.clock) / 1000 - S0;
+            }
+            Action::Approve(Approve(id)) | Action::DenyApproval(DenyApproval { id, .. }) => {
+                let count = state.approvals.len().max(1);
+                let chosen = state.approvals.values().nth(usize::from(id.0[15]) % count);
+                *id = chosen.map_or(*id, |approval| approval.id);
+            }
+            Action::RevokeToken(RevokeToken(TokenRef::Text(text))) => {
+                let count = state.tokens.len().max(1);
+                if let Some(chosen) = state.tokens.iter().nth(usize::from(text.hash[0]) % count) {
+                    *text = TokenFingerprint { id: chosen.live.id, hash: chosen.hash };
+                }
+            }
+            Action::RecordDomainCheck(check) => domain_commands::fit_to_state(state, check),
+            other => webhook_commands::fit_to_state(state, other),
+        }
+        command
+    }
+}
+
+fn move_to_present(state: &State, at: Millis, new: &mut IssueToken) {
+    let passed = at.max(state.clock) / 1000 - S0;
+    new.issued_at = new.issued_at.saturating_add(passed);
+    new.expires_at = new.expires_at.saturating_add(passed);
+}
+
+fn make_issue_current(state: &State, at: Millis, new: &mut IssueToken) {
+    make_current(state, new.request.agent, at, &mut new.evaluation, new.request.signed.as_mut());
+    *new = hashed(new.clone());
+}
+
+/// Replaces the approval of a command, if there is one, by an existing approval, and the request by
+/// that of the approval, in a few cases with another intent.
+fn collect_existing_approval(state: &State, new: &mut IssueToken) {
+    let Some(id) = new.request.approval else { return };
+    let count = state.approvals.len().max(1);
+    let Some(chosen) = state.approvals.values().nth(usize::from(id.0[15]) % count) else { return };
+    new.request.approval = Some(chosen.id);
+    new.request.agent = chosen.agent;
+    new.request.scope.clone_from(&chosen.scope);
+    new.request.target_service.clone_from(&chosen.target_service);
+    let is_other_request = new.id.0[15].is_multiple_of(8);
+    new.request.intent =
+        if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
+    new.request.ttl_s = chosen.ttl_s;
+    new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
+    new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
+}
+
+/// Makes the evaluation and the signature of a request current. Random epochs leave some of them
+/// stale.
+fn make_current(
+    state: &State,
+    agent: AgentId,
+    at: Millis,
+    evaluation: &mut Evaluation,
+    signed: Option<&mut SignedRequest>,
+) {
+    let now = at.max(state.clock);
+    if let Some(agent) = state.agents.get(&agent) {
+        evaluation.policy_epoch += state.policies.epoch(agent.tenant);
+        evaluation.agent = agent.policy_digest();
+        let rules_with = |effect: &'static str| {
+            state.policies.list(&agent.tenant).flat_map(move |policy| {
+                let has_effect = move |rule: &Rule| rule.effect.as_str() == effect;
+                let rules = policy.rules.iter().enumerate();
+                rules
+                    .filter(move |(_, rule)| has_effect(rule))
+                    .map(|(index, _)| RuleRef { policy: policy.id, rule: index as u16 })
+            })
+        };
+        evaluation.result.throttles = rules_with("throttle").collect();
+        if let (PolicyDecision::RequireApproval(rule), Some(existing)) =
+            (&mut evaluation.result.decision, rules_with("require_approval").next())
+        {
+            *rule = existing;
+        }
+    }
+    evaluation.at = now;
+    if let Some(signed) = signed {
+        signed.created_s += now / 1000 - S0;
+    }
+}
