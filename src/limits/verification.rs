@@ -9,7 +9,7 @@ pub const STALENESS_MAX_S: u64 = 3_600;
 pub const SETTLE_TRIES_MAX: usize = 4;
 /// Threads of a node that check the signatures of unknown tokens at the same time.
 pub const SIGNATURE_CHECKS_MAX: usize = 4;
-/// The same for one network without a key.
+/// The same for one network without a key, which also gets no more than half of the processors.
 pub const SIGNATURE_CHECKS_PER_CLIENT_MAX: usize = 2;
 /// Verifications of unknown tokens in progress on a node. Further ones get a 503.
 pub const SIGNATURE_CHECKS_WAITING_MAX: usize = 4_096;

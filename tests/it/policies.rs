@@ -20,7 +20,7 @@ async fn ask(api: &Caller, agent: &str, scope: &str) -> Answer {
 async fn ask_until_decided(api: &Caller, agent: &str, scope: &str) -> Answer {
     until("a decision", || async {
         let answer = ask(api, agent, scope).await;
-        if answer.status != 503 {
+        if answer.status != 503 && answer.json()["code"] != "limit_reached" {
             return Some(answer);
         }
         assert_ne!(answer.json()["code"], "outcome_unknown", "{}", answer.text);

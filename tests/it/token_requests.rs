@@ -1,7 +1,10 @@
-//! Limits on the fields of a token request: the size of the token, and the characters of scopes.
+//! Token requests: their batches, the size of the token, and the characters of scopes.
+
+use std::collections::BTreeSet;
 
 use authrai_core::limits::TOKEN_MAX_BYTES;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use crate::harness::{TestNode, assert_fields, text};
@@ -14,6 +17,33 @@ fn request(agent: &str, length: usize) -> Value {
     };
     let scope: Vec<_> = (0..64).map(scope).collect();
     json!({"agent_id": agent, "scope": scope, "intent": "größe \"1\""})
+}
+
+#[tokio::test]
+async fn concurrent_requests_share_entries_of_the_log_and_each_gets_its_own_answer() {
+    let node = TestNode::start().await;
+    let (active, paused) = (node.api.agent("active").await, node.api.agent("paused").await);
+    node.api.patch(&format!("/v1/agents/{paused}"), &json!({"status": "paused"})).await.expect(200);
+    let is_refused = |number: usize| number.is_multiple_of(5);
+    let bodies: Vec<_> = (0..100)
+        .map(|n| json!({"agent_id": if is_refused(n) { &paused } else { &active }, "scope": [format!("s{n}")]}))
+        .collect();
+    let answers = join_all(bodies.iter().map(|body| node.api.post("/v1/tokens", body))).await;
+    let mut entries = BTreeSet::new();
+    for (number, answer) in answers.iter().enumerate() {
+        if is_refused(number) {
+            answer.expect_problem(409, "agent_paused");
+            continue;
+        }
+        let issued = answer.expect(201);
+        let verify = json!({"token": issued["token"], "required_scope": [format!("s{number}")]});
+        let verdict = node.api.post("/v1/tokens/verify", &verify).await.expect(200);
+        assert_fields(&verdict, json!({"valid": true, "token_id": issued["token_id"]}));
+        entries.insert(answer.header("authrai-log-index").expect("an index").to_owned());
+    }
+    assert!(entries.len() < 80, "each token has an entry of its own");
+    assert_eq!(node.api.count("token.issued").await, 80);
+    node.stop().await;
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::support::{DEADLINE, hold, propose, snapshot_files, start, try_start, until};
-use crate::toy::{Command, Counter, UNREADABLE_ID, add, record_bytes};
+use crate::toy::{BATCHES, Command, Counter, UNREADABLE_ID, add, record_bytes};
 use authrai_cluster::{
     Config, Fatal, Handle, JournalError, Node, ProposeError, Role, StartError, Unavailable, limits,
 };
@@ -168,6 +168,27 @@ async fn snapshots_are_written_on_request_and_after_enough_bytes() {
         handle.propose(command, DEADLINE).await.expect("commits");
     }
     until("a snapshot", || handle.status().snapshot_index >= Some(index + 3)).await;
+    node.shutdown().await.expect("stops");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_limits_on_the_log_count_the_items_of_batches() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = Config {
+        snapshot_every_entries: 5_000,
+        log_keep_entries: 1_000,
+        ..Config::new(dir.path())
+    };
+    let node = try_start(config, 0).await.expect("starts");
+    let handle = node.handle();
+    for id in 0..50 {
+        propose(&handle, BATCHES, id).await;
+    }
+    until("a purge", || handle.status().purged_index.is_some()).await;
+    let status = handle.status();
+    let kept = status.snapshot_index.zip(status.purged_index).map(|(last, purged)| last - purged);
+    // The first entries of the log are no batches, and lower the mean a little.
+    assert!(matches!(kept, Some(10..=12)), "{kept:?}");
     node.shutdown().await.expect("stops");
 }
 

@@ -48,6 +48,9 @@ pub enum Command {
     Unreadable,
 }
 
+/// The chain whose commands count as batches of 100 items.
+pub const BATCHES: u8 = 249;
+
 pub fn add(chain: u8, id: u64) -> Command {
     Command::Add { chain, id, padding: 0 }
 }
@@ -146,6 +149,10 @@ impl Machine for Counter {
             Err(Undecodable(why)) => Err(Unproposable::Unreadable(why)),
             Ok(command) => Ok(Some(command)),
         }
+    }
+
+    fn items(command: &Command) -> u64 {
+        if matches!(command, Command::Add { chain: BATCHES, .. }) { 100 } else { 1 }
     }
 
     fn encode_reply(reply: &u64) -> Vec<u8> {

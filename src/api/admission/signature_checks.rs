@@ -1,9 +1,11 @@
 //! The queue for signature checks of unknown tokens, and of the credentials of agents.
 //!
-//! A verification finds an issued token by its hash. Any other token costs a signature check, and
+//! A verification finds an issued token by its id and its hash. Any other token costs a signature check, and
 //! clients can send such tokens without a key. The same threads also serve the log and the leases.
 //! Therefore only a few checks run at the same time, clients take turns, and each check yields to
 //! other tasks. This module must not know the result of a check.
+
+use std::{num::NonZeroUsize, thread::available_parallelism};
 
 use crate::{
     api::{extract::client::Payer, problem::Problem},
@@ -21,10 +23,10 @@ pub struct SignatureChecks {
 impl Default for SignatureChecks {
     fn default() -> Self {
         let waiting = limits::verification::SIGNATURE_CHECKS_WAITING_MAX;
-        let (total, per_client) = (
-            limits::verification::SIGNATURE_CHECKS_MAX,
-            limits::verification::SIGNATURE_CHECKS_PER_CLIENT_MAX,
-        );
+        let total = limits::verification::SIGNATURE_CHECKS_MAX;
+        // Forged tokens from one network must leave processors for valid ones.
+        let processors = available_parallelism().map_or(1, NonZeroUsize::get);
+        let per_client = limits::verification::SIGNATURE_CHECKS_PER_CLIENT_MAX.min(processors / 2);
         Self {
             // Behind a proxy, all clients share one network.
             waiting: Limiter::new(Capacity::new(waiting, waiting)),
