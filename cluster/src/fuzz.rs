@@ -8,17 +8,8 @@
 
 use crate::base::codec::Message;
 use crate::lease::{Answer, Report, Request};
-use crate::peer::wire::journal::{AskChains, AskRecords, Chains, Records};
-use crate::peer::wire::members::{
-    AskAdmit, AskStatus, AskWaiting, Change, ChangeAnswer, Join, JoinAnswer, StatusAnswer,
-    WaitingAnswer,
-};
-use crate::peer::wire::questions::{Question, QuestionAnswer};
-use crate::peer::wire::raft::{
-    Append, AppendAnswer, AskVote, SnapshotAnswer, SnapshotHead, Transfer, TransferAnswer,
-    VoteAnswer,
-};
 use crate::peer::wire::{Propose, ProposeAnswer, ReadIndex, ReadIndexAnswer};
+use crate::peer::wire::{journal, members, questions, raft};
 use crate::store::frame::expand;
 use crate::store::journal_rows::{decode_record, encode_record};
 use crate::store::log_rows;
@@ -50,36 +41,36 @@ type Decoder = fn(&[u8]) -> bool;
 /// The decoder of every message between nodes. Append new ones at the end, because the stored seeds
 /// contain the positions.
 const MESSAGES: [Decoder; 30] = [
-    message::<Append>,
-    message::<AppendAnswer>,
-    message::<AskVote>,
-    message::<VoteAnswer>,
-    message::<Transfer>,
-    message::<TransferAnswer>,
-    message::<SnapshotHead>,
-    message::<SnapshotAnswer>,
+    message::<raft::Append>,
+    message::<raft::AppendAnswer>,
+    message::<raft::AskVote>,
+    message::<raft::VoteAnswer>,
+    message::<raft::Transfer>,
+    message::<raft::TransferAnswer>,
+    message::<raft::SnapshotHead>,
+    message::<raft::SnapshotAnswer>,
     message::<Propose>,
     message::<ProposeAnswer>,
     message::<ReadIndex>,
     message::<ReadIndexAnswer>,
-    message::<Join>,
-    message::<JoinAnswer>,
-    message::<Change>,
-    message::<ChangeAnswer>,
-    message::<AskStatus>,
-    message::<StatusAnswer>,
-    message::<AskChains>,
-    message::<Chains>,
-    message::<AskRecords>,
-    message::<Records>,
-    message::<Question>,
-    message::<QuestionAnswer>,
+    message::<members::Join>,
+    message::<members::JoinAnswer>,
+    message::<members::Change>,
+    message::<members::ChangeAnswer>,
+    message::<members::AskStatus>,
+    message::<members::StatusAnswer>,
+    message::<journal::AskChains>,
+    message::<journal::Chains>,
+    message::<journal::AskRecords>,
+    message::<journal::Records>,
+    message::<questions::Question>,
+    message::<questions::QuestionAnswer>,
     message::<Request>,
     message::<Answer>,
     message::<Report>,
-    message::<AskAdmit>,
-    message::<AskWaiting>,
-    message::<WaitingAnswer>,
+    message::<members::AskAdmit>,
+    message::<members::AskWaiting>,
+    message::<members::WaitingAnswer>,
 ];
 
 /// The decoders of stored values: log entries, rows of the log and the journal, votes, marks and

@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
 use crate::base::codec::Message;
@@ -16,7 +15,6 @@ use crate::base::machine::Machine;
 use crate::base::types::Admitted;
 use crate::handle::Handle;
 use crate::lease::LeaseStatus;
-use crate::node::core::Core;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{
     Admission, AskAdmit, AskWaiting, Change, ChangeAnswer, Refusal, WaitingAnswer, WaitingNode,
@@ -41,23 +39,6 @@ pub enum MemberError {
     /// The node has failed and must be restarted.
     #[error(transparent)]
     Fatal(Fatal),
-}
-
-/// A request that the leader carries out for an operator.
-trait LeaderRequest: Message {
-    async fn perform<M: Machine>(&self, core: &Core<M>) -> ChangeAnswer;
-}
-
-impl LeaderRequest for Change {
-    async fn perform<M: Machine>(&self, core: &Core<M>) -> ChangeAnswer {
-        core.change(*self).await
-    }
-}
-
-impl LeaderRequest for AskAdmit {
-    async fn perform<M: Machine>(&self, core: &Core<M>) -> ChangeAnswer {
-        core.admit(self).await
-    }
 }
 
 impl<M: Machine> Handle<M> {
@@ -86,7 +67,8 @@ impl<M: Machine> Handle<M> {
         deadline: Duration,
     ) -> Result<(), MemberError> {
         let admit = AskAdmit { admission, by: by.to_owned() };
-        self.run_on_leader(Rpc::Admit, &admit, deadline, || false).await
+        self.run_on_leader(Rpc::Admit, &admit, || self.core().admit(&admit), deadline, || false)
+            .await
     }
 
     /// Returns the admissions that have not taken effect, according to the entries that this node
@@ -121,13 +103,17 @@ impl<M: Machine> Handle<M> {
     }
 
     async fn change(&self, change: Change, deadline: Duration) -> Result<(), MemberError> {
-        self.run_on_leader(Rpc::Change, &change, deadline, || self.has_taken_effect(change)).await
+        let here = || self.core().change(change);
+        self.run_on_leader(Rpc::Change, &change, here, deadline, || self.has_taken_effect(change))
+            .await
     }
 
-    async fn run_on_leader(
+    /// Sends `request` to the leader, or calls `here` if no other node leads.
+    async fn run_on_leader<F: Future<Output = ChangeAnswer>>(
         &self,
         rpc: Rpc,
-        request: &impl LeaderRequest,
+        request: &impl Message,
+        here: impl Fn() -> F,
         deadline: Duration,
         has_taken_effect: impl Fn() -> bool,
     ) -> Result<(), MemberError> {
@@ -140,7 +126,7 @@ impl<M: Machine> Handle<M> {
             })?;
             let answer = match core.leader_elsewhere() {
                 Some(leader) => core.ask(&leader, rpc, request, until).await.ok(),
-                None => Some(request.perform(core).await),
+                None => Some(here().await),
             };
             match answer {
                 Some(ChangeAnswer::Done) => return Ok(()),
@@ -164,9 +150,7 @@ impl<M: Machine> Handle<M> {
         let core = self.core();
         match change {
             Change::Remove(node) => core.members.state().removed.contains(&node),
-            Change::Transfer(node) => {
-                core.raft.metrics().borrow_watched().current_leader == Some(node)
-            }
+            Change::Transfer(node) => core.leader() == Some(node),
             Change::ActivateVersion => false,
         }
     }

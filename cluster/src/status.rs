@@ -120,7 +120,7 @@ impl<M: Machine> Handle<M> {
             applied_index: own.applied_index,
             snapshot_index: core.snapshots.last_index(),
             snapshot_refused: core.snapshots.refused(),
-            snapshot_bytes: core.snapshots.newest().map_or(0, |(_, bytes)| bytes),
+            snapshot_bytes: core.snapshots.newest_bytes(),
             store_bytes: core.store.size_bytes(),
             lease_left_ms: own.lease_left_ms,
             lease_refused: own.lease_refused,

@@ -184,12 +184,12 @@ impl<M: Machine> StoppedNode<M> {
         let journal = Arc::new(JournalShared::open(store.0.clone(), segments)?);
         let snapshots = Arc::new(Snapshots::open(dir, identity.cluster)?);
         let covered = snapshots.newest().and_then(|(meta, _)| meta.last_log_id);
+        let skips = Skips::open(dir, &store.0, &config.skip_entries)?;
         let stores =
-            Stores { journal: journal.clone(), snapshots, writer: WriterHandle::stopped() };
+            Stores { journal: journal.clone(), snapshots, writer: WriterHandle::stopped(), skips };
         let members = Arc::new(Members::new(identity.node, BTreeSet::new()));
         let (fatal, tasks) = (FatalCell::default(), Tasks::default());
-        let mut apply = Apply::new(machine, stores, Arc::default(), members, fatal, tasks)
-            .with_skips(Skips::open(dir, &store.0, &config.skip_entries)?);
+        let mut apply = Apply::new(machine, stores, Arc::default(), members, fatal, tasks);
         apply.restore_newest()?;
         let (from, synced) =
             (covered.map_or(0, |id| id.index() + 1), SyncMark::open(dir)?.position());

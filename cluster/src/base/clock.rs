@@ -166,14 +166,6 @@ impl fmt::Debug for WallClock {
     }
 }
 
-impl PartialEq for WallClock {
-    fn eq(&self, other: &WallClock) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
-    }
-}
-
-impl Eq for WallClock {}
-
 /// An error of a node's wall clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ClockFault {

@@ -1,10 +1,10 @@
 //! The foundation of every other layer: types, errors, the [`machine::Machine`] trait, the codec,
 //! limits, and the environment of a node.
 
+pub(crate) mod attached;
 pub(crate) mod clock;
 pub(crate) mod cluster_state;
 pub(crate) mod codec;
-pub(crate) mod decoded;
 pub(crate) mod environment;
 pub(crate) mod error;
 pub(crate) mod fatal;

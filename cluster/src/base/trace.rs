@@ -4,39 +4,11 @@
 //! Trace Context, and the peer continues that trace. The program that uses this crate installs the
 //! propagator and the exporter; without them, nothing is sent or recorded.
 
-use std::sync::{Arc, Mutex, PoisonError};
-
 use hyper::{HeaderMap, Request};
 use opentelemetry::global;
 use opentelemetry_http::{HeaderExtractor, HeaderInjector};
 use tracing::Span;
 use tracing_opentelemetry::OpenTelemetrySpanExt;
-
-/// The span in which a node appends a command to its log, if that is recorded. It is not a part of
-/// the command: it is neither stored nor sent, and all values are equal.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct AppendSpan(Option<Arc<Mutex<Option<Span>>>>);
-
-impl PartialEq for AppendSpan {
-    fn eq(&self, _: &AppendSpan) -> bool {
-        true
-    }
-}
-
-impl Eq for AppendSpan {}
-
-impl AppendSpan {
-    pub(crate) fn new(span: &Span) -> AppendSpan {
-        AppendSpan((!span.is_disabled()).then(|| Arc::new(Mutex::new(Some(span.clone())))))
-    }
-
-    /// Opens a span for the time until the command is durable. Only the first call returns one: the
-    /// command stays in memory, and a span ends only when nothing refers to it.
-    pub(crate) fn sync(&self) -> Option<Span> {
-        let span = self.0.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).take()?;
-        Some(tracing::debug_span!(parent: &span, "sync"))
-    }
-}
 
 /// Adds the context of the current span to a request for a peer.
 pub(crate) fn send_context<B>(request: &mut Request<B>) {

@@ -10,10 +10,9 @@ use std::sync::Arc;
 use openraft::alias;
 use serde::{Deserialize, Serialize};
 
-use super::decoded::Decoded;
+use super::attached::Attached;
 use super::environment::files::File;
 use super::ids::{Boot, DirectoryId, Fingerprint};
-use super::trace::AppendSpan;
 
 /// The payload of a log entry: a command for the state machine, or an entry of this crate.
 #[derive(Clone, PartialEq, Eq)]
@@ -70,14 +69,16 @@ pub(crate) struct Command {
     pub everywhere: bool,
     /// The command as encoded by the state machine.
     pub bytes: Arc<[u8]>,
-    pub decoded: Decoded,
-    pub span: AppendSpan,
+    /// The decoded form, from the leader's check until it applies the command.
+    pub decoded: Attached<Box<dyn Any + Send>>,
+    /// The span in which the leader appends the command, if that is recorded.
+    pub span: Attached<tracing::Span>,
 }
 
 impl Command {
     /// Returns a command as it is stored and sent, without the parts that only the leader has.
     pub(crate) fn new(at_ms: u64, everywhere: bool, bytes: Arc<[u8]>) -> Command {
-        let (decoded, span) = (Decoded::default(), AppendSpan::default());
+        let (decoded, span) = (Attached::new(None), Attached::new(None));
         Command { at_ms, everywhere, bytes, decoded, span }
     }
 }
@@ -103,13 +104,8 @@ impl fmt::Display for Proposed {
 
 /// The result of applying an entry: the reply of the state machine, or `None` for entries without a
 /// command.
+#[derive(Debug)]
 pub(crate) struct Outcome(pub Option<Box<dyn Any + Send + Sync>>);
-
-impl fmt::Debug for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.0.is_some() { "Outcome(reply)" } else { "Outcome(none)" })
-    }
-}
 
 /// The data of a node in the membership.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -119,11 +115,6 @@ pub(crate) struct Member {
     /// The id of the node's data directory. A node with a new directory does not have the data that
     /// the old one acknowledged.
     pub directory: DirectoryId,
-}
-
-/// A complete snapshot file, open for reading from its start.
-pub(crate) struct SnapshotData {
-    pub file: File,
 }
 
 openraft::declare_raft_types!(
@@ -142,4 +133,5 @@ pub(crate) type Vote = alias::VoteOf<TypeConfig>;
 pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type StoredMembership = alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;
-pub(crate) type Snapshot = alias::SnapshotOf<TypeConfig, SnapshotData>;
+/// The data is a complete snapshot file, open for reading from its start.
+pub(crate) type Snapshot = alias::SnapshotOf<TypeConfig, File>;

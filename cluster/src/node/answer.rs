@@ -19,7 +19,7 @@ use crate::base::environment::files::File;
 use crate::base::limits::ADMITTED_BY_MAX_BYTES;
 use crate::base::log_limit::should_log;
 use crate::base::machine::Machine;
-use crate::base::types::{LogId, Snapshot, SnapshotData, Vote};
+use crate::base::types::{LogId, Snapshot, Vote};
 use crate::lease::{Report, Request};
 use crate::peer::budget::RequestPermit;
 use crate::peer::link::Target;
@@ -199,7 +199,7 @@ impl<M: Machine> Service for PeerService<M> {
             }
             return Err(Rejected);
         }
-        let snapshot = Snapshot { meta, snapshot: SnapshotData { file } };
+        let snapshot = Snapshot { meta, snapshot: file };
         let installed = self.0.raft.install_full_snapshot(vote, snapshot).await;
         encode(&installed.map_err(|_| Rejected)?)
     }

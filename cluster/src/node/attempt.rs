@@ -15,14 +15,13 @@ use tracing::Instrument;
 use super::core::Core;
 use super::in_flight::{InFlight, InFlightPermits};
 use super::leasing::handle::Acked;
+use crate::base::attached::Attached;
 use crate::base::clock::ClockFault;
-use crate::base::decoded::Decoded;
 use crate::base::environment::network::CallError;
 use crate::base::error::{Fatal, ProposeError, Unavailable};
 use crate::base::limits::{COMMAND_MAX_BYTES, FORWARD_WAIT_MAX};
 use crate::base::machine::{Machine, Unproposable};
 use crate::base::metrics;
-use crate::base::trace::AppendSpan;
 use crate::base::types::{Command, Proposed};
 use crate::lease::EntryLeader;
 use crate::peer::link::Target;
@@ -100,7 +99,7 @@ impl<M: Machine> Core<M> {
         permits: &mut Option<InFlightPermits>,
     ) -> Attempt<M::Reply> {
         let decoded = match check_command::<M>(bytes) {
-            Ok(decoded) => Decoded::new(decoded),
+            Ok(decoded) => Attached::new(decoded.map(|command| Box::new(command) as _)),
             Err(error) => return Attempt::Unproposable(error),
         };
         let at_ms = match self.timestamps.stamp(self.progress.newest_ms()) {
@@ -110,13 +109,9 @@ impl<M: Machine> Core<M> {
             Err(fault) => return Attempt::Clock(fault),
         };
         let span = tracing::debug_span!("commit");
-        let command = Command {
-            at_ms,
-            everywhere: *everywhere,
-            bytes: bytes.clone(),
-            decoded,
-            span: AppendSpan::new(&span),
-        };
+        let traced = Attached::new((!span.is_disabled()).then(|| span.clone()));
+        let command =
+            Command { at_ms, everywhere: *everywhere, bytes: bytes.clone(), decoded, span: traced };
         let raft = self.raft.clone();
         let write = async move { raft.client_write(Proposed::Command(command)).await };
         let write = write.instrument(span);
@@ -124,7 +119,7 @@ impl<M: Machine> Core<M> {
         let response = match timeout_at(*until, &mut attempt).await {
             Ok(Ok(response)) => response,
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-                *permits = attempt.take_permits();
+                *permits = attempt.permits.take();
                 return Attempt::NotAppended;
             }
             Ok(Err(_)) | Err(_) => return Attempt::Unknown,
@@ -142,7 +137,7 @@ impl<M: Machine> Core<M> {
             match timeout_at(*until, acked).await {
                 Ok(Acked::Everywhere) => metrics::revoke_waited(applied.elapsed()),
                 Ok(Acked::EpochEnded) => {
-                    *permits = attempt.take_permits();
+                    *permits = attempt.permits.take();
                     return Attempt::EpochEnded(*reply);
                 }
                 Err(_) => return Attempt::Unknown,

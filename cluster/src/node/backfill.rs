@@ -12,9 +12,7 @@ use std::ops::Range;
 use tokio::time::Instant;
 
 use super::core::Core;
-use crate::base::limits::{
-    JOURNAL_CHAINS_PAGE_MAX, JOURNAL_FETCH_ANSWER_MAX, JOURNAL_FETCH_MAX_BYTES,
-};
+use crate::base::limits;
 use crate::base::machine::{Machine, Record};
 use crate::peer::budget::RequestPermit;
 use crate::peer::link::Target;
@@ -41,7 +39,7 @@ impl<M: Machine> Core<M> {
     pub(crate) async fn backfill(&self, peer: &Target) -> Result<(), BackfillError> {
         let mut after = Vec::new();
         loop {
-            let until = Instant::now() + JOURNAL_FETCH_ANSWER_MAX;
+            let until = Instant::now() + limits::JOURNAL_FETCH_ANSWER_MAX;
             let ask = AskChains { after: after.clone() };
             let page: Result<Chains, _> = self.ask(peer, Rpc::Chains, &ask, until).await;
             let Chains { chains } = page.map_err(|e| backfill_error(&after, 0, &e))?;
@@ -88,7 +86,7 @@ impl<M: Machine> Core<M> {
         positions: Range<u64>,
         previous: &mut Option<Vec<u8>>,
     ) -> Result<Vec<Record>, BackfillError> {
-        let (from, until) = (positions.start, Instant::now() + JOURNAL_FETCH_ANSWER_MAX);
+        let (from, until) = (positions.start, Instant::now() + limits::JOURNAL_FETCH_ANSWER_MAX);
         let ask = AskRecords { chain: chain.to_vec(), from };
         let answer: Result<Records, _> = self.ask(peer, Rpc::Records, &ask, until).await;
         let Records { records } = answer.map_err(|e| backfill_error(chain, from, &e))?;
@@ -135,7 +133,7 @@ impl<M: Machine> Core<M> {
 
     /// Returns the chains after `after`, for the backfill of a peer.
     pub(crate) fn chains_after(&self, AskChains { after }: &AskChains) -> Chains {
-        Chains { chains: self.journal.heads_after(after, JOURNAL_CHAINS_PAGE_MAX) }
+        Chains { chains: self.journal.heads_after(after, limits::JOURNAL_CHAINS_PAGE_MAX) }
     }
 
     /// Returns records for the backfill of a peer, or none if this node cannot read them.
@@ -147,7 +145,7 @@ impl<M: Machine> Core<M> {
         let journal = self.journal.clone();
         let read = self.environment.tasks.spawn_blocking(move || {
             let _permit = permit;
-            journal.read_records(&chain, from.max(1), usize::MAX, JOURNAL_FETCH_MAX_BYTES)
+            journal.read_records(&chain, from.max(1), usize::MAX, limits::JOURNAL_FETCH_MAX_BYTES)
         });
         let read = read.await.ok().and_then(|read| {
             read.inspect_err(|error| {
@@ -155,7 +153,7 @@ impl<M: Machine> Core<M> {
             })
             .ok()
         });
-        let records = within(read.unwrap_or_default(), JOURNAL_FETCH_MAX_BYTES);
+        let records = within(read.unwrap_or_default(), limits::JOURNAL_FETCH_MAX_BYTES);
         Records { records: records.into_iter().map(StoredRecord::from).collect() }
     }
 }

@@ -16,7 +16,7 @@ use crate::lease;
 use crate::peer::config::PeerConfig;
 
 /// The settings of a node.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Config {
     /// The data directory.
     pub data_dir: PathBuf,

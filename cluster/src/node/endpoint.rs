@@ -49,11 +49,11 @@ impl Endpoint {
         }
         let credentials = Credentials::of_node(peers, config.node_id)?;
         if let Some(expected) = config.cluster_id.filter(|id| *id != credentials.cluster) {
-            return Err(StartError::ForeignCluster {
-                path: config.data_dir.clone(),
-                found: hex::encode(expected),
-                expected: hex::encode(credentials.cluster),
-            });
+            return Err(StartError::foreign_cluster(
+                &config.data_dir,
+                expected,
+                credentials.cluster,
+            ));
         }
         let listening = server::listen(peers.listen).await?;
         if address.is_empty() {

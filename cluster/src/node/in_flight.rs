@@ -41,33 +41,20 @@ impl InFlightLimit {
 
 /// A proposal that keeps its permits until it is answered, even if the caller drops it. So callers
 /// that time out cannot pile up work on a stuck disk.
-pub(crate) struct InFlight<F: Future + Send + 'static>
-where
-    F::Output: Send,
-{
+pub(crate) struct InFlight<F: Future + Send + 'static> {
     tasks: Tasks,
     future: Option<Pin<Box<F>>>,
-    permits: Option<InFlightPermits>,
+    /// Once the proposal is answered, another attempt can take them.
+    pub permits: Option<InFlightPermits>,
 }
 
-impl<F: Future + Send + 'static> InFlight<F>
-where
-    F::Output: Send,
-{
+impl<F: Future + Send + 'static> InFlight<F> {
     pub(crate) fn new(tasks: Tasks, future: F, permits: Option<InFlightPermits>) -> InFlight<F> {
         InFlight { tasks, future: Some(Box::pin(future)), permits }
     }
-
-    /// Returns the permits of an answered proposal, for another attempt.
-    pub(crate) fn take_permits(&mut self) -> Option<InFlightPermits> {
-        self.permits.take()
-    }
 }
 
-impl<F: Future + Send + 'static> Future for InFlight<F>
-where
-    F::Output: Send,
-{
+impl<F: Future + Send + 'static> Future for InFlight<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
@@ -82,10 +69,7 @@ where
     }
 }
 
-impl<F: Future + Send + 'static> Drop for InFlight<F>
-where
-    F::Output: Send,
-{
+impl<F: Future + Send + 'static> Drop for InFlight<F> {
     fn drop(&mut self) {
         let (Some(future), Some(permits)) = (self.future.take(), self.permits.take()) else {
             return;

@@ -8,9 +8,7 @@ use openraft::{Instant, ServerState};
 use tokio::time::{sleep, timeout};
 
 use super::core::Core;
-use crate::base::limits::{
-    HEARTBEAT_INTERVAL, MEMBER_ANSWERS_WITHIN, PROMOTE_LAG_MAX_ENTRIES, TRANSFER_MAX,
-};
+use crate::base::limits;
 use crate::base::log_limit::should_log;
 use crate::base::machine::Machine;
 use crate::base::types::Metrics;
@@ -24,7 +22,7 @@ impl<M: Machine> Core<M> {
         }
         let mut metrics = self.raft.metrics();
         let taken_over = metrics.wait_until(|now| now.current_leader == Some(node));
-        if matches!(timeout(TRANSFER_MAX, taken_over).await, Ok(Ok(_))) {
+        if matches!(timeout(limits::TRANSFER_MAX, taken_over).await, Ok(Ok(_))) {
             return true;
         }
         // An engine that waits for the disk does not notice its successor. It would start the
@@ -80,7 +78,7 @@ impl<M: Machine> Core<M> {
 /// Sends heartbeats at a fixed interval while this node leads other nodes.
 pub(crate) async fn send_heartbeats<M: Machine>(core: Arc<Core<M>>) {
     while core.links.is_some() {
-        sleep(HEARTBEAT_INTERVAL).await;
+        sleep(limits::HEARTBEAT_INTERVAL).await;
         if core.is_leader() {
             // An error means that the engine has stopped, which `watch_consensus` handles.
             let _ = core.raft.trigger().heartbeat().await;
@@ -91,7 +89,7 @@ pub(crate) async fn send_heartbeats<M: Machine>(core: Arc<Core<M>>) {
 /// Transfers leadership for as long as this node is unfit to lead.
 pub(crate) async fn hand_over_while_unfit<M: Machine>(core: Arc<Core<M>>) {
     while core.links.is_some() {
-        sleep(HEARTBEAT_INTERVAL).await;
+        sleep(limits::HEARTBEAT_INTERVAL).await;
         let Some(why) = core.reason_to_hand_over() else { continue };
         if should_log(core.identity.node, why) {
             tracing::error!("this node transfers leadership, because {why}");
@@ -103,7 +101,7 @@ pub(crate) async fn hand_over_while_unfit<M: Machine>(core: Arc<Core<M>>) {
 /// Returns whether `node` answers and lacks few entries of the leader's log, as far as the leader
 /// knows.
 pub(in crate::node) fn caught_up(metrics: &Metrics, node: u64) -> bool {
-    let is_close = lag(metrics, node) <= PROMOTE_LAG_MAX_ENTRIES;
+    let is_close = lag(metrics, node) <= limits::PROMOTE_LAG_MAX_ENTRIES;
     node == metrics.id || is_close && is_responsive(metrics, node)
 }
 
@@ -124,7 +122,7 @@ fn others_form_a_quorum(metrics: &Metrics) -> bool {
 /// Returns whether `node` has answered the leader recently.
 pub(in crate::node) fn is_responsive(metrics: &Metrics, node: u64) -> bool {
     let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&node).copied().flatten());
-    node == metrics.id || heard.is_some_and(|heard| heard.elapsed() < MEMBER_ANSWERS_WITHIN)
+    node == metrics.id || heard.is_some_and(|heard| heard.elapsed() < limits::MEMBER_ANSWERS_WITHIN)
 }
 
 pub(in crate::node) fn can_lead(metrics: &Metrics, node: u64) -> bool {

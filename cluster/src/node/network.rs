@@ -22,11 +22,12 @@ use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use super::membership::peer_roles::{PeerRoles, is_plausible_term};
 use super::timing::Timing;
 use crate::base::codec::Message;
+use crate::base::environment::files::File;
 use crate::base::environment::network::CallError;
 use crate::base::environment::tasks::Tasks;
 use crate::base::limits::{LAG_CHECK_INTERVAL, SNAPSHOT_TRANSFER_MAX};
 use crate::base::log_limit::should_log;
-use crate::base::types::{Member, Snapshot, SnapshotData, TypeConfig, Vote};
+use crate::base::types::{Member, Snapshot, TypeConfig, Vote};
 use crate::peer::link::{ConnectionKind, Links, Target};
 use crate::peer::rights::PeerRole;
 use crate::peer::snapshot;
@@ -229,7 +230,7 @@ impl Peer {
 }
 
 impl RaftNetworkV2<TypeConfig> for Peer {
-    type SnapshotData = SnapshotData;
+    type SnapshotData = File;
 
     async fn append_entries(&mut self, rpc: Append, _: RPCOption) -> RpcResult<AppendAnswer> {
         let timeout = match self.kind {
@@ -272,7 +273,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             return Err(unreachable("the newest snapshot lacks this node's address".into()));
         }
         let head = SnapshotHead { vote, meta: snapshot.meta };
-        let body = snapshot::outgoing(&self.network.tasks, &head, snapshot.snapshot.file)
+        let body = snapshot::outgoing(&self.network.tasks, &head, snapshot.snapshot)
             .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
         let (target, kind) = (self.current_target(), ConnectionKind::Snapshot);
         let sending =

@@ -220,15 +220,20 @@ fn assemble<M: Machine>(
     let others = metadata.vote_file.others().to_vec();
     let members = Arc::new(Members::new(identity.node, metadata.removed.ids().clone()));
     let (writer, thread) = writer::spawn(tasks, shared.clone(), metadata);
+    let stores = Stores {
+        journal: journal.clone(),
+        snapshots: snapshots.clone(),
+        writer: writer.clone(),
+        skips,
+    };
     let mut apply = Apply::new(
         machine,
-        Stores { journal: journal.clone(), snapshots: snapshots.clone(), writer: writer.clone() },
+        stores,
         progress.clone(),
         members.clone(),
         fatal.clone(),
         tasks.clone(),
-    )
-    .with_skips(skips);
+    );
     let restored = apply.restore_newest().and_then(|()| apply.replay(&shared)).and_then(|()| {
         let discarded = sled_damage::discard_original(path);
         discarded.map_err(|e| Fatal::disk("deleting the original of the store", &e))

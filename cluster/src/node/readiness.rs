@@ -80,7 +80,7 @@ impl<M: Machine> Core<M> {
         let has_lease = self.has_lease();
         let clock = match (leads, has_lease) {
             (true, _) => {
-                let fault = self.timestamps.fault(self.progress.newest_ms());
+                let fault = self.timestamps.stamp(self.progress.newest_ms()).err();
                 // Without answers of other voters, no clock can agree with this one.
                 fault.filter(|fault| has_lease || *fault != ClockFault::Astray)
             }
@@ -115,7 +115,7 @@ impl<M: Machine> Core<M> {
         reported_by.into_iter().find(|node| self.peer_roles.has_vote(*node))
     }
 
-    fn leader(&self) -> Option<u64> {
+    pub(crate) fn leader(&self) -> Option<u64> {
         self.raft.metrics().borrow_watched().current_leader
     }
 }

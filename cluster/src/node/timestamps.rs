@@ -171,11 +171,6 @@ impl Timestamps {
         ClockRecord { boot_id: self.boot_id, boottime_ms, believed_ms, time_ms: state.time.ms() }
     }
 
-    /// Returns the fault that prevents this node from creating timestamps as the leader.
-    pub(crate) fn fault(&self, newest_ms: u64) -> Option<ClockFault> {
-        self.stamp(newest_ms).err()
-    }
-
     /// Returns the clock fault of a follower, by comparison with the cluster's time `seen`. That
     /// time can be ahead of the leader's clock, but never behind it.
     pub(crate) fn follower_fault(&self, seen: TimeBounds) -> Option<ClockFault> {

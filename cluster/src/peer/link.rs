@@ -28,9 +28,7 @@ use super::wire::{REMOVED, Rpc};
 use crate::base::codec::Message;
 use crate::base::environment::network::{Body, CallError, Network};
 use crate::base::ids::DirectoryId;
-use crate::base::limits::{
-    PEER_CONNECT_MAX, PEER_IDLE_PROBE, PEER_PROBE_ANSWER_MAX, PEER_WINDOW_BYTES,
-};
+use crate::base::limits;
 use crate::base::trace;
 use crate::base::types::Member;
 
@@ -232,7 +230,7 @@ impl Links {
         }
         let (credentials, target) = (credentials.clone(), target.clone());
         let connecting = tokio::spawn(async move {
-            let sender = timeout(PEER_CONNECT_MAX, connect(&credentials, &target)).await;
+            let sender = timeout(limits::PEER_CONNECT_MAX, connect(&credentials, &target)).await;
             let sender = sender.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
             *connection = sender.as_ref().ok().cloned();
             sender
@@ -265,11 +263,11 @@ pub(super) async fn connect(
     let stream = TokioIo::new(connector.connect(name, stream).await?);
     let (sender, connection) = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
-        .keep_alive_interval(PEER_IDLE_PROBE)
-        .keep_alive_timeout(PEER_PROBE_ANSWER_MAX)
+        .keep_alive_interval(limits::PEER_IDLE_PROBE)
+        .keep_alive_timeout(limits::PEER_PROBE_ANSWER_MAX)
         .keep_alive_while_idle(true)
-        .initial_stream_window_size(PEER_WINDOW_BYTES)
-        .initial_connection_window_size(PEER_WINDOW_BYTES)
+        .initial_stream_window_size(limits::PEER_WINDOW_BYTES)
+        .initial_connection_window_size(limits::PEER_WINDOW_BYTES)
         .handshake(stream)
         .await
         .map_err(io::Error::other)?;

@@ -40,19 +40,6 @@ pub(crate) enum PeerRole {
     Removed,
 }
 
-impl PeerRole {
-    /// Every role, in the order of the columns of the table.
-    #[cfg(test)]
-    pub(crate) const ALL: [PeerRole; 6] = [
-        PeerRole::Voter,
-        PeerRole::ChangingVoter,
-        PeerRole::Learner,
-        PeerRole::NonMember,
-        PeerRole::NamedLeader,
-        PeerRole::Removed,
-    ];
-}
-
 /// Determines the role of every node. The membership of the node implements this trait.
 pub(crate) trait MemberLookup: Send + Sync {
     /// Returns the role of `node`, which uses the data directory `from`.

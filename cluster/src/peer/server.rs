@@ -40,12 +40,7 @@ use crate::base::environment::files::{File, Files};
 use crate::base::environment::network::{Body, Network};
 use crate::base::environment::tasks::{Task, Tasks};
 use crate::base::ids::{DirectoryId, Fingerprint};
-use crate::base::limits::{
-    PEER_CONNECT_MAX, PEER_CONNECTIONS_MAX, PEER_CONNECTIONS_PER_NODE_MAX,
-    PEER_DESCRIPTORS_LEFT_PART, PEER_HANDSHAKES_MAX, PEER_HANDSHAKES_PER_ADDRESS_MAX,
-    PEER_HEADER_MAX_BYTES, PEER_IDLE_PROBE, PEER_MESSAGE_MAX, PEER_PIECE_BYTES,
-    PEER_PROBE_ANSWER_MAX, PEER_REMOVED_MAX, PEER_STREAMS_MAX, PEER_WINDOW_BYTES, RETRY_PAUSE,
-};
+use crate::base::limits;
 use crate::base::log_limit::should_log;
 use crate::base::start_error::StartError;
 use crate::base::trace;
@@ -211,7 +206,7 @@ fn is_reserved(stream: &TcpStream) -> bool {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     let limit = limit.current.unwrap_or(u64::MAX);
     let number = u64::try_from(stream.as_raw_fd()).unwrap_or(u64::MAX);
-    number >= limit - limit / PEER_DESCRIPTORS_LEFT_PART
+    number >= limit - limit / limits::PEER_DESCRIPTORS_LEFT_PART
 }
 
 /// Accepts connections. Dropping this future closes all of them.
@@ -220,7 +215,7 @@ async fn accept<S: Service>(
     credentials: Credentials,
     serving: Arc<RunningServer<S>>,
 ) {
-    let handshakes = Arc::new(Semaphore::new(PEER_HANDSHAKES_MAX));
+    let handshakes = Arc::new(Semaphore::new(limits::PEER_HANDSHAKES_MAX));
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
@@ -228,7 +223,7 @@ async fn accept<S: Service>(
             Ok((stream, address)) => (stream, source_network(address)),
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection of a peer");
-                sleep(RETRY_PAUSE).await;
+                sleep(limits::RETRY_PAUSE).await;
                 continue;
             }
         };
@@ -236,16 +231,17 @@ async fn accept<S: Service>(
             continue;
         }
         let Ok(permit) = handshakes.clone().try_acquire_owned() else { continue };
-        if connections.len() >= PEER_CONNECTIONS_MAX {
+        if connections.len() >= limits::PEER_CONNECTIONS_MAX {
             continue;
         }
         let (serving, credentials) = (serving.clone(), credentials.clone());
         connections.spawn(async move {
-            let max = PEER_HANDSHAKES_PER_ADDRESS_MAX;
+            let max = limits::PEER_HANDSHAKES_PER_ADDRESS_MAX;
             let Some(counted) = CountedConnection::count(&serving.handshaking, source, max) else {
                 return;
             };
-            let authenticated = timeout(PEER_CONNECT_MAX, authenticate(&credentials, stream));
+            let authenticated =
+                timeout(limits::PEER_CONNECT_MAX, authenticate(&credentials, stream));
             let authenticated = authenticated.await.ok().flatten();
             drop((permit, counted));
             if let Some((node, fingerprint, stream)) = authenticated {
@@ -278,7 +274,7 @@ impl<S: Service> RunningServer<S> {
     }
 
     async fn connection(self: Arc<Self>, node: u64, fingerprint: Fingerprint, stream: Stream) {
-        let max = PEER_CONNECTIONS_PER_NODE_MAX;
+        let max = limits::PEER_CONNECTIONS_PER_NODE_MAX;
         let Some(_open) = CountedConnection::count(&self.open, node, max) else {
             if should_log(node, "connections") {
                 tracing::warn!(node, "rejected a connection of a peer that has too many open");
@@ -297,20 +293,20 @@ impl<S: Service> RunningServer<S> {
         });
         let serving = Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
-            .keep_alive_interval(PEER_IDLE_PROBE)
-            .keep_alive_timeout(PEER_PROBE_ANSWER_MAX)
-            .max_concurrent_streams(PEER_STREAMS_MAX)
-            .max_header_list_size(PEER_HEADER_MAX_BYTES)
-            .max_send_buf_size(PEER_PIECE_BYTES)
-            .initial_stream_window_size(PEER_WINDOW_BYTES)
-            .initial_connection_window_size(PEER_WINDOW_BYTES)
+            .keep_alive_interval(limits::PEER_IDLE_PROBE)
+            .keep_alive_timeout(limits::PEER_PROBE_ANSWER_MAX)
+            .max_concurrent_streams(limits::PEER_STREAMS_MAX)
+            .max_header_list_size(limits::PEER_HEADER_MAX_BYTES)
+            .max_send_buf_size(limits::PEER_PIECE_BYTES)
+            .initial_stream_window_size(limits::PEER_WINDOW_BYTES)
+            .initial_connection_window_size(limits::PEER_WINDOW_BYTES)
             .serve_connection(TokioIo::new(stream), service);
         // The connection of a removed node stays open just long enough for the answer that it was
         // removed.
         let was_removed = cluster.borrow().removed.contains(&node);
         let cut_off = async {
             if was_removed {
-                sleep(PEER_REMOVED_MAX).await;
+                sleep(limits::PEER_REMOVED_MAX).await;
             } else {
                 // The membership owns the sender, so this cannot fail.
                 let _ = cluster.wait_for(|cluster| cluster.removed.contains(&node)).await;
@@ -372,7 +368,7 @@ impl<S: Service> RunningServer<S> {
             Rpc::Snapshot => self.receive(from, body).await?,
             _ => {
                 let body = Limited::new(body, size).collect();
-                let body = timeout(PEER_MESSAGE_MAX, body).await.map_err(|_| Rejected)?;
+                let body = timeout(limits::PEER_MESSAGE_MAX, body).await.map_err(|_| Rejected)?;
                 let message = body.map_err(|_| Rejected)?.to_bytes();
                 self.server.service.answer(from, rpc, message, &permit).instrument(span).await?
             }

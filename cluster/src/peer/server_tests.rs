@@ -14,7 +14,10 @@ use crate::base::cluster_state::ClusterState;
 use crate::base::codec::Message;
 use crate::base::environment::network::CallError;
 use crate::base::environment::system_files;
-use crate::base::limits::{COMMAND_MAX_BYTES, PEER_IN_PROGRESS_MAX_BYTES, PEER_STALL_MAX};
+use crate::base::limits::{
+    COMMAND_MAX_BYTES, PEER_CONNECTIONS_PER_NODE_MAX, PEER_HANDSHAKES_PER_ADDRESS_MAX,
+    PEER_IN_PROGRESS_MAX_BYTES, PEER_MESSAGE_MAX, PEER_STALL_MAX, PEER_WINDOW_BYTES,
+};
 use crate::base::types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::certs::Ca;
 use crate::node::membership::members::Members;
@@ -382,4 +385,16 @@ fn connections_are_limited_per_node_and_per_network() {
     assert_eq!(from("::ffff:10.0.0.1"), from("10.0.0.1"));
     assert_eq!(from("fd00::1"), from("fd00::2:0:0:1"), "one network");
     assert_ne!(from("fd00::1"), from("fd00:0:0:1::1"));
+}
+
+impl PeerRole {
+    /// Every role, in the order of the columns of the table.
+    pub(crate) const ALL: [PeerRole; 6] = [
+        PeerRole::Voter,
+        PeerRole::ChangingVoter,
+        PeerRole::Learner,
+        PeerRole::NonMember,
+        PeerRole::NamedLeader,
+        PeerRole::Removed,
+    ];
 }

@@ -21,9 +21,7 @@ use crate::base::codec::Message;
 use crate::base::environment::files::{File, Files};
 use crate::base::environment::network::Body;
 use crate::base::environment::tasks::Tasks;
-use crate::base::limits::{
-    SNAPSHOT_FRAME_BYTES, SNAPSHOT_MAX_BYTES, SNAPSHOT_META_MAX_BYTES, SNAPSHOT_PAUSE_MAX,
-};
+use crate::base::limits;
 
 const LENGTH_BYTES: usize = 4;
 
@@ -48,7 +46,7 @@ pub(crate) fn outgoing(tasks: &Tasks, head: &SnapshotHead, mut file: File) -> io
 
 /// Reads the next piece of `file`, which is empty at its end.
 fn read_piece(mut file: File) -> io::Result<(File, Bytes)> {
-    let mut piece = vec![0; SNAPSHOT_FRAME_BYTES];
+    let mut piece = vec![0; limits::SNAPSHOT_FRAME_BYTES];
     let read = file.read(&mut piece)?;
     piece.truncate(read);
     Ok((file, Bytes::from(piece)))
@@ -74,7 +72,7 @@ pub(super) async fn incoming(
     let head_end = loop {
         if let Some(length) = start.first_chunk::<LENGTH_BYTES>() {
             let length = u32::from_le_bytes(*length) as usize;
-            if length > SNAPSHOT_META_MAX_BYTES {
+            if length > limits::SNAPSHOT_META_MAX_BYTES {
                 return Err(bad("the head exceeds its limit"));
             }
             if start.len() >= LENGTH_BYTES + length {
@@ -99,7 +97,7 @@ pub(super) async fn incoming(
     let mut file = blocking(tasks, create).await?;
     while let Some(piece) = next(&mut body).await? {
         bytes += piece.len() as u64;
-        if bytes > SNAPSHOT_MAX_BYTES {
+        if bytes > limits::SNAPSHOT_MAX_BYTES {
             return Err(bad("the snapshot exceeds its limit"));
         }
         file = blocking(tasks, move || write_piece(file, &piece)).await?;
@@ -114,7 +112,7 @@ fn write_piece(mut file: File, piece: &[u8]) -> io::Result<File> {
 
 async fn next(body: &mut Body) -> io::Result<Option<Bytes>> {
     loop {
-        let frame = timeout(SNAPSHOT_PAUSE_MAX, body.frame()).await;
+        let frame = timeout(limits::SNAPSHOT_PAUSE_MAX, body.frame()).await;
         let Some(frame) = frame.map_err(|_| io::ErrorKind::TimedOut)? else { return Ok(None) };
         if let Ok(data) = frame?.into_data() {
             return Ok(Some(data));

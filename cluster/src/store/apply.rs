@@ -36,8 +36,7 @@ use crate::base::log_event::LogEvent;
 use crate::base::machine::{Applied, LogPosition, Machine, Record};
 use crate::base::skip::{SkipEntry, Unappliable};
 use crate::base::types::{
-    Command, Entry, LogId, Outcome, Proposed, Snapshot, SnapshotData, SnapshotMeta,
-    StoredMembership, TypeConfig,
+    Command, Entry, LogId, Outcome, Proposed, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
 };
 
 pub(crate) struct StateAtIndex<F> {
@@ -70,6 +69,7 @@ pub(crate) struct Stores {
     pub journal: Arc<JournalShared>,
     pub snapshots: Arc<Snapshots>,
     pub writer: WriterHandle,
+    pub skips: Skips,
 }
 
 impl<M: Machine> Apply<M> {
@@ -81,7 +81,7 @@ impl<M: Machine> Apply<M> {
         fatal: FatalCell,
         tasks: Tasks,
     ) -> Apply<M> {
-        let Stores { journal, snapshots, writer } = stores;
+        let Stores { journal, snapshots, writer, skips } = stores;
         Apply {
             machine,
             journal,
@@ -91,14 +91,10 @@ impl<M: Machine> Apply<M> {
             cluster,
             fatal,
             tasks,
-            skips: Skips::default(),
+            skips,
             last_applied: None,
             positions: PublishedPositions::default(),
         }
-    }
-
-    pub(crate) fn with_skips(self, skips: Skips) -> Apply<M> {
-        Apply { skips, ..self }
     }
 
     /// Restores the newest snapshot, if there is one, and checks that the journal has all its
@@ -314,7 +310,8 @@ impl<M: Machine> Apply<M> {
             entry: SkipEntry::of(position.index, bytes),
             command: M::decode_command(bytes).ok().map(|command| M::name(&command)),
         };
-        let command = decoded.take().map_or_else(|| M::decode_command(bytes), Ok);
+        let decoded = decoded.take().and_then(|command| command.downcast().ok());
+        let command = decoded.map_or_else(|| M::decode_command(bytes), |command| Ok(*command));
         let command = command.map_err(|e| Fatal::Undecodable { command: named(), detail: e.0 })?;
         let items = M::items(&command);
         // After a panic the state is unknown, so the state machine is never used again.
@@ -354,7 +351,7 @@ impl<M: Machine> Apply<M> {
 }
 
 impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
-    type SnapshotData = SnapshotData;
+    type SnapshotData = File;
     type SnapshotBuilder = Builder<M>;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
@@ -403,17 +400,13 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         }
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: SnapshotData,
-    ) -> Result<(), io::Error> {
-        let installed = self.install(meta, snapshot.file).await;
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, file: File) -> Result<(), io::Error> {
+        let installed = self.install(meta, file).await;
         Ok(self.fatal.check(installed)?)
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
         let read = self.fatal.check(self.snapshots.read())?;
-        Ok(read.map(|(meta, _, file)| Snapshot { meta, snapshot: SnapshotData { file } }))
+        Ok(read.map(|(meta, _, file)| Snapshot { meta, snapshot: file }))
     }
 }

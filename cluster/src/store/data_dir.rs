@@ -1,11 +1,11 @@
 //! A data directory: a path on a file system, and its lock.
 
 use std::fs::TryLockError;
-use std::io;
+use std::io::{self, Write};
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
-use crate::base::environment::files::{File, Files, replace_file};
+use crate::base::environment::files::{File, Files};
 use crate::base::environment::system_files;
 use crate::base::start_error::StartError;
 
@@ -44,7 +44,13 @@ impl DataDir {
     /// Replaces the content of the file `name` by `bytes`. After a loss of power the file has
     /// either the old or the new content.
     pub(crate) fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        replace_file(&self.files, &self.join(name), bytes)
+        let path = self.join(name);
+        let temp = path.with_extension("tmp");
+        let mut file = self.files.create(&temp)?;
+        file.write_all(bytes)?;
+        file.sync_all()?;
+        self.files.rename(&temp, &path)?;
+        self.files.sync_dir(self)
     }
 
     pub(crate) fn is_restoring(&self) -> bool {

@@ -26,10 +26,7 @@ use super::row_parts::Rows;
 use super::segments::{SegmentWriter, Segments};
 use crate::base::environment::rows::Batch;
 use crate::base::error::{DamagedPart, Fatal, JournalError};
-use crate::base::limits::{
-    JOURNAL_BLOCK_RECORDS, JOURNAL_READ_MAX_RECORDS, JOURNAL_ROW_MAX_BYTES, JOURNAL_SEQS_MAX,
-    JOURNAL_UNSEALED_MAX_BLOCKS, TAG_MAX_BYTES,
-};
+use crate::base::limits;
 use crate::base::machine::Record;
 
 /// The state of a chain that is kept in memory.
@@ -198,7 +195,7 @@ impl JournalShared {
                 let head = append_chain(&name, chain, new, &mut batch)?;
                 if let Some((block, _)) = chain.unsealed.due(head) {
                     completed = true;
-                    overdue |= block_of(head) - block > JOURNAL_UNSEALED_MAX_BLOCKS;
+                    overdue |= block_of(head) - block > limits::JOURNAL_UNSEALED_MAX_BLOCKS;
                 }
                 heads.push((name, head));
             }
@@ -256,7 +253,7 @@ impl JournalShared {
         max_records: usize,
         max_bytes: usize,
     ) -> Result<Vec<Record>, JournalError> {
-        let (from, max) = (from.max(1), max_records.min(JOURNAL_READ_MAX_RECORDS));
+        let (from, max) = (from.max(1), max_records.min(limits::JOURNAL_READ_MAX_RECORDS));
         let head = self.head(chain);
         if from > head || max == 0 {
             return Ok(Vec::new());
@@ -298,7 +295,7 @@ impl JournalShared {
         tag: &[u8],
         f: impl FnOnce(&Lists<'_>, &[u64]) -> Result<T, Fatal>,
     ) -> Result<T, JournalError> {
-        if tag.len() > TAG_MAX_BYTES {
+        if tag.len() > limits::TAG_MAX_BYTES {
             return Ok(T::default());
         }
         let copy = |chain: &Chain| (chain.unsealed.sealed, chain.unsealed.positions(tag));
@@ -337,7 +334,7 @@ fn open_chain(trees: &Trees, name: &[u8], mut sealed: u64) -> Result<Chain, Fata
     let (_, first) = parse(&key)?;
     let count = frame::count(&row).map_err(|e| record_error(name, first, e))?;
     let head = first + count - 1;
-    while sealed < head / JOURNAL_BLOCK_RECORDS && is_sealed(lists(trees), name, sealed)? {
+    while sealed < head / limits::JOURNAL_BLOCK_RECORDS && is_sealed(lists(trees), name, sealed)? {
         sealed += 1;
     }
     let mut unsealed = Unsealed::after(sealed);
@@ -384,7 +381,7 @@ fn append_chain(
         head = record.seq;
         chain.unsealed.push(head, &record.tags);
         let payload = encode_record(name, head, &record.into())?;
-        put_row(batch, name, row.take_if(|row| !row.fits(&payload, JOURNAL_ROW_MAX_BYTES)));
+        put_row(batch, name, row.take_if(|row| !row.fits(&payload, limits::JOURNAL_ROW_MAX_BYTES)));
         row.get_or_insert_with(|| RowBuilder::new(name, head)).push(&payload);
         if completes_block(head) {
             put_row(batch, name, row.take());
@@ -431,12 +428,8 @@ impl Journal {
     }
 
     /// Returns the number of records of `chain` with `tag`.
-    #[expect(
-        clippy::redundant_closure_for_method_calls,
-        reason = "only a closure is general enough"
-    )]
     pub fn count(&self, chain: &[u8], tag: &[u8]) -> Result<u64, JournalError> {
-        self.shared.lists(chain, tag, |lists, unsealed| lists.count(unsealed))
+        self.shared.lists(chain, tag, |lists, unsealed| Ok(lists.total()? + unsealed.len() as u64))
     }
 
     /// Returns the positions after `after` of records of `chain` with `tag`, without the first
@@ -449,7 +442,7 @@ impl Journal {
         skip: u64,
         limit: usize,
     ) -> Result<Vec<u64>, JournalError> {
-        let limit = limit.min(JOURNAL_SEQS_MAX);
+        let limit = limit.min(limits::JOURNAL_SEQS_MAX);
         self.shared.lists(chain, tag, |lists, unsealed| lists.seqs(unsealed, after, skip, limit))
     }
 }

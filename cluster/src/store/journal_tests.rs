@@ -8,10 +8,10 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::base::environment::tasks::{Tasks, Worker};
-use crate::base::limits::JOURNAL_BLOCK_RECORDS as BLOCK;
 use crate::base::limits::{
     CHAIN_KEY_MAX_BYTES, COMMAND_MAX_BYTES, RECORD_MAX_BYTES, RECORD_TAGS_MAX, ROW_PART_MAX_BYTES,
 };
+use crate::base::limits::{JOURNAL_BLOCK_RECORDS as BLOCK, TAG_MAX_BYTES};
 use crate::store::data_dir::DataDir;
 use crate::store::journal_rows::decode_record;
 use crate::store::scrub::{Scrub, ScrubRate};

@@ -190,14 +190,8 @@ impl Lists<'_> {
     }
 
     /// Returns the number of records with the tag in all sealed blocks.
-    fn total(&self) -> Result<u64, Fatal> {
+    pub(crate) fn total(&self) -> Result<u64, Fatal> {
         Ok(self.last_list(u64::MAX)?.map_or(0, |(_, list)| list.end()))
-    }
-
-    /// Returns the number of records with the tag. `unsealed` contains the positions after the
-    /// sealed blocks.
-    pub(crate) fn count(&self, unsealed: &[u64]) -> Result<u64, Fatal> {
-        Ok(self.total()? + unsealed.len() as u64)
     }
 
     /// Returns up to `limit` positions after `after`, without the first `skip`. `unsealed` contains

@@ -31,7 +31,7 @@ use crate::base::limits::SNAPSHOT_RETRY_PAUSE;
 use crate::base::machine::{Machine, Undecodable};
 use crate::base::metrics;
 use crate::base::start_error::StartError;
-use crate::base::types::{Snapshot, SnapshotData, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::base::types::{Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 const EXTENSION: &str = "snap";
 /// The extension of a snapshot that is not complete.
@@ -403,7 +403,7 @@ impl<M: Machine> Builder<M> {
 }
 
 impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for Builder<M> {
-    type SnapshotData = SnapshotData;
+    type SnapshotData = File;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let built = self.fatal.check(self.build().await)?;
@@ -416,7 +416,7 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for Builder<M> {
             None if built => return Err(io::Error::other("the new snapshot is missing")),
             None => (SnapshotMeta::default(), self.fatal.check(self.snapshots.empty_file())?),
         };
-        Ok(Snapshot { meta, snapshot: SnapshotData { file } })
+        Ok(Snapshot { meta, snapshot: file })
     }
 }
 

@@ -98,7 +98,7 @@ async fn a_snapshot_without_its_records_in_the_journal_is_an_error() {
             to.machine.salt = 1;
         }
         let file = system_files::system().open(&snapshots_of(here.path())).expect("opens");
-        let installed = to.install_snapshot(&new.meta, SnapshotData { file }).await;
+        let installed = to.install_snapshot(&new.meta, file).await;
         assert!(installed.is_err(), "lacks: {lacks}");
         store.close();
     }
@@ -125,7 +125,7 @@ async fn a_received_snapshot_never_replaces_a_newer_state() {
     apply(&mut ahead, 1..7).await;
     let file = system_files::system().open(&snapshots_of(here.path())).expect("opens");
     let meta = SnapshotMeta { last_log_id: Some(entry(6).log_id), ..new.meta };
-    ahead.install_snapshot(&meta, SnapshotData { file }).await.expect("is ignored");
+    ahead.install_snapshot(&meta, file).await.expect("is ignored");
     assert_eq!(ahead.machine.state.ids.len(), 6);
     assert!(ahead.get_current_snapshot().await.expect("reads").is_none());
     store.close();
@@ -158,7 +158,7 @@ async fn a_damaged_or_foreign_snapshot_is_not_installed() {
         let temp = here.path().join("bad");
         fs::write(&temp, bad).expect("writes");
         let file = system_files::system().open(&temp).expect("opens");
-        assert!(to.install_snapshot(&good.meta, SnapshotData { file }).await.is_err());
+        assert!(to.install_snapshot(&good.meta, file).await.is_err());
         assert_eq!(to.machine.state, Counter::default().state);
         assert!(names(there.path()).iter().all(|name| !name.ends_with(".snap")));
         store.close();
@@ -247,7 +247,7 @@ async fn a_received_snapshot_that_cannot_be_restored_is_not_kept() {
     let temp = write_unchecked(&from, &new.meta);
     fill(&to, &from);
     let file = system_files::system().open(&temp).expect("opens");
-    assert!(to.install_snapshot(&new.meta, SnapshotData { file }).await.is_err());
+    assert!(to.install_snapshot(&new.meta, file).await.is_err());
     let kept = names(there.path());
     assert!(before.iter().all(|name| kept.contains(name)), "{kept:?}");
     assert!(kept.iter().filter(|name| name.ends_with(".snap")).count() == 1, "{kept:?}");

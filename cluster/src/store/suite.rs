@@ -17,6 +17,7 @@ use super::log::Log;
 use super::log_state::LogShared;
 use super::progress::Progress;
 use super::segments::Segments;
+use super::skips::Skips;
 use super::snapshot::Snapshots;
 use super::writer;
 use crate::base::environment::rows::Tree;
@@ -39,7 +40,7 @@ pub(crate) fn open(dir: &Path) -> (Log, Apply<Counter>, Arc<Store>) {
     let journal = Arc::new(JournalShared::open(store.clone(), segments).expect("opens"));
     let mut apply = Apply::new(
         Counter::default(),
-        Stores { journal, snapshots, writer: writer.clone() },
+        Stores { journal, snapshots, writer: writer.clone(), skips: Skips::default() },
         Arc::new(Progress::default()),
         Arc::new(Members::new(1, BTreeSet::new())),
         fatal,

@@ -26,9 +26,6 @@ use super::database::Trees;
 use super::log_rows::Position;
 use super::log_state::{LogMetadata, LogShared, entry_bytes, next_index};
 use super::log_tree::LogTree;
-use super::removed::Removed;
-use super::sync_mark::SyncMark;
-use super::vote_file::VoteFile;
 use super::{keys, stored};
 use crate::base::codec::CodecError;
 use crate::base::environment::tasks::{Tasks, Worker};
@@ -100,7 +97,6 @@ pub(crate) fn spawn(
     metadata: LogMetadata,
 ) -> (WriterHandle, Worker) {
     let (sender, queue) = unbounded_channel();
-    let LogMetadata { mark, vote_file, removed, mark_min, .. } = metadata;
     let committed = log.committed();
     let end = Position::after(log.state().last.as_ref());
     let writer = Writer {
@@ -108,10 +104,7 @@ pub(crate) fn spawn(
         end,
         purged: 0..0,
         parts_written: 0,
-        mark,
-        vote_file,
-        removed,
-        mark_min,
+        metadata,
         recorded: false,
         committed,
         failure: None,
@@ -128,12 +121,8 @@ struct Writer {
     purged: Range<u64>,
     /// The parts of rows that were written since the last step of a purge.
     parts_written: usize,
-    mark: SyncMark,
-    vote_file: VoteFile,
-    removed: Removed,
-    /// The lower bound of the sync mark, as recorded in the store.
-    mark_min: u64,
-    /// Whether this process has recorded that bound.
+    metadata: LogMetadata,
+    /// Whether this process has recorded the lower bound of the sync mark.
     recorded: bool,
     /// The last committed entry, as recorded in the store.
     committed: Option<LogId>,
@@ -194,11 +183,11 @@ impl Writer {
             self.append(&mut appended)?;
             match job {
                 Job::Vote { vote, .. } => {
-                    self.vote_file.save_vote(vote)?;
+                    self.metadata.vote_file.save_vote(vote)?;
                     self.put_meta(keys::VOTE, stored::encode_vote(vote))?;
                 }
-                Job::Others(others) => self.vote_file.save_others(others.clone())?,
-                Job::Removed(removed) => self.removed.add(removed)?,
+                Job::Others(others) => self.metadata.vote_file.save_others(others.clone())?,
+                Job::Removed(removed) => self.metadata.removed.add(removed)?,
                 Job::Truncate { last, .. } => self.truncate(Position::after(last.as_ref()))?,
                 Job::Purge { upto, .. } => self.purge(upto)?,
                 Job::Append { .. } | Job::Barrier(_) | Job::Stop => {}
@@ -207,7 +196,7 @@ impl Writer {
         self.append(&mut appended)?;
         self.record_committed(jobs.iter().any(|job| !matches!(job, Job::Append { .. })))?;
         self.log.store.sync()?;
-        self.mark.advance(self.end)?;
+        self.metadata.mark.advance(self.end)?;
         self.log.set_persisted(self.end.next);
         // The mark of a new store is 0, because no entry has been synced.
         if !self.recorded && self.end.next > 0 {
@@ -237,9 +226,9 @@ impl Writer {
     /// Records the sync mark in the store as a lower bound. Runs once per process and at each
     /// purge.
     fn record_mark(&mut self) -> Result<(), Fatal> {
-        if let Some(min) = self.mark.persist()? {
+        if let Some(min) = self.metadata.mark.persist()? {
             self.put_meta(keys::SYNC_MARK_MIN, stored::encode_index(min))?;
-            self.mark_min = min;
+            self.metadata.mark_min = min;
         }
         Ok(())
     }
@@ -257,14 +246,14 @@ impl Writer {
     /// Removes the entries after `end`.
     fn truncate(&mut self, end: Position) -> Result<(), Fatal> {
         let from = end.next;
-        if from < self.mark_min {
+        if from < self.metadata.mark_min {
             // The bound is lowered before the mark. Otherwise a crash in between would make the
             // mark look outdated.
             self.put_meta(keys::SYNC_MARK_MIN, stored::encode_index(from))?;
             self.log.store.sync()?;
-            self.mark_min = from;
+            self.metadata.mark_min = from;
         }
-        self.mark.lower(end)?;
+        self.metadata.mark.lower(end)?;
         self.end = end;
         self.log.store.with(|trees| LogTree(&trees.log).truncate(from))
     }
@@ -324,7 +313,8 @@ fn sync_spans(jobs: &[Job]) -> Vec<Span> {
         EntryPayload::Normal(Proposed::Command(command)) => Some(command),
         _ => None,
     });
-    commands.filter_map(|command| command.span.sync()).collect()
+    let parents = commands.filter_map(|command| command.span.take());
+    parents.map(|parent| tracing::debug_span!(parent: &parent, "sync")).collect()
 }
 
 fn complete(job: Job, result: &Result<(), Fatal>) {

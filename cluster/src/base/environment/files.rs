@@ -63,15 +63,3 @@ pub(crate) fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
         other => other.map(Some),
     }
 }
-
-/// Replaces the content of `path` atomically: after a power failure, the file has either the old or
-/// the new content.
-pub(crate) fn replace_file(files: &Files, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let dir = path.parent().ok_or_else(|| io::Error::other("a file without a directory"))?;
-    let temp = path.with_extension("tmp");
-    let mut file = files.create(&temp)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    files.rename(&temp, path)?;
-    files.sync_dir(dir)
-}

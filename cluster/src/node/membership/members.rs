@@ -80,12 +80,6 @@ impl Members {
     pub(crate) fn is_named_leader(&self, node: u64) -> bool {
         self.named_leaders().contains(&node)
     }
-
-    /// Applies an entry that contains `membership`.
-    #[cfg(test)]
-    pub(crate) fn applied(&self, membership: crate::base::types::StoredMembership) {
-        self.replace(self.state().with_membership(membership));
-    }
 }
 
 impl AppliedCluster for Members {
@@ -112,6 +106,13 @@ mod tests {
 
     use super::*;
     use crate::base::types::{Admitted, Member, Membership, StoredMembership};
+
+    impl Members {
+        /// Applies an entry that contains `membership`.
+        pub(crate) fn applied(&self, membership: StoredMembership) {
+            self.replace(self.state().with_membership(membership));
+        }
+    }
 
     fn membership(voters: &[&[u64]], nodes: &[u64]) -> StoredMembership {
         let voters = voters.iter().map(|v| v.iter().copied().collect()).collect();
