@@ -85,12 +85,12 @@ impl AuthMachine {
         let head = self.state.chains.get(&event.chain).copied().unwrap_or(Head::START);
         let (head, linked) = chain::link(head, at, actor, request_id, event)?;
         self.state.chains.insert(event.chain, head);
-        self.state.count_event_bytes(event.chain, at, linked.record.bytes.len() as u64);
+        self.state.count_event_bytes(event.chain, at, linked.bytes.len() as u64);
         Some(Record {
             chain: event.chain.chain_key(),
-            seq: linked.record.seq,
-            tags: linked.record.tags,
-            bytes: linked.record.bytes,
+            seq: linked.seq,
+            tags: linked.tags,
+            bytes: linked.bytes,
         })
     }
 

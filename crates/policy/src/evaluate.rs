@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use authrai_core::{
     agent::Agent,
-    id::{AgentId, PolicyId},
+    id::AgentId,
     limits,
     organization::DefaultEffect,
     policy::{Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
@@ -294,18 +294,6 @@ impl AgentPattern {
         match self {
             Self::Id(id) => *id == agent.id,
             Self::Glob(glob) => glob.matches(&agent.name) || glob.matches(&agent.id.to_string()),
-        }
-    }
-}
-
-impl Explanation {
-    /// Returns the policy that decided; `None` for the default.
-    pub fn policy(&self) -> Option<PolicyId> {
-        match self.result.decision {
-            PolicyDecision::Allow(rule) | PolicyDecision::Deny(rule) => {
-                rule.map(|rule| rule.policy)
-            }
-            PolicyDecision::RequireApproval(rule) => Some(rule.policy),
         }
     }
 }

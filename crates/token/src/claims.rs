@@ -110,11 +110,6 @@ impl Claims<'_> {
         }
         payload
     }
-
-    /// Iterates over the scopes.
-    pub fn scopes(&self) -> impl Iterator<Item = &str> {
-        split_scopes(&self.scope)
-    }
 }
 
 /// Returns the JSON form of strings, integers and objects of them.

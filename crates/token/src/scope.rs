@@ -34,11 +34,6 @@ pub fn covers(granted: &str, required: &str) -> bool {
     }
 }
 
-/// Whether some scope is included in both.
-pub fn overlaps(one: &str, other: &str) -> bool {
-    covers(one, other) || covers(other, one)
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -96,16 +91,6 @@ mod tests {
         }
     }
 
-    #[test]
-    fn scopes_overlap_when_some_scope_is_covered_by_both() {
-        assert!(overlaps("db.*", "db.write"));
-        assert!(overlaps("db.write", "db.*"));
-        assert!(overlaps("db.*", "db.a.*"));
-        assert!(!overlaps("db.a.*", "db.b.*"));
-        assert!(!overlaps("db.read", "db.write"));
-        assert!(!overlaps("db.*", "db"));
-    }
-
     fn scope() -> impl Strategy<Value = String> {
         ("[ab](\\.[ab]){0,2}", any::<bool>())
             .prop_map(|(names, star)| if star { format!("{names}.*") } else { names })
@@ -121,7 +106,7 @@ mod tests {
             prop_assert!(!(covers(&a, &b) && covers(&b, &c)) || covers(&a, &c));
             prop_assert!(!(covers(&a, &b) && covers(&b, &a)) || a == b);
             if covers(&a, &c) && covers(&b, &c) {
-                prop_assert!(overlaps(&a, &b));
+                prop_assert!(covers(&a, &b) || covers(&b, &a));
             }
         }
     }

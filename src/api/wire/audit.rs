@@ -355,7 +355,7 @@ mod tests {
             Event { chain: chain_of, fact: OrganizationEvent::Created(organization.into()).into() };
         let actor = Actor::Setup(());
         let (head, linked) = chain::link(Head::START, 1, &actor, "req-1", &event).unwrap();
-        let entry = audit::Entry::read(1, Head::START.hash, &linked.record.bytes).unwrap();
+        let entry = audit::Entry::read(1, Head::START.hash, &linked.bytes).unwrap();
         let described: AuditEvent = serde_json::from_str(&entry.json()).unwrap();
         assert_eq!((described.seq, described.hash), (1, hex::encode(head.hash)));
         assert!(event_name(&described.event).is_ok() && actor_id(&described.actor.id).is_ok());

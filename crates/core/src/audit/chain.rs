@@ -14,15 +14,6 @@ use crate::{
     rfc3339,
 };
 
-/// An event that was linked to its chain.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Linked {
-    /// The id of the event, which is the same on every node.
-    pub id: EventId,
-    /// The journal record of the event.
-    pub record: Row,
-}
-
 /// A journal record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
@@ -63,7 +54,7 @@ pub fn link(
     actor: &Actor,
     request_id: &str,
     event: &Event,
-) -> Option<(Head, Linked)> {
+) -> Option<(Head, Row)> {
     let name = event.fact.name()?;
     let seq = head.seq.saturating_add(1);
     let subject = event.fact.subject();
@@ -89,7 +80,7 @@ pub fn link(
     start.copy_from_slice(&hash);
     let mut tags = vec![name_tag(name)];
     tags.extend(subject.agent.map(agent_tag));
-    Some((Head { seq, hash }, Linked { id, record: Row { seq, tags, bytes } }))
+    Some((Head { seq, hash }, Row { seq, tags, bytes }))
 }
 
 /// More than the record of most events needs, so that its memory is allocated once.
@@ -226,7 +217,7 @@ mod tests {
         }
     }
 
-    fn linked(head: Head, event: &Event) -> (Head, Linked) {
+    fn linked(head: Head, event: &Event) -> (Head, Row) {
         let actor = Actor::ApiKey(ApiKeyId::from_ulid(4));
         link(head, 1_782_914_400_123, &actor, "req \"1\" é", event).expect("audited")
     }
@@ -234,6 +225,7 @@ mod tests {
     #[test]
     fn the_text_of_an_event_has_the_documented_form_and_its_hash_covers_all_of_it() {
         let (head, first) = linked(Head::START, &revoked(7));
+        let id = event_id(revoked(7).chain, &Head::START.hash, 1, 1_782_914_400_123);
         let text = "{\"actor\":{\"id\":\"key_00000000000000000000000004\",\"type\":\"api_key\"},\
             \"agent_id\":\"agent_00000000000000000000000002\",\
             \"at\":\"2026-07-01T14:00:00.123Z\",\
@@ -242,22 +234,22 @@ mod tests {
             \"id\":\"ID\",\
             \"request_id\":\"req \\\"1\\\" é\",\"seq\":1,\
             \"token_id\":\"tok_00000000000000000000000007\"}"
-            .replace("ID", &first.id.to_string());
+            .replace("ID", &id.to_string());
         // According to the documentation: the SHA-256 of 32 zero bytes and the text.
         let hash = Sha256::new().chain_update([0; 32]).chain_update(&text).finalize();
-        assert_eq!(first.record.bytes, [hash.as_slice(), text.as_bytes()].concat());
-        assert_eq!(first.record.seq, 1);
+        assert_eq!(first.bytes, [hash.as_slice(), text.as_bytes()].concat());
+        assert_eq!(first.seq, 1);
         let agent = [b"a:".as_slice(), &AgentId::from_ulid(2).0].concat();
-        assert_eq!(first.record.tags, [b"e:token.revoked".to_vec(), agent]);
+        assert_eq!(first.tags, [b"e:token.revoked".to_vec(), agent]);
         assert_eq!(head, Head { seq: 1, hash: hash.into() });
-        assert_eq!(first.id.minted_at_ms(), 1_782_914_400_123);
+        assert_eq!(id.minted_at_ms(), 1_782_914_400_123);
 
         let (_, second) = linked(head, &revoked(7));
-        assert_ne!(first.id, second.id, "the id depends on the position");
-        let (own, text) = split(&second.record.bytes).expect("a record");
+        let (own, text) = split(&second.bytes).expect("a record");
         let whole = full_json(&head.hash, &own, text);
         let whole: Map<String, Value> = serde_json::from_str(&whole).expect("JSON");
         assert_eq!(whole["prev_hash"], hex::encode(hash));
+        assert_ne!(whole["id"], id.to_string(), "the id depends on the position");
         assert_eq!(whole["seq"], 2);
         assert_eq!(whole.len(), 11);
     }
@@ -274,11 +266,11 @@ mod tests {
         };
         let fact = OrganizationEvent::Created(Arc::new(org)).into();
         let (_, only) = linked(Head::START, &Event { chain: Tenant::SYSTEM, fact });
-        let (_, text) = split(&only.record.bytes).expect("a record");
+        let (_, text) = split(&only.bytes).expect("a record");
         let event: Map<String, Value> = serde_json::from_str(text).expect("JSON");
         let members: Vec<&String> = event.keys().collect();
         assert_eq!(members, ["actor", "at", "data", "event", "id", "request_id", "seq"]);
-        assert_eq!(only.record.tags, [b"e:organization.created".to_vec()]);
+        assert_eq!(only.tags, [b"e:organization.created".to_vec()]);
     }
 
     #[test]
@@ -292,17 +284,17 @@ mod tests {
     fn any_changed_byte_breaks_the_chain() {
         let (head, first) = linked(Head::START, &revoked(7));
         let (next, second) = linked(head, &revoked(8));
-        assert_eq!(check(&[0; 32], &first.record.bytes), Ok(head.hash));
-        assert_eq!(check(&head.hash, &second.record.bytes), Ok(next.hash));
+        assert_eq!(check(&[0; 32], &first.bytes), Ok(head.hash));
+        assert_eq!(check(&head.hash, &second.bytes), Ok(next.hash));
         // The first row is missing.
-        assert_eq!(check(&[0; 32], &second.record.bytes), Err(ChainError::WrongHash));
-        for place in 0..second.record.bytes.len() {
-            let mut changed = second.record.bytes.clone();
+        assert_eq!(check(&[0; 32], &second.bytes), Err(ChainError::WrongHash));
+        for place in 0..second.bytes.len() {
+            let mut changed = second.bytes.clone();
             changed[place] ^= 1;
             assert!(check(&head.hash, &changed).is_err(), "byte {place}");
         }
-        for cut in [0, 31, 32, 33, second.record.bytes.len() - 1] {
-            let checked = check(&head.hash, &second.record.bytes[..cut]);
+        for cut in [0, 31, 32, 33, second.bytes.len() - 1] {
+            let checked = check(&head.hash, &second.bytes[..cut]);
             assert_eq!(checked, Err(ChainError::NotARecord), "cut at {cut}");
         }
     }

@@ -94,14 +94,6 @@ impl<Id: Clone> Span<Id> {
     }
 }
 
-#[cfg(any(test, feature = "testing"))]
-impl<Id: Clone, T> Found<Id, T> {
-    /// Returns the ids on the page, and the total.
-    pub(crate) fn ids(&self) -> (Vec<Id>, u64) {
-        (self.page.iter().map(|(id, _)| id.clone()).collect(), self.total)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

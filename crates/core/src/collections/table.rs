@@ -213,12 +213,3 @@ impl<R: Record> Table<R> {
         self.lists.entry(list).or_default().extend(ids);
     }
 }
-
-#[cfg(any(test, feature = "testing"))]
-impl<R: Record> std::ops::Index<&R::Id> for Table<R> {
-    type Output = Arc<R>;
-
-    fn index(&self, id: &R::Id) -> &Arc<R> {
-        &self.records[id]
-    }
-}

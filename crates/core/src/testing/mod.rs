@@ -3,4 +3,5 @@
 
 pub mod client_samples;
 pub mod samples;
+mod shortcuts;
 pub mod world;

@@ -212,20 +212,6 @@ impl State {
         self.agents.tenant_of(self.tokens.get(id)?.live.agent)
     }
 
-    /// Inserts the record of a token whose bytes have this hash, if its agent exists.
-    pub fn insert_token(&mut self, hash: Hash, record: LiveToken) {
-        if let Some(tenant) = self.agents.tenant_of(record.agent) {
-            self.tokens.insert(tenant, hash, record);
-        }
-    }
-
-    /// Lists an issued token, if its agent exists.
-    pub fn list_token(&mut self, details: &TokenDetails) {
-        if let Some(tenant) = self.agents.tenant_of(details.agent) {
-            self.tokens.list(tenant, details);
-        }
-    }
-
     /// Returns the origins of all listed tokens, in the order of the ids.
     pub fn listed_origins(&self) -> impl Iterator<Item = (TokenId, Arc<Origin>)> {
         self.tokens.iter().filter_map(|record| {

@@ -1,8 +1,6 @@
 //! The reasons why a token is not valid. A verification returns the first one that applies, in the
 //! order of [`Reason::ALL`].
 
-use std::fmt;
-
 macro_rules! reasons {
     ($( $(#[$meta:meta])* $name:ident = $text:literal ),+ $(,)?) => {
         /// Why a token is not valid.
@@ -53,10 +51,4 @@ reasons! {
     WrongTarget = "wrong_target",
     /// The token does not cover all required scopes.
     InsufficientScope = "insufficient_scope",
-}
-
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
 }

@@ -1,5 +1,6 @@
 //! Tests of decisions: tables, and all combinations of rules against a reference implementation.
 
+use authrai_core::id::PolicyId;
 use authrai_core::{
     policy::{Allow, Per, RequireApproval, Throttle},
     testing::samples::rule,

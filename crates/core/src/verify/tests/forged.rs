@@ -214,7 +214,7 @@ fn a_flipped_bit_is_always_found() {
         bytes[bit / 8] ^= 1 << (bit % 8);
         let Ok(flipped) = String::from_utf8(bytes) else { continue };
         let reason = reason(&state, &flipped);
-        assert!(reason <= Reason::BadSignature, "{reason} at bit {bit}: {flipped}");
+        assert!(reason <= Reason::BadSignature, "{reason:?} at bit {bit}: {flipped}");
     }
 }
 

@@ -94,7 +94,7 @@ fn state_with_token(claims: &Claims<'_>) -> (State, String) {
         agent: agent.id,
         hash,
         signing_key: KID.parse().expect("a signing key's id"),
-        scope: claims.scopes().map(str::to_owned).collect(),
+        scope: authrai_token::split_scopes(&claims.scope).map(str::to_owned).collect(),
         target_service: claims.aud.as_ref().into(),
         intent: claims.intent.as_deref().map(Into::into),
         issued_at: claims.iat,
@@ -170,12 +170,12 @@ fn valid(verdict: Verdict) -> Valid {
 fn assert_first_reason_wins(reasons: &[Reason], verify: impl Fn(&[usize]) -> Verdict) {
     assert!(reasons.is_sorted(), "the causes have the order of their reasons");
     for (first, reason) in reasons.iter().enumerate() {
-        assert_eq!(verify(&[first]), Verdict::Invalid(*reason), "{reason} alone");
+        assert_eq!(verify(&[first]), Verdict::Invalid(*reason), "{reason:?} alone");
         for (second, other) in reasons.iter().enumerate().skip(first + 1) {
             assert_eq!(
                 verify(&[first, second]),
                 Verdict::Invalid(*reason),
-                "{reason} comes before {other}"
+                "{reason:?} comes before {other:?}"
             );
         }
     }
