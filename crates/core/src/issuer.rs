@@ -3,7 +3,7 @@
 
 use super::{
     State,
-    id::{Environment, OrgId, Tenant},
+    id::{OrgId, Tenant},
 };
 
 /// The organisation whose live environment has the issuer of the cluster itself.
@@ -25,7 +25,7 @@ impl RootOrganization {
             Self::First => state.organizations.values().next().map(|org| org.id),
             Self::Named(org) => Some(org),
         };
-        org.map(|org| Tenant { org, environment: Environment::Live })
+        org.map(Tenant::live)
     }
 
     /// Returns the issuer of a tenant's tokens, for a cluster with the issuer `base`.

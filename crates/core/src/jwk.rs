@@ -4,7 +4,7 @@
 use authrai_token::{NamedKey, P384_BYTES, Point, PublicKey, RsaKey, SkippedKey};
 use serde_json::{Value, json};
 
-use crate::limits;
+use crate::{Refusal, limits, text::invalid};
 
 /// Returns keys as events show them. Anybody can give another key the same `kid`, but not the same thumbprint.
 pub(super) fn audited(keys: &[NamedKey]) -> Value {
@@ -17,8 +17,8 @@ pub(super) fn audited(keys: &[NamedKey]) -> Value {
 ///
 /// # Errors
 ///
-/// The rule that they break, as the end of a sentence that starts with their field.
-pub(super) fn check(keys: &[NamedKey], most: usize) -> Result<(), String> {
+/// The refusal of the field `jwks`.
+pub(super) fn check(keys: &[NamedKey], most: usize) -> Result<(), Refusal> {
     let is_bounded = |named: &NamedKey| {
         let has_short_id = named.id.as_ref().is_none_or(|id| id.len() <= limits::JWK_ID_MAX_BYTES);
         has_short_id
@@ -32,7 +32,7 @@ pub(super) fn check(keys: &[NamedKey], most: usize) -> Result<(), String> {
     };
     match keys.len() <= most && keys.iter().all(is_bounded) {
         true => Ok(()),
-        false => Err(format!("must have at most {most} keys of a usual size")),
+        false => Err(invalid("jwks", format!("must have at most {most} keys of a usual size"))),
     }
 }
 

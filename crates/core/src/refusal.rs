@@ -147,4 +147,9 @@ impl Refusal {
     pub(super) fn too_many(what: &str, limit: u64) -> Self {
         Self::TooMany(LimitReached { what: what.to_owned(), limit })
     }
+
+    /// Checks that one more record fits beside `used` ones. `what` names the records.
+    pub(super) fn check_room(used: usize, most: usize, what: &str) -> Result<(), Self> {
+        if used < most { Ok(()) } else { Err(Self::too_many(what, most as u64)) }
+    }
 }

@@ -11,23 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Hash, Millis, Version,
-    agent::Agents,
-    api_key::{ApiKeys, RetiredSecrets},
-    approval::Approvals,
-    billing::{Plans, UsageCounts},
     cluster::{Restoration, TrustAnchor},
-    dns_domain::Domains,
     id::Tenant,
-    idempotency::IdempotencyRecords,
-    operator_key::OperatorKeys,
-    organization::Organizations,
-    person::Persons,
-    policy::Policies,
-    protected_resource::ProtectedResources,
-    signing_key::SigningKeys,
-    token::{Denials, Nonces, Tokens},
-    trust::{Identities, TrustedIssuers},
-    webhook::Webhooks,
 };
 
 /// The end of an audit chain.
@@ -53,36 +38,36 @@ pub struct State {
     pub clock: Millis,
     /// The end of every audit chain.
     pub chains: OrdMap<Tenant, Head>,
-    pub organizations: Organizations,
-    pub plans: Plans,
+    pub organizations: crate::organization::Organizations,
+    pub plans: crate::billing::Plans,
     /// Usage that follows from no record.
-    pub usage: UsageCounts,
-    pub api_keys: ApiKeys,
-    pub operator_keys: OperatorKeys,
+    pub usage: crate::billing::UsageCounts,
+    pub api_keys: crate::api_key::ApiKeys,
+    pub operator_keys: crate::operator_key::OperatorKeys,
     /// Secrets that stopped working recently.
-    pub retired_secrets: RetiredSecrets,
-    pub agents: Agents,
+    pub retired_secrets: crate::api_key::RetiredSecrets,
+    pub agents: crate::agent::Agents,
     /// Policies and the windows of their throttles.
-    pub policies: Policies,
-    pub approvals: Approvals,
-    pub tokens: Tokens,
+    pub policies: crate::policy::Policies,
+    pub approvals: crate::approval::Approvals,
+    pub tokens: crate::token::Tokens,
     /// Token requests that were denied recently.
-    pub denials: Denials,
+    pub denials: crate::token::Denials,
     /// Nonces of signed requests.
-    pub nonces: Nonces,
-    pub signing_keys: SigningKeys,
+    pub nonces: crate::token::Nonces,
+    pub signing_keys: crate::signing_key::SigningKeys,
     /// Webhook endpoints and their outboxes.
-    pub webhooks: Webhooks,
-    pub domains: Domains,
+    pub webhooks: crate::webhook::Webhooks,
+    pub domains: crate::dns_domain::Domains,
     /// Protected resources.
-    pub resources: ProtectedResources,
-    pub trusted_issuers: TrustedIssuers,
+    pub resources: crate::protected_resource::ProtectedResources,
+    pub trusted_issuers: crate::trust::TrustedIssuers,
     /// The identities of agents at trusted issuers.
-    pub identities: Identities,
+    pub identities: crate::trust::Identities,
     /// People on whose behalf agents hold tokens.
-    pub persons: Persons,
+    pub persons: crate::person::Persons,
     /// Idempotency records.
-    pub replies: IdempotencyRecords,
+    pub replies: crate::idempotency::IdempotencyRecords,
     /// The ids of the latest recorded operations on the cluster, the oldest first.
     pub recent_operations: Vector<[u8; 16]>,
     /// The restoration in which the cluster was founded.

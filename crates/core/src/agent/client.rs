@@ -38,8 +38,7 @@ impl ClientChanges {
 }
 
 pub(super) fn check(settings: &ClientSettings) -> Result<(), Refusal> {
-    let keys = jwk::check(&settings.keys, limits::AGENT_KEYS_MAX);
-    keys.map_err(|message| invalid("jwks", message))?;
+    jwk::check(&settings.keys, limits::AGENT_KEYS_MAX)?;
     for (field, scopes) in
         [("allowed_scope", &settings.allowed_scope), ("default_scope", &settings.default_scope)]
     {

@@ -4,10 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClientChanges, ClientSettings, client};
+use super::{Agent, AgentEvent, AgentStatus, ClientChanges, ClientSettings, client};
 use crate::{
     Decide, Decided, Decision, Fact, Hash, Millis, Permission, Refusal, ResourceKind, State,
-    agent::{Agent, AgentEvent, AgentStatus},
     api_key::check_retired_secrets,
     audited::set,
     billing::{self, Quota},
@@ -84,9 +83,7 @@ impl Decide for CreateAgent {
             return Decision::repeated(known, is_same, KIND);
         }
         let most = limits::AGENTS_PER_TENANT_MAX;
-        if state.agents.count_of(tenant) >= most {
-            return Err(Refusal::too_many("agents in this environment", most as u64));
-        }
+        Refusal::check_room(state.agents.count_of(tenant), most, "agents in this environment")?;
         billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)?;
         let agent = Arc::new(agent);
         Ok(Decision::one(tenant, AgentEvent::Created(Arc::clone(&agent)), agent))

@@ -66,9 +66,8 @@ impl Decide for CreateApiKey {
             return Err(text::invalid("expires_at", message));
         }
         let most = limits::API_KEYS_PER_ORGANIZATION_MAX;
-        if state.api_keys.count_of(self.org) >= most {
-            return Err(Refusal::too_many("API keys of this organization", most as u64));
-        }
+        let used = state.api_keys.count_of(self.org);
+        Refusal::check_room(used, most, "API keys of this organization")?;
         let key = Arc::new(ApiKey {
             id: self.id,
             tenant: Tenant { org: self.org, environment: self.environment },

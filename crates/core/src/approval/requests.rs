@@ -36,9 +36,7 @@ pub(crate) fn request(
             return Ok(Decision::unchanged(pending(known)));
         };
         let most = limits::APPROVAL_ASKERS_MAX;
-        if known.asked_by.len() >= most {
-            return Err(Refusal::too_many("keys that ask for one approval", most as u64));
-        }
+        Refusal::check_room(known.asked_by.len(), most, "keys that ask for one approval")?;
         let mut joined = Approval::clone(known);
         joined.asked_by.insert(requester);
         let joined = Arc::new(joined);
@@ -47,15 +45,10 @@ pub(crate) fn request(
     }
     let forgotten = make_room(state, new.tenant)?;
     let new = Arc::new(new);
-    let mut events = Vec::from_iter(
-        forgotten
-            .map(|old| Event { chain: old.tenant, fact: ApprovalEvent::Forgotten(old.id).into() }),
-    );
-    let reply = pending(&new);
-    let chain = new.tenant;
-    let requested = ApprovalEvent::Requested(new);
-    events.push(Event { chain, fact: requested.into() });
-    Ok(Decision::of(events, reply))
+    let event = |chain, event: ApprovalEvent| Event { chain, fact: event.into() };
+    let forgotten = forgotten.map(|old| event(old.tenant, ApprovalEvent::Forgotten(old.id)));
+    let requested = event(new.tenant, ApprovalEvent::Requested(Arc::clone(&new)));
+    Ok(Decision::of(forgotten.into_iter().chain([requested]).collect(), pending(&new)))
 }
 
 /// Returns the approval that the state forgets to make room for one more of `tenant`, if it must:
@@ -165,13 +158,6 @@ impl State {
         let identities = self.identities.list(&agent.id);
         let identities: Vec<_> = identities.map(|it| (it.id, epoch(it.issuer))).collect();
         Sha256::digest(codec::encode(&(digest, identities))).into()
-    }
-
-    /// Returns whether the rule and the agent are the same as when the approval was requested.
-    pub fn is_approval_current(&self, approval: &Approval) -> bool {
-        let rule = self.policies.rule(approval.tenant, approval.rule);
-        rule.is_some_and(|(_, digest)| digest == approval.rule_digest)
-            && self.is_approval_agent_same(approval)
     }
 
     /// Returns whether the agent is the same as when the approval was requested.

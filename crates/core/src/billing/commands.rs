@@ -5,10 +5,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-use super::{Excess, Period, Plan, PlanTooSmall, Quota};
+use super::{BillingEvent, Excess, Period, Plan, PlanTooSmall, Quota};
 use crate::{
     Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
-    billing::BillingEvent,
     caller::Caller,
     id::{OrgId, Tenant},
     limits,

@@ -8,14 +8,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BackupOrigin, Restoration, RestoreSummary, TrustAnchor};
+use super::{BackupOrigin, ClusterEvent, Restoration, RestoreSummary, TrustAnchor};
 use crate::{
     Decide, Decided, Decision, Event, Fact, Millis, Refusal, ResourceKind, State,
     agent::{AgentEvent, AgentStatus},
     api_key::ApiKeyEvent,
     approval::{Approval, ApprovalStatus},
     caller::Caller,
-    cluster::ClusterEvent,
     codec::stored_enum,
     dns_domain::DnsDomain,
     id::{AgentId, ApiKeyId, Tenant},

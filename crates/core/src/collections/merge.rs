@@ -1,6 +1,6 @@
 //! Merges sorted lists without collecting them.
 
-use std::{cmp::Reverse, collections::BinaryHeap, iter::Peekable};
+use std::collections::BinaryHeap;
 
 /// Merges a few lists. Each list yields its items in falling order of their keys, which are all
 /// different, and so does the result.
@@ -9,45 +9,22 @@ where
     K: Ord + Copy,
     L: Iterator<Item = (K, V)>,
 {
-    let first_item = |list: L| {
-        let mut list = list.peekable();
-        Some((list.peek()?.0, list))
-    };
-    let mut lists: Vec<_> = lists.filter_map(first_item).collect();
-    lists.sort_unstable_by_key(|(largest, _)| Reverse(*largest));
-    merge_sorted(lists.into_iter())
-}
-
-/// Merges many lists as [`merge`] does. Each list comes with its largest key, the lists in falling
-/// order of it. A list is opened only when the result reaches it, so an item costs O(log lists
-/// opened).
-pub(crate) fn merge_sorted<K, V, L>(
-    lists: impl Iterator<Item = (K, L)>,
-) -> impl Iterator<Item = (K, V)>
-where
-    K: Ord + Copy,
-    L: Iterator<Item = (K, V)>,
-{
-    let mut closed = lists.peekable();
-    let mut open: Vec<Peekable<L>> = Vec::new();
-    let mut next: BinaryHeap<(K, usize)> = BinaryHeap::new();
-    let items = std::iter::from_fn(move || {
-        while let Some((largest, list)) =
-            closed.next_if(|(largest, _)| next.peek().is_none_or(|(top, _)| largest > top))
-        {
-            next.push((largest, open.len()));
-            open.push(list.peekable());
-        }
+    let mut lists: Vec<_> = lists.map(Iterator::peekable).collect();
+    // The next key of each list, with the position of the list.
+    let firsts = lists.iter_mut().enumerate().filter_map(|(at, list)| Some((list.peek()?.0, at)));
+    let mut next: BinaryHeap<(K, usize)> = firsts.collect();
+    std::iter::from_fn(move || {
         let (_, from) = next.pop()?;
-        let item = open[from].next();
-        next.extend(open[from].peek().map(|(key, _)| (*key, from)));
-        Some(item)
-    });
-    items.flatten()
+        let item = lists[from].next();
+        next.extend(lists[from].peek().map(|(key, _)| (*key, from)));
+        item
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::cmp::Reverse;
+
     use proptest::prelude::*;
 
     use super::*;

@@ -59,9 +59,7 @@ impl Decide for CreateDomain {
             return Err(Refusal::DomainListed(known.id));
         }
         let most = limits::DOMAINS_PER_ORGANIZATION_MAX;
-        if state.domains.count(&org) >= most {
-            return Err(Refusal::too_many("domains of one organization", most as u64));
-        }
+        Refusal::check_room(state.domains.count(&org), most, "domains of one organization")?;
         let domain = Arc::new(DnsDomain {
             id: self.id,
             org,

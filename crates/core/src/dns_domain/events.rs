@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::TxtLookup;
+use super::{DnsDomain, TxtLookup};
 use crate::{
     Data, State,
     audited::{events, object},
     cluster::TrustAnchor,
-    dns_domain::DnsDomain,
     stored::Size,
 };
 

@@ -66,9 +66,7 @@ impl Decide for CreateOperatorKey {
             return Err(Refusal::forbidden("the cluster has an operator key already"));
         }
         self.check_secret(state)?;
-        if state.operator_keys.len() >= limits::OPERATOR_KEYS_MAX {
-            return Err(Refusal::too_many("operator keys", limits::OPERATOR_KEYS_MAX as u64));
-        }
+        Refusal::check_room(state.operator_keys.len(), limits::OPERATOR_KEYS_MAX, "operator keys")?;
         let key = self.key(at);
         Ok(Decision::one(Tenant::SYSTEM, OperatorKeyEvent::Created(Arc::clone(&key)), key))
     }

@@ -42,9 +42,7 @@ impl Decide for CreateOrganization {
         if self.id == OrgId::SYSTEM {
             return Err(Refusal::IdTaken(KIND));
         }
-        if state.organizations.len() >= limits::ORGANIZATIONS_MAX {
-            return Err(Refusal::too_many("organizations", limits::ORGANIZATIONS_MAX as u64));
-        }
+        Refusal::check_room(state.organizations.len(), limits::ORGANIZATIONS_MAX, "organizations")?;
         let plan = state.plans.offered(&self.plan).ok_or_else(|| billing::unknown_plan(state))?;
         let org = Arc::new(Organization {
             id: self.id,

@@ -7,14 +7,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CheckedRules, Rule};
+use super::{CheckedRules, Policy, PolicyEvent, Rule};
 use crate::{
     Decide, Decided, Decision, Fact, Millis, Refusal, ResourceKind, State,
     audited::set,
     caller::Caller,
     id::{PolicyId, Tenant},
     limits,
-    policy::{Policy, PolicyEvent},
     reply::Deleted,
     text::{self, invalid},
 };

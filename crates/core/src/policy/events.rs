@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{Effect, Rule, ThrottleKey, Window};
+use super::{Effect, Policy, Rule, ThrottleKey, Window};
 use crate::{
     Data, State,
     audited::{events, object, only},
-    policy::Policy,
     stored::Size,
 };
 

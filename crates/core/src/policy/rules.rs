@@ -2,7 +2,7 @@
 
 use std::{ops::Deref, sync::Arc};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 use crate::{
@@ -118,7 +118,8 @@ pub struct Rule {
 
 /// The rules of a policy, stored as a list. Clones share them, so a change of another field neither
 /// copies nor compares rules.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(from = "Vec<Rule>")]
 pub struct Rules(Arc<Counted>);
 
 /// [`Arc`] compares addresses first, which needs `Eq`.
@@ -161,12 +162,6 @@ impl Deref for Rules {
 impl Serialize for Rules {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.0.rules.serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for Rules {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Vec::deserialize(deserializer).map(Self::from)
     }
 }
 

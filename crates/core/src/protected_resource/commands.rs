@@ -78,9 +78,7 @@ impl Decide for CreateResource {
             return Err(Refusal::Exists(KIND));
         }
         let most = limits::RESOURCES_PER_TENANT_MAX;
-        if state.resources.count(&tenant) >= most {
-            return Err(Refusal::too_many("resources in this environment", most as u64));
-        }
+        Refusal::check_room(state.resources.count(&tenant), most, "resources in this environment")?;
         let resource = Arc::new(resource);
         let event = ProtectedResourceEvent::Created(Arc::clone(&resource));
         Ok(Decision::one(tenant, event, resource))
@@ -120,14 +118,6 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
     }
 }
 
-fn find<'a>(
-    state: &'a State,
-    caller: Caller<'_>,
-    id: ResourceId,
-) -> Result<&'a Arc<ProtectedResource>, Refusal> {
-    state.resources.find(caller.tenant()?, id).ok_or(Refusal::NotFound(KIND))
-}
-
 /// Changes a protected resource. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateResource {
@@ -165,7 +155,7 @@ impl Decide for UpdateResource {
     type Reply = Arc<ProtectedResource>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.id)?;
+        let old = state.resources.find(caller.tenant()?, self.id).ok_or(Refusal::NotFound(KIND))?;
         let mut new = ProtectedResource::clone(old);
         let mut changed = Vec::new();
         set(&mut new.name, &self.name, "name", &mut changed);
@@ -196,7 +186,8 @@ impl Decide for DeleteResource {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let resource = find(state, caller, self.0)?;
+        let resource =
+            state.resources.find(caller.tenant()?, self.0).ok_or(Refusal::NotFound(KIND))?;
         let event = ProtectedResourceEvent::Deleted(Arc::clone(resource));
         Ok(Decision::one(resource.tenant, event, Deleted))
     }

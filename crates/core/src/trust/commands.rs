@@ -88,9 +88,8 @@ impl Decide for CreateTrustedIssuer {
             return Err(Refusal::Exists(KIND));
         }
         let most = limits::TRUSTED_ISSUERS_PER_TENANT_MAX;
-        if state.trusted_issuers.count(&tenant) >= most {
-            return Err(Refusal::too_many("trusted issuers in this environment", most as u64));
-        }
+        let used = state.trusted_issuers.count(&tenant);
+        Refusal::check_room(used, most, "trusted issuers in this environment")?;
         let issuer = Arc::new(issuer);
         Ok(Decision::one(tenant, TrustEvent::Created(Arc::clone(&issuer)), issuer))
     }
@@ -105,8 +104,7 @@ fn check(issuer: &TrustedIssuer) -> Result<(), Refusal> {
     }
     issuer.audiences.iter().try_for_each(|one| text::filled("audiences", one, most))?;
     issuer.jwks_uri.iter().try_for_each(|url| text::filled("jwks_uri", url, most))?;
-    let keys = jwk::check(&issuer.keys, limits::TRUSTED_KEYS_MAX);
-    keys.map_err(|message| invalid("jwks", message))?;
+    jwk::check(&issuer.keys, limits::TRUSTED_KEYS_MAX)?;
     if !jwk::are_bounded(&issuer.skipped_keys, limits::TRUSTED_KEYS_MAX) {
         return Err(invalid("jwks", "has too many keys that are not usable"));
     }
@@ -120,14 +118,6 @@ fn check(issuer: &TrustedIssuer) -> Result<(), Refusal> {
             Err(invalid("max_age_seconds", format!("must be between 1 and {most}")))
         }
     }
-}
-
-fn find<'a>(
-    state: &'a State,
-    caller: Caller<'_>,
-    id: TrustedIssuerId,
-) -> Result<&'a Arc<TrustedIssuer>, Refusal> {
-    state.trusted_issuers.find(caller.tenant()?, id).ok_or(Refusal::NotFound(KIND))
 }
 
 /// Changes a trusted issuer. `None` leaves a field as it is, `Some(None)` clears it.
@@ -184,7 +174,8 @@ impl Decide for UpdateTrustedIssuer {
     type Reply = Arc<TrustedIssuer>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.id)?;
+        let old =
+            state.trusted_issuers.find(caller.tenant()?, self.id).ok_or(Refusal::NotFound(KIND))?;
         let mut new = TrustedIssuer::clone(old);
         let mut changed = Vec::new();
         set(&mut new.name, &self.name, "name", &mut changed);
@@ -222,7 +213,8 @@ impl Decide for DeleteTrustedIssuer {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let issuer = find(state, caller, self.0)?;
+        let issuer =
+            state.trusted_issuers.find(caller.tenant()?, self.0).ok_or(Refusal::NotFound(KIND))?;
         Ok(Decision::one(issuer.tenant, TrustEvent::Deleted(Arc::clone(issuer)), Deleted))
     }
 }

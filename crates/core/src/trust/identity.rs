@@ -53,9 +53,7 @@ impl Decide for AddIdentity {
         }
         check(&self.claims)?;
         let most = limits::IDENTITIES_PER_AGENT_MAX;
-        if state.identities.count(&self.agent) >= most {
-            return Err(Refusal::too_many("identities of this agent", most as u64));
-        }
+        Refusal::check_room(state.identities.count(&self.agent), most, "identities of this agent")?;
         let most = limits::IDENTITIES_PER_ISSUER_MAX;
         if state.identities.count_at(self.issuer) >= most {
             return Err(Refusal::too_many("identities at this trusted issuer", most));

@@ -5,14 +5,13 @@ use std::sync::Arc;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use super::{Outbox, SealedSecret};
+use super::{Outbox, SealedSecret, Webhook};
 use crate::{
     Data, Hash, Millis, State,
     audited::{events, object, only, time, without_secrets},
     cluster::TrustAnchor,
     id::WebhookId,
     stored::Size,
-    webhook::Webhook,
 };
 
 events! {

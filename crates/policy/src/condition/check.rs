@@ -280,32 +280,19 @@ impl Checker {
         let Some((shape, own)) = signature else {
             return error(part.id, no_such_call(call, &operands));
         };
-        self.literal_arguments(part, call)?;
-        let match_cost = self.match_cost(part, call, operands.first())?;
+        let match_cost = self.literal_arguments(part, call, &operands)?;
         Ok(Part { shape, steps: steps.saturating_add(own).saturating_add(match_cost) })
-    }
-
-    /// Returns the cost of matching the first operand, if the call uses a regular expression.
-    fn match_cost(
-        &self,
-        part: &IdedExpr,
-        call: &CallExpr,
-        text: Option<&Shape>,
-    ) -> Result<u64, PartError> {
-        let literal = call.args.last().map(|argument| &argument.expr);
-        match (call.func_name.as_str(), literal, text) {
-            (call::MATCHES, Some(Expr::Literal(LiteralValue::String(pattern))), Some(text)) => {
-                let cost = re2::translate(pattern.inner())
-                    .and_then(|pattern| call::match_cost(&pattern, text.bytes()));
-                cost.map_err(|message| PartError { at: part.id, message })
-            }
-            _ => Ok(0),
-        }
     }
 
     /// Evaluates literal arguments (a regular expression, a time, a time zone) now, so that an
     /// invalid one is reported when the policy is written.
-    fn literal_arguments(&mut self, part: &IdedExpr, call: &CallExpr) -> Result<(), PartError> {
+    /// Returns the steps of matching a regular expression, or 0 for any other call.
+    fn literal_arguments(
+        &mut self,
+        part: &IdedExpr,
+        call: &CallExpr,
+        operands: &[Shape],
+    ) -> Result<u64, PartError> {
         let name = call.func_name.as_str();
         if name == call::MATCHES {
             let Some(IdedExpr { expr: Expr::Literal(LiteralValue::String(text)), .. }) =
@@ -321,6 +308,8 @@ impl Checker {
             }
             let compiled = call::regex(&pattern).map_err(at_call)?;
             self.patterns.insert(text.inner().to_owned(), compiled);
+            let bytes = operands.first().map_or(0, Shape::bytes);
+            return call::match_cost(&pattern, bytes).map_err(at_call);
         } else if call::is_accessor(name) && !call.args.is_empty() {
             let zone_is_known = matches!(
             &call.args[0].expr,
@@ -339,7 +328,7 @@ impl Checker {
         {
             return error(part.id, format!("this is not a valid {name}: {why}"));
         }
-        Ok(())
+        Ok(0)
     }
 
     fn comprehension(&mut self, at: u64, of: &ComprehensionExpr, depth: usize) -> CheckResult {
