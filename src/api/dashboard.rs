@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use axum::{
-    Router,
+    Extension, Router,
     extract::Path,
     http::{HeaderName, header},
     response::{Html, IntoResponse, Redirect, Response},
@@ -63,7 +63,8 @@ fn asset(path: &str, file: EmbeddedFile) -> Response {
         (header::CACHE_CONTROL, "public, max-age=31536000, immutable"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    shared((headers, file.data).into_response())
+    // These bytes are part of the program.
+    (Extension(Shared), headers, file.data).into_response()
 }
 
 /// Returns the start page, or one that names the command which builds it.
@@ -86,12 +87,6 @@ fn index(page: Option<Cow<'static, [u8]>>) -> Response {
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     (headers, page).into_response()
-}
-
-/// Marks a response whose bytes are part of the program, and need no memory of their own.
-fn shared(mut response: Response) -> Response {
-    response.extensions_mut().insert(Shared);
-    response
 }
 
 #[cfg(test)]

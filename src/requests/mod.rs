@@ -1,16 +1,14 @@
-//! All requests that change the state, with one file for each kind of resource.
+//! The requests that change the state, with one file for each kind of resource.
 //!
-//! Each function generates the ids and secrets, proposes the command and returns its reply. A
-//! command that needs neither is passed to [`Requests::propose`]. The API, the setup and the
-//! command line use this module. This module must not know HTTP.
+//! Each function generates the secrets or makes the checks that its command needs, proposes the
+//! command and returns its reply. Any other command is passed to [`Requests::propose`]. The API,
+//! the setup and the command line use this module. This module must not know HTTP.
 
 mod api_keys;
 mod cluster;
 mod domains;
 mod operator_keys;
-mod organizations;
 mod policies;
-mod resources;
 pub mod setup;
 mod webhooks;
 
@@ -20,7 +18,8 @@ use authrai_core::{Action, Decide, id::OrgId, verify::Views};
 
 use crate::{
     actors::{Actors, Agents, CommandError, ProposalResult, RequestContext},
-    fair::Limiter,
+    fair::{Capacity, Limiter},
+    limits,
     secrets::Secret,
     webhooks::SigningSecret,
 };
@@ -54,8 +53,11 @@ pub type WebhookWithSecret = WithSecret<authrai_core::webhook::Webhook, SigningS
 impl Requests {
     /// Creates the request handler of a node with these actors.
     pub fn new(actors: Actors) -> Self {
-        let domain_checks = domains::domain_check_limiter();
-        Self { actors, domain_checks, webhook_tests: webhooks::test_limiter() }
+        let checks =
+            Capacity::new(limits::DOMAIN_CHECKS_MAX, limits::DOMAIN_CHECKS_PER_ORGANIZATION_MAX);
+        let tests_of_one = limits::webhooks::WEBHOOK_TESTS_PER_ORGANIZATION_MAX;
+        let tests = Capacity::new(limits::webhooks::WEBHOOK_TESTS_MAX, tests_of_one);
+        Self { actors, domain_checks: Limiter::new(checks), webhook_tests: Limiter::new(tests) }
     }
 
     /// Returns the views that the node publishes.

@@ -12,6 +12,7 @@ use authrai_core::{
     billing::{ChangePlan, Plan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
     operator_key::ReplaceOperatorKey,
+    organization::CreateOrganization,
 };
 
 use crate::{
@@ -102,8 +103,8 @@ pub async fn development(
         None => {
             let plan = plan.unwrap_or(default_plan).to_owned();
             let name = "development".to_owned();
-            let create = requests.create_organization(context(), name, plan);
-            when_ready(create).await?
+            let create = CreateOrganization { id: OrgId::from_ulid(mint::ulid()), name, plan };
+            when_ready(requests.propose(context(), create)).await?
         }
     };
     if let Some(plan) = plan.filter(|plan| organization.plan != *plan) {

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use authrai_core::id::OrgId;
 use axum::{
+    Extension,
     body::Body,
-    http::{HeaderValue, header},
-    response::Response,
+    http::header,
+    response::{IntoResponse, Response},
 };
 use serde::Serialize;
 use tokio::task::spawn_blocking;
@@ -106,11 +107,8 @@ impl PagePermit {
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => return Err(shutting_down()),
         };
-        let mut response = Response::new(Body::from(json));
-        let is_json = HeaderValue::from_static("application/json");
-        response.headers_mut().insert(header::CONTENT_TYPE, is_json);
-        response.extensions_mut().insert(Reserved::new(charge));
-        Ok(response)
+        let kind = [(header::CONTENT_TYPE, "application/json")];
+        Ok((Extension(Reserved::new(charge)), kind, Body::from(json)).into_response())
     }
 }
 

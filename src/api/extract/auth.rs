@@ -166,6 +166,14 @@ impl<P, K> Caller<P, K> {
         Ok(self.app.requests.propose(self.context(), command).await?)
     }
 
+    /// Proposes a command that is applied once for each `Idempotency-Key`.
+    pub async fn propose_once<C>(&self, command: C) -> Answer<Completed<C::Reply>>
+    where
+        C: Decide + Into<Action>,
+    {
+        Ok(self.app.requests.propose(self.idempotent_context(), command).await?)
+    }
+
     /// Returns the result of `search` in the state of this node, which catches up if there is none.
     pub async fn find<T>(
         &self,

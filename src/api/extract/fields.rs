@@ -112,7 +112,7 @@ pub type Checked<T> = Result<T, Faults>;
 #[derive(Debug, Default)]
 pub struct Fields {
     unread: Map<String, Value>,
-    faults: Vec<FieldError>,
+    faults: Faults,
     /// The names that were read, while [`names_of`] collects them.
     names: Option<Vec<String>>,
 }
@@ -153,10 +153,8 @@ fn read_inner<T: FromFields>(value: Value) -> Checked<T> {
         fields.report_unread(&names_of::<T>());
     }
     match read {
-        Some(read) if fields.faults.is_empty() => Ok(read),
-        _ => Err(Faults(
-            fields.faults.into_iter().map(|fault| (fault.field, fault.message)).collect(),
-        )),
+        Some(read) if fields.is_faultless() => Ok(read),
+        _ => Err(fields.faults),
     }
 }
 
@@ -201,15 +199,15 @@ impl Fields {
     /// Records an error for each unknown field. If it suggests a missing field, this is the only
     /// error for both.
     fn report_unread(&mut self, known: &[String]) {
-        let named = limits::FAULTS_NAMED_MAX.saturating_sub(self.faults.len());
+        let named = limits::FAULTS_NAMED_MAX.saturating_sub(self.faults.0.len());
         for (place, name) in self.unread.keys().take(named).enumerate() {
             let mut message = "is not a field of this request".to_owned();
             let known = known.iter().map(String::as_str).filter(|_| place < SUGGESTIONS_MAX);
             if let Some(nearest) = nearest(name, known) {
                 message += &format!("; did you mean {nearest}?");
-                self.faults.retain(|fault| fault.field != nearest || fault.message != MISSING);
+                self.faults.0.retain(|(field, fault)| field != nearest || fault != MISSING);
             }
-            self.faults.push(FieldError { field: shortened(name), message });
+            self.faults.0.push((shortened(name), message));
         }
     }
 
@@ -266,12 +264,12 @@ impl Fields {
 
     /// Records an error that depends on several fields.
     pub fn fault(&mut self, name: &str, message: impl Into<String>) {
-        self.faults.push(FieldError { field: name.into(), message: message.into() });
+        self.faults.0.push((name.into(), message.into()));
     }
 
     /// Whether no error was recorded so far.
     pub fn is_faultless(&self) -> bool {
-        self.faults.is_empty()
+        self.faults.0.is_empty()
     }
 
     fn check<T>(
@@ -280,16 +278,7 @@ impl Fields {
         value: Value,
         rule: impl FnOnce(Value) -> Checked<T>,
     ) -> Option<T> {
-        match rule(value) {
-            Ok(checked) => Some(checked),
-            Err(Faults(faults)) => {
-                let named = limits::FAULTS_NAMED_MAX.saturating_sub(self.faults.len());
-                self.faults.extend(faults.into_iter().take(named).map(|(place, message)| {
-                    FieldError { field: format!("{name}{place}"), message }
-                }));
-                None
-            }
-        }
+        rule(value).map_err(|faults| self.faults.add(name, faults)).ok()
     }
 }
 

@@ -168,13 +168,7 @@ impl Parameters {
         name: &str,
         read: impl FnOnce(&str) -> Result<T, String>,
     ) -> Option<T> {
-        match read(&self.take(name)?) {
-            Ok(read) => Some(read),
-            Err(message) => {
-                self.refuse(name, message);
-                None
-            }
-        }
+        read(&self.take(name)?).map_err(|message| self.refuse(name, message)).ok()
     }
 
     /// Records that the parameter is invalid.

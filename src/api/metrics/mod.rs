@@ -9,7 +9,7 @@ pub mod series;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, HashMap},
-    sync::{LazyLock, OnceLock},
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -109,50 +109,41 @@ const REVOKE_WAIT_BUCKETS_S: &[f64] =
 const DELIVERY_BUCKETS_S: &[f64] =
     &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 15.0];
 
-static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+/// The recorder of the process, which its first use installs. `None` if another recorder is
+/// installed.
+static RECORDER: LazyLock<Option<PrometheusHandle>> = LazyLock::new(install_recorder);
 
-/// Returns the recorder of the process, and installs it first if necessary. `None` if another
-/// recorder is installed.
-fn recorder() -> Option<&'static PrometheusHandle> {
-    RECORDER
-        .get_or_init(|| {
-            let handle = PrometheusBuilder::new()
-                .set_buckets_for_metric(Matcher::Full(REQUEST_SECONDS.into()), LATENCY_BUCKETS_S)
-                .and_then(|builder| {
-                    let attempts = Matcher::Full(ATTEMPT_SECONDS_METRIC.into());
-                    builder.set_buckets_for_metric(attempts, DELIVERY_BUCKETS_S)
-                })
-                .and_then(|builder| {
-                    let waits = Matcher::Full(REVOKE_WAIT_SECONDS_METRIC.into());
-                    builder.set_buckets_for_metric(waits, REVOKE_WAIT_BUCKETS_S)
-                })
-                .and_then(PrometheusBuilder::install_recorder)
-                .inspect_err(|error| {
-                    tracing::warn!(%error, "no metrics: another recorder is installed");
-                })
-                .ok()?;
-            describe_counter!(REQUESTS, "Requests answered, by route and status.");
-            describe_histogram!(REQUEST_SECONDS, "Time from request to answer, seconds.");
-            describe_counter!(
-                CONNECTIONS_SHED,
-                "Connections refused or closed by the node, by reason."
-            );
-            describe_counter!(VERDICTS, "Tokens verified, by verdict: valid, or the reason.");
-            describe_counter!(SHORT_WAY, "Verifications that were answered before the router.");
-            describe_counter!(
-                ATTEMPTS_METRIC,
-                "Attempts to deliver webhooks, by outcome: delivered, or the failure."
-            );
-            describe_histogram!(
-                ATTEMPT_SECONDS_METRIC,
-                "Duration of the attempts to deliver webhooks, seconds."
-            );
-            describe_gauge!(OPEN_RETRIES_METRIC, "Webhook deliveries that wait for a retry.");
-            describe_cluster();
-            start_upkeep(handle.clone());
-            Some(handle)
-        })
-        .as_ref()
+fn install_recorder() -> Option<PrometheusHandle> {
+    let histograms = [
+        (REQUEST_SECONDS, LATENCY_BUCKETS_S),
+        (ATTEMPT_SECONDS_METRIC, DELIVERY_BUCKETS_S),
+        (REVOKE_WAIT_SECONDS_METRIC, REVOKE_WAIT_BUCKETS_S),
+    ];
+    let builder =
+        histograms.into_iter().try_fold(PrometheusBuilder::new(), |all, (name, buckets)| {
+            all.set_buckets_for_metric(Matcher::Full(name.into()), buckets)
+        });
+    let handle = builder
+        .and_then(PrometheusBuilder::install_recorder)
+        .inspect_err(|error| tracing::warn!(%error, "no metrics: another recorder is installed"))
+        .ok()?;
+    describe_counter!(REQUESTS, "Requests answered, by route and status.");
+    describe_histogram!(REQUEST_SECONDS, "Time from request to answer, seconds.");
+    describe_counter!(CONNECTIONS_SHED, "Connections refused or closed by the node, by reason.");
+    describe_counter!(VERDICTS, "Tokens verified, by verdict: valid, or the reason.");
+    describe_counter!(SHORT_WAY, "Verifications that were answered before the router.");
+    describe_counter!(
+        ATTEMPTS_METRIC,
+        "Attempts to deliver webhooks, by outcome: delivered, or the failure."
+    );
+    describe_histogram!(
+        ATTEMPT_SECONDS_METRIC,
+        "Duration of the attempts to deliver webhooks, seconds."
+    );
+    describe_gauge!(OPEN_RETRIES_METRIC, "Webhook deliveries that wait for a retry.");
+    describe_cluster();
+    start_upkeep(handle.clone());
+    Some(handle)
 }
 
 /// Starts a thread that moves measured times into the histograms. Until then the recorder stores
@@ -199,7 +190,7 @@ fn describe_cluster() {
 
 /// Installs the recorder. Nothing is counted before.
 pub fn install() {
-    recorder();
+    LazyLock::force(&RECORDER);
 }
 
 /// Returns the router for `/metrics`, on the address of the API or on its own. Answers that a
@@ -259,7 +250,7 @@ fn measure_host(host: &HostStatus) {
 async fn render(State(app): State<App>) -> impl IntoResponse {
     measure(&app.handle);
     measure_host(&app.host.status());
-    let text = recorder().map(PrometheusHandle::render).unwrap_or_default();
+    let text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
 }
 

@@ -22,7 +22,7 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::{
-    error::{as_error, as_grant, invalid_client, invalid_request},
+    error::{as_grant, invalid_client, invalid_request},
     proofs,
     request::Request,
     workload::{self, Vouched},
@@ -248,12 +248,11 @@ impl Request<'_> {
             return Err(match kind {
                 None => invalid_request(message),
                 // Another type is an unsupported way to authenticate (RFC 6749, section 5.2).
-                Some(_) => as_error(Code::INVALID_API_KEY.problem(message), 401, "invalid_client"),
+                Some(_) => invalid_client(message),
             });
         }
         let not_valid = |why: &dyn std::fmt::Display| {
-            let detail = format!("The client_assertion is not valid: {why}.");
-            as_error(Code::INVALID_API_KEY.problem(detail), 401, "invalid_client")
+            invalid_client(format!("The client_assertion is not valid: {why}."))
         };
         let jws = Jws::read(text, crate::limits::oauth::ASSERTION_MAX_BYTES);
         let jws = jws.ok_or_else(|| not_valid(&"it is not a signed JWT"))?;

@@ -131,7 +131,7 @@ pub fn as_grant(problem: Problem) -> Problem {
 }
 
 /// Returns the refusal of a client that did not prove its identity. `detail` says how to.
-pub fn invalid_client(detail: &'static str) -> Problem {
+pub fn invalid_client(detail: impl Into<std::borrow::Cow<'static, str>>) -> Problem {
     as_error(Code::INVALID_API_KEY.problem(detail), 401, "invalid_client")
 }
 

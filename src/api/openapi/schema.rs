@@ -94,9 +94,30 @@ fn string() -> ObjectBuilder {
     ObjectBuilder::new().schema_type(Type::String)
 }
 
+fn matching(pattern: &str, chars_max: usize, example: &str) -> ObjectBuilder {
+    string().max_length(Some(chars_max)).pattern(Some(pattern)).examples([json!(example)])
+}
+
+fn object() -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::Object)
+}
+
+fn map(key: ObjectBuilder, value: impl Into<Schema>) -> ObjectBuilder {
+    let values = AdditionalProperties::RefOr(RefOr::T(value.into()));
+    object().property_names(Some(Schema::from(key))).additional_properties(Some(values))
+}
+
+fn list(item: ObjectBuilder, most: usize) -> ArrayBuilder {
+    ArrayBuilder::new().items(item).min_items(Some(1)).max_items(Some(most))
+}
+
+fn set(item: ObjectBuilder, most: usize) -> ArrayBuilder {
+    list(item, most).unique_items(true)
+}
+
 /// Text without control characters.
 fn text(chars_max: usize, example: &str) -> ObjectBuilder {
-    string().max_length(Some(chars_max)).pattern(Some(TEXT)).examples([json!(example)])
+    matching(TEXT, chars_max, example)
 }
 
 /// The same, but not blank.
@@ -129,44 +150,30 @@ fn integer(least: u64, most: u64) -> ObjectBuilder {
 }
 
 fn scopes(least: usize) -> ArrayBuilder {
-    ArrayBuilder::new()
-        .items(string().pattern(Some(SCOPE)).max_length(Some(limits::SCOPE_MAX_BYTES)))
+    let scope = string().pattern(Some(SCOPE)).max_length(Some(limits::SCOPE_MAX_BYTES));
+    set(scope, limits::SCOPES_MAX)
         .min_items(Some(least))
-        .max_items(Some(limits::SCOPES_MAX))
-        .unique_items(true)
         .examples([json!(["secrets.read", "db.write"])])
 }
 
 fn metadata(entry: impl Into<Schema>) -> ObjectBuilder {
     let key = not_blank(limits::METADATA_KEY_MAX_CHARS, "region");
-    ObjectBuilder::new()
-        .schema_type(Type::Object)
+    map(key, entry)
         .max_properties(Some(limits::METADATA_ENTRIES_MAX))
-        .property_names(Some(Schema::from(key)))
-        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(entry.into()))))
         .examples([json!({"region": "eu-west-1"})])
 }
 
 fn patterns(item: ObjectBuilder, example: &str) -> ArrayBuilder {
-    ArrayBuilder::new()
-        .items(item)
-        .min_items(Some(1))
-        .max_items(Some(limits::PATTERNS_MAX))
-        .examples([json!([example])])
+    list(item, limits::PATTERNS_MAX).examples([json!([example])])
 }
 
 /// A JWK Set (RFC 7517, section 5) with public keys. Members that are unknown here are ignored.
 fn jwk_set(keys_max: usize) -> ObjectBuilder {
     let value = string().max_length(Some(crate::limits::oauth::JWK_MEMBER_MAX_BYTES));
-    let jwk = ObjectBuilder::new()
-        .schema_type(Type::Object)
-        .max_properties(Some(crate::limits::oauth::JWK_MEMBERS_MAX))
-        .property_names(Some(Schema::from(string().max_length(Some(limits::JWK_ID_MAX_BYTES)))))
-        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(value.into()))));
-    let keys = ArrayBuilder::new().items(jwk).min_items(Some(1)).max_items(Some(keys_max));
-    ObjectBuilder::new()
-        .schema_type(Type::Object)
-        .property("keys", keys)
+    let name = string().max_length(Some(limits::JWK_ID_MAX_BYTES));
+    let jwk = map(name, value).max_properties(Some(crate::limits::oauth::JWK_MEMBERS_MAX));
+    object()
+        .property("keys", list(jwk, keys_max))
         .required("keys")
         .additional_properties(Some(AdditionalProperties::FreeForm(false)))
         .examples([json!({"keys": [{
@@ -191,10 +198,7 @@ schemas! {
     /// The service that accepts a token.
     TargetService = not_blank(limits::TARGET_SERVICE_MAX_CHARS, "billing-api");
     /// A scope without `*`.
-    Scope = string()
-        .pattern(Some(EXACT_SCOPE))
-        .max_length(Some(limits::SCOPE_MAX_BYTES))
-        .examples([json!("files.read")]);
+    Scope = matching(EXACT_SCOPE, limits::SCOPE_MAX_BYTES, "files.read");
     /// The scopes of a new token.
     Scopes = scopes(1);
     /// The scopes that a verification requires.
@@ -208,12 +212,10 @@ schemas! {
     /// Keys and values that the owner of an agent chooses.
     Metadata = metadata(text(limits::METADATA_VALUE_MAX_CHARS, "eu-west-1"));
     /// Metadata in the names of query parameters.
-    MetadataFilter = ObjectBuilder::new()
-        .schema_type(Type::Object)
-        .property_names(Some(Schema::from(string().pattern(Some("^metadata\\.")))))
-        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(
-            text(limits::METADATA_VALUE_MAX_CHARS, "eu-west-1").into(),
-        ))))
+    MetadataFilter = map(
+        string().pattern(Some("^metadata\\.")),
+        text(limits::METADATA_VALUE_MAX_CHARS, "eu-west-1"),
+    )
         .examples([json!({"metadata.region": "eu-west-1"})]);
     /// Metadata to set; null removes an entry.
     MetadataPatch = metadata(
@@ -244,11 +246,10 @@ schemas! {
     /// A permission of an API key.
     Permission(Word) = words(authrai_core::Permission::ALL.iter().map(|known| known.as_str()));
     /// Permissions without duplicates.
-    Permissions = ArrayBuilder::new()
-        .items(words(authrai_core::Permission::ALL.iter().map(|known| known.as_str())))
-        .min_items(Some(1))
-        .max_items(Some(authrai_core::Permission::ALL.len()))
-        .unique_items(true)
+    Permissions = set(
+        words(authrai_core::Permission::ALL.iter().map(|known| known.as_str())),
+        authrai_core::Permission::ALL.len(),
+    )
         .examples([json!(["agents:read", "tokens:issue"])]);
     /// One of two separate environments of an organisation.
     Environment(Word) = words(authrai_core::id::Environment::ALL.map(authrai_core::id::Environment::as_str));
@@ -274,10 +275,7 @@ schemas! {
     /// Whether a member has a vote.
     MemberRole(Word) = words([true, false].map(member_role));
     /// A data directory.
-    DirectoryId(String) = string()
-        .max_length(Some(16))
-        .pattern(Some("^[0-9a-f]{16}$"))
-        .examples([json!("5f1d7a4c9be03d62")]);
+    DirectoryId(String) = matching("^[0-9a-f]{16}$", 16, "5f1d7a4c9be03d62");
     /// The reason why the leader refused a lease.
     LeaseRefusal(Word) = words(lease::Reason::ALL.map(lease::Reason::as_str));
     /// The use of a node's certificate.
@@ -331,10 +329,8 @@ schemas! {
     /// An audit event's id.
     EventId(String) = id("evt");
     /// The name of an audit event.
-    EventName(String) = string()
-        .pattern(Some("^[a-z_]+\\.[a-z_]+$"))
-        .max_length(Some(limits::EVENT_NAME_MAX_BYTES))
-        .examples([json!("token.issued")]);
+    EventName(String) =
+        matching("^[a-z_]+\\.[a-z_]+$", limits::EVENT_NAME_MAX_BYTES, "token.issued");
     /// The kind of actor that caused an event.
     ActorType = words(authrai_core::Actor::TYPES);
     /// The id of the actor that caused an event.
@@ -359,13 +355,12 @@ schemas! {
         .format(Some(SchemaFormat::Custom("uri".to_owned())))
         .examples([json!("https://example.com/webhooks")]);
     /// Names of events, or only `*` for all events.
-    WebhookEvents(Vec<String>) = ArrayBuilder::new()
-        .items(words(
+    WebhookEvents(Vec<String>) = set(
+        words(
             std::iter::once(authrai_core::webhook::EVERY_EVENT).chain(authrai_core::event_names().iter().copied())
-        ))
-        .min_items(Some(1))
-        .max_items(Some(authrai_core::event_names().len()))
-        .unique_items(true)
+        ),
+        authrai_core::event_names().len(),
+    )
         .examples([json!(["token.issued", "token.denied"]), json!(["*"])]);
     /// The status of a webhook endpoint.
     WebhookStatus(Word) = words([true, false].map(webhook_status));
@@ -382,21 +377,17 @@ schemas! {
     ResourceId(String) = id("res");
     TrustedIssuerId(String) = id("tis");
     IdentityId(String) = id("idn");
-    PersonId(String) = string()
-        .max_length(Some(30))
-        .pattern(Some("^usr_[a-z2-7]{26}$"))
-        .examples([json!("usr_mfrggzdfmztwq2lkmfrggzdfmz")]);
+    PersonId(String) = matching("^usr_[a-z2-7]{26}$", 30, "usr_mfrggzdfmztwq2lkmfrggzdfmz");
     /// An agent, or a person on whose behalf agents act.
     SubjectId = string()
         .max_length(Some(32))
         .pattern(Some("^(agent_[0-7][0-9a-hjkmnp-tv-z]{25}|usr_[a-z2-7]{26})$"))
         .examples([json!("agent_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
     /// The agent that acts, and in its `act` the one that acted before (RFC 8693, section 4.1).
-    Act = ObjectBuilder::new()
-        .schema_type(Type::Object)
+    Act = object()
         .property("sub", id("agent"))
         .required("sub")
-        .property("act", ObjectBuilder::new().schema_type(Type::Object))
+        .property("act", object())
         .examples([json!({"sub": "agent_01j1qz4zk8e6m2v7x9c3b5n0ah"})]);
     /// The URL of a protected resource.
     ResourceUrl(String) = url(limits::TARGET_SERVICE_MAX_CHARS, "https://mcp.example.com/mcp");
@@ -408,11 +399,10 @@ schemas! {
     /// The purpose of an issuer's tokens.
     IssuerKind(Word) = words(authrai_core::trust::IssuerKind::ALL.map(authrai_core::trust::IssuerKind::as_str));
     /// The accepted values of `aud`.
-    Audiences(Vec<String>) = ArrayBuilder::new()
-        .items(not_blank(limits::ISSUER_MAX_CHARS, "https://auth.example.com"))
-        .min_items(Some(1))
-        .max_items(Some(limits::AUDIENCES_MAX))
-        .unique_items(true)
+    Audiences(Vec<String>) = set(
+        not_blank(limits::ISSUER_MAX_CHARS, "https://auth.example.com"),
+        limits::AUDIENCES_MAX,
+    )
         .examples([json!(["https://auth.example.com"])]);
     /// The `sub` of a person at an identity provider.
     ExternalSubject = not_blank(limits::SUBJECT_MAX_BYTES, "248289761001");
@@ -421,33 +411,26 @@ schemas! {
         .max_length(Some(crate::limits::oauth::ASSERTION_MAX_BYTES))
         .examples([json!("eyJhbGciOiJSUzI1NiIsImtpZCI6IjEifQ…")]);
     /// Algorithms of signatures.
-    Algorithms(Vec<Word>) = ArrayBuilder::new()
-        .items(words(authrai_token::Algorithm::ALL.map(authrai_token::Algorithm::as_str)))
-        .min_items(Some(1))
-        .max_items(Some(authrai_token::Algorithm::ALL.len()))
-        .unique_items(true)
+    Algorithms(Vec<Word>) = set(
+        words(authrai_token::Algorithm::ALL.map(authrai_token::Algorithm::as_str)),
+        authrai_token::Algorithm::ALL.len(),
+    )
         .examples([json!(["RS256", "ES256"])]);
     /// The highest age of a foreign token, in seconds.
     ForeignTokenAge(u64) = integer(1, limits::FOREIGN_TOKEN_AGE_MAX_S);
     /// The claims of an identity, by name or JSON pointer.
-    IdentityClaims(Value) = ObjectBuilder::new()
-        .schema_type(Type::Object)
+    IdentityClaims(Value) = map(
+        not_blank(limits::CLAIM_MAX_CHARS, "sub"),
+        not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
+            .schema_type(SchemaType::Array(vec![Type::String, Type::Integer, Type::Boolean]))
+            .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
+            .maximum(Some(limits::JSON_INTEGER_MAX)),
+    )
         .min_properties(Some(1))
         .max_properties(Some(limits::IDENTITY_CLAIMS_MAX))
-        .property_names(Some(Schema::from(not_blank(limits::CLAIM_MAX_CHARS, "sub"))))
-        .additional_properties(Some(AdditionalProperties::RefOr(RefOr::T(
-            not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
-                .schema_type(SchemaType::Array(vec![Type::String, Type::Integer, Type::Boolean]))
-                .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
-                .maximum(Some(limits::JSON_INTEGER_MAX))
-                .into(),
-        ))))
         .examples([json!({"sub": "system:serviceaccount:prod:crawler"})]);
     DomainId(String) = id("dom");
-    DomainName(String) = string()
-        .max_length(Some(limits::DOMAIN_NAME_MAX_BYTES))
-        .pattern(Some(DOMAIN))
-        .examples([json!("acme.example")]);
+    DomainName(String) = matching(DOMAIN, limits::DOMAIN_NAME_MAX_BYTES, "acme.example");
     DomainStatus(Word) = words(authrai_core::dns_domain::DomainStatus::ALL.map(authrai_core::dns_domain::DomainStatus::as_str));
     PlanName(String) = string()
         .min_length(Some(1))

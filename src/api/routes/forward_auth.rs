@@ -138,7 +138,50 @@ async fn forward_auth(
     extensions: Extensions,
     headers: HeaderMap,
 ) -> Answer<Response> {
-    decide(&app, &extensions, conditions, &headers).await
+    refuse_lookalikes(&headers)?;
+    // The other headers are those of the client, for the service, and mean nothing here.
+    let client = Client::anonymous(&extensions);
+    let resource = match &conditions.resource {
+        Some(name) => Some(find_resource(&app, client, name, &conditions).await?),
+        None => None,
+    };
+    let needed = Needed {
+        scope: conditions.scope.join(" "),
+        metadata: resource.as_deref().and_then(|resource| metadata_url(&resource.identifier)),
+    };
+    let token = bearer(&headers).ok_or_else(|| {
+        let problem = Code::MISSING_TOKEN
+            .problem("The service needs a token. Send it in the header `Authorization: Bearer`.");
+        needed.challenge(problem, None)
+    })?;
+    let (target_service, environment, organization_id) = match resource {
+        None => (conditions.target, conditions.env, conditions.org),
+        Some(resource) => {
+            let Tenant { org, environment } = resource.tenant;
+            (Some(resource.identifier.as_ref().to_owned()), Some(environment), Some(org))
+        }
+    };
+    let request = VerifyToken {
+        token: token.to_owned(),
+        required_scope: Some(conditions.scope),
+        target_service,
+        environment,
+        organization_id,
+        max_staleness: conditions.max_staleness,
+    };
+    let Finding { verdict, stale_s } = verdict_on(&app, client, &request).await?;
+    let answer = match verdict {
+        Verdict::Valid(valid) => Ok((StatusCode::OK, describe(&valid))),
+        Verdict::Invalid(Reason::InsufficientScope) => {
+            let detail = format!("The request needs a token with the scopes: {}.", needed.scope);
+            let problem = Code::INSUFFICIENT_SCOPE.problem(detail);
+            Err(needed.challenge(problem, Some("insufficient_scope")))
+        }
+        Verdict::Invalid(reason) => Err(needed.invalid(reason)),
+        Verdict::Unseen => Err(needed.invalid(Reason::NotIssued)),
+    };
+    let staleness = stale_s.map(|seconds| [(STALE_SECONDS.clone(), seconds)]);
+    Ok((staleness, answer).into_response())
 }
 
 /// Does the same for a proxy that appends the path and the query of the client's request, such as
@@ -154,7 +197,7 @@ async fn forward_auth_below(
         let message = "must contain the conditions, as in target=reports&scope=db.read";
         Problem::invalid_field(CONDITIONS.as_str(), message)
     })?;
-    decide(&app, &extensions, query::read(&uri)?, &headers).await
+    forward_auth(State(app), Query(query::read(&uri)?), extensions, headers).await
 }
 
 /// Returns the value of a header that occurs once. A proxy can add its header to one of the client.
@@ -162,63 +205,6 @@ fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     let mut given = headers.get_all(name).iter();
     let first = given.next()?;
     if given.next().is_some() { None } else { first.to_str().ok() }
-}
-
-async fn decide(
-    app: &App,
-    extensions: &Extensions,
-    conditions: Conditions,
-    headers: &HeaderMap,
-) -> Answer<Response> {
-    refuse_lookalikes(headers)?;
-    // The other headers are those of the client, for the service, and mean nothing here.
-    let client = Client::anonymous(extensions);
-    let resource = match &conditions.resource {
-        Some(name) => Some(find_resource(app, client, name, &conditions).await?),
-        None => None,
-    };
-    let needed = Needed {
-        scope: conditions.scope.join(" "),
-        metadata: resource.as_deref().and_then(|resource| metadata_url(&resource.identifier)),
-    };
-    let token = bearer(headers).ok_or_else(|| {
-        let problem = Code::MISSING_TOKEN
-            .problem("The service needs a token. Send it in the header `Authorization: Bearer`.");
-        needed.challenge(problem, None)
-    })?;
-    let request = match resource {
-        None => VerifyToken {
-            target_service: conditions.target,
-            environment: conditions.env,
-            organization_id: conditions.org,
-            ..VerifyToken::default()
-        },
-        Some(resource) => VerifyToken {
-            target_service: Some(resource.identifier.as_ref().to_owned()),
-            environment: Some(resource.tenant.environment),
-            organization_id: Some(resource.tenant.org),
-            ..VerifyToken::default()
-        },
-    };
-    let request = VerifyToken {
-        token: token.to_owned(),
-        required_scope: Some(conditions.scope),
-        max_staleness: conditions.max_staleness,
-        ..request
-    };
-    let Finding { verdict, stale_s } = verdict_on(app, client, &request).await?;
-    let answer = match verdict {
-        Verdict::Valid(valid) => Ok((StatusCode::OK, describe(&valid))),
-        Verdict::Invalid(Reason::InsufficientScope) => {
-            let detail = format!("The request needs a token with the scopes: {}.", needed.scope);
-            let problem = Code::INSUFFICIENT_SCOPE.problem(detail);
-            Err(needed.challenge(problem, Some("insufficient_scope")))
-        }
-        Verdict::Invalid(reason) => Err(needed.invalid(reason)),
-        Verdict::Unseen => Err(needed.invalid(Reason::NotIssued)),
-    };
-    let staleness = stale_s.map(|seconds| [(STALE_SECONDS.clone(), seconds)]);
-    Ok((staleness, answer).into_response())
 }
 
 /// Refuses a request with a header that a service can mistake for one of `X-AuthRAI-*`.

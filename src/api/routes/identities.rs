@@ -4,7 +4,7 @@ use authrai_core::{
     State,
     collections::Span,
     id::{AgentId, IdentityId, TrustedIssuerId},
-    trust::{IssuerKind, RemoveIdentity},
+    trust::{self, IssuerKind, RemoveIdentity},
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -27,6 +27,7 @@ use crate::{
         },
     },
     oauth::Customers,
+    sys::mint,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -63,9 +64,8 @@ async fn add(
     Customers::of(&known.issuer, known.dedicated)
         .check_width(&claims)
         .map_err(|why| Code::IDENTITY_TOO_WIDE.problem(format!("{why}.")))?;
-    let context = caller.idempotent_context();
-    let new = |id| authrai_core::trust::AddIdentity { id, agent, issuer, claims };
-    let completed = caller.app.requests.add_identity(context, new).await?;
+    let id = IdentityId::from_ulid(mint::ulid());
+    let completed = caller.propose_once(trust::AddIdentity { id, agent, issuer, claims }).await?;
     Ok(Reply::created(completed.map(|identity| identity.as_ref().into())))
 }
 

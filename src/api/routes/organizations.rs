@@ -1,30 +1,28 @@
 //! Organisations, the tenants of a cluster, and their first API keys. For operators. Of an
 //! organisation's other data, they can read only the audit log.
 
-use authrai_core::{
-    Permission, State,
-    collections::Span,
-    id::OrgId,
-    organization::{DeleteOrganization, UpdateOrganization},
-};
+use authrai_core::{Permission, State, collections::Span, id::OrgId, organization};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    App,
-    extract::{
-        auth::Operator,
-        body::Json,
-        pagination::{List, Page},
-        query::Query,
-        reply::{Answer, Id, PathId, Reply, Written},
+use crate::{
+    api::{
+        App,
+        extract::{
+            auth::Operator,
+            body::Json,
+            pagination::{List, Page},
+            query::Query,
+            reply::{Answer, Id, PathId, Reply, Written},
+        },
+        openapi::schema,
+        wire::{
+            Deleted,
+            api_key::{ApiKey, CreateApiKey},
+            organization::{CreateOrganization, Organization, PatchOrganization},
+        },
     },
-    openapi::schema,
-    wire::{
-        Deleted,
-        api_key::{ApiKey, CreateApiKey},
-        organization::{CreateOrganization, Organization, PatchOrganization},
-    },
+    sys::mint,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -44,9 +42,10 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 )]
 async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Written<Organization> {
     let CreateOrganization { name, plan } = body;
-    let (context, app) = (operator.idempotent_context(), &operator.app);
-    let plan = plan.unwrap_or_else(|| app.default_plan.to_string());
-    let completed = app.requests.create_organization(context, name, plan).await?;
+    let plan = plan.unwrap_or_else(|| operator.app.default_plan.to_string());
+    let id = OrgId::from_ulid(mint::ulid());
+    let completed =
+        operator.propose_once(organization::CreateOrganization { id, name, plan }).await?;
     Ok(Reply::created(completed.map(|new| Organization::new(&new))))
 }
 
@@ -102,7 +101,8 @@ async fn update(
     Json(body): Json<PatchOrganization>,
 ) -> Written<Organization> {
     let PatchOrganization { name, suspended, plan } = body;
-    let completed = operator.propose(UpdateOrganization { id, name, suspended, plan }).await?;
+    let update = organization::UpdateOrganization { id, name, suspended, plan };
+    let completed = operator.propose(update).await?;
     Ok(Reply::ok(completed.map(|organization| Organization::new(&organization))))
 }
 
@@ -122,7 +122,7 @@ async fn update(
     security(("operator_key" = [])),
 )]
 async fn delete(operator: Operator, Id(id): Id<OrgId>) -> Written<Deleted> {
-    Ok(Reply::deleted(operator.propose(DeleteOrganization(id)).await?, id))
+    Ok(Reply::deleted(operator.propose(organization::DeleteOrganization(id)).await?, id))
 }
 
 /// Create an API key for an organisation

@@ -180,7 +180,7 @@ async fn apply(
         catch_up(app, Client::Organization(caller.org())).await?;
         app.policies.rehearse(caller.context(), changes).await?
     } else {
-        app.requests.propose(caller.idempotent_context(), changes).await?
+        caller.propose_once(changes).await?
     };
     Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run))))
 }

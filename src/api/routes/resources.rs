@@ -1,11 +1,6 @@
 //! Protected resources: the services that accept tokens.
 
-use authrai_core::{
-    State,
-    collections::Span,
-    id::ResourceId,
-    protected_resource::{DeleteResource, TokenFormat},
-};
+use authrai_core::{State, collections::Span, id::ResourceId, protected_resource};
 use axum::{
     extract::State as AppState,
     http::{HeaderName, header},
@@ -35,6 +30,7 @@ use crate::{
         },
     },
     oauth::resource_key,
+    sys::mint,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -63,34 +59,25 @@ async fn create(
     Json(body): Json<CreateResource>,
 ) -> Written<Resource> {
     caller.check_unread_answers()?;
-    let context = caller.idempotent_context();
-    let CreateResource {
-        identifier,
-        name,
-        scopes,
-        default_scope,
-        token_format,
-        agent_id,
-        documentation,
-    } = body;
+
     // The body was accepted, so the URL has a key.
-    let key = resource_key(&identifier).unwrap_or_default();
+    let key = resource_key(&body.identifier).unwrap_or_default();
     if is_of_another(&caller.app.views.without_lease().state, caller.org(), &key) {
         let message = "belongs to the verified domain of another organisation";
         return Err(Problem::invalid_field("identifier", message));
     }
-    let new = |id| authrai_core::protected_resource::CreateResource {
-        id,
-        identifier,
+    let create = protected_resource::CreateResource {
+        id: ResourceId::from_ulid(mint::ulid()),
+        identifier: body.identifier,
         key,
-        name,
-        scopes,
-        default_scope,
-        token_format: token_format.unwrap_or(TokenFormat::Jwt),
-        agent: agent_id,
-        documentation,
+        name: body.name,
+        scopes: body.scopes,
+        default_scope: body.default_scope,
+        token_format: body.token_format.unwrap_or(protected_resource::TokenFormat::Jwt),
+        agent: body.agent_id,
+        documentation: body.documentation,
     };
-    let completed = caller.app.requests.create_resource(context, new).await?;
+    let completed = caller.propose_once(create).await?;
     Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))
 }
 
@@ -161,7 +148,7 @@ async fn update(
     security(("api_key" = ["resources:write"])),
 )]
 async fn delete(caller: Caller<perm::ResourcesWrite>, Id(id): Id<ResourceId>) -> Written<Deleted> {
-    Ok(Reply::deleted(caller.propose(DeleteResource(id)).await?, id))
+    Ok(Reply::deleted(caller.propose(protected_resource::DeleteResource(id)).await?, id))
 }
 
 /// Get the public metadata of a resource

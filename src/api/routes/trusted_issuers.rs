@@ -32,6 +32,7 @@ use crate::{
     },
     oauth::{SharedIssuer, is_trust_domain},
     outbound::check_url,
+    sys::mint,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -68,9 +69,8 @@ async fn create(
         check_not_shared(&body.issuer)?;
     }
     let audience = issuer_of(&caller.app, caller.tenant());
-    let context = caller.idempotent_context();
-    let new = |id| body.into_command(id, audience);
-    let completed = caller.app.requests.create_trusted_issuer(context, new).await?;
+    let id = TrustedIssuerId::from_ulid(mint::ulid());
+    let completed = caller.propose_once(body.into_command(id, audience)).await?;
     Ok(Reply::created(completed.map(|issuer| issuer.as_ref().into())))
 }
 

@@ -124,12 +124,6 @@ pub struct PeriodBody {
     pub ends_at: schema::Timestamp,
 }
 
-impl From<Period> for PeriodBody {
-    fn from(period: Period) -> Self {
-        Self { starts_at: time(period.starts_at()), ends_at: time(period.ends_at()) }
-    }
-}
-
 /// The plan of an organisation, with its limits and the current usage.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Billing {
@@ -162,7 +156,10 @@ impl Billing {
             price: plan.price.clone(),
             limits: (&plan.limits).into(),
             usage: usage.into(),
-            period: period.into(),
+            period: PeriodBody {
+                starts_at: time(period.starts_at()),
+                ends_at: time(period.ends_at()),
+            },
         }
     }
 }

@@ -12,9 +12,3 @@ pub struct RoundTrip {
     #[schema(examples(1250))]
     pub microseconds: u64,
 }
-
-impl From<(u64, u64)> for RoundTrip {
-    fn from((to, microseconds): (u64, u64)) -> Self {
-        Self { to, microseconds }
-    }
-}

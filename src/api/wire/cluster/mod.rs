@@ -106,6 +106,7 @@ pub struct ClusterMember {
 impl ClusterMember {
     /// Converts the status of a member. `longest` is the last index of the longest log.
     fn new(member: MemberStatus, longest: u64) -> Self {
+        let round_trips = member.round_trips_us.into_iter();
         Self {
             id: member.id,
             address: member.address,
@@ -120,7 +121,9 @@ impl ClusterMember {
             newest_version: member.newest_version,
             not_ready: member.not_ready.map(schema::NotReady),
             round_trip_max_ms: member.round_trip_max_ms,
-            round_trips: member.round_trips_us.into_iter().map(RoundTrip::from).collect(),
+            round_trips: round_trips
+                .map(|(to, microseconds)| RoundTrip { to, microseconds })
+                .collect(),
         }
     }
 }
