@@ -63,7 +63,7 @@ fn asset(path: &str, file: EmbeddedFile) -> Response {
         (header::CACHE_CONTROL, "public, max-age=31536000, immutable"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    // These bytes are part of the program.
+    // These bytes are part of the program, and need no memory of their own.
     (Extension(Shared), headers, file.data).into_response()
 }
 

@@ -1,11 +1,7 @@
 //! Records operations on the cluster in its audit chain. The caller first records an operation, and
 //! starts it only if that succeeds.
 
-use authrai_core::{
-    Actor,
-    cluster::{ClusterOperation, RecordClusterOperation},
-    id::OrgId,
-};
+use authrai_core::{Actor, cluster, id::OrgId};
 
 use super::Requests;
 use crate::{
@@ -22,9 +18,9 @@ impl Requests {
     pub async fn record_operation(
         &self,
         context: RequestContext,
-        operation: ClusterOperation,
+        operation: cluster::ClusterOperation,
     ) -> Result<(), CommandError> {
-        let record = RecordClusterOperation { id: mint::ulid().to_be_bytes(), operation };
+        let record = cluster::RecordClusterOperation { id: mint::ulid().to_be_bytes(), operation };
         self.propose(context, record).await.map(drop)
     }
 
@@ -35,7 +31,7 @@ impl Requests {
     /// As [`Requests::record_operation`].
     pub async fn record_own_operation(
         &self,
-        operation: ClusterOperation,
+        operation: cluster::ClusterOperation,
     ) -> Result<(), CommandError> {
         let request_id = format!("node-{:032x}", mint::ulid());
         let actor = Actor::Node(self.actors.node.id);

@@ -12,7 +12,7 @@ use super::Requests;
 use crate::{
     actors::{CommandError, Completed, LookupError, ProposalResult, RequestContext},
     dns::NoAnswer,
-    fair::Full,
+    fair::{Capacity, Full, Limiter},
     limits, secrets,
     sys::mint,
 };
@@ -35,6 +35,12 @@ impl From<LookupError> for DomainCheckError {
             LookupError::Command(error) => Self::Command(error),
         }
     }
+}
+
+/// Returns the limit of concurrent domain checks on a node.
+pub(super) fn domain_check_limiter() -> Limiter<OrgId> {
+    let of_one = limits::DOMAIN_CHECKS_PER_ORGANIZATION_MAX;
+    Limiter::new(Capacity::new(limits::DOMAIN_CHECKS_MAX, of_one))
 }
 
 impl Requests {

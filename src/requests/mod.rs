@@ -18,8 +18,7 @@ use authrai_core::{Action, Decide, id::OrgId, verify::Views};
 
 use crate::{
     actors::{Actors, Agents, CommandError, ProposalResult, RequestContext},
-    fair::{Capacity, Limiter},
-    limits,
+    fair::Limiter,
     secrets::Secret,
     webhooks::SigningSecret,
 };
@@ -53,11 +52,8 @@ pub type WebhookWithSecret = WithSecret<authrai_core::webhook::Webhook, SigningS
 impl Requests {
     /// Creates the request handler of a node with these actors.
     pub fn new(actors: Actors) -> Self {
-        let checks =
-            Capacity::new(limits::DOMAIN_CHECKS_MAX, limits::DOMAIN_CHECKS_PER_ORGANIZATION_MAX);
-        let tests_of_one = limits::webhooks::WEBHOOK_TESTS_PER_ORGANIZATION_MAX;
-        let tests = Capacity::new(limits::webhooks::WEBHOOK_TESTS_MAX, tests_of_one);
-        Self { actors, domain_checks: Limiter::new(checks), webhook_tests: Limiter::new(tests) }
+        let domain_checks = domains::domain_check_limiter();
+        Self { actors, domain_checks, webhook_tests: webhooks::test_limiter() }
     }
 
     /// Returns the views that the node publishes.

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_core::{
     Action, Decide, Refusal, ResourceKind,
-    id::{EventId, Tenant, WebhookId},
+    id::{EventId, OrgId, Tenant, WebhookId},
     rfc3339,
     webhook::{CreateWebhook, RotateWebhookSecret, Webhook},
 };
@@ -14,7 +14,8 @@ use serde_json::json;
 use super::{Requests, WebhookWithSecret, WithSecret};
 use crate::{
     actors::{CommandError, ProposalResult, RequestContext},
-    outbound,
+    fair::{Capacity, Limiter},
+    limits, outbound,
     sys::{clock, mint},
     webhooks::{Answer, Message, OutgoingMessage, SigningSecret},
 };
@@ -33,6 +34,12 @@ pub struct NewWebhook {
     pub events: BTreeSet<String>,
     /// The purpose.
     pub description: Option<String>,
+}
+
+/// Returns the limit of concurrent test messages on a node.
+pub(super) fn test_limiter() -> Limiter<OrgId> {
+    let of_one = limits::webhooks::WEBHOOK_TESTS_PER_ORGANIZATION_MAX;
+    Limiter::new(Capacity::new(limits::webhooks::WEBHOOK_TESTS_MAX, of_one))
 }
 
 impl Requests {

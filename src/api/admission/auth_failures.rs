@@ -15,7 +15,7 @@ use axum::http::HeaderName;
 
 use crate::{
     api::{
-        extract::client::Payer,
+        extract::Payer,
         problem::{Code, Problem},
     },
     limits,

@@ -20,7 +20,7 @@ use axum::{
 use hyper::body::{Frame, SizeHint};
 
 use crate::{
-    api::{extract::client::Client, problem::Problem},
+    api::{extract::Client, problem::Problem},
     fair::Full,
     limits,
 };

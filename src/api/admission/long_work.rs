@@ -15,7 +15,7 @@ use tokio::{
 
 use crate::{
     api::{
-        extract::client::Payer,
+        extract::Payer,
         problem::{Problem, internal_error},
     },
     fair::{Capacity, FairQueue, Full, Limiter, Slot, Threads},

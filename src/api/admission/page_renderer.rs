@@ -19,7 +19,7 @@ use tokio::task::spawn_blocking;
 use super::budget::{Budget, Charge, Reserved, too_much_unread};
 use crate::{
     api::{
-        extract::{client::Client, reply::Answer},
+        extract::{Answer, Client},
         problem::{Problem, error::shutting_down, internal_error},
     },
     fair::{Capacity, FairQueue, Full, Limiter, Permit, Slot},

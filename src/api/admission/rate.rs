@@ -34,7 +34,7 @@ use governor::{
 use super::purpose::Purpose;
 use crate::{
     api::{
-        extract::client::{Client, network},
+        extract::{Client, client::network},
         problem::{Code, Problem},
     },
     limits,

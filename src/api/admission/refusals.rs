@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 
 use super::rate::AddressRates;
 use crate::{
-    api::extract::client::Client,
+    api::extract::Client,
     fair::{Capacity, Limiter},
     limits,
 };

@@ -45,10 +45,7 @@ use crate::{
             serving::{serve, unavailable},
         },
         layers::request_id::RequestId,
-        problem::{
-            Code, Problem,
-            error::{api_key_suspended, not_found, organization_suspended},
-        },
+        problem::{Code, Problem, error},
         wire::session::Identity,
     },
     secrets::{self, KeyKind},
@@ -182,7 +179,7 @@ impl<P, K> Caller<P, K> {
     ) -> Answer<T> {
         let search = || Ok(search(&self.app.views.without_lease().state));
         let found = find(&self.app, waiter(&self.context), search).await?;
-        found.ok_or_else(|| not_found(kind))
+        found.ok_or_else(|| error::not_found(kind))
     }
 
     /// Renders the page that `make` selects from the state of this node.
@@ -441,10 +438,10 @@ fn look_up(view: &View, now_ms: u64, credential: &Credential<'_>) -> Result<Vali
     let status = |key: &ApiKey| state.organizations.status(key.tenant.org);
     match key {
         Some(ValidKey::ApiKey(key)) if status(&key) == OrganizationStatus::Suspended => {
-            Err(organization_suspended())
+            Err(error::organization_suspended())
         }
         Some(ValidKey::ApiKey(key)) if state.api_keys.is_suspended(key.id) => {
-            Err(api_key_suspended())
+            Err(error::api_key_suspended())
         }
         Some(ValidKey::ApiKey(key)) if status(&key) == OrganizationStatus::Deleted => {
             Err(unknown())

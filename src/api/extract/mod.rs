@@ -16,3 +16,13 @@ pub mod reply;
 pub mod rules;
 pub mod signed;
 pub mod unknown_parameters;
+
+// What most handlers and DTOs need.
+pub(super) use anyone::Anyone;
+pub(super) use auth::{Caller, Operator, perm};
+pub(super) use body::{Json, OptionalBody};
+pub(super) use client::{Client, Payer};
+pub(super) use fields::{Checked, Fields, FromFields, request_body};
+pub(super) use pagination::{List, Page};
+pub(super) use query::{FromQuery, Parameters, Query};
+pub(super) use reply::{Answer, Id, Ids, LOG_INDEX, PathId, Reply, Written};

@@ -13,7 +13,7 @@ use super::serving::{serve, unavailable};
 use crate::{
     api::{
         app::App,
-        extract::client::Client,
+        extract::Client,
         problem::{Code, Problem, error::shutting_down},
     },
     fair::Full,

@@ -16,7 +16,7 @@ use axum::{
 use super::{catch_up::MIN_INDEX, serving::unavailable};
 use crate::api::{
     app::App,
-    extract::auth::{Operator, admit_known_operator},
+    extract::{Operator, auth::admit_known_operator},
     problem::{Code, Problem},
 };
 

@@ -17,7 +17,7 @@ use futures_util::{
 };
 
 use crate::{
-    api::extract::client::Client,
+    api::extract::Client,
     fair::{Capacity, Full, Limiter, Permit},
     limits,
 };

@@ -33,12 +33,7 @@ use crate::{
             purpose::{self, Purpose},
         },
         app::App,
-        extract::{
-            auth::{client_of, key_id},
-            body::receive,
-            client::{Client, Payer, address_of_node},
-            reply::LOG_INDEX,
-        },
+        extract::{Client, LOG_INDEX, Payer, auth, body::receive, client::address_of_node},
         handover::FORWARDED_REQUEST,
         oauth,
         problem::{Code, Problem, error_format::ErrorFormat, internal_error},
@@ -178,8 +173,8 @@ pub async fn forward_writes(
 /// Returns the id of the valid key in `headers`, which OAuth clients can send as HTTP Basic credentials.
 fn key_of(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
     match oauth::bearer_of_basic(headers) {
-        Some(bearer) => key_id(app, &HeaderMap::from_iter([(header::AUTHORIZATION, bearer)])),
-        None => key_id(app, headers),
+        Some(bearer) => auth::key_id(app, &HeaderMap::from_iter([(header::AUTHORIZATION, bearer)])),
+        None => auth::key_id(app, headers),
     }
 }
 
@@ -250,7 +245,7 @@ async fn forward(
     mut request: Request,
     id: &RequestId,
 ) -> Result<Response, Problem> {
-    let client = client_of(app, request.headers(), request.extensions());
+    let client = auth::client_of(app, request.headers(), request.extensions());
     charge_body(app, &mut request);
     let (mut parts, body) = request.into_parts();
     let body = receive(&parts, body).await?;

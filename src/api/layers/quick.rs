@@ -31,7 +31,7 @@ use crate::{
     api::{
         admission::refusals,
         app::App,
-        extract::{body, client::Client, fields},
+        extract::{Client, body, fields},
         freshness::catch_up::MIN_INDEX,
         metrics::{self, Answers},
         routes::verify::{Evaluation, counted, judge},

@@ -29,8 +29,8 @@ use crate::{
         },
         app::App,
         extract::{
-            auth::client_of, body::LargeBody, body_limits::BodyLimits, client::Client,
-            notes::Notes, unknown_parameters::Parameterless,
+            Client, auth::client_of, body::LargeBody, body_limits::BodyLimits, notes::Notes,
+            unknown_parameters::Parameterless,
         },
         metrics,
         problem::{Code, Problem, error::shutting_down, error_format::ErrorFormat, internal_error},

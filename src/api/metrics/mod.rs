@@ -35,7 +35,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use super::{
     admission::budget::{self, Budgets},
     app::App,
-    extract::client::Client,
+    extract::Client,
     layers::{malformed, request_id::RequestId},
     problem::with_problem_body,
 };
@@ -423,7 +423,7 @@ mod tests {
         );
         verdict(None);
         verdict(Some(Reason::InsufficientScope));
-        let text = recorder().unwrap().render();
+        let text = RECORDER.as_ref().unwrap().render();
         for line in [
             r#"authrai_http_requests_total{method="GET",route="/v1/agents/{id}",status="200"} "#,
             r#"authrai_http_requests_total{method="other",route="unmatched",status="404"} "#,

@@ -29,12 +29,7 @@ use crate::{
     actors::{CommandError, RequestContext},
     api::{
         app::App,
-        extract::{
-            auth::{Caller, Requires, perm},
-            body::receive,
-            client::Client,
-            reply::{Answer, LOG_INDEX},
-        },
+        extract::{Answer, Caller, Client, LOG_INDEX, auth::Requires, body::receive, perm},
         freshness::catch_up::catch_up_for_min_index,
         problem::{Code, Problem},
         routes::verify::verdict_on,

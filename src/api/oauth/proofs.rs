@@ -16,7 +16,7 @@ use authrai_token::PublicKey;
 use serde_json::{Map, Value};
 
 use crate::{
-    api::{app::App, extract::client::Payer, freshness::serving::serve, problem::Problem},
+    api::{app::App, extract::Payer, freshness::serving::serve, problem::Problem},
     limits,
     oauth::{Jws, matches},
 };

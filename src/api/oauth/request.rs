@@ -8,10 +8,7 @@ use crate::{
     api::{
         admission::purpose::Purpose,
         app::App,
-        extract::{
-            client::{Client, Payer},
-            notes::Notes,
-        },
+        extract::{Client, Payer, notes::Notes},
         problem::{Code, Problem},
     },
     limits,

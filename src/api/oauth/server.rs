@@ -14,7 +14,7 @@ use axum::{
 use crate::{
     api::{
         app::App,
-        extract::client::Client,
+        extract::Client,
         freshness::catch_up::find,
         problem::{Problem, no_such_route},
     },

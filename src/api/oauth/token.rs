@@ -28,15 +28,9 @@ use crate::{
     actors::{CommandError, RequestContext, SignedToken, TokenAnswer, TokenPermit},
     api::{
         app::App,
-        extract::{
-            body::{Json, receive},
-            reply::{Answer, LOG_INDEX},
-        },
+        extract::{Answer, Json, LOG_INDEX, body::receive},
         freshness::catch_up::catch_up_for_min_index,
-        problem::{
-            Code, Extension, OAuthError, Problem,
-            error::{policy_denied, policy_throttled},
-        },
+        problem::{Code, Extension, OAuthError, Problem, error},
     },
     oauth::resource_key,
 };
@@ -110,8 +104,8 @@ async fn answer(
         TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
         TokenAnswer::Denied(None) if chooses_scope => Err(not_granted(agent)),
-        TokenAnswer::Denied(rule) => Err(policy_denied(rule)),
-        TokenAnswer::Throttled(by) => Err(policy_throttled(&by)),
+        TokenAnswer::Denied(rule) => Err(error::policy_denied(rule)),
+        TokenAnswer::Throttled(by) => Err(error::policy_throttled(&by)),
     }
 }
 

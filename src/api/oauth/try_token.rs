@@ -19,8 +19,8 @@ use super::{
 use crate::{
     actors::KeysError,
     api::{
-        app::App, extract::client::Client, freshness::serving::serve, openapi::schema,
-        problem::Problem, wire::trust::CheckedToken,
+        app::App, extract::Client, freshness::serving::serve, openapi::schema, problem::Problem,
+        wire::trust::CheckedToken,
     },
     limits,
     oauth::{Bounds, Jws, PersonAssertion, problems, type_mismatch},

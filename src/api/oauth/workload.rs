@@ -23,7 +23,7 @@ use crate::{
     actors::{CommandError, KeysError},
     api::{
         app::App,
-        extract::client::Payer,
+        extract::Payer,
         freshness::{
             catch_up::{catch_up, find},
             serving::serve,

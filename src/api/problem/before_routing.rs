@@ -14,7 +14,7 @@ use axum::{
 use super::{Code, Extension, Problem, error_format::ErrorFormat};
 use crate::{
     api::{
-        extract::body::Json, layers::request_id::RequestId, metrics, openapi::schema::STARTING,
+        extract::Json, layers::request_id::RequestId, metrics, openapi::schema::STARTING,
         routes::health::Health,
     },
     fair::Full,

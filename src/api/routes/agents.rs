@@ -1,23 +1,12 @@
 //! Agents, the identities to which tokens are issued.
 
-use authrai_core::{
-    State,
-    agent::{RevokeAgent, RevokeAgentTokens},
-    collections::Span,
-    id::AgentId,
-};
+use authrai_core::{State, agent, collections::Span, id::AgentId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::{
     App,
-    extract::{
-        auth::{Caller, perm},
-        body::Json,
-        pagination::{List, Page},
-        query::Query,
-        reply::{Answer, Id, Reply, Written},
-    },
+    extract::{Answer, Caller, Id, Json, List, Page, Query, Reply, Written, perm},
     openapi::schema,
     wire::agent::{
         Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
@@ -164,7 +153,7 @@ async fn revoke_tokens(
     Id(id): Id<AgentId>,
 ) -> Written<TokensRevoked> {
     let completed =
-        caller.app.requests.agents().change(caller.context(), RevokeAgentTokens(id)).await?;
+        caller.app.requests.agents().change(caller.context(), agent::RevokeAgentTokens(id)).await?;
     Ok(Reply::ok(completed.map(Into::into)))
 }
 
@@ -180,6 +169,7 @@ async fn revoke_tokens(
     security(("api_key" = ["agents:write"])),
 )]
 async fn revoke(caller: Caller<perm::AgentsWrite>, Id(id): Id<AgentId>) -> Written<AgentRevoked> {
-    let completed = caller.app.requests.agents().change(caller.context(), RevokeAgent(id)).await?;
+    let completed =
+        caller.app.requests.agents().change(caller.context(), agent::RevokeAgent(id)).await?;
     Ok(Reply::ok(completed.map(Into::into)))
 }

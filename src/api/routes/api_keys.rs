@@ -3,23 +3,14 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    State,
-    api_key::{DeleteApiKey, UpdateApiKey},
-    collections::Span,
-    id::ApiKeyId,
-};
+use authrai_core::{State, api_key, collections::Span, id::ApiKeyId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::{
     App,
     extract::{
-        auth::{Caller, perm},
-        body::{Json, OptionalBody},
-        pagination::{List, Page},
-        query::Query,
-        reply::{Answer, Id, PathId, Reply, Written},
+        Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written, perm,
     },
     openapi::schema,
     wire::{
@@ -124,7 +115,7 @@ async fn update(
     Id(id): Id<ApiKeyId>,
     Json(PatchApiKey { name, enabled }): Json<PatchApiKey>,
 ) -> Written<ApiKey> {
-    let completed = caller.propose(UpdateApiKey { id, name, enabled }).await?;
+    let completed = caller.propose(api_key::UpdateApiKey { id, name, enabled }).await?;
     Ok(Reply::ok(completed.map(|key| ApiKey::masked(&key))))
 }
 
@@ -141,7 +132,7 @@ async fn update(
     security(("api_key" = ["api_keys:write"])),
 )]
 async fn delete(caller: Caller<perm::ApiKeysWrite>, Id(id): Id<ApiKeyId>) -> Written<Deleted> {
-    Ok(Reply::deleted(caller.propose(DeleteApiKey(id)).await?, id))
+    Ok(Reply::deleted(caller.propose(api_key::DeleteApiKey(id)).await?, id))
 }
 
 /// Rotate an API key

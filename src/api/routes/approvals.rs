@@ -12,11 +12,7 @@ use crate::{
     api::{
         App,
         extract::{
-            auth::{Caller, perm},
-            body::{Json, OptionalBody},
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, PathId, Reply, Written},
+            Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written, perm,
         },
         openapi::schema,
         wire::approval::{Approval, ApprovalFilter, DenyApproval},

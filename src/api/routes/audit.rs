@@ -28,15 +28,11 @@ use crate::{
     api::{
         App,
         extract::{
-            auth::{Caller, Operator, is_still_permitted, perm, recheck},
-            pagination::Page,
-            query::Query,
-            reply::{Answer, PathId},
+            Answer, Caller, Operator, Page, PathId, Query,
+            auth::{is_still_permitted, recheck},
+            perm,
         },
-        problem::{
-            Code, Problem, ProblemBody,
-            error::{not_found, shutting_down},
-        },
+        problem::{Code, Problem, ProblemBody, error},
         wire::audit::{
             AuditEvent, AuditFilter, AuditMessage, AuditOrder, AuditPage, AuditQuery,
             AuditVerified, ChainQuery, ExportFormat, StreamQuery,
@@ -102,7 +98,7 @@ impl Auditor {
             ));
         }
         if !self.app.views.without_lease().state.organizations.contains(&org) {
-            return Err(not_found(OrgId::KIND));
+            return Err(error::not_found(OrgId::KIND));
         }
         let environment = chain.environment.unwrap_or(Environment::Live);
         Ok(Self { tenant: Tenant { org, environment }, ..self })
@@ -441,7 +437,7 @@ impl From<AuditError> for Problem {
                      node; the node's log contains the reason.",
                 )
             }
-            AuditError::Closed => shutting_down(),
+            AuditError::Closed => error::shutting_down(),
             AuditError::Busy(full) => Self::limit_reached(
                 full,
                 "This node has reached its limit of concurrent reads of the audit log. Try again \

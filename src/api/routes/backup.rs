@@ -19,13 +19,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     api::{
         App,
-        extract::{
-            auth::{Operator, recheck},
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Reply, Written},
-        },
+        extract::{Answer, Json, List, Operator, Page, Query, Reply, Written, auth::recheck},
         problem::{Code, ProblemBody, error::shutting_down},
         wire::cluster::suspension::{LiftSuspension, Suspended, SuspendedId, SuspensionsLifted},
     },

@@ -8,13 +8,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     api::{
         App,
-        extract::{
-            auth::{Caller, perm},
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, PathId, Reply, Written},
-        },
+        extract::{Answer, Caller, Json, List, Page, PathId, Query, Reply, Written, perm},
         wire::billing::{Billing, ChangePlan, Plan},
     },
     sys::clock,

@@ -17,13 +17,7 @@ use crate::{
     actors::Completed,
     api::{
         App,
-        extract::{
-            auth::{Operator, recheck},
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, Reply, Written},
-        },
+        extract::{Answer, Id, Json, List, Operator, Page, Query, Reply, Written, auth::recheck},
         freshness::last_known::{Observer, Stale},
         openapi::schema,
         problem::{Code, Problem, error::shutting_down},

@@ -2,24 +2,13 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    State,
-    collections::Span,
-    dns_domain::{DeleteDomain, DnsDomain},
-    id::DomainId,
-};
+use authrai_core::{State, collections::Span, dns_domain, id::DomainId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::{
     App,
-    extract::{
-        auth::{Caller, perm},
-        body::Json,
-        pagination::{List, Page},
-        query::Query,
-        reply::{Answer, Id, PathId, Reply, Written},
-    },
+    extract::{Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm},
     openapi::schema,
     problem::error::domain_check_failed,
     wire::{
@@ -90,7 +79,7 @@ async fn get(caller: Caller<perm::DomainsRead>, Id(id): Id<DomainId>) -> Answer<
 }
 
 /// Returns the domain with this id, if the caller's organisation has it.
-async fn find_domain<P>(caller: &Caller<P>, id: DomainId) -> Answer<Arc<DnsDomain>> {
+async fn find_domain<P>(caller: &Caller<P>, id: DomainId) -> Answer<Arc<dns_domain::DnsDomain>> {
     caller.find(DomainId::KIND, |state| state.domains.find(caller.org(), id).cloned()).await
 }
 
@@ -105,7 +94,7 @@ async fn find_domain<P>(caller: &Caller<P>, id: DomainId) -> Answer<Arc<DnsDomai
     security(("api_key" = ["domains:write"])),
 )]
 async fn delete(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Written<Deleted> {
-    Ok(Reply::deleted(caller.propose(DeleteDomain(id)).await?, id))
+    Ok(Reply::deleted(caller.propose(dns_domain::DeleteDomain(id)).await?, id))
 }
 
 /// Verify a domain

@@ -28,12 +28,7 @@ use super::verify::{Finding, verdict_on};
 use crate::{
     api::{
         app::App,
-        extract::{
-            client::Client,
-            fields::shortened,
-            query::{self, FromQuery, Parameters, Query},
-            reply::Answer,
-        },
+        extract::{Answer, Client, FromQuery, Parameters, Query, fields::shortened, query},
         freshness::catch_up::find,
         problem::{Code, Extension, Problem},
         wire::token::{check_scope, verdict::VerifyToken},

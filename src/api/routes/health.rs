@@ -16,7 +16,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::{
     app::App,
-    extract::{body::Json, reply::Answer},
+    extract::{Answer, Json},
     freshness::{
         last_known::{Stale, is_only_behind},
         serving::{advice, now_ms, unavailable},

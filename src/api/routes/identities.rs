@@ -12,13 +12,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     api::{
         App,
-        extract::{
-            auth::{Caller, perm},
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, Ids, PathId, Reply, Written},
-        },
+        extract::{Answer, Caller, Id, Ids, Json, List, Page, PathId, Query, Reply, Written, perm},
         openapi::schema,
         problem::{Code, Problem},
         wire::{

@@ -8,13 +8,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     api::{
         App,
-        extract::{
-            auth::Operator,
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, PathId, Reply, Written},
-        },
+        extract::{Answer, Id, Json, List, Operator, Page, PathId, Query, Reply, Written},
         openapi::schema,
         wire::{
             Deleted,

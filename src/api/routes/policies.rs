@@ -15,12 +15,7 @@ use crate::{
         App,
         admission::budget::ChangesNothing,
         extract::{
-            auth::{Caller, perm},
-            body::Json,
-            client::Client,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, PathId, Reply, Written},
+            Answer, Caller, Client, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
         },
         freshness::catch_up::catch_up,
         oauth::issuer_of,

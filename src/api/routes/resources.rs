@@ -13,12 +13,7 @@ use crate::{
     api::{
         App,
         extract::{
-            anyone::Anyone,
-            auth::{Caller, perm},
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, PathId, Reply, Written},
+            Answer, Anyone, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
         },
         freshness::{catch_up::find, last_known::Stale},
         oauth::{allow_browsers, is_of_another, issuer_of},
@@ -59,7 +54,6 @@ async fn create(
     Json(body): Json<CreateResource>,
 ) -> Written<Resource> {
     caller.check_unread_answers()?;
-
     // The body was accepted, so the URL has a key.
     let key = resource_key(&body.identifier).unwrap_or_default();
     if is_of_another(&caller.app.views.without_lease().state, caller.org(), &key) {

@@ -23,12 +23,7 @@ use zeroize::Zeroizing;
 use crate::{
     api::{
         App,
-        extract::{
-            anyone::Anyone,
-            auth::{client_of, identify},
-            body::Json,
-            query::Query,
-        },
+        extract::{Anyone, Json, Query, auth},
         freshness::catch_up::wait_for_min_index,
         problem::{Code, Problem},
         wire::{Deleted, session::Identity},
@@ -111,9 +106,9 @@ impl FromRequestParts<App> for Known {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
-        let client = client_of(app, &parts.headers, &parts.extensions);
+        let client = auth::client_of(app, &parts.headers, &parts.extensions);
         wait_for_min_index(app, client, &parts.headers).await?;
-        let identity = identify(app, &parts.headers, &parts.extensions)?;
+        let identity = auth::identify(app, &parts.headers, &parts.extensions)?;
         let authorization = parts.headers.get(header::AUTHORIZATION);
         let text = authorization.and_then(|value| value.to_str().ok()).unwrap_or_default();
         let key = text.trim().split_once(' ').map_or("", |(_, key)| key.trim());

@@ -5,11 +5,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::{
     App,
-    extract::{
-        auth::{Caller, perm},
-        body::Json,
-        reply::{Reply, Written},
-    },
+    extract::{Caller, Json, Reply, Written, perm},
     oauth::issuer_of,
     wire::settings::{PatchSettings, Settings},
 };

@@ -20,11 +20,7 @@ use crate::{
     api::{
         App,
         extract::{
-            auth::{Caller, perm},
-            body::Json,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, PathId, Reply, Written},
+            Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
             signed::{self, SignedBody},
         },
         freshness::serving::now_s,

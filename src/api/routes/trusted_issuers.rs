@@ -13,12 +13,7 @@ use crate::{
     api::{
         App,
         extract::{
-            auth::{Caller, perm},
-            body::Json,
-            client::Client,
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, PathId, Reply, Written},
+            Answer, Caller, Client, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
         },
         oauth::{issuer_of, try_token},
         openapi::schema,

@@ -19,7 +19,7 @@ use crate::{
     api::{
         admission::budget::ChangesNothing,
         app::App,
-        extract::{anyone::Anyone, body::Json, client::Client, reply::Answer},
+        extract::{Answer, Anyone, Client, Json},
         freshness::{catch_up::catch_up, serving::unavailable, views::Serving},
         metrics,
         wire::token::verdict::{BatchVerdicts, VerdictBody, VerifyBatch, VerifyToken},

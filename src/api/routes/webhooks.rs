@@ -16,11 +16,8 @@ use crate::{
     api::{
         App,
         extract::{
-            auth::{Caller, perm},
-            body::{Json, OptionalBody},
-            pagination::{List, Page},
-            query::Query,
-            reply::{Answer, Id, Ids, PathId, Reply, Written},
+            Answer, Caller, Id, Ids, Json, List, OptionalBody, Page, PathId, Query, Reply, Written,
+            perm,
         },
         openapi::schema,
         problem::{Code, Extension, Problem},

@@ -11,10 +11,7 @@ use utoipa::ToSchema;
 
 use super::{NOT_A_TIME, environment, name, schema, time};
 use crate::{
-    api::extract::{
-        fields::{Checked, request_body},
-        rules,
-    },
+    api::extract::{Checked, request_body, rules},
     requests::{NewApiKey, WithSecret, api_key_kind},
 };
 

@@ -5,10 +5,7 @@ use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{description, schema, time};
-use crate::api::extract::{
-    fields::request_body,
-    query::{FromQuery, Parameters},
-};
+use crate::api::extract::{FromQuery, Parameters, request_body};
 
 /// A token request that needs an approval.
 #[derive(Debug, Serialize, ToSchema)]

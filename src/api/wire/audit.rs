@@ -14,7 +14,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, AN_ORGANIZATION_ID, NOT_A_TIME, schema};
 use crate::{
-    api::extract::query::{FromQuery, Parameters},
+    api::extract::{FromQuery, Parameters},
     audit::{self, Filter, Order, Verdict, offline::Format},
     limits,
 };

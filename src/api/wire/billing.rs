@@ -10,10 +10,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{schema, time};
-use crate::api::extract::{
-    fields::{Checked, request_body},
-    rules,
-};
+use crate::api::extract::{Checked, request_body, rules};
 
 /// The rule for the names of plans. The state machine checks whether the plan exists.
 pub(super) fn plan_name(value: Value) -> Checked<String> {

@@ -6,10 +6,7 @@ use utoipa::ToSchema;
 
 use super::{schema, time};
 use crate::{
-    api::extract::{
-        fields::{Checked, request_body},
-        rules,
-    },
+    api::extract::{Checked, request_body, rules},
     dns,
 };
 

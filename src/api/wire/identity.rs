@@ -8,10 +8,7 @@ use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
 use super::{schema, time};
-use crate::api::extract::{
-    fields::{Checked, request_body},
-    rules,
-};
+use crate::api::extract::{Checked, request_body, rules};
 
 request_body! {
     /// A new identity of an agent.

@@ -3,17 +3,14 @@
 use authrai_token::{KeySet, NamedKey, check_public};
 use serde_json::{Value, json};
 
-use crate::api::extract::{
-    fields::{Checked, Faults, a_kind},
-    rules,
-};
+use crate::api::extract::{Checked, fields::Faults, rules};
 
 /// The rule for a JWK Set with 1 to `most` public keys, of which at least one is usable. The others are
 /// skipped, as in a set that a node fetches.
 pub fn key_set(most: usize) -> impl Fn(Value) -> Checked<KeySet> {
     move |value| {
         let Value::Object(mut set) = value else {
-            return Err(format!("must be a JWK Set; got {}", a_kind(&value)).into());
+            return Err(format!("must be a JWK Set; got {}", rules::a_kind(&value)).into());
         };
         let keys = set.remove("keys").ok_or("must have keys")?;
         // The sender must learn that it has disclosed a private key, whatever its kind.

@@ -30,7 +30,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{
-    extract::{fields::Checked, rules},
+    extract::{Checked, rules},
     openapi::schema,
 };
 

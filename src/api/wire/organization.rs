@@ -6,10 +6,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{billing::plan_name, name, schema, time};
-use crate::api::extract::{
-    fields::{Checked, Fields, FromFields, request_body},
-    rules,
-};
+use crate::api::extract::{Checked, Fields, FromFields, request_body, rules};
 
 /// A rule: the status of an organisation. Returns whether it is suspended.
 fn status(value: Value) -> Checked<bool> {

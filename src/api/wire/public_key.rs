@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::Value;
 
 use crate::api::{
-    extract::{fields::Checked, rules},
+    extract::{Checked, rules},
     openapi::schema,
 };
 

@@ -12,10 +12,7 @@ use utoipa::ToSchema;
 
 use super::{AN_AGENT_ID, description, name, schema, time, token::scopes};
 use crate::{
-    api::extract::{
-        fields::{Checked, object, request_body},
-        rules,
-    },
+    api::extract::{Checked, fields::object, request_body, rules},
     oauth::resource_key,
 };
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::schema;
-use crate::api::extract::{fields::request_body, rules};
+use crate::api::extract::{request_body, rules};
 
 request_body! {
     /// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.

@@ -14,10 +14,7 @@ use super::{
     jwks::{key_set, to_jwks},
     name, schema, time,
 };
-use crate::api::extract::{
-    fields::{Checked, request_body},
-    rules,
-};
+use crate::api::extract::{Checked, request_body, rules};
 
 fn kind(value: Value) -> Checked<IssuerKind> {
     rules::one_of(IssuerKind::ALL, IssuerKind::as_str)(value)

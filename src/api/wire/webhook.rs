@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::{
-    event_names, limits,
-    webhook::{DeliveryFault, EVERY_EVENT},
-};
+use authrai_core::{event_names, limits, webhook};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -13,10 +10,7 @@ use utoipa::ToSchema;
 use super::{description, schema, time};
 use crate::{
     api::{
-        extract::{
-            fields::{Checked, request_body},
-            rules,
-        },
+        extract::{Checked, request_body, rules},
         problem::TargetAnswer,
     },
     outbound::fault,
@@ -40,7 +34,7 @@ request_body! {
 fn events(value: Value) -> Checked<BTreeSet<String>> {
     let names: BTreeSet<String> =
         rules::set(1..=event_names().len(), event_name)(value)?.into_iter().collect();
-    if names.contains(EVERY_EVENT) && names.len() > 1 {
+    if names.contains(webhook::EVERY_EVENT) && names.len() > 1 {
         return Err("contains \"*\" for all events, and other names: send only \"*\"".into());
     }
     Ok(names)
@@ -48,7 +42,7 @@ fn events(value: Value) -> Checked<BTreeSet<String>> {
 
 fn event_name(value: Value) -> Checked<String> {
     let name = rules::string(value)?;
-    if name == EVERY_EVENT || authrai_core::is_event_name(&name) {
+    if name == webhook::EVERY_EVENT || authrai_core::is_event_name(&name) {
         return Ok(name);
     }
     Err(format!("must be \"*\" or the name of an event: {}", event_names().join(", ")).into())
@@ -231,7 +225,7 @@ impl TestResult {
                 response_status,
                 latency_ms,
                 response_body: response_status.map(|_| body),
-                error: fault.unwrap_or(DeliveryFault::Unreachable).as_str(),
+                error: fault.unwrap_or(webhook::DeliveryFault::Unreachable).as_str(),
             }),
         }
     }

@@ -4,7 +4,7 @@ use authrai_core::token::{GrantType, TokenRequest};
 
 use super::parameters;
 use crate::api::{
-    extract::reply::Answer,
+    extract::Answer,
     oauth::{client_auth::AgentClient, request::Request},
 };
 

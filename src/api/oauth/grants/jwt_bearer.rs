@@ -6,7 +6,7 @@ use authrai_core::token::{GrantType, TokenRequest, TokenSource};
 use super::parameters;
 use crate::{
     api::{
-        extract::reply::Answer,
+        extract::Answer,
         oauth::{
             client_auth::AgentClient,
             error::{as_error, invalid_request},

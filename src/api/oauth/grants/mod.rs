@@ -14,7 +14,7 @@ use super::{
     request::Request,
 };
 use crate::{
-    api::{extract::reply::Answer, problem::Code},
+    api::{extract::Answer, problem::Code},
     oauth::{Form, ID_JAG, Jws},
 };
 

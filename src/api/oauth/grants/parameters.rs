@@ -8,7 +8,7 @@ use authrai_core::{
 
 use crate::{
     api::{
-        extract::{fields::Faults, reply::Answer, rules},
+        extract::{Answer, fields::Faults, rules},
         freshness::serving::serve,
         oauth::{access::Access, client_auth::AgentClient, request::Request},
         problem::Problem,

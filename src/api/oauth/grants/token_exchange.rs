@@ -8,7 +8,7 @@ use authrai_core::{
 
 use super::parameters;
 use crate::api::{
-    extract::reply::Answer,
+    extract::Answer,
     freshness::{catch_up::catch_up, serving::serve},
     oauth::{client_auth::AgentClient, error::invalid_request, request::Request},
 };

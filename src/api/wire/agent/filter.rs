@@ -9,10 +9,7 @@ use authrai_core::{
 use utoipa::IntoParams;
 
 use crate::api::{
-    extract::{
-        query::{FromQuery, Parameters},
-        rules,
-    },
+    extract::{FromQuery, Parameters, rules},
     wire::schema,
 };
 

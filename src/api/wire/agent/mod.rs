@@ -23,10 +23,7 @@ use super::{
 };
 use crate::{
     actors::NewAgent,
-    api::extract::{
-        fields::{Checked, request_body},
-        rules,
-    },
+    api::extract::{Checked, request_body, rules},
     secrets::Secret,
 };
 

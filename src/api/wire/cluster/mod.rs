@@ -8,10 +8,7 @@ use utoipa::ToSchema;
 
 use super::{name, public_key, round_trip::RoundTrip, schema, time, time_s};
 use crate::{
-    api::extract::{
-        fields::{Checked, request_body},
-        rules,
-    },
+    api::extract::{Checked, request_body, rules},
     limits,
     machine::AuthMachine,
     requests::WithSecret,

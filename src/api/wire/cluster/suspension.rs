@@ -11,10 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::api::{
-    extract::{
-        fields::{Fields, FromFields},
-        rules,
-    },
+    extract::{Fields, FromFields, rules},
     wire::{AN_AGENT_ID, schema, time},
 };
 

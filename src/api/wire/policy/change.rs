@@ -8,10 +8,7 @@ use utoipa::ToSchema;
 use super::{CreatePolicy, PatchPolicy};
 use crate::{
     api::{
-        extract::{
-            fields::{self, Checked, Fields, FromFields, request_body},
-            rules,
-        },
+        extract::{Checked, Fields, FromFields, fields, request_body, rules},
         wire::schema,
     },
     requests::ChangeDraft,

@@ -12,9 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::{description, name, schema, time};
 use crate::{
     api::extract::{
-        fields::{self, Checked, Fields, FromFields, request_body},
-        query::{FromQuery, Parameters},
-        rules,
+        Checked, Fields, FromFields, FromQuery, Parameters, fields, request_body, rules,
     },
     requests::{PolicyDraft, PolicyPatch},
 };

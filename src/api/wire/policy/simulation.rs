@@ -13,11 +13,7 @@ use super::change::{PolicyChange, changes};
 use crate::{
     actors::Explained,
     api::{
-        extract::{
-            fields::{Fields, FromFields},
-            pagination::written_bytes,
-            rules,
-        },
+        extract::{Fields, FromFields, pagination::written_bytes, rules},
         wire::{schema, token::IssueToken},
     },
     limits,

@@ -22,11 +22,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
 use crate::{
     actors::SignedToken,
-    api::extract::{
-        fields::{Checked, request_body},
-        query::{FromQuery, Parameters},
-        rules,
-    },
+    api::extract::{Checked, FromQuery, Parameters, request_body, rules},
 };
 
 request_body! {

@@ -12,10 +12,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::api::{
-    extract::{
-        fields::{Fields, FromFields, request_body},
-        rules,
-    },
+    extract::{Fields, FromFields, request_body, rules},
     wire::{A_TOKEN_ID, schema, time},
 };
 

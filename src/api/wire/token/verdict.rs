@@ -13,10 +13,7 @@ use utoipa::ToSchema;
 use super::{scopes, target_service};
 use crate::{
     api::{
-        extract::{
-            fields::{self, Checked, request_body},
-            rules,
-        },
+        extract::{Checked, fields, request_body, rules},
         wire::{AN_ORGANIZATION_ID, environment, schema, time_s},
     },
     limits,
