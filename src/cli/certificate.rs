@@ -6,7 +6,8 @@ use rcgen::generate_simple_self_signed;
 
 use super::{
     Failure,
-    certs::{cannot, failed, write},
+    certs::{failed, write},
+    output::unwritable,
 };
 use crate::config::Config;
 
@@ -29,10 +30,10 @@ pub fn create(config: &Config) -> Result<(), Failure> {
     let made = generate_simple_self_signed(names).map_err(|error| failed(&error))?;
     for path in [certificate, key] {
         let dir = path.parent().unwrap_or(Path::new("."));
-        fs::create_dir_all(dir).map_err(|error| cannot(dir, &error))?;
+        fs::create_dir_all(dir).map_err(|error| unwritable(dir, &error))?;
         if path.exists() {
             // An interrupted start left one of the files.
-            fs::remove_file(path).map_err(|error| cannot(path, &error))?;
+            fs::remove_file(path).map_err(|error| unwritable(path, &error))?;
         }
     }
     write(key, 0o600, made.signing_key.serialize_pem().as_bytes())?;

@@ -13,7 +13,7 @@ use clap::Args;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use tempfile::NamedTempFile;
 
-use super::{Exit, Failure, print};
+use super::{Exit, Failure, output::unwritable, print};
 
 const CLUSTER: &str = "cluster-id";
 const CA: &str = "ca.pem";
@@ -41,7 +41,7 @@ pub struct Certs {
 /// If a file cannot be written, or the directory belongs to another cluster.
 pub fn run(certs: &Certs) -> Result<(), Failure> {
     let dir = &certs.out;
-    fs::create_dir_all(dir).map_err(|error| cannot(dir, &error))?;
+    fs::create_dir_all(dir).map_err(|error| unwritable(dir, &error))?;
     let cluster = cluster_id(dir, certs.cluster_id.as_deref())?;
     let params = ca_params(&cluster)?;
     let key = ca_key(dir)?;
@@ -64,7 +64,7 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
         let key = dir.join(format!("node-{node}.key"));
         if key.exists() {
             // An interrupted run left this key without a certificate.
-            fs::remove_file(&key).map_err(|error| cannot(&key, &error))?;
+            fs::remove_file(&key).map_err(|error| unwritable(&key, &error))?;
         }
         write(&key, 0o600, own.serialize_pem().as_bytes())?;
         write(&certificate, 0o644, signed.pem().as_bytes())?;
@@ -109,7 +109,7 @@ fn cluster_id(dir: &Path, given: Option<&str>) -> Result<ClusterId, Failure> {
         .map(|text| parse_cluster_id(text).ok_or_else(|| bad("--cluster-id", text)))
         .transpose()?;
     if path.exists() {
-        let text = fs::read_to_string(&path).map_err(|error| cannot(&path, &error))?;
+        let text = fs::read_to_string(&path).map_err(|error| unwritable(&path, &error))?;
         let stored =
             parse_cluster_id(text.trim()).ok_or_else(|| bad(&path.display().to_string(), &text))?;
         let Some(given) = given.filter(|given| *given != stored) else { return Ok(stored) };
@@ -141,7 +141,7 @@ fn ca_params(cluster: &ClusterId) -> Result<CertificateParams, Failure> {
 fn ca_key(dir: &Path) -> Result<KeyPair, Failure> {
     let path = dir.join(CA_KEY);
     if path.exists() {
-        let text = fs::read_to_string(&path).map_err(|error| cannot(&path, &error))?;
+        let text = fs::read_to_string(&path).map_err(|error| unwritable(&path, &error))?;
         return KeyPair::from_pem(&text).map_err(|error| {
             Failure::new(Exit::Data, format!("{} is not a private key: {error}", path.display()))
         });
@@ -154,13 +154,13 @@ fn ca_key(dir: &Path) -> Result<KeyPair, Failure> {
 /// Creates the file atomically, so that the next run can continue after an interruption.
 pub(super) fn write(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
     let written = draft(path, mode, bytes).and_then(|file| Ok(file.persist_noclobber(path)?));
-    written.map(drop).map_err(|error| cannot(path, &error))
+    written.map(drop).map_err(|error| unwritable(path, &error))
 }
 
 /// Creates or replaces the file atomically.
 pub(super) fn replace(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
     let written = draft(path, mode, bytes).and_then(|file| Ok(file.persist(path)?));
-    written.map(drop).map_err(|error| cannot(path, &error))
+    written.map(drop).map_err(|error| unwritable(path, &error))
 }
 
 /// Writes a temporary file beside `path`.
@@ -171,10 +171,6 @@ fn draft(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<NamedTempFile> {
     file.write_all(bytes)?;
     file.as_file().sync_all()?;
     Ok(file)
-}
-
-pub(super) fn cannot(path: &Path, error: &io::Error) -> Failure {
-    Failure::new(Exit::CannotCreate, format!("cannot write {}: {error}", path.display()))
 }
 
 pub(super) fn failed(error: &dyn std::fmt::Display) -> Failure {

@@ -1,23 +1,22 @@
 //! `authrai cluster`: creates a cluster, adds nodes to it, and administers it.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 
 use authrai_cluster::JoinTarget;
 use clap::{Args, Subcommand};
 use tracing::info;
 
 use super::{
-    Exit, Failure, Overrides,
+    Exit, Failure, NodeFlags,
     certs::{self, Certs},
     invocation, logging,
     node::{self, StopSignals},
     operator, operator_key,
     output::print_once,
-    serve::{SkipEntries, has_no_node},
+    serve::{Serve, has_no_node},
 };
 use crate::{
-    config::{Config, Profile},
+    config::Config,
     requests::setup,
     secrets::Secret,
     server::{Founding, Server, plans},
@@ -27,7 +26,7 @@ use crate::{
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Create a cluster: its data directory, key file and first operator key
-    Init(Init),
+    Init(NodeFlags),
     /// Create a CA and node certificates, to try a cluster out
     Certs(Certs),
     /// Join a cluster as a new node, then serve requests
@@ -77,13 +76,8 @@ pub struct Join {
     /// A voter, as node id and peer address; the node tries several in turn
     #[arg(value_name = "ID@HOST:PORT", required = true, value_parser = seed)]
     members: Vec<JoinTarget>,
-    /// Configuration file (TOML); `authrai config reference` lists its keys
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
     #[command(flatten)]
-    overrides: Overrides,
-    #[command(flatten)]
-    skip: SkipEntries,
+    serve: Serve,
 }
 
 fn seed(text: &str) -> Result<JoinTarget, String> {
@@ -96,16 +90,6 @@ fn seed(text: &str) -> Result<JoinTarget, String> {
         }
         _ => Err(wrong()),
     }
-}
-
-/// `authrai cluster init`
-#[derive(Debug, Args)]
-pub struct Init {
-    /// Configuration file of the node (TOML)
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    #[command(flatten)]
-    overrides: Overrides,
 }
 
 /// Runs `authrai cluster`.
@@ -129,12 +113,12 @@ pub async fn run(command: Command) -> Result<(), Failure> {
 
 async fn join(join: Join) -> Result<(), Failure> {
     let mut signals = StopSignals::catch()?;
-    let config = join.overrides.resolve(Profile::Serve, join.config, &[])?.config;
+    let (config, skip) = join.serve.resolve()?;
     let _log = logging::start(&config)?;
     // An operator can admit the node at any time, so there is no timeout.
     let founding = Founding::Joining(join.members);
     let server = tokio::select! {
-        server = Server::start_skipping(&config, founding, join.skip.entries) => server?,
+        server = Server::start_skipping(&config, founding, skip) => server?,
         () = signals.next() => {
             return Err(Failure::new(Exit::Interrupted, "stopped before the node joined the cluster"));
         }
@@ -143,8 +127,8 @@ async fn join(join: Join) -> Result<(), Failure> {
     node::run(server, signals).await
 }
 
-async fn init(init: Init) -> Result<(), Failure> {
-    let mut config = init.overrides.resolve(Profile::Serve, init.config, &[])?.config;
+async fn init(node: NodeFlags) -> Result<(), Failure> {
+    let mut config = node.config()?;
     let _log = logging::start(&config)?;
     if !has_no_node(&config.data_dir) && !config.secrets.key_file.exists() {
         return Err(Failure::new(

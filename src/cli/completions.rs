@@ -1,9 +1,8 @@
 //! Shell completions and the manual pages, generated from the definitions of the commands. A shell
 //! calls the program to complete a word, so that ids can be completed too: see [`super::remote`].
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::Path};
 
-use clap::Args;
 use clap_complete::{Shell, env::Shells};
 
 use super::{Exit, Failure, print};
@@ -24,22 +23,14 @@ pub fn completions(shell: Shell) -> Result<(), Failure> {
     print(&String::from_utf8_lossy(&script))
 }
 
-/// `authrai man`
-#[derive(Debug, Args)]
-pub struct ManualPages {
-    /// Write the page of every command to this directory, as authrai.1, authrai-dev.1 and so on
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-}
-
 /// Runs `authrai man`.
 ///
 /// # Errors
 /// If standard output or a file cannot be written.
-pub fn man(pages: &ManualPages) -> Result<(), Failure> {
+pub fn man(out: Option<&Path>) -> Result<(), Failure> {
     // The pages list all subcommands as pages. `help` has none.
     let command = super::command().disable_help_subcommand(true);
-    if let Some(dir) = &pages.out {
+    if let Some(dir) = out {
         let written = fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(command, dir));
         return written.map_err(|error| {
             let message = format!("cannot write manual pages to {}: {error}", dir.display());

@@ -1,24 +1,13 @@
 //! `authrai explain`: what an error code of the API means, and what to do.
 
-use std::fmt::Write;
-
-use clap::Args;
-
 use super::{Exit, Failure, print};
 use crate::{api::Code, config::spelling::nearest};
-
-/// `authrai explain`
-#[derive(Debug, Args)]
-pub struct Explain {
-    /// The `code` of an error answer, such as not_ready; without it, the whole list as Markdown
-    code: Option<String>,
-}
 
 /// Runs `authrai explain`.
 ///
 /// # Errors
 /// If the code does not exist.
-pub fn run(Explain { code }: &Explain) -> Result<(), Failure> {
+pub fn run(code: Option<&str>) -> Result<(), Failure> {
     let Some(name) = code else { return print(&page()) };
     let Some((code, remedy)) = codes().find(|(code, _)| code.name == name) else {
         let names = Code::ALL.iter().map(|code| code.name);
@@ -52,8 +41,7 @@ CODE` prints a row of this table.
 "
     .to_owned();
     for (Code { status, name, title }, remedy) in codes() {
-        // Writing to a string cannot fail.
-        let _ = writeln!(page, "| {status} | `{name}` | {title} | {remedy} |");
+        page += &format!("| {status} | `{name}` | {title} | {remedy} |\n");
     }
     page
 }

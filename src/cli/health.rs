@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::operator::Target;
-use super::remote::{CA_FILE, text};
-use super::{Exit, Failure, http, print};
+use super::remote::text;
+use super::{Exit, Failure, flag::CA_FILE, http, print};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);

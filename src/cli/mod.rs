@@ -14,6 +14,7 @@ mod config;
 mod dev;
 mod exit;
 mod explain;
+mod flag;
 mod health;
 mod http;
 mod invocation;
@@ -36,13 +37,14 @@ mod untrusted;
 pub use exit::{Exit, Failure};
 
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::{CompleteEnv, Shell};
 
 use output::print;
-use overrides::Overrides;
+use overrides::{NodeFlags, Overrides};
 
 /// Identity and short-lived tokens for AI agents.
 #[derive(Debug, Parser)]
@@ -124,7 +126,10 @@ Examples:
     #[command(after_help = "\
 Example:
   authrai explain policy_denied")]
-    Explain(explain::Explain),
+    Explain {
+        /// The `code` of an error answer, such as not_ready; without it, the whole list as Markdown
+        code: Option<String>,
+    },
     /// Print a completion script for a shell
     #[command(after_help = "\
 The script also completes ids: it asks the node of the current context (authrai login).
@@ -139,7 +144,11 @@ Example:
     #[command(after_help = "\
 Example:
   authrai man --out ~/.local/share/man/man1")]
-    Man(completions::ManualPages),
+    Man {
+        /// Write the page of every command to this directory, as authrai.1, authrai-dev.1 and so on
+        #[arg(long, value_name = "DIR")]
+        out: Option<PathBuf>,
+    },
     /// Print the OpenAPI document of the API
     Openapi,
 }
@@ -172,10 +181,7 @@ pub fn run() -> ExitCode {
     if let Some(work) = remote::work(&matches) {
         return report(block_on(work));
     }
-    let cli = match Cli::from_arg_matches(&matches) {
-        Ok(cli) => cli,
-        Err(error) => error.exit(),
-    };
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     report(match cli.command {
         Command::Dev(args) => block_on(dev::run(args)),
         Command::Serve(args) => block_on(serve::run(args)),
@@ -185,9 +191,9 @@ pub fn run() -> ExitCode {
         Command::Config(command) => config::run(command),
         Command::Health(args) => block_on(health::run(args)),
         Command::Key(command) => key::run(&command),
-        Command::Explain(args) => explain::run(&args),
+        Command::Explain { code } => explain::run(code.as_deref()),
         Command::Completions { shell } => completions::completions(shell),
-        Command::Man(pages) => completions::man(&pages),
+        Command::Man { out } => completions::man(out.as_deref()),
         Command::Openapi => print(&format!("{:#}\n", crate::api::document())),
     })
 }

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use crate::config::Profile;
 
 pub(super) use super::remote::text;
-use super::remote::{CA_FILE, Client, Contexts, Request};
-use super::{Exit, Failure, Overrides, print};
+use super::remote::{Client, Contexts, Request};
+use super::{Exit, Failure, Overrides, flag::CA_FILE, print};
 
 /// The variable with the operator key. A flag would show the key in the machine's list of
 /// processes.
@@ -106,7 +106,7 @@ pub async fn admit(admit: Admit) -> Result<(), Failure> {
     let body = json!({
         "node_id": node, "fingerprint": fingerprint, "directory": directory, "role": role,
     });
-    ask(target, Method::POST, "/v1/cluster/nodes", Some(body)).await?;
+    connect(target)?.send(&Request::post("/v1/cluster/nodes", body)).await?;
     print(&format!("Node {node} is admitted as a {role}.\n"))
 }
 
@@ -115,7 +115,7 @@ pub async fn admit(admit: Admit) -> Result<(), Failure> {
 /// # Errors
 /// If the node does not answer, or refuses.
 pub async fn status(status: Status) -> Result<(), Failure> {
-    let answer = ask(status.target, Method::GET, "/v1/cluster", None).await?;
+    let answer = connect(status.target)?.send(&Request::get("/v1/cluster")).await?;
     if status.json {
         return print(&format!("{answer:#}\n"));
     }
@@ -191,9 +191,9 @@ pub(super) fn suspensions(answer: &Value, prefix: &str) -> String {
 ///
 /// # Errors
 /// If the node does not answer, refuses, or does not finish in time.
-pub async fn remove(member: Member) -> Result<(), Failure> {
-    let Member { node, target } = member;
-    ask(target, Method::DELETE, &format!("/v1/cluster/nodes/{node}"), None).await?;
+pub async fn remove(Member { node, target }: Member) -> Result<(), Failure> {
+    let request = Request::new(Method::DELETE, &format!("/v1/cluster/nodes/{node}"));
+    connect(target)?.send(&request).await?;
     print(&format!("Node {node} was removed. Do not use its id again.\n"))
 }
 
@@ -201,10 +201,8 @@ pub async fn remove(member: Member) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If the node does not answer, refuses, or does not finish in time.
-pub async fn transfer_leader(member: Member) -> Result<(), Failure> {
-    let Member { node, target } = member;
-    let body = json!({"node_id": node});
-    ask(target, Method::POST, "/v1/cluster/leader", Some(body)).await?;
+pub async fn transfer_leader(Member { node, target }: Member) -> Result<(), Failure> {
+    connect(target)?.send(&Request::post("/v1/cluster/leader", json!({"node_id": node}))).await?;
     print(&format!("Node {node} is the leader.\n"))
 }
 
@@ -213,7 +211,7 @@ pub async fn transfer_leader(member: Member) -> Result<(), Failure> {
 /// # Errors
 /// If a member does not answer, or the node does not finish in time.
 pub async fn raise_version(target: Target) -> Result<(), Failure> {
-    let answer = ask(target, Method::POST, "/v1/cluster/version", None).await?;
+    let answer = connect(target)?.send(&Request::new(Method::POST, "/v1/cluster/version")).await?;
     print(&format!("The cluster is at version {}.\n", text(&answer["version"])))
 }
 
@@ -223,8 +221,7 @@ pub async fn raise_version(target: Target) -> Result<(), Failure> {
 /// If the node does not answer.
 pub async fn confirm_clock(target: Target) -> Result<(), Failure> {
     let node = connect(target)?;
-    let confirm = Request { method: Method::POST, ..Request::get("/v1/cluster/clock") };
-    let answer = node.send(&confirm).await?;
+    let answer = node.send(&Request::new(Method::POST, "/v1/cluster/clock")).await?;
     let status = node.send(&Request::get("/v1/cluster")).await?;
     let said = format!("The clock of the node is confirmed: {}.\n", text(&answer["now"]));
     // A clock that was ahead has a lasting effect, which the status explains.
@@ -235,16 +232,6 @@ pub async fn confirm_clock(target: Target) -> Result<(), Failure> {
 /// Returns the members of an object with these names, each as [`text`].
 pub(super) fn texts<const N: usize>(value: &Value, names: [&str; N]) -> [String; N] {
     names.map(|name| text(&value[name]))
-}
-
-async fn ask(
-    target: Target,
-    method: Method,
-    path: &str,
-    body: Option<Value>,
-) -> Result<Value, Failure> {
-    let request = Request { method, path: path.into(), body, ..Request::default() };
-    connect(target)?.send(&request).await
 }
 
 /// Returns a client for the node that `target` names. Without flags and without a key in the

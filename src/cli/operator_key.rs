@@ -5,15 +5,14 @@
 //! the usual node must be stopped.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use authrai_core::{id::OperatorKeyId, operator_key::OperatorKey};
 use clap::Args;
 
-use super::{Exit, Failure, Overrides, logging, output::print_once, serve::has_no_node};
+use super::{Exit, Failure, NodeFlags, logging, output::print_once, serve::has_no_node};
 use crate::{
-    config::Profile,
     requests::setup,
     secrets::Secret,
     server::{Founding, Server},
@@ -28,11 +27,8 @@ pub struct Replace {
     /// Id of the lost key; optional if the cluster has only one operator key
     #[arg(long, value_name = "ID")]
     lost: Option<OperatorKeyId>,
-    /// Configuration file of the node (TOML)
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
     #[command(flatten)]
-    overrides: Overrides,
+    node: NodeFlags,
 }
 
 /// Runs `authrai cluster replace-operator-key`.
@@ -40,17 +36,15 @@ pub struct Replace {
 /// # Errors
 /// If the node is running, has no vote or no quorum, or if the lost key is ambiguous.
 pub async fn run(replace: Replace) -> Result<(), Failure> {
-    let mut config = replace.overrides.resolve(Profile::Serve, replace.config, &[])?.config;
+    let mut config = replace.node.config()?;
     let _log = logging::start(&config)?;
-    let problem = if has_no_node(&config.data_dir) {
-        Some(format!("the data directory {} holds no node", config.data_dir.display()))
-    } else if !config.peers.voter {
-        Some("this node has no vote. Run the command on a node that has one".to_owned())
-    } else {
-        None
-    };
-    if let Some(problem) = problem {
-        return Err(Failure::new(Exit::Config, problem));
+    if has_no_node(&config.data_dir) {
+        let message = format!("the data directory {} holds no node", config.data_dir.display());
+        return Err(Failure::new(Exit::Config, message));
+    }
+    if !config.peers.voter {
+        let message = "this node has no vote. Run the command on a node that has one";
+        return Err(Failure::new(Exit::Config, message));
     }
     // No client is served.
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
@@ -85,21 +79,16 @@ async fn replace_key(server: &Server, lost: Option<OperatorKeyId>) -> Result<(),
 }
 
 /// Returns the key with the id `lost`, or the only one.
-fn find_lost<K: AsRef<OperatorKey>>(
-    keys: &[K],
+fn find_lost(
+    keys: &[Arc<OperatorKey>],
     lost: Option<OperatorKeyId>,
 ) -> Result<&OperatorKey, Failure> {
-    let found = match (lost, keys) {
-        (None, [only]) => Some(only),
-        (None, _) => None,
-        (Some(lost), keys) => keys.iter().find(|key| key.as_ref().id == lost),
-    };
-    found.map(AsRef::as_ref).ok_or_else(|| {
-        let keys = keys
-            .iter()
-            .map(AsRef::as_ref)
-            .map(|key| format!("\n  --lost {}  {}, ends with {}", key.id, key.name, key.last_four));
-        let keys: String = keys.collect();
+    let found = keys.iter().find(|key| lost.map_or(keys.len() == 1, |lost| key.id == lost));
+    found.map(Arc::as_ref).ok_or_else(|| {
+        let line = |key: &Arc<OperatorKey>| {
+            format!("\n  --lost {}  {}, ends with {}", key.id, key.name, key.last_four)
+        };
+        let keys: String = keys.iter().map(line).collect();
         let message = format!("name the lost key; the cluster has these operator keys:{keys}");
         Failure::new(Exit::Usage, message)
     })

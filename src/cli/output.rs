@@ -37,6 +37,11 @@ pub fn unreadable(name: &dyn Display, error: &io::Error) -> Failure {
     Failure::new(Exit::NoInput, format!("cannot read {name}: {error}"))
 }
 
+/// Returns the failure for a file or a directory that cannot be written.
+pub fn unwritable(path: &Path, error: &io::Error) -> Failure {
+    Failure::new(Exit::CannotCreate, format!("cannot write {}: {error}", path.display()))
+}
+
 /// Returns a number with a noun whose plural ends in `s`: `1 agent`, `2 agents`.
 pub fn counted(number: impl Display, noun: &str) -> String {
     match number.to_string().as_str() {

@@ -5,9 +5,26 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::config::{Flag, Profile, Resolved, Sources};
+use crate::config::{Config, Flag, Profile, Resolved, Sources};
 
 use super::Failure;
+
+/// The flags of a command that works on the data directory of a node.
+#[derive(Debug, Args)]
+pub struct NodeFlags {
+    /// Configuration file of the node (TOML)
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    overrides: Overrides,
+}
+
+impl NodeFlags {
+    /// Returns the effective configuration, or why it is wrong.
+    pub fn config(self) -> Result<Config, Failure> {
+        Ok(self.overrides.resolve(Profile::Serve, self.config, &[])?.config)
+    }
+}
 
 /// Flags that set configuration keys.
 #[derive(Debug, Clone, Default, Args)]

@@ -1,5 +1,7 @@
 //! Shows the progress of long work on standard error, if that is a terminal.
 
+use std::io::{self, Write};
+
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// Returns a bar for work on `total` bytes, or a counter of bytes if the total is unknown. It
@@ -13,4 +15,20 @@ pub fn of_bytes(total: Option<u64>) -> ProgressBar {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,
     }
+}
+
+/// Writes the body of `answer` to `out`, and shows how much has arrived.
+pub async fn download<E>(
+    mut answer: reqwest::Response,
+    out: &mut impl Write,
+    broken: impl Fn(reqwest::Error) -> E,
+    unwritable: impl Fn(io::Error) -> E,
+) -> Result<(), E> {
+    let bar = of_bytes(answer.content_length());
+    while let Some(piece) = answer.chunk().await.map_err(&broken)? {
+        out.write_all(&piece).map_err(&unwritable)?;
+        bar.inc(piece.len() as u64);
+    }
+    bar.finish_and_clear();
+    Ok(())
 }

@@ -6,7 +6,7 @@ use authrai_cluster::SkipEntry;
 use clap::Args;
 use tracing::info;
 
-use crate::config::Profile;
+use crate::config::{Config, Profile};
 use crate::secrets::KeyFile;
 use crate::server::{Founding, Server};
 
@@ -25,6 +25,13 @@ pub struct Serve {
     skip: SkipEntries,
 }
 
+impl Serve {
+    /// Returns the effective configuration, and the log entries to skip.
+    pub(super) fn resolve(self) -> Result<(Config, Vec<SkipEntry>), Failure> {
+        Ok((self.overrides.resolve(Profile::Serve, self.config, &[])?.config, self.skip.entries))
+    }
+}
+
 /// The log entries that the node skips.
 #[derive(Debug, Args)]
 pub struct SkipEntries {
@@ -40,7 +47,7 @@ pub struct SkipEntries {
 /// If the node does not start, or stops because of an error.
 pub async fn run(serve: Serve) -> Result<(), Failure> {
     let signals = StopSignals::catch()?;
-    let config = serve.overrides.resolve(Profile::Serve, serve.config, &[])?.config;
+    let (config, skip) = serve.resolve()?;
     let _log = logging::start(&config)?;
     if has_no_node(&config.data_dir) {
         return Err(Failure::new(
@@ -54,7 +61,7 @@ pub async fn run(serve: Serve) -> Result<(), Failure> {
             ),
         ));
     }
-    let server = Server::start_skipping(&config, Founding::Refused, serve.skip.entries).await?;
+    let server = Server::start_skipping(&config, Founding::Refused, skip).await?;
     info!(
         address = %server.address(),
         data_dir = %config.data_dir.display(),

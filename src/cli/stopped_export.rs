@@ -12,28 +12,25 @@ use clap::{Arg, ArgMatches, value_parser};
 use tempfile::NamedTempFile;
 
 use super::{
-    Exit, Failure,
-    output::print,
+    Exit, Failure, flag,
+    output::{print, unwritable},
     stopped::{Stopped, folder_of},
 };
 use crate::audit::{AuditError, Export, offline::Format};
 
 /// Returns the flags of `authrai audit export` for a stopped node.
 pub fn flags() -> [Arg; 3] {
-    let flag = |name: &'static str, value| Arg::new(name).long(name).value_name(value);
+    let data_dir = "Read the data directory of a stopped node. If FILE ends with neither .json nor \
+                    .csv, it is a folder that gets every audit log";
+    let organization = "The organisation whose log FILE gets [default: the cluster's own log]";
     [
-        flag("data-dir", "DIR").value_parser(value_parser!(PathBuf)).help(
-            "Read the data directory of a stopped node. If FILE ends with neither .json nor .csv, \
-             it is a folder that gets every audit log",
-        ),
-        flag("organization-id", "ID")
+        flag::with_value("data-dir", "DIR", data_dir).value_parser(value_parser!(PathBuf)),
+        flag::with_value("organization-id", "ID", organization)
             .value_parser(|id: &str| id.parse::<OrgId>().map_err(|_| "not an organisation's id"))
-            .requires("data-dir")
-            .help("The organisation whose log FILE gets [default: the cluster's own log]"),
-        flag("environment", "NAME")
+            .requires("data-dir"),
+        flag::with_value("environment", "NAME", "Its environment [default: live]")
             .value_parser(Environment::ALL.map(Environment::as_str))
-            .requires("organization-id")
-            .help("Its environment [default: live]"),
+            .requires("organization-id"),
     ]
 }
 
@@ -56,7 +53,7 @@ pub fn run(data_dir: &Path, out: &Path, flags: &ArgMatches) -> Result<(), Failur
         let logs = chains.len();
         print(&format!("The node has {logs} audit logs. To export all, name a folder.\n"))?;
     } else {
-        fs::create_dir_all(out).map_err(|error| cannot_write(out, &error))?;
+        fs::create_dir_all(out).map_err(|error| unwritable(out, &error))?;
         for tenant in chains.keys() {
             let file = out.join(format!("{}-{}.json", tenant.org, tenant.environment));
             export(&stopped, *tenant, Format::Json, &file)?;
@@ -77,7 +74,7 @@ fn export(stopped: &Stopped, tenant: Tenant, format: Format, file: &Path) -> Res
     let damaged = |error: AuditError| {
         Failure::new(Exit::Data, format!("{error}. Use the data directory of another node"))
     };
-    let cannot = |error: io::Error| cannot_write(file, &error);
+    let cannot = |error: io::Error| unwritable(file, &error);
     let journal = Arc::new(stopped.node.journal());
     let mut export = Export::whole(journal, tenant, format).map_err(damaged)?;
     let mut draft = NamedTempFile::new_in(folder_of(file)).map_err(cannot)?;
@@ -89,8 +86,4 @@ fn export(stopped: &Stopped, tenant: Tenant, format: Format, file: &Path) -> Res
     let (events, hash, file) =
         (super::output::counted(head.seq, "event"), hex::encode(head.hash), file.display());
     print(&format!("{events} in {file}. Check them: authrai audit verify {file} --head {hash}\n"))
-}
-
-fn cannot_write(file: &Path, error: &io::Error) -> Failure {
-    Failure::new(Exit::CannotCreate, format!("cannot write {}: {error}", file.display()))
 }

@@ -40,21 +40,18 @@ impl Identity {
     ///
     /// If there is none, or the secret key is none.
     pub fn find() -> Result<Self, Failure> {
+        let usage = |message: &str| Failure::new(Exit::Usage, message);
         let id = variable("AUTHRAI_CLIENT_ID");
         if let Some(secret) = variable("AUTHRAI_CLIENT_SECRET") {
-            let id = id.ok_or_else(|| {
-                Failure::new(Exit::Usage, "set AUTHRAI_CLIENT_ID to the id of the agent")
-            })?;
-            return match secrets::parse(secret.trim()) {
-                Ok((KeyKind::AgentLive | KeyKind::AgentTest, seed)) => {
-                    Ok(Self::Key(id, SigningKey::from_bytes(&seed)))
-                }
-                _ => {
-                    let message = "AUTHRAI_CLIENT_SECRET is no secret key of an agent, which begins \
-                                   with sk_live_ or sk_test_";
-                    Err(Failure::new(Exit::Usage, message))
-                }
+            let id = id.ok_or_else(|| usage("set AUTHRAI_CLIENT_ID to the id of the agent"))?;
+            let Ok((KeyKind::AgentLive | KeyKind::AgentTest, seed)) = secrets::parse(secret.trim())
+            else {
+                return Err(usage(
+                    "AUTHRAI_CLIENT_SECRET is no secret key of an agent, which begins with \
+                     sk_live_ or sk_test_",
+                ));
             };
+            return Ok(Self::Key(id, SigningKey::from_bytes(&seed)));
         }
         if let Some(path) = variable("AUTHRAI_ASSERTION_FILE") {
             return Ok(Self::File(id, path));
@@ -67,12 +64,12 @@ impl Identity {
         if id.is_some() {
             let message = "AUTHRAI_CLIENT_ID is set, but neither AUTHRAI_CLIENT_SECRET nor \
                            AUTHRAI_ASSERTION_FILE is";
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(usage(message));
         }
         let message = "nothing says which agent this is. Set AUTHRAI_CLIENT_ID and \
                        AUTHRAI_CLIENT_SECRET, or AUTHRAI_ASSERTION_FILE; a job of GitHub Actions \
                        needs the permission id-token: write";
-        Err(Failure::new(Exit::Usage, message))
+        Err(usage(message))
     }
 
     /// Returns a text that differs between agents. Contains no secret.

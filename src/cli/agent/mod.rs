@@ -8,11 +8,11 @@ mod identity;
 
 use std::{io, time::Duration};
 
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{ArgAction, ArgMatches, Command};
 use serde_json::{Value, json};
 
 use self::{cache::Cache, identity::Identity};
-use super::{Exit, Failure, http, output::print};
+use super::{Exit, Failure, flag, http, output::print};
 
 const ENVIRONMENT: &str = "\
 The agent proves its identity with one of these:
@@ -34,56 +34,37 @@ Examples:
         .after_help(format!(
             "Without a command, prints a token of the agent.\n\n{ENVIRONMENT}\n\n{example}"
         ));
-    let cached = Arg::new("no-cache").long("no-cache").num_args(0);
-    with_request(group).arg(cached.help("Get a new token, even if the last one is still valid"))
+    with_request(group)
+        .arg(flag::switch("no-cache", "Get a new token, even if the last one is still valid"))
 }
 
 /// `authrai delegate`
 pub fn delegate_command() -> Command {
+    let subject = "The token to exchange; - reads it from standard input, so that no list of \
+                   processes shows it";
     let command = Command::new("delegate")
         .about("Exchange a token for one with less authority, or for the next service")
         .after_help(format!(
             "{ENVIRONMENT}\n\nExample:\n  authrai token --scope files.read,files.write | authrai delegate --subject-token - --scope files.read"
         ))
-        .arg(
-            Arg::new("subject-token")
-                .long("subject-token")
-                .value_name("TOKEN")
-                .required(true)
-                .help("The token to exchange; - reads it from standard input, so that no list of processes shows it"),
-        );
+        .arg(flag::with_value("subject-token", "TOKEN", subject).required(true));
     with_request(command)
 }
 
 fn with_request(command: Command) -> Command {
-    let text = |name: &'static str, value: &'static str, help: &'static str| {
-        Arg::new(name).long(name).value_name(value).help(help)
-    };
-    let issuer = text("issuer", "URL", "Issuer of the agent's tokens").env("AUTHRAI_ISSUER");
-    let scope = text("scope", "SCOPE", "Scopes, separated by commas; repeatable");
-    let scope = scope.action(ArgAction::Append).value_delimiter(',');
-    let formats = ["token", "json", "headers", "env"];
+    let issuer = flag::with_value("issuer", "URL", "Issuer of the agent's tokens");
+    let scope = flag::with_value("scope", "SCOPE", "Scopes, separated by commas; repeatable");
+    let ttl = flag::with_value("ttl", "SECONDS", "Lifetime of the token");
+    let format = flag::with_value("format", "FORMAT", "Format of the output");
     command
-        .arg(issuer)
-        .arg(text("resource", "URL", "Service for which the token is intended"))
-        .arg(scope)
-        .arg(text("ttl", "SECONDS", "Lifetime of the token").value_parser(clap::value_parser!(u64)))
-        .arg(text("may-act", "AGENT", "Agent that can exchange the token"))
-        .arg(
-            text("format", "FORMAT", "Format of the output")
-                .value_parser(formats)
-                .default_value("token"),
-        )
-        .arg(
-            Arg::new("no-wait")
-                .long("no-wait")
-                .num_args(0)
-                .help("End with the code 75 if a person has to approve the request"),
-        )
-        .arg(
-            text("ca-file", "FILE", "Also trust the certificates in this PEM file")
-                .env("AUTHRAI_CA_FILE"),
-        )
+        .arg(issuer.env("AUTHRAI_ISSUER"))
+        .arg(flag::with_value("resource", "URL", "Service for which the token is intended"))
+        .arg(scope.action(ArgAction::Append).value_delimiter(','))
+        .arg(ttl.value_parser(clap::value_parser!(u64)))
+        .arg(flag::with_value("may-act", "AGENT", "Agent that can exchange the token"))
+        .arg(format.value_parser(["token", "json", "headers", "env"]).default_value("token"))
+        .arg(flag::switch("no-wait", "End with the code 75 if a person has to approve the request"))
+        .arg(flag::ca_file())
 }
 
 /// Runs `authrai token`.

@@ -2,7 +2,7 @@
 //! node, to a file, atomically.
 
 use std::fs::File;
-use std::io::{self, Seek, Write};
+use std::io::{self, Seek};
 use std::path::{Path, PathBuf};
 
 use authrai_cluster::backup::{Origin, check_frames};
@@ -14,7 +14,7 @@ use crate::{
     cli::{
         Exit, Failure,
         operator::{Target, connect},
-        output::buffered,
+        output::{buffered, unwritable},
         print, progress,
         remote::{Client, Request},
         serve::SkipEntries,
@@ -107,28 +107,19 @@ fn write_stopped(
 /// Receives the backup, and shows on a terminal how much has arrived.
 async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failure> {
     let answer = node.open(&Request::get("/v1/cluster/backup")).await;
-    let mut answer = answer.map_err(|mut failure| {
+    let answer = answer.map_err(|mut failure| {
         if failure.exit == Exit::Unavailable {
             failure.message += "\nIf the cluster has lost its quorum for good, stop a node and back up \
                                 its directory with --data-dir: see docs/runbooks/lost-majority.md";
         }
         failure
     })?;
-    let bar = progress::of_bytes(answer.content_length());
-    loop {
-        let piece = answer.chunk().await.map_err(|error| {
-            let why = fault::cause(fault::of(&error));
-            Failure::new(
-                Exit::Unavailable,
-                format!("the backup was interrupted: {why}. Nothing was written; try again"),
-            )
-        })?;
-        let Some(piece) = piece else { break };
-        out.write_all(&piece).map_err(|error| cannot_write(file, &error))?;
-        bar.inc(piece.len() as u64);
-    }
-    bar.finish_and_clear();
-    Ok(())
+    let broken = |error: reqwest::Error| {
+        let why = fault::cause(fault::of(&error));
+        let message = format!("the backup was interrupted: {why}. Nothing was written; try again");
+        Failure::new(Exit::Unavailable, message)
+    };
+    progress::download(answer, out, broken, |error| cannot_write(file, &error)).await
 }
 
 /// Reads the file back, because a connection can end early without an error.
@@ -173,9 +164,6 @@ fn exists_already(file: &Path) -> Failure {
 }
 
 fn cannot_write(file: &Path, error: &io::Error) -> Failure {
-    let exit = match error.kind() {
-        io::ErrorKind::StorageFull => Exit::Io,
-        _ => Exit::CannotCreate,
-    };
-    Failure::new(exit, format!("cannot write {}: {error}", file.display()))
+    let is_full = error.kind() == io::ErrorKind::StorageFull;
+    Failure { exit: if is_full { Exit::Io } else { Exit::CannotCreate }, ..unwritable(file, error) }
 }

@@ -11,13 +11,6 @@ use crate::cli::{
     remote::Request,
 };
 
-/// `authrai backup suspended`
-#[derive(Debug, Args)]
-pub struct Suspended {
-    #[command(flatten)]
-    target: Target,
-}
-
 /// `authrai backup lift`
 #[derive(Debug, Args)]
 pub struct Lift {
@@ -56,8 +49,8 @@ pub fn effects() -> String {
 ///
 /// # Errors
 /// If the node does not answer, or refuses.
-pub async fn suspended(suspended: Suspended) -> Result<(), Failure> {
-    let node = connect(suspended.target)?;
+pub async fn suspended(target: Target) -> Result<(), Failure> {
+    let node = connect(target)?;
     let all = node.all(Request::get("/v1/cluster/suspensions")).await?;
     let mut out = format!("After a restore:\n{}\nStill suspended:\n", effects());
     for item in &all {

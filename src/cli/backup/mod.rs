@@ -6,7 +6,7 @@ mod offline;
 
 use clap::Subcommand;
 
-use super::{Failure, block_on};
+use super::{Failure, block_on, operator::Target};
 
 /// `authrai backup`
 #[derive(Debug, Subcommand)]
@@ -43,7 +43,7 @@ Example:
   authrai backup restore authrai.backup --config node-1.toml")]
     Restore(offline::Restore),
     /// List everything that a restore suspended, and what it does to each kind of credential
-    Suspended(lift::Suspended),
+    Suspended(Target),
     /// Lift the suspension of API keys, agents and trust anchors after a restore
     #[command(after_help = "\
 The operator key is read from AUTHRAI_OPERATOR_KEY. Everything returns as it was in the backup: first \

@@ -9,11 +9,11 @@ use clap::Args;
 use super::lift::effects;
 use crate::{
     cli::{
-        Exit, Failure, Overrides, invocation, logging,
+        Exit, Failure, NodeFlags, invocation, logging,
         output::{open, print_once},
         print,
     },
-    config::{Config, Profile},
+    config::Config,
     server::backup::{Inventory, RestoreError, Restored, inspect, restore as restore_from},
 };
 
@@ -29,11 +29,8 @@ pub struct Verify {
 pub struct Restore {
     /// The backup file
     file: PathBuf,
-    /// Configuration file of the node (TOML)
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
     #[command(flatten)]
-    overrides: Overrides,
+    node: NodeFlags,
 }
 
 /// Checks a backup and prints its contents.
@@ -49,9 +46,8 @@ pub fn verify(Verify { file }: &Verify) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If no cluster is created.
-pub fn restore(restore: Restore) -> Result<(), Failure> {
-    let Restore { file, config, overrides } = restore;
-    let config = overrides.resolve(Profile::Serve, config, &[])?.config;
+pub fn restore(Restore { file, node }: Restore) -> Result<(), Failure> {
+    let config = node.config()?;
     let _log = logging::start(&config)?;
     let show = |restored: &Restored<'_>| print_once(&next_steps(&config, &file, restored));
     restore_from(&config, open(&file)?, show).map_err(|error| failure(&file, error))

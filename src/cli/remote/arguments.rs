@@ -13,7 +13,7 @@ use super::{
     operations::Operation,
     request::Request,
 };
-use crate::cli::{Exit, Failure};
+use crate::cli::{Exit, Failure, flag};
 
 /// The OpenAPI document. A test compares the file with the document of the server.
 static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
@@ -233,7 +233,7 @@ pub fn command(operation: &Operation) -> Command {
         command = command.arg(arg);
     }
     if !operation.columns.is_empty() {
-        command = command.arg(Arg::new("all").long("all").num_args(0).help("Show all pages"));
+        command = command.arg(flag::switch("all", "Show all pages"));
     }
     if !described.in_body.is_empty() {
         command = command.arg(file_flag(
@@ -293,10 +293,8 @@ pub fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, Failur
         body = Some(fields);
     }
     let security = &described.operation["security"];
-    let takes = |kind: &str| {
-        let all = security.as_array().into_iter().flatten();
-        all.into_iter().any(|requirement| !requirement[kind].is_null())
-    };
+    let takes =
+        |kind: &str| security.as_array().into_iter().flatten().any(|it| !it[kind].is_null());
     Ok(Request {
         method: described.method.to_uppercase().parse().unwrap_or_default(),
         path,

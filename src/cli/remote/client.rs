@@ -12,8 +12,6 @@ use crate::cli::{Exit, Failure, http, untrusted};
 
 /// Longer than a node takes for any change.
 const TIMEOUT: Duration = Duration::from_secs(40);
-/// The variable with the file of additional certificates.
-pub const CA_FILE: &str = "AUTHRAI_CA_FILE";
 /// The node of `authrai dev`.
 const DEFAULT_URL: &str = "http://127.0.0.1:8080";
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::cli::{Exit, Failure, certs, output, print};
 
 /// The URL and the keys of a cluster.
-#[derive(Serialize, Deserialize, Clone)]
+#[derive(Serialize, Deserialize, Default)]
 pub struct Context {
     pub url: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,15 +72,13 @@ impl Contexts {
     pub fn find(&self, name: Option<&String>) -> Result<Option<&Context>, Failure> {
         let found = self.contexts.get(name.unwrap_or(&self.current));
         match (name, found) {
-            (Some(name), None) => Err(self.unknown(name)),
+            (Some(name), None) => {
+                let known: Vec<_> = self.contexts.keys().map(String::as_str).collect();
+                let message = format!("there is no context {name}. Known: {}", known.join(", "));
+                Err(Failure::new(Exit::Usage, message))
+            }
             _ => Ok(found),
         }
-    }
-
-    fn unknown(&self, name: &str) -> Failure {
-        let known: Vec<_> = self.contexts.keys().map(String::as_str).collect();
-        let message = format!("there is no context {name}. Known: {}", known.join(", "));
-        Failure::new(Exit::Usage, message)
     }
 
     /// Adds a key to the context `name`, and makes this context current. A context of another URL with
@@ -97,12 +95,7 @@ impl Contexts {
         is_operator: bool,
     ) -> Result<(), Failure> {
         let old = self.contexts.remove(name).filter(|it| it.url == url);
-        let mut context = old.unwrap_or_else(|| Context {
-            url: url.to_owned(),
-            ca_file: None,
-            api_key: None,
-            operator_key: None,
-        });
+        let mut context = old.unwrap_or_else(|| Context { url: url.into(), ..Context::default() });
         context.ca_file = ca_file.or(context.ca_file);
         *(if is_operator { &mut context.operator_key } else { &mut context.api_key }) = Some(key);
         self.contexts.insert(name.to_owned(), context);
@@ -114,7 +107,7 @@ impl Contexts {
         let path = Self::path()
             .ok_or_else(|| Failure::new(Exit::Config, "set HOME, so that the key can be stored"))?;
         let dir = path.parent().unwrap_or(&path);
-        std::fs::create_dir_all(dir).map_err(|error| certs::cannot(dir, &error))?;
+        std::fs::create_dir_all(dir).map_err(|error| output::unwritable(dir, &error))?;
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
         certs::replace(&path, 0o600, text.as_bytes())
     }

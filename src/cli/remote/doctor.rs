@@ -1,7 +1,5 @@
 //! `authrai doctor`: checks a node and this machine, and gives the remedy for each fault.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use authrai_cluster::limits::ROUND_TRIP_MAX;
 use authrai_core::rfc3339;
 use clap::{ArgMatches, Command};
@@ -9,6 +7,7 @@ use serde_json::Value;
 
 use super::{client::Client, flags::with_flags, render::text, request::Request};
 use crate::cli::{Exit, Failure, print};
+use crate::sys::clock::now_ms;
 
 /// Largest difference between two clocks that needs no attention.
 const CLOCK_OFF_MAX_S: u64 = 2;
@@ -108,10 +107,9 @@ async fn clock(client: &Client) -> Result<Check, Failure> {
     let format = time::macros::format_description!(
         "[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
     );
-    let node =
-        time::PrimitiveDateTime::parse(date, format).map(time::PrimitiveDateTime::assume_utc);
-    let node = node.map_or(0, |time| time.unix_timestamp().unsigned_abs());
-    let off = now_s().abs_diff(node);
+    let node = time::PrimitiveDateTime::parse(date, format);
+    let node = node.map_or(0, |time| time.assume_utc().unix_timestamp().unsigned_abs());
+    let off = (now_ms() / 1000).abs_diff(node);
     let remedy = "Set up time synchronisation (chrony or systemd-timesyncd) on both machines.";
     let remedy = (off > CLOCK_OFF_MAX_S).then(|| remedy.to_owned());
     Ok(Check::new("clock", format!("{off} s apart from this machine"), remedy))
@@ -157,7 +155,7 @@ fn machine(node: &Value) -> Vec<Check> {
 fn certificate(certificate: &Value) -> Check {
     let ends = text(&certificate["expires_at"]);
     let ends_s = rfc3339::parse_ms(&ends).unwrap_or_default() / 1000;
-    let remedy = (ends_s < now_s() + CERTIFICATE_LEFT_MIN_S).then(|| {
+    let remedy = (ends_s < now_ms() / 1000 + CERTIFICATE_LEFT_MIN_S).then(|| {
         "Renew it and replace the files. The node notices a new certificate for the API by itself, \
          and needs a restart for one for its peers."
             .to_owned()
@@ -167,10 +165,6 @@ fn certificate(certificate: &Value) -> Check {
         format!("valid until {ends}"),
         remedy,
     )
-}
-
-fn now_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
 fn members(cluster: &Value) -> Vec<Check> {

@@ -3,35 +3,17 @@
 use clap::{Arg, Command};
 use serde_json::Value;
 
-use super::client::CA_FILE;
-use crate::cli::{Exit, Failure, output::unreadable};
-
-const HEADING: &str = "Connection and output";
+use crate::cli::{Exit, Failure, flag, output::unreadable};
 
 /// Adds the flags for the connection and the output to a command.
 pub fn with_flags(command: Command) -> Command {
+    let url = flag::with_value("url", "URL", "URL of the node [default: that of the context]");
+    let context = "Context of `authrai login` [default: the current one]";
     command
-        .next_help_heading(HEADING)
-        .arg(
-            Arg::new("url")
-                .long("url")
-                .value_name("URL")
-                .env("AUTHRAI_URL")
-                .help("URL of the node [default: that of the context]"),
-        )
-        .arg(
-            Arg::new("context")
-                .long("context")
-                .value_name("NAME")
-                .help("Context of `authrai login` [default: the current one]"),
-        )
-        .arg(
-            Arg::new("ca-file")
-                .long("ca-file")
-                .value_name("FILE")
-                .env(CA_FILE)
-                .help("Also trust the certificates in this PEM file"),
-        )
+        .next_help_heading("Connection and output")
+        .arg(url.env("AUTHRAI_URL"))
+        .arg(flag::with_value("context", "NAME", context))
+        .arg(flag::ca_file())
         .arg(
             Arg::new("output")
                 .short('o')
@@ -40,18 +22,12 @@ pub fn with_flags(command: Command) -> Command {
                 .default_value("table")
                 .help("Format of the output"),
         )
-        .arg(
-            Arg::new("quiet")
-                .short('q')
-                .long("quiet")
-                .num_args(0)
-                .help("Print only ids, or the new secret or token"),
-        )
+        .arg(flag::switch("quiet", "Print only ids, or the new secret or token").short('q'))
 }
 
 /// The flag for a file with a whole JSON or YAML document.
 pub fn file_flag(help: &'static str) -> Arg {
-    Arg::new("file").short('f').long("file").value_name("FILE").help(help)
+    flag::with_value("file", "FILE", help).short('f')
 }
 
 /// Reads a JSON or YAML document from a file, or from standard input for `-`.

@@ -1,10 +1,7 @@
 //! Commands that follow a node: `audit tail`, `audit export` and `webhook listen`.
 
-use std::io::{self, Write};
-
 use authrai_core::id::{Environment, Tenant};
 use clap::{Arg, ArgMatches, Command};
-use futures_util::StreamExt;
 use serde_json::Value;
 
 use super::{
@@ -13,7 +10,9 @@ use super::{
     request::Request,
 };
 use crate::{
-    cli::{Exit, Failure, http, print, progress, stopped_export, untrusted::shortened},
+    cli::{
+        Exit, Failure, flag, http, output, print, progress, stopped_export, untrusted::shortened,
+    },
     sys::clock,
     webhooks::{Message, SigningSecret, signature},
 };
@@ -23,7 +22,7 @@ const VALUE_MAX_CHARS: usize = 200;
 
 /// `authrai audit tail`
 pub fn tail_command() -> Command {
-    let after = Arg::new("after").long("after").value_name("SEQ").help("Begin after this event");
+    let after = flag::with_value("after", "SEQ", "Begin after this event");
     Command::new("tail").about("Print audit events as they happen").arg(after)
 }
 
@@ -56,10 +55,11 @@ async fn events(
     each: impl AsyncFn(Value) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let query = if after.is_empty() { String::new() } else { format!("?after_seq={after}") };
-    let answer = client.open(&Request::get(&format!("/v1/audit/stream{query}"))).await?;
-    let (mut stream, mut unread) = (answer.bytes_stream(), Vec::new());
-    while let Some(piece) = stream.next().await {
-        unread.extend_from_slice(&piece.map_err(|error| http::no_answer(&client.url, &error))?);
+    let mut answer = client.open(&Request::get(&format!("/v1/audit/stream{query}"))).await?;
+    let broken = |error| http::no_answer(&client.url, &error);
+    let mut unread = Vec::new();
+    while let Some(piece) = answer.chunk().await.map_err(broken)? {
+        unread.extend_from_slice(&piece);
         while let Some(end) = unread.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = unread.drain(..=end).collect();
             let data = line.strip_prefix(b"data:").map(<[u8]>::trim_ascii);
@@ -97,21 +97,13 @@ pub async fn export(flags: &ArgMatches) -> Result<(), Failure> {
     let answer = client.open(&Request::get(&format!("/v1/audit/export?format={format}"))).await?;
     let head = answer.headers().get("authrai-audit-head").and_then(|head| head.to_str().ok());
     let head = head.unwrap_or_default().to_owned();
-    let failed = |error: io::Error| {
-        Failure::new(Exit::CannotCreate, format!("cannot write {path}: {error}"))
-    };
+    let failed = |error| output::unwritable(path.as_ref(), &error);
     let mut file = std::fs::File::create(path).map_err(failed)?;
-    let bar = progress::of_bytes(answer.content_length());
-    let mut stream = answer.bytes_stream();
-    while let Some(piece) = stream.next().await {
-        let piece = piece.map_err(|error| http::no_answer(&client.url, &error))?;
-        file.write_all(&piece).map_err(failed)?;
-        bar.inc(piece.len() as u64);
-    }
-    bar.finish_and_clear();
+    progress::download(answer, &mut file, |error| http::no_answer(&client.url, &error), failed)
+        .await?;
     file.sync_all().map_err(failed)?;
     let (number, hash) = head.split_once(':').unwrap_or(("", ""));
-    let events = crate::cli::output::counted(number, "event");
+    let events = output::counted(number, "event");
     print(&format!(
         "{events} in {path}.\n\nCheck them: authrai audit verify {path} --head {hash}\n"
     ))
@@ -122,13 +114,7 @@ pub fn listen_command() -> Command {
     Command::new("listen")
         .about("Send events to a service on this machine, signed like webhooks")
         .after_help("Example:\n  authrai webhook listen --forward-to http://127.0.0.1:3000/hooks")
-        .arg(
-            Arg::new("forward-to")
-                .long("forward-to")
-                .value_name("URL")
-                .required(true)
-                .help("The service's endpoint"),
-        )
+        .arg(flag::with_value("forward-to", "URL", "The service's endpoint").required(true))
 }
 
 /// Runs `authrai webhook listen`. The messages are those that an endpoint would get, with a secret

@@ -6,13 +6,8 @@ use clap::{Arg, ArgMatches, Command};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use secrecy::SecretString;
 
-use super::{
-    client::{CA_FILE, Client},
-    contexts::Contexts,
-    render,
-    request::Request,
-};
-use crate::cli::{Exit, Failure, output, print};
+use super::{client::Client, contexts::Contexts, render, request::Request};
+use crate::cli::{Exit, Failure, flag, output, print};
 
 /// `authrai login`
 pub fn command() -> Command {
@@ -25,13 +20,7 @@ pub fn command() -> Command {
         )
         .arg(Arg::new("url").value_name("URL").required(true).help("URL of any node"))
         .arg(Arg::new("name").long("name").default_value("default").help("Name of the context"))
-        .arg(
-            Arg::new("ca-file")
-                .long("ca-file")
-                .value_name("FILE")
-                .env(CA_FILE)
-                .help("Also trust the certificates in this PEM file"),
-        )
+        .arg(flag::ca_file())
 }
 
 /// Runs `authrai login`. A context can have an API key and an operator key.

@@ -23,12 +23,7 @@ use clap::{ArgMatches, Command};
 use futures_util::{FutureExt, future::LocalBoxFuture};
 use serde_json::json;
 
-pub use self::{
-    client::{CA_FILE, Client},
-    contexts::Contexts,
-    render::text,
-    request::Request,
-};
+pub use self::{client::Client, contexts::Contexts, render::text, request::Request};
 use authrai_core::id::TokenId;
 
 use self::{

@@ -15,9 +15,14 @@ pub struct Request {
 }
 
 impl Request {
+    /// Returns a request without a body.
+    pub fn new(method: Method, path: &str) -> Self {
+        Self { method, path: path.into(), ..Self::default() }
+    }
+
     /// Returns a request that only reads.
     pub fn get(path: &str) -> Self {
-        Self { path: path.into(), ..Self::default() }
+        Self::new(Method::GET, path)
     }
 
     /// Returns the request with this query parameter, unless it has one of this name.
@@ -30,6 +35,6 @@ impl Request {
 
     /// Returns a request with a body.
     pub fn post(path: &str, body: Value) -> Self {
-        Self { method: Method::POST, path: path.into(), body: Some(body), ..Self::default() }
+        Self { body: Some(body), ..Self::new(Method::POST, path) }
     }
 }
