@@ -85,23 +85,14 @@ pub(super) struct RunRound;
 
 pub(super) struct RechecksState {
     node: Arc<NodeContext>,
-    pass: RecheckPass,
-}
-
-/// One pass through the domains that are due, the oldest result first. A domain without an answer
-/// stays due until the next pass.
-#[derive(Debug)]
-struct RecheckPass {
-    /// The position of the last domain that was looked up.
+    /// The position of the last domain that was looked up in this pass. A pass goes through the domains
+    /// that are due, the oldest result first. A domain without an answer stays due until the next pass.
     position: (Millis, DomainId),
-    started_at: Millis,
+    pass_started_at: Millis,
 }
 
-impl RecheckPass {
-    const fn start(started_at: Millis) -> Self {
-        Self { position: (0, DomainId([0; 16])), started_at }
-    }
-}
+/// The position before all domains.
+const START: (Millis, DomainId) = (0, DomainId([0; 16]));
 
 pub(super) struct RechecksActor;
 
@@ -116,7 +107,7 @@ impl Actor for RechecksActor {
         node: Arc<NodeContext>,
     ) -> Result<RechecksState, ActorProcessingErr> {
         myself.send_after(ROUND_EVERY, || RunRound);
-        Ok(RechecksState { node, pass: RecheckPass::start(clock::now_ms()) })
+        Ok(RechecksState { node, position: START, pass_started_at: clock::now_ms() })
     }
 
     async fn handle(
@@ -140,9 +131,9 @@ impl RechecksState {
         let every = self.node.recheck_domains_every.as_millis();
         let every = u64::try_from(every).unwrap_or(u64::MAX);
         let domains = self.next(now.saturating_sub(every));
-        let pass_ms = now.saturating_sub(self.pass.started_at);
+        let pass_ms = now.saturating_sub(self.pass_started_at);
         if domains.is_empty() && pass_ms >= every / PASSES_PER_INTERVAL {
-            self.pass = RecheckPass::start(now);
+            (self.position, self.pass_started_at) = (START, now);
         }
         join_all(domains.iter().map(|domain| self.recheck(domain))).await;
     }
@@ -150,10 +141,10 @@ impl RechecksState {
     /// Returns the next few domains whose latest lookup was at `checked_by` or earlier.
     fn next(&mut self, checked_by: Millis) -> Vec<Arc<DnsDomain>> {
         let view = self.node.views.load();
-        let due = view.state.domains.to_recheck(self.pass.position, checked_by);
+        let due = view.state.domains.to_recheck(self.position, checked_by);
         let next: Vec<_> = due.take(crate::limits::DOMAIN_RECHECKS_AT_ONCE).collect();
         if let Some((position, _)) = next.last() {
-            self.pass.position = *position;
+            self.position = *position;
         }
         next.into_iter().map(|(_, domain)| Arc::clone(domain)).collect()
     }

@@ -23,7 +23,6 @@ mod key_store;
 mod keys;
 mod node;
 mod policies;
-mod policy_threads;
 mod proposals;
 mod slot;
 mod supervisor;

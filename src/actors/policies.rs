@@ -3,9 +3,9 @@
 //! Compiling is expensive, so the actor keeps the compiled policies of several tenants, up to a
 //! total cost, and replaces them when the tenant's policies change. Most tenants have few rules. A
 //! request evaluates them itself, because a change of the thread costs much more. Many rules and
-//! their conditions can take long, so [`PolicyThreads`] do that work, and no thread that serves other requests waits for
-//! it. The same threads compile policies and check new rules. The core makes the final decision,
-//! and refuses an evaluation whose policies have changed.
+//! their conditions can take long, so the policy threads do that work, and no thread that serves other
+//! requests waits for it. The same threads compile policies and check new rules. The core makes the
+//! final decision, and refuses an evaluation whose policies have changed.
 
 mod drafts;
 
@@ -37,11 +37,10 @@ use tokio::sync::oneshot;
 
 use super::{
     CommandError,
-    policy_threads::PolicyThreads,
     slot::{Slot, call},
 };
 use crate::{
-    fair::{Capacity, Limiter, Permit},
+    fair::{Capacity, Limiter, Permit, Threads},
     limits,
     sys::clock,
 };
@@ -90,14 +89,33 @@ pub(super) struct PoliciesMessage {
     reply: oneshot::Sender<ExplanationResult>,
 }
 
-/// A handle of the policies actor.
+/// A handle of the policies actor, with the parts that both share. They survive a restart of the actor.
 #[derive(Clone)]
 pub struct Policies {
     pub(super) slot: Slot<PoliciesMessage>,
-    pub(super) resources: PolicyResources,
+    views: Views,
+    /// Limits the requests that wait or are evaluated.
+    limiter: Limiter<OrgId>,
+    /// The threads that evaluate and check policies. Conditions can take milliseconds, so no thread
+    /// that serves requests evaluates expensive ones.
+    threads: Threads<OrgId>,
+    /// The entries of the actor.
+    published: Arc<ArcSwap<OrdMap<Tenant, CacheEntry>>>,
 }
 
 impl Policies {
+    /// Creates the handle of a node. Fails as [`Threads::new`] does.
+    pub(super) fn new(views: Views) -> io::Result<Self> {
+        let of_one = limits::EVALUATIONS_WAITING_PER_ORGANIZATION_MAX;
+        let limiter = Limiter::new(Capacity::new(limits::EVALUATIONS_WAITING_MAX, of_one));
+        // One organisation uses at most half of the processors, but always at least one, so on two or
+        // more processors another organisation finds a free one.
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let of_one = limits::POLICY_THREADS_PER_ORGANIZATION_MAX.min(processors / 2);
+        let threads = Threads::new("policies", Capacity::new(limits::POLICY_THREADS_MAX, of_one))?;
+        Ok(Self { slot: Slot::default(), views, limiter, threads, published: Arc::default() })
+    }
+
     /// Evaluates the tenant's policies as this node has applied them. `now_ms` returns the time. Also
     /// returns the parties that the policies have seen.
     ///
@@ -123,7 +141,7 @@ impl Policies {
             return Ok((evaluation, resolved.parties));
         }
         let parties = resolved.parties.clone();
-        let result = match self.resources.quick_policies(tenant, evaluation.policy_epoch) {
+        let result = match self.quick_policies(tenant, evaluation.policy_epoch) {
             Some(policies) => evaluate(&policies.set, &resolved, false).result,
             None => self.request_evaluation(resolved, false).await?.result,
         };
@@ -152,14 +170,14 @@ impl Policies {
         } else {
             self.explain_draft(resolved, changes).await?
         };
-        let _permit = self.resources.limiter.enter(org)?;
+        let _permit = self.limiter.enter(org)?;
         let cost =
             1 + explained.explanation.matched.len() as u64 / authrai_core::limits::RULES_MAX as u64;
-        self.resources.threads.run(org, cost, move || show(&explained)).await
+        self.run(org, cost, move || show(&explained)).await
     }
 
     fn resolve(&self, request: Arc<TokenRequest>) -> Result<ResolvedRequest, CommandError> {
-        let view = self.resources.views.load_full();
+        let view = self.views.load_full();
         let parties = request.parties(&view.state).map_err(CommandError::Refused)?;
         let Agent { tenant, client, .. } = parties.agent.as_ref();
         // Otherwise, anyone with the key of an agent could choose any scope.
@@ -184,12 +202,34 @@ impl Policies {
         Ok(ResolvedRequest { request, tenant: *tenant, view, parties, normal_target, default })
     }
 
+    /// Returns the compiled policies of a tenant at this epoch, if the threads that serve requests
+    /// can evaluate them.
+    fn quick_policies(&self, tenant: Tenant, epoch: u64) -> Option<Arc<CompiledPolicies>> {
+        let entries = self.published.load();
+        let entry = entries.get(&tenant).filter(|entry| entry.cost <= QUICK_COST_MAX)?;
+        // A thread that compiles the policies holds the lock.
+        let latest = entry.latest.try_lock().ok()?;
+        latest.as_ref().filter(|policies| policies.epoch == epoch).cloned()
+    }
+
+    /// Runs `work` on a policy thread, as [`Threads::run`] does. Fails if `work` panics.
+    async fn run<T: Send + 'static>(
+        &self,
+        org: OrgId,
+        cost: u64,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, CommandError> {
+        self.threads.run(org, cost, work).await.map_err(|error| {
+            CommandError::Failed(format!("the evaluation of policies panicked: {error}"))
+        })
+    }
+
     async fn request_evaluation(
         &self,
         resolved: ResolvedRequest,
         lists_rules: bool,
     ) -> ExplanationResult {
-        let permit = self.resources.limiter.enter(resolved.tenant.org)?;
+        let permit = self.limiter.enter(resolved.tenant.org)?;
         let message = |reply| PoliciesMessage { permit, resolved, lists_rules, reply };
         call(&self.slot, message).await?
     }
@@ -201,40 +241,6 @@ const QUICK_COST_MAX: u64 = cost_of(0);
 /// Returns the cost of this many evaluation steps, in units of the queue for the policy threads.
 const fn cost_of(steps: u64) -> u64 {
     1 + steps / limits::POLICY_STEPS_PER_COST_UNIT
-}
-
-/// The shared parts of the actor and its handles. They survive a restart of the actor.
-#[derive(Clone)]
-pub(super) struct PolicyResources {
-    pub(super) views: Views,
-    /// Limits the requests that wait or are evaluated.
-    pub(super) limiter: Limiter<OrgId>,
-    pub(super) threads: PolicyThreads,
-    /// The entries of the actor.
-    published: Arc<ArcSwap<OrdMap<Tenant, CacheEntry>>>,
-}
-
-impl PolicyResources {
-    /// Creates the resources of a node.
-    ///
-    /// # Errors
-    ///
-    /// As [`PolicyThreads::new`].
-    pub(super) fn new(views: Views) -> io::Result<Self> {
-        let of_one = limits::EVALUATIONS_WAITING_PER_ORGANIZATION_MAX;
-        let limiter = Limiter::new(Capacity::new(limits::EVALUATIONS_WAITING_MAX, of_one));
-        Ok(Self { views, limiter, threads: PolicyThreads::new()?, published: Arc::default() })
-    }
-
-    /// Returns the compiled policies of a tenant at this epoch, if the threads that serve requests
-    /// can evaluate them.
-    fn quick_policies(&self, tenant: Tenant, epoch: u64) -> Option<Arc<CompiledPolicies>> {
-        let entries = self.published.load();
-        let entry = entries.get(&tenant).filter(|entry| entry.cost <= QUICK_COST_MAX)?;
-        // A thread that compiles the policies holds the lock.
-        let latest = entry.latest.try_lock().ok()?;
-        latest.as_ref().filter(|policies| policies.epoch == epoch).cloned()
-    }
 }
 
 /// The compiled active policies of a tenant.
@@ -262,7 +268,7 @@ struct CacheEntry {
 pub(super) struct PoliciesActor;
 
 pub(super) struct PoliciesState {
-    resources: PolicyResources,
+    handle: Policies,
     entries: OrdMap<Tenant, CacheEntry>,
     /// The total cost of the entries, which also bounds their memory.
     cost: u64,
@@ -273,14 +279,14 @@ pub(super) struct PoliciesState {
 impl Actor for PoliciesActor {
     type Msg = PoliciesMessage;
     type State = PoliciesState;
-    type Arguments = PolicyResources;
+    type Arguments = Policies;
 
     async fn pre_start(
         &self,
         _myself: ActorRef<PoliciesMessage>,
-        resources: PolicyResources,
+        handle: Policies,
     ) -> Result<PoliciesState, ActorProcessingErr> {
-        Ok(PoliciesState { resources, entries: OrdMap::new(), cost: 0, evicted: None })
+        Ok(PoliciesState { handle, entries: OrdMap::new(), cost: 0, evicted: None })
     }
 
     async fn handle(
@@ -292,10 +298,10 @@ impl Actor for PoliciesActor {
         let (entry, cost) = state.entry(&resolved);
         // To list the rules that match, they are evaluated a second time.
         let cost = if lists_rules { cost.saturating_mul(2) } else { cost };
-        let threads = state.resources.threads.clone();
+        let handle = state.handle.clone();
         tokio::spawn(async move {
             let tenant = resolved.tenant;
-            let evaluation = threads.run(tenant.org, cost, move || {
+            let evaluation = handle.run(tenant.org, cost, move || {
                 let policies = compiled(&entry.latest, &resolved.view, tenant);
                 evaluate(&policies.set, &resolved, lists_rules)
             });
@@ -336,7 +342,7 @@ impl PoliciesState {
         }
         self.cost += entry.cost;
         self.entries.insert(tenant, entry);
-        self.resources.published.store(Arc::new(self.entries.clone()));
+        self.handle.published.store(Arc::new(self.entries.clone()));
     }
 
     fn remove(&mut self, tenant: Tenant) {
@@ -416,8 +422,8 @@ mod tests {
 
     #[test]
     fn the_cost_of_compiled_policies_is_bounded_and_the_newest_stay() {
-        let resources = PolicyResources::new(Views::default()).expect("threads");
-        let mut state = PoliciesState { resources, entries: OrdMap::new(), cost: 0, evicted: None };
+        let handle = Policies::new(Views::default()).expect("threads");
+        let mut state = PoliciesState { handle, entries: OrdMap::new(), cost: 0, evicted: None };
         let highest = cost_of(authrai_core::limits::POLICY_STEPS_PER_TENANT_MAX);
         for number in 0..200 {
             let tenant = Tenant::live(OrgId::from_ulid(number % 50));
@@ -432,9 +438,9 @@ mod tests {
 
     #[test]
     fn one_organisation_does_not_block_the_evaluations_of_others() {
-        let resources = PolicyResources::new(Views::default()).expect("threads");
+        let handle = Policies::new(Views::default()).expect("threads");
         let [attacker, other] = [1, 2].map(OrgId::from_ulid);
-        assert_fair_limiter(&resources.limiter, attacker, other);
-        assert_fair_queue(&resources.threads.0.queue, attacker, other);
+        assert_fair_limiter(&handle.limiter, attacker, other);
+        assert_fair_queue(&handle.threads.queue, attacker, other);
     }
 }

@@ -14,7 +14,7 @@ use super::{
     agents::{Admission, AgentsActor},
     domains::RechecksActor,
     keys::{KeysActor, KeysState},
-    policies::{PoliciesActor, PolicyResources},
+    policies::PoliciesActor,
     slot::Slot,
     upkeep::UpkeepActor,
     webhooks::{DeliveryContext, WebhooksActor, WebhooksMessage},
@@ -60,10 +60,9 @@ impl Supervisor {
     ///
     /// If an actor cannot be started.
     pub async fn start(node: NodeContext) -> Result<Self, SpawnErr> {
-        let resources = PolicyResources::new(node.views.clone())
+        let policies = Policies::new(node.views.clone())
             .map_err(|error| SpawnErr::StartupFailed(error.into()))?;
         let node = Arc::new(node);
-        let policies = Policies { slot: Slot::default(), resources };
         let actors = Actors {
             agents: Agents {
                 slot: Slot::default(),
@@ -151,8 +150,7 @@ impl Actors {
                 spawn(KeysActor, state, &self.keys.slot, root).await
             }
             Child::Policies => {
-                let Policies { slot, resources } = &self.policies;
-                spawn(PoliciesActor, resources.clone(), slot, root).await
+                spawn(PoliciesActor, self.policies.clone(), &self.policies.slot, root).await
             }
             Child::Upkeep => {
                 spawn(UpkeepActor, (node, self.key_use.clone()), &Slot::default(), root).await

@@ -16,7 +16,7 @@ use super::{
     check::{ChainCheck, Verdict},
     export::Export,
     offline::Format,
-    query::{self, Filter, Page, QueryError},
+    query::{self, Filter, Page, QueryError, Search},
     record::Entry,
     selection::Order,
     source::{AuditError, Chain, EventReader, Records},
@@ -161,17 +161,9 @@ impl AuditLog {
             return Ok(Vec::new());
         }
         let read = move || {
-            let mut reader = EventReader::new(chain.clone());
-            let (mut entries, mut bytes) = (Vec::new(), 0);
-            for seq in after + 1..=chain.head() {
-                if entries.len() >= records_max || bytes >= bytes_max {
-                    break;
-                }
-                let entry = reader.entry(seq)?;
-                bytes += entry.text.len();
-                entries.push(entry);
-            }
-            Ok(entries)
+            let (head, filter) = (chain.head(), Filter { after_seq: after, ..Filter::default() });
+            let mut budget = u64::MAX;
+            Ok(Search::new(chain, &filter, head)?.take(records_max, bytes_max, &mut budget)?.0)
         };
         self.run(tenant, cost(records_max as u64), read).await?
     }

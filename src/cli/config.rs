@@ -70,10 +70,10 @@ pub fn run(command: Command) -> Result<(), Failure> {
 
 /// Returns the warnings about valid settings that are right only in rare installations.
 pub(super) fn warnings(config: &Config) -> impl Iterator<Item = &'static str> + use<> {
-    let (url, peers) = (config.public_url.as_str(), &config.peers);
+    let (url, peers) = (config.public_url.0.as_str(), &config.peers);
     let listens_everywhere = peers.listen.is_some_and(|address| address.ip().is_unspecified());
     let all = [
-        (!can_be_found(config.tokens.issuer.as_str(), url), NO_OAUTH),
+        (!can_be_found(config.tokens.issuer.0.as_str(), url), NO_OAUTH),
         (config.tls.certificate_file.is_some() && url.starts_with("http://"), NOT_HTTPS),
         (listens_everywhere && peers.advertise.is_none(), NO_ADDRESS),
         (peers.listen.is_none() && peers.certificate_file.is_some(), NO_PEERS),

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     actors::CommandError,
-    config::{Config, PlanName, Profile},
+    config::{Config, Profile},
     requests::setup::{self, DevKeys, DevSetup},
     secrets::{self, KeyKind, Secret},
     server::{Founding, Server, plans},
@@ -61,8 +61,8 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     let wishes = DevSetup {
         api_key: fixed,
         plans: &plans,
-        plan: config.dev.plan.as_ref().map(PlanName::as_str),
-        default_plan: config.plans.default.as_str(),
+        plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
+        default_plan: config.plans.default.0.as_str(),
     };
     let keys = tokio::select! {
         keys = setup::development(&app.requests, wishes) => {

@@ -35,13 +35,7 @@ fn is_host_name(text: &str) -> bool {
 
 /// The URL of the API, without a slash at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PublicUrl(String);
-
-impl PublicUrl {
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
+pub struct PublicUrl(pub String);
 
 impl Setting for PublicUrl {
     const EXPECTED: &'static str = "an http or https URL without a path, user, query or fragment, \
@@ -52,16 +46,9 @@ impl Setting for PublicUrl {
     }
 }
 
-/// The start of the `iss` claim, to which the path of a tenant is appended.
+/// The start of the `iss` claim, without a slash at the end. The path of a tenant is appended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Issuer(String);
-
-impl Issuer {
-    /// Returns the text, without a slash at the end.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
+pub struct Issuer(pub String);
 
 impl Setting for Issuer {
     const EXPECTED: &'static str = "a URL without a user, query or fragment, or a name without \

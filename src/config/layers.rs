@@ -278,11 +278,10 @@ impl Layers {
         // The default of `authrai dev` depends on `dev.plan`. One error is enough for both.
         let named = [("dev.plan", dev), ("plans.default", default.filter(|_| default != dev))];
         for (name, plan) in named {
-            let Some(plan) = plan.filter(|plan| !config.plans.offered.contains(plan)) else {
-                continue;
-            };
+            let is_offered = |name: &str| config.plans.offered.0.iter().any(|it| it.name == name);
+            let Some(plan) = plan.filter(|plan| !is_offered(&plan.0)) else { continue };
             if let (Some(key), Some(given)) = (find(name), self.given.get(name)) {
-                let found = format!("{:?}", plan.as_str());
+                let found = format!("{:?}", plan.0);
                 self.problems.push(Problem::bad_value(key, given.origin.clone(), found));
             }
         }

@@ -15,18 +15,13 @@ mod setting;
 mod show;
 pub mod spelling;
 
-pub use addresses::{HostPort, Hosts, Issuer, ProxyUrl, PublicUrl};
+pub use addresses::{Hosts, ProxyUrl};
 pub use error::{ConfigError, Problem};
 pub use key::{Initial, Key, Origin};
 pub use layers::{Flag, Profile, Resolved, Sources};
-pub use plans::{OfferedPlan, OfferedPlans, PlanName};
-pub use schema::{
-    Config, Dev, Dns, KEYS, Lease, Log, Metrics, OAuth, Outbound, Peers, Plans, RateLimits,
-    Secrets, Server, Storage, Tls, Tokens, WebhooksConfig,
-};
-pub use setting::{
-    DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, RetrySchedule, RootIssuer, Setting,
-};
+pub use plans::{OfferedPlan, OfferedPlans};
+pub use schema::{Config, KEYS, Lease, Outbound, Peers, Server, Tls};
+pub use setting::{ForwardedHeader, LogFormat, LogLevel, RootIssuer, Setting};
 pub use show::{as_json, as_toml, reference};
 
 #[cfg(test)]

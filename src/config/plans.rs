@@ -26,19 +26,7 @@ pub struct OfferedPlan {
 
 /// The available plans, the smallest first.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OfferedPlans(Vec<OfferedPlan>);
-
-impl OfferedPlans {
-    /// Returns the plans, the smallest first.
-    pub fn iter(&self) -> impl Iterator<Item = &OfferedPlan> {
-        self.0.iter()
-    }
-
-    /// Whether there is a plan with this name.
-    pub fn contains(&self, name: &PlanName) -> bool {
-        self.0.iter().any(|plan| plan.name == name.as_str())
-    }
-}
+pub struct OfferedPlans(pub Vec<OfferedPlan>);
 
 impl Setting for OfferedPlans {
     const EXPECTED: &'static str = "plans separated by commas, the smallest first, each in the \
@@ -88,13 +76,7 @@ fn plan(text: &str) -> Option<OfferedPlan> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlanName(String);
-
-impl PlanName {
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
+pub struct PlanName(pub String);
 
 impl Setting for PlanName {
     const EXPECTED: &'static str = "the name of a plan in `plans.offered`";

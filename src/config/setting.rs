@@ -28,6 +28,12 @@ pub trait Setting: Sized {
     fn parse(text: &str) -> Option<Self>;
 }
 
+/// Parses up to `most` items that are separated by commas.
+fn list<T>(text: &str, most: usize, item: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
+    let items = text.split(',').filter(|_| !text.is_empty()).map(str::trim).map(item);
+    items.collect::<Option<Vec<T>>>().filter(|items| items.len() <= most)
+}
+
 impl Setting for u64 {
     const EXPECTED: &'static str = "a whole number";
     const QUOTED: bool = false;
@@ -46,28 +52,17 @@ impl Setting for bool {
     }
 }
 
-/// The waiting times before the retries of a delivery.
+/// The waiting times before the retries of a delivery, in seconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RetrySchedule(Vec<u64>);
-
-impl RetrySchedule {
-    /// Returns the waiting times in seconds.
-    pub fn steps_s(&self) -> &[u64] {
-        &self.0
-    }
-}
+pub struct RetrySchedule(pub Vec<u64>);
 
 impl Setting for RetrySchedule {
     const EXPECTED: &'static str =
         "up to 32 whole numbers of seconds, 30 days at most, separated by commas, such as `5,300`";
 
     fn parse(text: &str) -> Option<Self> {
-        let step = |text: &str| text.trim().parse().ok().filter(|s| *s <= WEBHOOK_RETRY_STEP_MAX_S);
-        let steps: Option<Vec<u64>> = match text.trim() {
-            "" => Some(Vec::new()),
-            some => some.split(',').map(step).collect(),
-        };
-        steps.filter(|steps| steps.len() <= WEBHOOK_RETRY_STEPS_MAX).map(Self)
+        let step = |text: &str| text.parse().ok().filter(|s| *s <= WEBHOOK_RETRY_STEP_MAX_S);
+        list(text.trim(), WEBHOOK_RETRY_STEPS_MAX, step).map(Self)
     }
 }
 
@@ -155,12 +150,7 @@ impl Setting for DnsServers {
         "up to 8 DNS servers as host:port, separated by commas, such as 9.9.9.9:53,1.1.1.1:53";
 
     fn parse(text: &str) -> Option<Self> {
-        if text.is_empty() {
-            return Some(Self(Vec::new()));
-        }
-        let servers = text.split(',').map(|server| DnsServer::parse(server.trim()));
-        let servers: Vec<_> = servers.collect::<Option<_>>()?;
-        (servers.len() <= limits::DNS_SERVERS_MAX).then_some(Self(servers))
+        list(text, limits::DNS_SERVERS_MAX, DnsServer::parse).map(Self)
     }
 }
 
@@ -173,15 +163,9 @@ impl Setting for Networks {
                                     10.0.0.0/8,192.0.2.7";
 
     fn parse(text: &str) -> Option<Self> {
-        if text.trim().is_empty() {
-            return Some(Self(Vec::new()));
-        }
-        let network = |text: &str| {
-            let text = text.trim();
-            text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
-        };
-        let networks: Vec<IpNet> = text.split(',').map(network).collect::<Option<_>>()?;
-        (networks.len() <= limits::connections::TRUSTED_PROXIES_MAX).then_some(Self(networks))
+        let network =
+            |text: &str| text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
+        list(text.trim(), limits::connections::TRUSTED_PROXIES_MAX, network).map(Self)
     }
 }
 

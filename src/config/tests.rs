@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::*;
+use super::{setting::RetrySchedule, *};
 
 fn sources(profile: Profile, file: Option<&str>, env: &[(&str, &str)]) -> Sources {
     let file = file.map(|text| {
@@ -58,13 +58,13 @@ fn a_flag_precedes_the_environment_the_file_and_the_default() {
 #[test]
 fn some_defaults_depend_on_other_keys() {
     let config = resolve("listen = \"0.0.0.0:9000\"\ndata_dir = \"/srv/a\"", &[]).unwrap().config;
-    assert_eq!(config.public_url.as_str(), "http://127.0.0.1:9000");
-    assert_eq!(config.tokens.issuer.as_str(), "http://127.0.0.1:9000");
+    assert_eq!(config.public_url.0.as_str(), "http://127.0.0.1:9000");
+    assert_eq!(config.tokens.issuer.0.as_str(), "http://127.0.0.1:9000");
     assert_eq!(config.secrets.key_file, PathBuf::from("/srv/a/secrets.key"));
 
     let config = resolve("public_url = \"https://a.example/\"", &[]).unwrap().config;
-    assert_eq!(config.public_url.as_str(), "https://a.example");
-    assert_eq!(config.tokens.issuer.as_str(), "https://a.example");
+    assert_eq!(config.public_url.0.as_str(), "https://a.example");
+    assert_eq!(config.tokens.issuer.0.as_str(), "https://a.example");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn only_dev_allows_private_webhook_targets_by_default() {
 
 #[test]
 fn the_schedule_of_retries_is_a_list_of_seconds() {
-    let steps = |text: &str| RetrySchedule::parse(text).map(|schedule| schedule.steps_s().to_vec());
+    let steps = |text: &str| RetrySchedule::parse(text).map(|schedule| schedule.0);
     assert_eq!(steps("5,300, 1800"), Some(vec![5, 300, 1_800]));
     assert_eq!(steps(""), Some(vec![]));
     let many = vec!["1"; 33].join(",");
@@ -102,7 +102,7 @@ fn the_schedule_of_retries_is_a_list_of_seconds() {
         assert_eq!(steps(bad), None, "{bad}");
     }
     let config = resolve("[webhooks]\nretry_schedule = \"1,2\"", &[]).unwrap().config;
-    assert_eq!(config.webhooks.retry_schedule.steps_s(), [1, 2]);
+    assert_eq!(config.webhooks.retry_schedule.0, [1, 2]);
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn an_address_can_omit_the_host_or_name_localhost() {
         let config = sources(Profile::Dev, None, &env).resolve().unwrap().config;
         assert_eq!(config.listen.to_string(), address);
         assert_eq!(config.metrics.listen, Some(config.listen));
-        assert!(!config.public_url.as_str().contains("0.0.0.0"), "{}", config.public_url.as_str());
+        assert!(!config.public_url.0.contains("0.0.0.0"), "{}", config.public_url.0);
     }
     for text in ["8080", ":", ":x", "localhost", "example.com:8080"] {
         assert_eq!(<std::net::SocketAddr as Setting>::parse(text), None, "{text}");
@@ -239,15 +239,18 @@ fn dev_has_the_same_plans_and_another_default() {
     let serve = resolve("", &[]).unwrap().config;
     let config = dev(&[]);
     assert_eq!(config.plans.offered, serve.plans.offered);
-    let names: Vec<&str> = serve.plans.offered.iter().map(|plan| plan.name.as_str()).collect();
+    let names: Vec<&str> = serve.plans.offered.0.iter().map(|plan| plan.name.as_str()).collect();
     assert_eq!(names, ["free", "team", "enterprise", "unlimited"]);
-    assert_eq!(serve.plans.offered.iter().next().unwrap().agents, Some(25));
+    assert_eq!(serve.plans.offered.0[0].agents, Some(25));
     assert_eq!(
-        (serve.plans.default.as_str(), config.plans.default.as_str()),
+        (serve.plans.default.0.as_str(), config.plans.default.0.as_str()),
         ("free", "unlimited")
     );
     let free = dev(&[("AUTHRAI_DEV__PLAN", "free")]);
-    assert_eq!((free.plans.default.as_str(), free.dev.plan.unwrap().as_str()), ("free", "free"));
+    assert_eq!(
+        (free.plans.default.0.as_str(), free.dev.plan.unwrap().0.as_str()),
+        ("free", "free")
+    );
 }
 
 #[test]

@@ -17,8 +17,12 @@ use hickory_resolver::{
 
 /// Looks up the addresses of hosts.
 #[derive(Debug, Clone, Copy)]
-pub struct HostLookup {
-    search: bool,
+pub enum HostLookup {
+    /// Treats every name as fully qualified. For names from untrusted sources, which must not
+    /// resolve to hosts in the operator's own domain.
+    Absolute,
+    /// Also tries the search domains of the system configuration.
+    WithSearchDomains,
 }
 
 /// Why a lookup has found no address.
@@ -33,17 +37,6 @@ pub enum NoAddress {
 }
 
 impl HostLookup {
-    /// Treats every name as fully qualified. For names from untrusted sources, which must not
-    /// resolve to hosts in the operator's own domain.
-    pub const fn absolute() -> Self {
-        Self { search: false }
-    }
-
-    /// Also tries the search domains of the system configuration.
-    pub const fn with_search_domains() -> Self {
-        Self { search: true }
-    }
-
     /// Returns all IPv4 and IPv6 addresses of `host`.
     ///
     /// # Errors
@@ -55,7 +48,7 @@ impl HostLookup {
         }
         // Relaxed, because the hosts file can contain names that the DNS does not allow.
         let mut name = Name::from_str_relaxed(host).map_err(|_| NoAddress::Unknown)?;
-        if !self.search {
+        if matches!(self, Self::Absolute) {
             name.set_fqdn(true);
         }
         let resolver = system_resolver().map_err(|error| {
@@ -93,7 +86,7 @@ mod tests {
 
     #[tokio::test]
     async fn localhost_resolves_without_a_dns_server() {
-        for addresses in [HostLookup::absolute(), HostLookup::with_search_domains()] {
+        for addresses in [HostLookup::Absolute, HostLookup::WithSearchDomains] {
             for host in ["localhost", "localhost."] {
                 let found = addresses.find(host).await.expect(host);
                 assert!(found.iter().all(IpAddr::is_loopback) && !found.is_empty(), "{found:?}");
@@ -108,11 +101,7 @@ mod tests {
     async fn an_invalid_name_has_no_address() {
         let long = "a".repeat(64);
         for host in ["", "a..b", &long] {
-            assert_eq!(
-                HostLookup::absolute().find(host).await,
-                Err(NoAddress::Unknown),
-                "{host:?}"
-            );
+            assert_eq!(HostLookup::Absolute.find(host).await, Err(NoAddress::Unknown), "{host:?}");
         }
     }
 }

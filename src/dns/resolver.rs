@@ -11,7 +11,7 @@ use hickory_resolver::{
     net::{DnsError, NetError, NoRecords, runtime::TokioRuntimeProvider},
     proto::{
         op::ResponseCode,
-        rr::{Name, RData, RecordType, rdata::TXT},
+        rr::{Name, RData, RecordType},
     },
     system_conf::read_system_conf,
 };
@@ -88,16 +88,17 @@ impl Resolver {
     }
 
     async fn query(&self, server: &DnsServer, name: &Name) -> Result<Answer, ServerError> {
-        let (host, port) = server.host_and_port();
-        let found = HostLookup::with_search_domains().find(host).await;
+        let found = HostLookup::WithSearchDomains.find(&server.host).await;
         let address = found.ok().and_then(|found| found.first().copied());
         let address = address.ok_or_else(|| ServerError::new("has no address"))?;
-        let resolver = stub_resolver(SocketAddr::new(address, port), self.timeout)
+        let resolver = stub_resolver(SocketAddr::new(address, server.port), self.timeout)
             .map_err(|error| server_error(&error))?;
         match resolver.lookup(name.clone(), RecordType::TXT).await {
             Ok(lookup) => {
                 let records = lookup.answers().iter().filter_map(|record| match &record.data {
-                    RData::TXT(text) => Some(joined(text)),
+                    RData::TXT(text) => {
+                        Some(String::from_utf8_lossy(&text.txt_data.concat()).into_owned())
+                    }
                     _ => None,
                 });
                 let texts: Vec<_> = records.take(limits::DNS_RECORDS_MAX).collect();
@@ -141,12 +142,6 @@ fn stub_resolver(server: SocketAddr, timeout: Duration) -> Result<TokioResolver,
     options.cache_size = 0;
     options.use_hosts_file = ResolveHosts::Never;
     builder.build()
-}
-
-/// Joins the character strings of one record.
-fn joined(text: &TXT) -> String {
-    let bytes: Vec<u8> = text.txt_data.iter().flat_map(|part| part.iter().copied()).collect();
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Why a server did not answer: the text for the client, and the details for the log.

@@ -9,8 +9,9 @@ const DNS_PORT: u16 = 53;
 /// A DNS server: a host name or an IP address, and a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DnsServer {
-    host: String,
-    port: u16,
+    /// Without brackets.
+    pub(super) host: String,
+    pub(super) port: u16,
 }
 
 impl DnsServer {
@@ -32,11 +33,6 @@ impl DnsServer {
             && host.chars().all(is_host)
             && port != 0;
         is_valid.then(|| Self { host: host.to_owned(), port })
-    }
-
-    /// Returns the host without brackets, and the port.
-    pub(super) fn host_and_port(&self) -> (&str, u16) {
-        (&self.host, self.port)
     }
 }
 

@@ -57,11 +57,6 @@ impl<K: Ord + Clone> Limiter<K> {
         usage.total >= usage.free()
     }
 
-    /// Returns the number of running operations.
-    pub fn inside(&self) -> usize {
-        self.usage().total
-    }
-
     fn usage(&self) -> MutexGuard<'_, Usage<K>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -83,6 +78,13 @@ impl<K: Ord + Clone> Drop for Permit<K> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl<K: Ord + Clone> Limiter<K> {
+        /// Returns the number of running operations.
+        pub fn inside(&self) -> usize {
+            self.usage().total
+        }
+    }
 
     #[test]
     fn neither_a_key_nor_the_total_exceeds_its_limit() {

@@ -29,22 +29,17 @@ pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String
         add(format!("alg is {}, wanted {}", jws.algorithm, wanted.join(" or ")));
     }
     let subject = jws.text("sub").unwrap_or_default();
-    let is_of_issuer = match issuer.kind {
+    let (name, found, is_of_issuer) = match issuer.kind {
         IssuerKind::Spiffe => {
-            let domain = issuer.issuer.trim_end_matches('/');
-            subject.strip_prefix(domain).is_some_and(|path| path.starts_with('/'))
+            let path = subject.strip_prefix(issuer.issuer.trim_end_matches('/'));
+            ("sub", subject, path.is_some_and(|path| path.starts_with('/')))
         }
         IssuerKind::Workload | IssuerKind::IdentityProvider => {
-            jws.text("iss") == Some(&issuer.issuer)
+            let found = jws.text("iss");
+            ("iss", found.unwrap_or_default(), found == Some(&issuer.issuer))
         }
     };
     if !is_of_issuer {
-        let (name, found) = match issuer.kind {
-            IssuerKind::Spiffe => ("sub", subject),
-            IssuerKind::Workload | IssuerKind::IdentityProvider => {
-                ("iss", jws.text("iss").unwrap_or_default())
-            }
-        };
         add(format!("{name} is {found:?}, wanted {:?}", issuer.issuer));
     }
     // The API must be able to name every subject, to revoke its tokens.

@@ -7,14 +7,13 @@
 //! refused. This module must not know the purpose of a request.
 
 use std::{
-    error::Error,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
 };
 
 use authrai_core::limits;
 use ipnet::IpNet;
-use reqwest::dns::{Name, Resolve, Resolving};
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use url::{Host, Url};
 
 use crate::dns::{HostLookup, NoAddress};
@@ -148,10 +147,10 @@ impl Guard {
     pub fn of_system(allow_private: bool) -> Self {
         // In development, names can be relative to the operator's own domain.
         let addresses = match allow_private {
-            true => HostLookup::with_search_domains(),
-            false => HostLookup::absolute(),
+            true => HostLookup::WithSearchDomains,
+            false => HostLookup::Absolute,
         };
-        Self::new(Arc::new(SystemResolver(addresses)), allow_private)
+        Self::new(Arc::new(addresses), allow_private)
     }
 
     /// Whether private addresses are allowed.
@@ -174,22 +173,17 @@ impl Resolve for Guard {
                     check_address(address.ip())?;
                 }
             }
-            Ok(Box::new(addresses.into_iter()) as Box<dyn Iterator<Item = SocketAddr> + Send>)
+            Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }
 }
 
-/// Resolves names with the hosts file and the DNS servers of the system.
-struct SystemResolver(HostLookup);
-
-impl Resolve for SystemResolver {
+impl Resolve for HostLookup {
     fn resolve(&self, name: Name) -> Resolving {
-        let addresses = self.0;
+        let lookup = *self;
         Box::pin(async move {
-            let found = addresses.find(name.as_str()).await;
-            let found = found.map_err(|error| Box::new(error) as Box<dyn Error + Send + Sync>)?;
-            let found = found.into_iter().map(|address| SocketAddr::new(address, 0));
-            Ok(Box::new(found) as Box<dyn Iterator<Item = SocketAddr> + Send>)
+            let found = lookup.find(name.as_str()).await?;
+            Ok(Box::new(found.into_iter().map(|address| SocketAddr::new(address, 0))) as Addrs)
         })
     }
 }

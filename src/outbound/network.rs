@@ -30,7 +30,7 @@ pub struct BadCaFile {
     why: String,
 }
 
-/// The trusted CAs and the proxy. Clones share them. The default has neither.
+/// The trusted CAs and the proxy. Clones share them.
 #[derive(Clone)]
 pub struct Network {
     pub(super) tls: Arc<ClientConfig>,
@@ -69,12 +69,6 @@ impl Network {
     }
 }
 
-impl Default for Network {
-    fn default() -> Self {
-        Self { tls: tls(None), proxy: None, matcher: Arc::new(Matcher::builder().build()) }
-    }
-}
-
 /// Returns the TLS settings of a client. Without a verifier, the client trusts no certificate.
 fn tls(verifier: Option<Verifier>) -> Arc<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -97,5 +91,17 @@ fn read_cas(path: &Path) -> Result<Vec<CertificateDer<'static>>, BadCaFile> {
         (0, 0) => Err(bad("it has no certificate".into())),
         (_, 0) => Ok(certificates),
         _ => Err(bad("a certificate in it is malformed".into())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// No trusted CA and no proxy.
+    impl Default for Network {
+        fn default() -> Self {
+            Self { tls: tls(None), proxy: None, matcher: Arc::new(Matcher::builder().build()) }
+        }
     }
 }

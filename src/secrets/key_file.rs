@@ -110,13 +110,10 @@ impl KeyFile {
     /// Creates a new file with one new key. Never replaces a file. After a crash, either no file or
     /// a complete one exists.
     pub fn create(path: &Path) -> Result<Self, KeyFileError> {
-        let keys = Self { keys: BTreeMap::from([(1, random())]) };
-        keys.write(path).map_err(|source| {
-            if source.kind() == io::ErrorKind::AlreadyExists {
-                KeyFileError::Exists(path.to_owned())
-            } else {
-                KeyFileError::Unwritable { path: path.to_owned(), source }
-            }
+        let keys = Self::in_memory();
+        keys.write(path).map_err(|source| match source.kind() {
+            io::ErrorKind::AlreadyExists => KeyFileError::Exists(path.to_owned()),
+            _ => KeyFileError::Unwritable { path: path.to_owned(), source },
         })?;
         Ok(keys)
     }

@@ -19,5 +19,5 @@ pub fn plans(offered: &OfferedPlans) -> Vec<Plan> {
         is_offered: true,
         self_service: plan.self_service,
     };
-    offered.iter().enumerate().map(plan).collect()
+    offered.0.iter().enumerate().map(plan).collect()
 }

@@ -31,7 +31,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::{either::Either, sync::CancellationToken};
 
 use super::{
-    connection_limiter::ConnectionPermit,
+    connection_limiter::{ConnectionLimiter, ConnectionPermit},
     connection_state::{ConnectionState, Liveness},
     forwarded::TrustedProxies,
     request_body::RequestBody,
@@ -39,7 +39,6 @@ use super::{
     response_body::{ActiveRequest, ResponseBody},
     socket::Socket,
     tls::Tls,
-    transport::Transport,
 };
 use crate::{
     api::{self, Api, ShedReason},
@@ -50,8 +49,18 @@ use crate::{
 const CLIENT_PAUSE: Duration = Duration::from_millis(limits::connections::CLIENT_PAUSE_MAX_MS);
 const FOR_CLIENTS: Duration = Duration::from_millis(limits::connections::STOP_FOR_CLIENTS_MS);
 
+/// How a listener treats its connections.
+pub struct Transport {
+    /// The limits on connections.
+    pub limiter: Arc<ConnectionLimiter>,
+    /// The certificate, unless the listener takes plain HTTP.
+    pub tls: Option<Tls>,
+    /// The proxies whose statements about clients count.
+    pub proxies: TrustedProxies,
+}
+
 /// The stages in which a listener shuts its connections down.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Default)]
 pub struct Stages {
     /// Connections close after their next response, so that clients reconnect.
     pub draining: CancellationToken,
@@ -80,9 +89,8 @@ pub struct ConnectionHandler {
     /// Set once the node has started.
     api: OnceLock<Api>,
     limiter: RequestLimiter,
-    tls: Option<Tls>,
-    proxies: TrustedProxies,
-    stages: Stages,
+    pub transport: Transport,
+    pub stages: Stages,
     http: Builder<TokioExecutor>,
     /// Read for every response.
     is_draining: AtomicBool,
@@ -91,8 +99,7 @@ pub struct ConnectionHandler {
 impl ConnectionHandler {
     /// Creates a handler. Until [`Self::open`] is called, every request gets the response that the
     /// node is starting.
-    pub fn new(transport: Transport, stages: Stages) -> Self {
-        let Transport { limiter, tls, proxies } = transport;
+    pub fn new(transport: Transport) -> Self {
         let mut http = Builder::new(TokioExecutor::new());
         http.http1()
             .timer(TokioTimer::new())
@@ -109,7 +116,8 @@ impl ConnectionHandler {
             .initial_stream_window_size(limits::connections::HTTP2_STREAM_WINDOW_BYTES)
             .initial_connection_window_size(limits::connections::HTTP2_CONNECTION_WINDOW_BYTES);
         let (api, is_draining) = (OnceLock::new(), AtomicBool::new(false));
-        Self { api, limiter: limiter.request_limiter(), tls, proxies, stages, http, is_draining }
+        let limiter = transport.limiter.request_limiter();
+        Self { api, limiter, transport, stages: Stages::default(), http, is_draining }
     }
 
     /// Passes further requests to `api`. Later calls have no effect.
@@ -130,7 +138,7 @@ impl ConnectionHandler {
         permit: ConnectionPermit,
     ) {
         let _ = stream.set_nodelay(true);
-        let stream = match &self.tls {
+        let stream = match &self.transport.tls {
             None => Either::Left(stream),
             Some(tls) => match self.handshake(tls, stream, peer, &permit.state).await {
                 Some(stream) => Either::Right(stream),
@@ -266,7 +274,7 @@ impl ConnectionHandler {
         let is_http2 = request.version() == Version::HTTP_2;
         let active = ActiveRequest::new(&state, is_http2, &self.limiter)?;
         let mut request = request.map(|body| RequestBody::new(body, &state));
-        let client = self.proxies.client(peer, request.headers());
+        let client = self.transport.proxies.client(peer, request.headers());
         request.extensions_mut().insert(ConnectInfo(client));
         if !is_http2 && state.is_ambiguous() {
             request.extensions_mut().insert(api::AmbiguousLength);

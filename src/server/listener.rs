@@ -21,11 +21,7 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{
-    connection::{ConnectionHandler, Stages},
-    connection_limiter::ConnectionLimiter,
-    transport::Transport,
-};
+use super::connection::{ConnectionHandler, Transport};
 use crate::{
     api::{self, Api, ShedReason},
     limits,
@@ -35,7 +31,6 @@ use crate::{
 /// A listener that serves requests. Cuts its connections off when dropped.
 pub struct Listener {
     handler: Arc<ConnectionHandler>,
-    stages: Stages,
     serving: JoinHandle<()>,
 }
 
@@ -48,17 +43,10 @@ impl Listener {
     pub fn start(listener: TcpListener, transport: Transport) -> io::Result<Self> {
         bound_buffers(&listener)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
-        let stages = Stages::default();
-        let limiter = Arc::clone(&transport.limiter);
-        let handler = Arc::new(ConnectionHandler::new(transport, stages.clone()));
-        let acceptor = Acceptor {
-            handler: Arc::clone(&handler),
-            limiter,
-            connections: TaskTracker::new(),
-            spare: Spare::take(),
-        };
-        let serving = tokio::spawn(acceptor.serve(listener, stages.clone()));
-        Ok(Self { handler, stages, serving })
+        let handler = Arc::new(ConnectionHandler::new(transport));
+        let (connections, spare) = (TaskTracker::new(), Spare::take());
+        let acceptor = Acceptor { handler: Arc::clone(&handler), connections, spare };
+        Ok(Self { handler, serving: tokio::spawn(acceptor.serve(listener)) })
     }
 
     pub fn open(&self, api: Api) {
@@ -72,7 +60,7 @@ impl Listener {
 
     /// Accepts no more connections, and closes idle ones.
     pub fn close(&self) {
-        self.stages.closing.cancel();
+        self.handler.stages.closing.cancel();
     }
 
     /// Waits until every connection has ended. Cuts off those that remain after `grace`, or shortly
@@ -89,36 +77,35 @@ impl Listener {
             () = aborted => {}
         }
         tracing::warn!("requests that are still in flight are cut off");
-        self.stages.cut.cancel();
+        self.handler.stages.cut.cancel();
         let _ = (&mut self.serving).await;
     }
 }
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        self.stages.closing.cancel();
-        self.stages.cut.cancel();
+        self.handler.stages.closing.cancel();
+        self.handler.stages.cut.cancel();
     }
 }
 
 struct Acceptor {
     handler: Arc<ConnectionHandler>,
-    limiter: Arc<ConnectionLimiter>,
     connections: TaskTracker,
     spare: Spare,
 }
 
 impl Acceptor {
-    async fn serve(mut self, listener: tokio::net::TcpListener, stages: Stages) {
+    async fn serve(mut self, listener: tokio::net::TcpListener) {
         loop {
             let accepted = tokio::select! {
                 biased;
-                () = stages.closing.cancelled() => break,
+                () = self.handler.stages.closing.cancelled() => break,
                 accepted = listener.accept() => accepted,
             };
             match accepted {
                 Ok((stream, peer)) => self.take(stream, peer),
-                Err(error) => self.refused(&listener, error, &stages.closing).await,
+                Err(error) => self.refused(&listener, error).await,
             }
         }
         // The operating system can have accepted more connections with requests, which are served
@@ -137,11 +124,11 @@ impl Acceptor {
 
     fn take(&self, stream: TcpStream, peer: SocketAddr) {
         if descriptors::is_reserved(&stream) {
-            self.limiter.evict();
+            self.handler.transport.limiter.evict();
             shed(ShedReason::Descriptors, peer);
             return;
         }
-        let permit = match self.limiter.enter(peer.ip()) {
+        let permit = match self.handler.transport.limiter.enter(peer.ip()) {
             Ok((permit, None)) => permit,
             Ok((permit, Some(reached))) => {
                 api::connection_shed(reached);
@@ -154,12 +141,7 @@ impl Acceptor {
 
     /// Handles a failed accept. If no file descriptor is left, rejects the waiting connections and
     /// evicts idle ones.
-    async fn refused(
-        &mut self,
-        listener: &tokio::net::TcpListener,
-        error: io::Error,
-        closing: &CancellationToken,
-    ) {
+    async fn refused(&mut self, listener: &tokio::net::TcpListener, error: io::Error) {
         let is_of_a_client = matches!(
             error.kind(),
             io::ErrorKind::ConnectionAborted
@@ -172,7 +154,7 @@ impl Acceptor {
         }
         tracing::warn!(%error, "cannot accept a connection");
         for _ in 0..limits::connections::EVICTED_AT_ONCE {
-            self.limiter.evict();
+            self.handler.transport.limiter.evict();
         }
         self.spare.release();
         while let Ok(Ok((_, peer))) = timeout(Duration::ZERO, listener.accept()).await {
@@ -180,7 +162,7 @@ impl Acceptor {
         }
         self.spare = Spare::take();
         let pause = Duration::from_millis(limits::connections::ACCEPT_PAUSE_MS);
-        let _ = timeout(pause, closing.cancelled()).await;
+        let _ = timeout(pause, self.handler.stages.closing.cancelled()).await;
     }
 }
 

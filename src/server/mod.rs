@@ -18,7 +18,6 @@ mod response_progress;
 mod socket;
 mod start_error;
 mod tls;
-mod transport;
 
 use std::{
     future::pending,
@@ -40,8 +39,8 @@ pub use self::{configured_plans::plans, start_error::StartError};
 use authrai_core::{RootOrganization, cluster::ClusterOperation, verify::Views};
 
 use self::{
-    connection_limiter::ConnectionLimiter, forwarded::TrustedProxies, listener::Listener, tls::Tls,
-    transport::Transport,
+    connection::Transport, connection_limiter::ConnectionLimiter, forwarded::TrustedProxies,
+    listener::Listener, tls::Tls,
 };
 use crate::{
     actors::{KeyStore, NodeContext, Proposals, Supervisor, TrustedKeys},
@@ -173,7 +172,7 @@ impl Server {
         let root = root_organization(config);
         let audit = AuditLog::new(Arc::new(node.handle().journal()));
         let sessions = Arc::clone(&key_file);
-        let issuer: Arc<str> = config.tokens.issuer.as_str().into();
+        let issuer: Arc<str> = config.tokens.issuer.0.as_str().into();
         let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
         let supervisor = Supervisor::start(NodeContext {
             id: config.node_id,
@@ -186,7 +185,7 @@ impl Server {
             audit: audit.clone(),
             key_file,
             deliverer,
-            retry_schedule: config.webhooks.retry_schedule.steps_s().into(),
+            retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
             resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
             recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
             plans: plans(&config.plans.offered),
@@ -208,7 +207,7 @@ impl Server {
             root,
             trusted_keys: TrustedKeys::new(fetcher),
             auth_failures: api::AuthFailures::new(config.rate_limits.oauth_per_address),
-            public_url: config.public_url.as_str().into(),
+            public_url: config.public_url.0.as_str().into(),
             rounds: Arc::new(api::ReadRounds::default()),
             signature_checks: api::SignatureChecks::default(),
             long_work: api::LongWork::new()
@@ -223,7 +222,7 @@ impl Server {
             backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
             key_file: sessions,
             host: Host::watch(config),
-            default_plan: config.plans.default.as_str().into(),
+            default_plan: config.plans.default.0.as_str().into(),
         });
         let mut server = Self {
             app,
@@ -255,7 +254,9 @@ impl Server {
             Some(address) => {
                 self.prepared.push((listener, Api::new(&self.app, router)));
                 let total = limits::connections::METRICS_CONNECTIONS_MAX;
-                let transport = Transport::plain(ConnectionLimiter::new(total, total));
+                let limiter = ConnectionLimiter::new(total, total);
+                let transport =
+                    Transport { limiter, tls: None, proxies: TrustedProxies::default() };
                 let (own, _) = listen(address, "metrics.listen", transport)?;
                 // Separate limits, so that a busy API does not block the metrics.
                 let metrics = api::metrics_router(&self.app, api::Budgets::default());

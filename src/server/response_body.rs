@@ -38,21 +38,18 @@ impl Drop for Piece {
     }
 }
 
-/// Ends the request when dropped.
+/// A request in progress, which ends when this is dropped.
 #[derive(Debug)]
-struct InProgress {
+pub struct ActiveRequest {
     state: Arc<ConnectionState>,
     permit: Option<RequestPermit>,
 }
 
-impl Drop for InProgress {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         self.state.end();
     }
 }
-
-/// A request in progress, until the body of its response takes over.
-pub struct ActiveRequest(InProgress);
 
 impl ActiveRequest {
     /// Starts a request, and takes a permit for it from `limiter`.
@@ -66,33 +63,31 @@ impl ActiveRequest {
         limiter: &RequestLimiter,
     ) -> Result<Self, Full> {
         let quota = state.begin(is_http2);
-        let mut in_progress = InProgress { state: Arc::clone(state), permit: None };
-        in_progress.permit = Some(limiter.enter(state.address, quota)?);
-        Ok(Self(in_progress))
+        let mut request = Self { state: Arc::clone(state), permit: None };
+        request.permit = Some(limiter.enter(state.address, quota)?);
+        Ok(request)
     }
 
     /// Returns the reason if the request must be refused.
     pub fn refused(&self) -> Option<Full> {
-        self.0.permit.as_ref().and_then(|permit| permit.refused)
+        self.permit.as_ref().and_then(|permit| permit.refused)
     }
 
     /// Returns the body of the response. The request ends with its last byte.
     pub fn respond(self, body: Body) -> ResponseBody {
-        let Self(in_progress) = self;
         // In HTTP/1.1 a body of one piece goes to the socket at once. In HTTP/2 a client can hold
         // back any body.
         let one_piece = limits::connections::PIECE_MAX_BYTES as u64;
-        let is_gone = match in_progress.state.is_http2() {
+        let is_gone = match self.state.is_http2() {
             true => body.is_end_stream(),
             false => body.size_hint().upper().is_some_and(|most| most <= one_piece),
         };
         let request = match is_gone {
-            true => RequestEnd::BodyTaken { _in_progress: in_progress },
+            true => RequestEnd::BodyTaken { _in_progress: self },
             false => {
-                let state = Arc::clone(&in_progress.state);
                 let progress = Arc::new(Progress::new());
-                state.watch(Arc::downgrade(&progress));
-                RequestEnd::Sent(Arc::new(Sending { progress, _in_progress: in_progress }))
+                self.state.watch(Arc::downgrade(&progress));
+                RequestEnd::Sent(Arc::new(Sending { progress, _in_progress: self }))
             }
         };
         ResponseBody { body, left: Bytes::new(), request }
@@ -102,13 +97,13 @@ impl ActiveRequest {
 /// A response that is being sent. Its request ends when this and all pieces have been dropped.
 struct Sending {
     progress: Arc<Progress>,
-    _in_progress: InProgress,
+    _in_progress: ActiveRequest,
 }
 
 /// Determines when a request ends.
 enum RequestEnd {
     /// When its body has been passed on, which counts as sent.
-    BodyTaken { _in_progress: InProgress },
+    BodyTaken { _in_progress: ActiveRequest },
     /// When the body and all its pieces have been dropped.
     Sent(Arc<Sending>),
 }

@@ -7,7 +7,6 @@
 //! ([`super::framing`]).
 
 use std::{
-    future::Future,
     io::{self, IoSlice},
     pin::Pin,
     sync::Arc,
@@ -18,7 +17,7 @@ use std::{
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
-    time::{Instant, Sleep, sleep_until},
+    time::{Sleep, sleep},
 };
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
@@ -49,7 +48,7 @@ impl Socket {
 
     /// Returns ready once the timer has expired. Starts the timer if it is not running.
     fn poll_timer(&mut self, cx: &mut Context<'_>, after: Duration) -> Poll<()> {
-        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(Instant::now() + after)));
+        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(after)));
         timer.as_mut().poll(cx)
     }
 
@@ -137,10 +136,7 @@ impl AsyncWrite for Socket {
                     }
                 }
                 Poll::Ready(_) => return Poll::Ready(Ok(())),
-                Poll::Pending => {
-                    ready!(self.poll_timer(cx, LINGER));
-                    return Poll::Ready(Ok(()));
-                }
+                Poll::Pending => return self.poll_timer(cx, LINGER).map(Ok),
             }
         }
     }

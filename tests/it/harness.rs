@@ -8,7 +8,7 @@ use std::{
 };
 
 use authrai::{
-    config::{Config, Flag, PlanName, Profile, Sources},
+    config::{Config, Flag, Profile, Sources},
     requests::setup::{self, DevSetup},
     server::{Founding, Server, plans},
 };
@@ -277,8 +277,8 @@ impl TestNode {
         let options = DevSetup {
             api_key: None,
             plans: &plans(&config.plans.offered),
-            plan: config.dev.plan.as_ref().map(PlanName::as_str),
-            default_plan: config.plans.default.as_str(),
+            plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
+            default_plan: config.plans.default.0.as_str(),
         };
         let keys = setup::development(&server.app().requests, options).await.expect("set up");
         let api_key = keys.api_key.expect("fresh").expose().to_owned();

@@ -47,9 +47,9 @@ impl Policies {
             tokio::task::yield_now().await;
             return work().map_err(CheckError::Faults);
         }
-        let _permit = self.resources.limiter.enter(org).map_err(CommandError::from)?;
+        let _permit = self.limiter.enter(org).map_err(CommandError::from)?;
         let cost = 1 + effort.conditions as u64 * cost_of(limits::CONDITION_STEPS_MAX);
-        let checked = self.resources.threads.run(org, cost, move || on_parser_stack(work)).await?;
+        let checked = self.run(org, cost, move || on_parser_stack(work)).await?;
         let failed = || CommandError::Failed("the thread that checks rules failed".into());
         checked.ok_or_else(failed)?.map_err(CheckError::Faults)
     }
@@ -65,11 +65,11 @@ impl Policies {
         changes: ApplyPolicies,
     ) -> ProposalResult<PoliciesApplied> {
         let RequestContext { actor, org, request_id, credential, .. } = context;
-        let _permit = self.resources.limiter.enter(org)?;
-        let (view, cost) = (self.resources.views.load_full(), cost_of_deciding(&changes));
+        let _permit = self.limiter.enter(org)?;
+        let (view, cost) = (self.views.load_full(), cost_of_deciding(&changes));
         let command =
             Command { actor, request_id, action: changes.into(), idempotency: None, credential };
-        self.resources.threads.run(org, cost, move || decide(&view, &command)).await?
+        self.run(org, cost, move || decide(&view, &command)).await?
     }
 
     /// Evaluates the policies as they would be after `changes`.
@@ -78,19 +78,19 @@ impl Policies {
         resolved: ResolvedRequest,
         changes: ApplyPolicies,
     ) -> Result<Explained, CommandError> {
-        let (tenant, threads) = (resolved.tenant, &self.resources.threads);
-        let _permit = self.resources.limiter.enter(tenant.org)?;
+        let tenant = resolved.tenant;
+        let _permit = self.limiter.enter(tenant.org)?;
         let (present, cost) = (Arc::clone(&resolved.view), cost_of_deciding(&changes));
         let preview = move || {
             let at = clock::now_ms().max(present.state.clock);
             let (state, _) = changes.preview(&present.state, at, tenant)?;
             Ok(Arc::new(View { index: present.index, state }))
         };
-        let view = threads.run(tenant.org, cost, preview).await?.map_err(CommandError::Refused)?;
+        let view = self.run(tenant.org, cost, preview).await?.map_err(CommandError::Refused)?;
         let active = view.state.policies.list(&tenant).filter(|policy| policy.is_active);
         // The policies are compiled, and evaluated twice.
         let cost = 3 * cost_of(active.map(|policy| policy.steps).sum());
-        let entry = self.resources.published.load().get(&tenant).cloned();
+        let entry = self.published.load().get(&tenant).cloned();
         let explain = move || {
             let older = entry.and_then(|entry| {
                 entry.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -101,7 +101,7 @@ impl Policies {
             let explanation = evaluate(&compiled.set, &resolved, true);
             Explained { explanation, view, agent: resolved.parties.agent }
         };
-        threads.run(tenant.org, cost, explain).await
+        self.run(tenant.org, cost, explain).await
     }
 }
 

@@ -4,7 +4,7 @@
 //! Right before the message is sent, the attempt checks that this node can still deliver. This
 //! module must not know the other events of the endpoint.
 
-use std::{mem, sync::Arc};
+use std::sync::Arc;
 
 use authrai_core::{
     Millis,
@@ -59,14 +59,14 @@ pub(super) async fn make(
     let tenant = tenant.ok_or(NotSent::NotAllowed)?;
     let _slot = context.attempt_slots.take(tenant.org, is_struggling).await;
     // An attempt that waits for its slot holds no message in memory.
-    let mut message = read(node, id, tenant, planned.seq).await.ok_or(NotSent::Unreadable)?;
+    let message = read(node, id, tenant, planned.seq).await.ok_or(NotSent::Unreadable)?;
     // Loaded after all waits, so that the endpoint's present URL and secrets are used.
     let view = node.views.load_full();
     let enabled = |webhook: &&Arc<Webhook>| webhook.disabled.is_none();
     let webhook = view.state.webhooks.get(&id).filter(enabled).ok_or(NotSent::NotAllowed)?;
     let at = clock::now_ms();
-    let secrets = open_secrets(node, webhook, at.max(view.state.clock));
-    let secrets = secrets.ok_or(NotSent::Unreadable)?;
+    let signing = open_secrets(node, webhook, at.max(view.state.clock));
+    let signing = signing.ok_or(NotSent::Unreadable)?;
     if !context.can_deliver() {
         return Err(NotSent::NotAllowed);
     }
@@ -74,14 +74,25 @@ pub(super) async fn make(
         url: &webhook.url,
         id: &message.event.to_string(),
         timestamp_s: at / 1000,
-        secrets: &secrets,
-        body: mem::take(&mut message.body),
+        secrets: &signing,
+        body: message.body,
     };
     let answer = node.deliverer.post(parcel).await;
     let outcome = answer.fault.map_or(DELIVERED, DeliveryFault::as_str);
     counter!(ATTEMPTS_METRIC, "outcome" => outcome).increment(1);
     histogram!(ATTEMPT_SECONDS_METRIC).record(f64::from(answer.latency_ms) / 1000.0);
-    Ok(to_record(node, planned, message, at, answer))
+    let retry =
+        |_| retry_at(&node.retry_schedule, planned.number, clock::now_ms(), *secrets::random());
+    Ok(DeliveryAttempt {
+        seq: planned.seq,
+        event: message.event,
+        event_name: message.name,
+        number: planned.number,
+        at,
+        latency_ms: answer.latency_ms,
+        retry_at: answer.fault.and_then(retry),
+        result: result(answer),
+    })
 }
 
 async fn read(node: &NodeContext, id: WebhookId, tenant: Tenant, seq: u64) -> Option<Message> {
@@ -110,29 +121,6 @@ fn open_secrets(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Vec
             );
         })
         .ok()
-}
-
-fn to_record(
-    node: &NodeContext,
-    planned: PlannedAttempt,
-    message: Message,
-    at: Millis,
-    answer: Answer,
-) -> DeliveryAttempt {
-    let schedule = &node.retry_schedule;
-    let retry_at = answer
-        .fault
-        .and_then(|_| retry_at(schedule, planned.number, clock::now_ms(), *secrets::random()));
-    DeliveryAttempt {
-        seq: planned.seq,
-        event: message.event,
-        event_name: message.name,
-        number: planned.number,
-        at,
-        latency_ms: answer.latency_ms,
-        result: result(answer),
-        retry_at,
-    }
 }
 
 fn result(answer: Answer) -> AttemptResult {

@@ -11,13 +11,9 @@ use authrai_core::{
     id::{OrgId, WebhookId},
     webhook::{AttemptResult, DeliveryAttempt},
 };
-use ractor::{Actor, ActorProcessingErr, ActorRef};
-use tokio::{
-    sync::mpsc,
-    task::{AbortHandle, JoinSet},
-    time::Instant,
-};
-use tokio_util::task::task_tracker::TaskTrackerToken;
+use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
+use tokio::{sync::mpsc, task::JoinSet, time::Instant};
+use tokio_util::task::{AbortOnDropHandle, task_tracker::TaskTrackerToken};
 use tracing::{error, warn};
 
 use super::{
@@ -63,7 +59,7 @@ pub(super) struct EndpointState {
     is_struggling: bool,
     /// The last reported position.
     reported: u64,
-    timer: Option<AbortHandle>,
+    timer: Option<AbortOnDropHandle<Result<(), MessagingErr<EndpointMessage>>>>,
     /// No attempt starts before this time.
     paused_until: Instant,
 }
@@ -161,14 +157,11 @@ impl EndpointState {
         view: &EndpointView,
     ) -> Result<(), ActorProcessingErr> {
         let EndpointView { chain_end, webhook, outbox } = view;
-        let (records, bytes) = (
-            limits::webhooks::WEBHOOK_QUEUE_MAX_RECORDS,
-            limits::webhooks::WEBHOOK_QUEUE_MAX_BYTES,
-        );
+        let records = limits::webhooks::WEBHOOK_QUEUE_MAX_RECORDS;
+        let bytes = limits::webhooks::WEBHOOK_QUEUE_MAX_BYTES;
         let after = self.queue.last_read();
         let audit = &self.context.node.audit;
-        let found = audit.few_after(webhook.tenant, after, records, bytes).await;
-        let entries = match found {
+        let entries = match audit.few_after(webhook.tenant, after, records, bytes).await {
             Ok(entries) => entries,
             Err(error) => {
                 // No event is skipped, so the deliveries wait until an operator has acted.
@@ -266,16 +259,6 @@ impl EndpointState {
     /// Replaces the timer, after which the actor checks for due attempts.
     fn set_timer(&mut self, myself: &ActorRef<EndpointMessage>, wait: Duration) {
         let timer = myself.send_after(wait, || EndpointMessage::Check);
-        if let Some(old) = self.timer.replace(timer.abort_handle()) {
-            old.abort();
-        }
-    }
-}
-
-impl Drop for EndpointState {
-    fn drop(&mut self) {
-        if let Some(timer) = &self.timer {
-            timer.abort();
-        }
+        self.timer = Some(AbortOnDropHandle::new(timer));
     }
 }

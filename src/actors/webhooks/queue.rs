@@ -20,7 +20,7 @@ pub(super) struct PlannedAttempt {
     pub(super) number: u32,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct DeliveryQueue {
     /// The first event that has not been read.
     next: u64,
@@ -37,13 +37,7 @@ pub(super) struct DeliveryQueue {
 impl DeliveryQueue {
     /// Creates the queue of an endpoint with the progress in `outbox`.
     pub(super) fn new(outbox: &Outbox) -> Self {
-        Self {
-            next: outbox.progress.position.saturating_add(1),
-            waiting: BTreeSet::new(),
-            first_attempts: BTreeSet::new(),
-            retries: BTreeSet::new(),
-            unrecorded: BTreeMap::new(),
-        }
+        Self { next: outbox.progress.position.saturating_add(1), ..Self::default() }
     }
 
     /// Returns the last event that was read.

@@ -1,5 +1,6 @@
 //! Tests of the address guard, with every kind of private address and notation.
 
+use std::error::Error;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::*;
