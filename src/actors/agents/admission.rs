@@ -1,5 +1,8 @@
 //! Admits token requests before they cost work, and before they enter the unbounded mailbox.
 //!
+//! A client that is refused at once asks again at once, and a node can spend all its time on such refusals.
+//! So a refusal takes as long as the longest wait in the queue, during which the client costs nothing.
+//!
 //! The handlers and the actor share this part, and it survives a restart of the actor.
 
 use std::{
@@ -12,6 +15,7 @@ use std::{
 };
 
 use authrai_core::id::OrgId;
+use tokio::time::sleep;
 
 use crate::{
     fair::{Capacity, Full, Limiter, Permit},
@@ -32,6 +36,8 @@ impl TokenPermit {
 #[derive(Clone)]
 pub(in crate::actors) struct Admission {
     requests: Limiter<OrgId>,
+    /// Limits the refusals that wait. Further ones are sent at once.
+    refusals: Limiter<OrgId>,
     has_verified: Arc<AtomicBool>,
 }
 
@@ -41,13 +47,20 @@ impl Default for Admission {
             limits::token_requests::TOKEN_REQUESTS_MAX,
             limits::token_requests::TOKEN_REQUESTS_MAX,
         );
-        Self { requests: Limiter::new(capacity), has_verified: Arc::default() }
+        let (requests, refusals) = (Limiter::new(capacity), Limiter::new(capacity));
+        Self { requests, refusals, has_verified: Arc::default() }
     }
 }
 
 impl Admission {
-    pub(super) fn enter(&self, org: OrgId) -> Result<TokenPermit, Full> {
-        self.requests.enter(org).map(|permit| TokenPermit(Arc::new(permit)))
+    pub(super) async fn enter(&self, org: OrgId) -> Result<TokenPermit, Full> {
+        let entered = self.requests.enter(org);
+        if entered.is_err()
+            && let Ok(_waiting) = self.refusals.enter(org)
+        {
+            sleep(Duration::from_millis(limits::token_requests::TOKEN_WAIT_MAX_MS)).await;
+        }
+        entered.map(|permit| TokenPermit(Arc::new(permit)))
     }
 
     /// Changes the number of requests that can wait or be in progress.
@@ -85,5 +98,16 @@ mod tests {
     fn one_organisation_does_not_block_the_token_requests_of_others() {
         let [attacker, other] = [1, 2].map(OrgId::from_ulid);
         assert_fair_limiter(&Admission::default().requests, attacker, other);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_takes_as_long_as_the_longest_wait_and_a_permit_no_time() {
+        let (admission, org) = (Admission::default(), OrgId::from_ulid(1));
+        admission.resize(1);
+        let began = tokio::time::Instant::now();
+        let _permit = admission.enter(org).await.expect("the only permit");
+        assert_eq!(began.elapsed(), Duration::ZERO);
+        assert_eq!(admission.enter(org).await.err(), Some(Full::Node));
+        assert_eq!(began.elapsed().as_millis(), limits::token_requests::TOKEN_WAIT_MAX_MS.into());
     }
 }

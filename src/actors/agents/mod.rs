@@ -51,8 +51,8 @@ impl Agents {
     /// # Errors
     ///
     /// [`CommandError::Share`] or [`CommandError::Overloaded`] if the request would wait too long.
-    pub fn admit(&self, org: OrgId) -> Result<TokenPermit, CommandError> {
-        Ok(self.admission.enter(org)?)
+    pub async fn admit(&self, org: OrgId) -> Result<TokenPermit, CommandError> {
+        Ok(self.admission.enter(org).await?)
     }
 
     /// Records that this node verifies tokens, which token requests must not delay.

@@ -63,7 +63,7 @@ pub async fn issue(
         None => request.authenticate().await?,
     };
     // Before the client is known, a stranger could use up the permits of the organisation.
-    let permit = app.requests.agents().admit(server.tenant.org)?;
+    let permit = app.requests.agents().admit(server.tenant.org).await?;
     let token = match async { grant?.token_request(&request, &client).await }.await {
         Ok(token) => token,
         Err(problem) => {

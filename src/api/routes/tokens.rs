@@ -57,7 +57,7 @@ impl FromRequestParts<App> for Admitted {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let caller = Caller::<perm::TokensIssue>::from_request_parts(parts, app).await?;
-        let permit = app.requests.agents().admit(caller.org())?;
+        let permit = app.requests.agents().admit(caller.org()).await?;
         Ok(Self(caller, permit))
     }
 }
