@@ -30,7 +30,7 @@ mod trust;
 mod upkeep;
 mod webhooks;
 
-pub use agents::{Agents, NewAgent, SignedToken, TokenAnswer, TokenPermit};
+pub use agents::{Agents, NewAgent, SignedToken, TokenAnswer};
 pub use command::{
     CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext,
 };

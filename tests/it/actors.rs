@@ -7,8 +7,14 @@ async fn killed_agents_and_keys_actors_are_restarted_without_data_loss() {
     let node = TestNode::start().await;
     let agent = node.api.agent("before").await;
     let (token, _) = node.api.token(&agent, &["db.read"]).await;
+    let idle = node.api.agent("idle").await;
     for _ in 0..5 {
         node.server().supervisor().kill_agents();
+        // After three failures, the restart takes half a second.
+        node.api
+            .post(&format!("/v1/agents/{idle}/revoke-tokens"), &serde_json::json!({}))
+            .await
+            .expect(200);
         until_true("the agents actor", async || {
             let body = serde_json::json!({"agent_id": agent, "scope": ["db.read"]});
             let answer = node.api.post("/v1/tokens", &body).await;

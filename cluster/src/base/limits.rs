@@ -222,8 +222,8 @@ pub(crate) const MEMBER_ADDRESS_MAX_BYTES: usize = 261;
 /// How recently a member must have answered the leader to count as reachable.
 pub(crate) const MEMBER_ANSWERS_WITHIN: Duration = Duration::from_millis(2_000);
 /// Entries that a learner can lack when it becomes a voter, and a voter when it becomes the leader:
-/// those of one message, which a distant member lacks at any time under load.
-pub(crate) const PROMOTE_LAG_MAX_ENTRIES: u64 = LOG_READ_MAX_ENTRIES;
+/// more than a distant member lacks under load, and few enough to apply in seconds if each is a batch.
+pub(crate) const PROMOTE_LAG_MAX_ENTRIES: u64 = 512;
 /// How long one change of the membership can take.
 pub(crate) const CHANGE_MAX: Duration = Duration::from_secs(10);
 /// How long a successor can take to become the leader.

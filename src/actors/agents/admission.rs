@@ -24,7 +24,7 @@ use crate::{
 
 /// Permits one token request, until the last clone is dropped.
 #[derive(Clone)]
-pub struct TokenPermit(Arc<Permit<OrgId>>);
+pub(super) struct TokenPermit(Arc<Permit<OrgId>>);
 
 impl TokenPermit {
     pub(super) fn org(&self) -> OrgId {
@@ -54,13 +54,22 @@ impl Default for Admission {
 
 impl Admission {
     pub(super) async fn enter(&self, org: OrgId) -> Result<TokenPermit, Full> {
-        let entered = self.requests.enter(org);
-        if entered.is_err()
+        let permit = self.delay_refusal(org, self.requests.enter(org)).await?;
+        Ok(TokenPermit(Arc::new(permit)))
+    }
+
+    /// Checks whether [`Self::enter`] would admit a request now.
+    pub(super) async fn check(&self, org: OrgId) -> Result<(), Full> {
+        self.delay_refusal(org, self.requests.check(&org)).await
+    }
+
+    async fn delay_refusal<T>(&self, org: OrgId, result: Result<T, Full>) -> Result<T, Full> {
+        if result.is_err()
             && let Ok(_waiting) = self.refusals.enter(org)
         {
             sleep(Duration::from_millis(limits::token_requests::TOKEN_WAIT_MAX_MS)).await;
         }
-        entered.map(|permit| TokenPermit(Arc::new(permit)))
+        result
     }
 
     /// Changes the number of requests that can wait or be in progress.

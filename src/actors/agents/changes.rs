@@ -127,9 +127,14 @@ impl Agents {
         secret: Option<&Secret>,
     ) -> ProposalResult<(C::Reply, Option<Secret>)> {
         let secret: Option<ReplySecret> = secret.map(|it| Zeroizing::new(it.expose().to_owned()));
-        let admitted = self.node.proposals.admit(context, command.into(), secret)?;
+        let (proposals, action) = (&self.node.proposals, command.into());
+        let admitted = proposals.admit(context.clone(), action.clone(), secret.clone())?;
         let change = |reply| Box::new(Change { admitted, span: Span::current(), reply });
-        let completed = call(&self.slot, |reply| AgentsMessage::Change(change(reply))).await??;
+        let completed = match call(&self.slot, |reply| AgentsMessage::Change(change(reply))).await {
+            Ok(completed) => completed?,
+            // The actor is restarting, and a revocation must not depend on it.
+            Err(_) => Box::pin(proposals.commit(proposals.admit(context, action, secret)?)).await?,
+        };
         typed(completed)?.try_map(|(reply, secret)| {
             let secret = secret.map(|text| Secret::read(&text)).transpose();
             Ok((reply, secret.map_err(|_| CommandError::Unrecoverable)?))

@@ -162,7 +162,9 @@ impl AgentsState {
         let rate = completed as f64 / since.elapsed().as_secs_f64();
         let is_slow = task_wait > Duration::from_micros(limits::token_requests::TASK_WAIT_MAX_US);
         let delays_verifications = self.admission.take_has_verified() && is_slow;
-        self.pace = self.pace.next(delays_verifications, (!self.queue.is_empty()).then_some(rate));
+        // A few requests also wait on a node that could do much more.
+        let is_saturated = self.queue.len() >= limits::token_requests::TOKEN_BATCH_MAX_REQUESTS;
+        self.pace = self.pace.next(delays_verifications, is_saturated.then_some(rate));
         self.admission.resize(self.pace.requests());
     }
 

@@ -2,8 +2,8 @@
 //!
 //! A token request takes this way:
 //!
-//! 1. Its handler takes a permit ([`Agents::admit`]), evaluates the policies, and hands the request
-//!    over ([`Agents::request_token`]).
+//! 1. Its handler takes a permit (`admission`), evaluates the policies, and hands the request over
+//!    ([`Agents::request_token`]).
 //! 2. The actor keeps it in the one fair queue (`queue`), and sheds it if it waits too long (`mailbox`).
 //! 3. The actor takes all that waits as a batch. A lone request leaves at once.
 //! 4. A task signs the tokens, proposes the batch as one entry of the log, and answers each handler
@@ -19,7 +19,6 @@ mod pace;
 mod queue;
 
 pub(super) use admission::Admission;
-pub use admission::TokenPermit;
 pub use batch::{SignedToken, TokenAnswer};
 pub use changes::NewAgent;
 pub(super) use mailbox::{AgentsActor, AgentsMessage};
@@ -34,6 +33,7 @@ use super::{
 };
 use crate::limits;
 
+use admission::TokenPermit;
 use batch::Waiting;
 
 /// A handle of the agents actor.
@@ -46,13 +46,14 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Admits a token request of `org`.
+    /// Checks that a token request of `org` would get a permit, before its body is read. It takes none, because
+    /// slow bodies could then hold all permits.
     ///
     /// # Errors
     ///
     /// [`CommandError::Share`] or [`CommandError::Overloaded`] if the request would wait too long.
-    pub async fn admit(&self, org: OrgId) -> Result<TokenPermit, CommandError> {
-        Ok(self.admission.enter(org).await?)
+    pub async fn check_room(&self, org: OrgId) -> Result<(), CommandError> {
+        Ok(self.admission.check(org).await?)
     }
 
     /// Records that this node verifies tokens, which token requests must not delay.
@@ -64,13 +65,13 @@ impl Agents {
     ///
     /// # Errors
     ///
-    /// As [`super::Proposals::propose_with_secret`].
+    /// As [`Agents::check_room`] and [`super::Proposals::propose_with_secret`].
     pub async fn request_token(
         &self,
-        permit: TokenPermit,
         context: RequestContext,
         request: TokenRequest,
     ) -> ProposalResult<TokenAnswer> {
+        let permit = self.admission.enter(context.org).await?;
         let request = Arc::new(request);
         for _ in 1..limits::EVALUATION_ATTEMPTS_MAX {
             match self.attempt(permit.clone(), context.clone(), Arc::clone(&request)).await {

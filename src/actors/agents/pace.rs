@@ -31,7 +31,7 @@ impl Pace {
     };
 
     /// Returns the capacity after a measurement. `rate` is the number of requests that were completed in a
-    /// second, if others had to wait. Otherwise the node could have done more, so its rate means nothing.
+    /// second, if many had to wait. Otherwise the node could have done more, so its rate means nothing.
     pub(super) fn next(self, delays_verifications: bool, rate: Option<f64>) -> Self {
         let in_flight = match delays_verifications {
             true => self.in_flight / 2,

@@ -23,6 +23,10 @@ impl<T> Queue<T> {
         self.turns.is_empty()
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.waiting.values().map(VecDeque::len).sum()
+    }
+
     pub(super) fn push(&mut self, org: OrgId, request: T) {
         let requests = self.waiting.entry(org).or_default();
         if requests.is_empty() {

@@ -25,7 +25,7 @@ use super::{
     server::Server,
 };
 use crate::{
-    actors::{CommandError, RequestContext, SignedToken, TokenAnswer, TokenPermit},
+    actors::{CommandError, RequestContext, SignedToken, TokenAnswer},
     api::{
         app::App,
         extract::{Answer, Json, LOG_INDEX, body::receive},
@@ -62,8 +62,6 @@ pub async fn issue(
         Some(jws) => request.authenticate_workload(jws).await?,
         None => request.authenticate().await?,
     };
-    // Before the client is known, a stranger could use up the permits of the organisation.
-    let permit = app.requests.agents().admit(server.tenant.org).await?;
     let token = match async { grant?.token_request(&request, &client).await }.await {
         Ok(token) => token,
         Err(problem) => {
@@ -73,19 +71,18 @@ pub async fn issue(
     };
     // The source of the token has the proof of a workload, and can use it up.
     let credential = client.credential.filter(|it| !matches!(it, Credential::Workload(_)));
-    answer(&request, permit, request.context(token.agent, credential), token).await
+    answer(&request, request.context(token.agent, credential), token).await
 }
 
 /// Requests the token, and returns the response.
 async fn answer(
     &Request { app, server, .. }: &Request<'_>,
-    permit: TokenPermit,
     context: RequestContext,
     token: TokenRequest,
 ) -> Answer<Response> {
     let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
     let chooses_scope = token.source.lets_agent_choose_scope();
-    let completed = match app.requests.agents().request_token(permit, context, token).await {
+    let completed = match app.requests.agents().request_token(context, token).await {
         Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
             if kind == GrantType::JwtBearer =>
         {

@@ -16,7 +16,7 @@ use axum::{
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
-    actors::{CommandError, Completed, TokenAnswer, TokenPermit},
+    actors::{CommandError, Completed, TokenAnswer},
     api::{
         App,
         extract::{
@@ -48,17 +48,17 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(revoke_subject))
 }
 
-/// A caller whose token request this node has admitted. A node with too many requests refuses the others
+/// A caller for whose token request this node has room. A node with too many requests refuses the others
 /// before it reads their bodies.
-struct Admitted(Caller<perm::TokensIssue>, TokenPermit);
+struct Admitted(Caller<perm::TokensIssue>);
 
 impl FromRequestParts<App> for Admitted {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let caller = Caller::<perm::TokensIssue>::from_request_parts(parts, app).await?;
-        let permit = app.requests.agents().admit(caller.org()).await?;
-        Ok(Self(caller, permit))
+        app.requests.agents().check_room(caller.org()).await?;
+        Ok(Self(caller))
     }
 }
 
@@ -102,7 +102,7 @@ impl FromRequestParts<App> for Admitted {
     security(("api_key" = ["tokens:issue"])),
 )]
 async fn issue(
-    Admitted(caller, permit): Admitted,
+    Admitted(caller): Admitted,
     SignedBody { body, signature }: SignedBody<IssueToken>,
 ) -> Answer<Response> {
     caller.check_unread_answers()?;
@@ -113,7 +113,7 @@ async fn issue(
     let (approval, issuer) = (body.approval_id, issuer_of(app, caller.tenant()));
     let request = body.into_request(issuer.clone(), signed);
     request.check_size(&app.views.without_lease().state)?;
-    let answer = app.requests.agents().request_token(permit, caller.idempotent_context(), request);
+    let answer = app.requests.agents().request_token(caller.idempotent_context(), request);
     let completed = match answer.await {
         // The approval is still pending.
         Err(CommandError::Refused(Refusal::ApprovalNot(ApprovalStatus::Pending))) => {
