@@ -25,8 +25,6 @@ pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
 pub const TOKENS_IN_FLIGHT_MIN: usize = 4;
 /// By how much that number grows after a measurement in which they did not.
 pub const TOKENS_IN_FLIGHT_STEP: usize = 4;
-/// Tokens that a task signs before it lets other tasks use its thread.
-pub const TOKENS_SIGNED_AT_ONCE: usize = 16;
 /// How often a node measures its capacity while token requests wait.
 pub const PACE_MEASURED_EVERY_MS: u64 = 10;
 /// How long a verification can wait for a thread before the node issues fewer tokens at a time.

@@ -14,7 +14,7 @@ use authrai_core::{
     reply::{Throttled, TokenReply},
     token::{ClientAuth, DenyToken, IssueToken, Parties, TokenDetails, TokenRequest},
 };
-use tokio::{sync::oneshot, task::yield_now};
+use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
 use super::admission::TokenPermit;
@@ -24,7 +24,6 @@ use crate::{
         keys::NodeSigner,
         proposals::{Proposal, ReplySecret, typed},
     },
-    limits,
     sys::mint,
 };
 
@@ -69,10 +68,8 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) 
     let now_ms = node.proposals.now_ms();
     let mut proposals = Vec::with_capacity(batch.len());
     let mut handlers = Vec::with_capacity(batch.len());
-    for (count, waiting) in batch.into_iter().enumerate() {
-        if count > 0 && count % limits::token_requests::TOKENS_SIGNED_AT_ONCE == 0 {
-            yield_now().await;
-        }
+    // Yielding in between would cost the batch a turn of all ready tasks each time. The pace limits its size.
+    for waiting in batch {
         let Waiting { permit, context, request, evaluation, parties, reply, .. } = waiting;
         let id = ApprovalId::from_ulid(mint::ulid());
         let denial = DenyToken { request: TokenRequest::clone(&request), evaluation, id };
