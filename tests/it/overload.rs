@@ -1,5 +1,7 @@
 //! A node that gets more token requests than it can take.
 
+use std::time::Instant;
+
 use authrai::limits;
 use serde_json::json;
 use tokio::task::JoinSet;
@@ -7,7 +9,7 @@ use tokio::task::JoinSet;
 use crate::harness::{Caller, TIMEOUT, TestNode};
 
 /// More than one organisation can have in progress.
-const REQUESTS: usize = limits::token_requests::TOKEN_REQUESTS_MAX * 5 / 8;
+const REQUESTS: usize = limits::token_requests::TOKEN_REQUESTS_MAX * 7 / 8;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn surplus_token_requests_are_refused_while_the_node_verifies() {
@@ -15,6 +17,7 @@ async fn surplus_token_requests_are_refused_while_the_node_verifies() {
     let agent = node.api.agent("worker").await;
     let (token, _) = node.api.token(&agent, &["db.read"]).await;
     let body = json!({"agent_id": agent, "scope": ["db.read"]});
+    let ask = |api: Caller, body| async move { (api.post("/v1/tokens", &body).await, api) };
     let mut requests = JoinSet::new();
     let mut client = None;
     for number in 0..REQUESTS {
@@ -24,12 +27,12 @@ async fn surplus_token_requests_are_refused_while_the_node_verifies() {
             client = Some(builder.build().expect("a client"));
         }
         let client = client.clone().expect("a client");
-        let (api, body) = (Caller { client, ..node.api.clone() }, body.clone());
-        requests.spawn(async move { api.post("/v1/tokens", &body).await });
+        requests.spawn(ask(Caller { client, ..node.api.clone() }, body.clone()));
     }
     let (mut issued, mut refused) = (0, 0);
+    let deadline = Instant::now() + TIMEOUT;
     while let Some(answer) = requests.join_next().await {
-        let answer = answer.expect("an answer");
+        let (answer, api) = answer.expect("an answer");
         match answer.status.as_u16() {
             201 => issued += 1,
             429 | 503 => {
@@ -37,6 +40,10 @@ async fn surplus_token_requests_are_refused_while_the_node_verifies() {
                 assert!(answer.headers.contains_key("retry-after"), "{answer:?}");
             }
             _ => panic!("{answer:?}"),
+        }
+        // A fast node can keep up with one burst, so the load goes on until it is too much.
+        if refused == 0 && Instant::now() < deadline {
+            requests.spawn(ask(api, body.clone()));
         }
         if (issued + refused) % 100 == 0 {
             assert_eq!(node.api.verdict(&token).await, "valid");
