@@ -136,7 +136,7 @@ impl<M: Machine> Handle<M> {
                     retried |= first.is_none();
                 }
                 Attempt::Unproposable(error) if !appended => return Err(error),
-                // Only the leader decodes a command, and its answer does not say what it has found.
+                // The leader gives no reason for rejecting a command, so this node checks it too.
                 Attempt::NotAppended if !appended && !is_checked => {
                     check_command::<M>(&writing.bytes)?;
                     is_checked = true;

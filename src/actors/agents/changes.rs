@@ -1,7 +1,7 @@
 //! Changes of agents. Each is an entry of its own in the log, and never waits behind token requests.
 //!
 //! The actor completes a change that it has received, even if the client disconnects. So a revocation
-//! goes on through a change of the leader, although nobody waits for it any more.
+//! goes on through a change of the leader, even after its request has ended.
 
 use std::{collections::BTreeMap, sync::Arc};
 

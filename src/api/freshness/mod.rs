@@ -1,4 +1,4 @@
-//! How a handler gets a view of the state that is fresh enough, and what it answers without one.
+//! Gives a handler a view of the state that is fresh enough, or the error for a node that has none.
 
 pub mod catch_up;
 pub mod last_known;
