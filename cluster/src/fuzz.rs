@@ -15,7 +15,7 @@ use crate::store::journal_rows::{decode_record, encode_record};
 use crate::store::log_rows;
 use crate::store::snapshot::meta_of;
 use crate::store::snapshot_file::{Header, Reader};
-use crate::store::stored::{decode_entry, decode_index, decode_log_id, decode_vote, encode_entry};
+use crate::store::stored::{StoredLogId, StoredVote, decode, decode_entry, encode_entry};
 
 /// Decodes a message, and checks that it can be encoded and decoded again. Returns `false` if
 /// `bytes` are no such message.
@@ -88,9 +88,9 @@ const STORED: [Decoder; 9] = [
         assert_round_trip(&record, encode, |bytes| decode_record(b"c", 1, bytes).ok());
         true
     },
-    |bytes| decode_vote(bytes).is_ok(),
-    |bytes| decode_index(bytes).is_ok(),
-    |bytes| decode_log_id(bytes).is_ok(),
+    |bytes| decode::<StoredVote>(bytes).is_ok(),
+    |bytes| decode::<u64>(bytes).is_ok(),
+    |bytes| decode::<Option<StoredLogId>>(bytes).is_ok(),
     |bytes| {
         let Some((first, row)) = bytes.split_first_chunk() else { return false };
         log_rows::decode(u64::from_be_bytes(*first), row).is_ok()

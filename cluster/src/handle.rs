@@ -13,15 +13,15 @@ use crate::base::error::Unavailable;
 use crate::base::limits::{RETRY_PAUSE, RETRY_PAUSE_MAX};
 use crate::base::machine::Machine;
 use crate::lease::{Staleness, TimeBounds};
-use crate::node::attempt::Read;
 use crate::node::core::Core;
 use crate::node::not_ready::NotReady;
 use crate::node::run::Node;
+use crate::peer::wire::ReadIndexAnswer::{Confirmed, NoQuorum, NotLeader};
 use crate::store::journal::Journal;
 
 /// A handle of a running node. Clones refer to the same node and do not keep it running.
 pub struct Handle<M: Machine> {
-    core: Arc<Core<M>>,
+    pub(crate) core: Arc<Core<M>>,
 }
 
 impl<M: Machine> Clone for Handle<M> {
@@ -39,15 +39,11 @@ impl<M: Machine> fmt::Debug for Handle<M> {
 impl<M: Machine> Node<M> {
     /// Returns a handle of the running node.
     pub fn handle(&self) -> Handle<M> {
-        Handle { core: self.core().clone() }
+        Handle { core: self.core.clone() }
     }
 }
 
 impl<M: Machine> Handle<M> {
-    pub(crate) fn core(&self) -> &Arc<Core<M>> {
-        &self.core
-    }
-
     /// Returns a log index that covers everything committed before the call. The node has applied
     /// that index when this function returns.
     pub async fn read_index(&self, deadline: Duration) -> Result<u64, Unavailable> {
@@ -55,14 +51,13 @@ impl<M: Machine> Handle<M> {
         let mut retry = Retry::new(&self.core);
         loop {
             self.core.check_running()?;
-            match self.core.read_index(until).await {
-                Read::Confirmed { index, .. } => {
+            match self.core.read_index(until).await? {
+                Confirmed { index, .. } => {
                     self.wait_until(index, until).await?;
                     return Ok(index);
                 }
-                Read::NotLeader if retry.wait(until).await => {}
-                Read::NotLeader | Read::NoQuorum => return Err(Unavailable::NoQuorum),
-                Read::Failed(unavailable) => return Err(unavailable),
+                NotLeader if retry.wait(until).await => {}
+                NotLeader | NoQuorum => return Err(Unavailable::NoQuorum),
             }
         }
     }
@@ -77,7 +72,7 @@ impl<M: Machine> Handle<M> {
         if index > self.last_log_index() {
             let last = match self.core.leader_elsewhere() {
                 Some(_) => match self.core.read_index(until).await {
-                    Read::Confirmed { last, .. } => Some(last),
+                    Ok(Confirmed { last, .. }) => Some(last),
                     _ => None,
                 },
                 None => Some(self.last_log_index()),
@@ -95,15 +90,14 @@ impl<M: Machine> Handle<M> {
         }
         let mut applied = self.applied_watch();
         let mut stopping = self.core.stopping.subscribe();
-        let result = tokio::select! {
+        tokio::select! {
             biased;
             result = timeout_at(until, applied.wait_for(|applied| *applied >= index)) => {
                 result.map(|_| ()).map_err(|_| Unavailable::Timeout)
             }
             fatal = self.core.fatal.wait() => Err(Unavailable::Fatal(fatal)),
             _ = stopping.wait_for(|stopping| *stopping) => Err(Unavailable::ShuttingDown),
-        };
-        result
+        }
     }
 
     /// Returns the last log index that this node has applied and published.
@@ -131,7 +125,7 @@ impl<M: Machine> Handle<M> {
     /// that expires after `latest_ms` is not yet expired at any node.
     pub fn time_bounds(&self) -> Option<TimeBounds> {
         let now = self.core.now();
-        let gate = self.core.leasing.gate();
+        let gate = &self.core.leasing.gate;
         // Read the bounds first: they are valid for as long as their lease.
         let bounds = gate.time_bounds(now);
         (self.core.serving.load(Ordering::Acquire) && gate.usable(now)).then_some(bounds)
@@ -142,7 +136,7 @@ impl<M: Machine> Handle<M> {
     /// at all: it has had no lease since its start, is stopping, was removed, or has diverged.
     pub fn staleness(&self) -> Option<Staleness> {
         let core = &self.core;
-        let staleness = core.leasing.gate().staleness(core.now())?;
+        let staleness = core.leasing.gate.staleness(core.now())?;
         let is_removed = core.members.state().removed.contains(&core.identity.node)
             || core.removed_by().is_some();
         (core.serving.load(Ordering::Acquire) && !is_removed).then_some(staleness)
@@ -187,12 +181,12 @@ impl<M: Machine> Handle<M> {
     /// Returns the most serious reason why this node is not ready, or `None` if it verifies and
     /// accepts writes.
     pub fn not_ready(&self) -> Option<NotReady> {
-        self.core.not_ready()
+        self.core.reasons_not_ready().next()
     }
 
     /// Returns every reason why this node is not ready, the most serious first.
     pub fn reasons_not_ready(&self) -> Vec<NotReady> {
-        self.core.reasons_not_ready()
+        self.core.reasons_not_ready().collect()
     }
 
     /// Returns why the newest snapshot, written here or received from a peer, did not replace the
@@ -203,7 +197,7 @@ impl<M: Machine> Handle<M> {
 
     /// Returns the journal, for reading.
     pub fn journal(&self) -> Journal {
-        Journal::new(self.core.journal.clone())
+        Journal { shared: self.core.journal.clone() }
     }
 
     /// Returns a receiver that yields the applied index whenever it grows.

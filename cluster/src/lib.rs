@@ -66,8 +66,8 @@ pub use base::metrics::{
 pub use base::skip::{ParseSkipEntryError, SkipEntry, Unappliable};
 pub use base::start_error::StartError;
 pub use handle::Handle;
-pub use node::answerer::{Answerer, Answering};
 pub use node::config::Config;
+pub use node::core::{Answerer, Answering};
 pub use node::membership::joining::JoinTarget;
 pub use node::not_ready::NotReady;
 pub use node::run::Node;
@@ -75,7 +75,9 @@ pub use node::timing::Timing;
 pub use operator::MemberError;
 pub use peer::config::PeerConfig;
 pub use peer::tls::{certificate_name, parse_hex as parse_cluster_id};
-pub use peer::wire::members::{Admission, Refusal as MemberRefusal, Role, WaitingNode};
+pub use peer::wire::members::{
+    Admission, Refusal as MemberRefusal, Role, StatusAnswer, WaitingNode,
+};
 pub use proposing::Committed;
 pub use questions::AskError;
 pub use status::{MemberStatus, Status};

@@ -14,7 +14,6 @@ use crate::base::limits::{RETRY_PAUSE_MAX, STATUS_ANSWER_MAX};
 use crate::base::machine::Machine;
 use crate::base::types::Admitted;
 use crate::handle::Handle;
-use crate::lease::LeaseStatus;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{
     Admission, AskAdmit, AskWaiting, Change, ChangeAnswer, Refusal, WaitingAnswer, WaitingNode,
@@ -42,15 +41,9 @@ pub enum MemberError {
 }
 
 impl<M: Machine> Handle<M> {
-    /// Returns every holder of an unexpired lease. The list is empty unless this node is the
-    /// leader.
-    pub async fn leases(&self) -> Vec<LeaseStatus> {
-        self.core().leasing.leases().await
-    }
-
     /// Returns the nodes that have requested to join the cluster or to become a voter.
     pub async fn waiting(&self) -> Vec<WaitingNode> {
-        let core = self.core();
+        let core = &self.core;
         let Some(leader) = core.leader_elsewhere() else { return core.waiting.list() };
         let until = Instant::now() + STATUS_ANSWER_MAX;
         let answer: Result<WaitingAnswer, _> =
@@ -67,14 +60,13 @@ impl<M: Machine> Handle<M> {
         deadline: Duration,
     ) -> Result<(), MemberError> {
         let admit = AskAdmit { admission, by: by.to_owned() };
-        self.run_on_leader(Rpc::Admit, &admit, || self.core().admit(&admit), deadline, || false)
-            .await
+        self.run_on_leader(Rpc::Admit, &admit, || self.core.admit(&admit), deadline, || false).await
     }
 
     /// Returns the admissions that have not taken effect, according to the entries that this node
     /// has applied.
     pub fn admitted(&self) -> Vec<Admission> {
-        let cluster = self.core().members.state();
+        let cluster = self.core.members.state();
         let admission = |(node, admitted): (&u64, &Admitted)| {
             let Admitted { fingerprint, directory, voter } = *admitted;
             Admission { node: *node, fingerprint, directory, voter }
@@ -99,11 +91,11 @@ impl<M: Machine> Handle<M> {
         self.change(Change::ActivateVersion, deadline).await?;
         // This node can be behind the leader, so it catches up before it reads the version.
         let _ = self.read_index(deadline).await;
-        Ok(self.core().members.state().version)
+        Ok(self.core.members.state().version)
     }
 
     async fn change(&self, change: Change, deadline: Duration) -> Result<(), MemberError> {
-        let here = || self.core().change(change);
+        let here = || self.core.change(change);
         self.run_on_leader(Rpc::Change, &change, here, deadline, || self.has_taken_effect(change))
             .await
     }
@@ -117,7 +109,7 @@ impl<M: Machine> Handle<M> {
         deadline: Duration,
         has_taken_effect: impl Fn() -> bool,
     ) -> Result<(), MemberError> {
-        let core = self.core();
+        let core = &self.core;
         let until = Instant::now() + deadline;
         loop {
             core.check_running().map_err(|unavailable| match unavailable {
@@ -147,7 +139,7 @@ impl<M: Machine> Handle<M> {
 
     /// Returns whether this node has already applied the effect of `change`.
     fn has_taken_effect(&self, change: Change) -> bool {
-        let core = self.core();
+        let core = &self.core;
         match change {
             Change::Remove(node) => core.members.state().removed.contains(&node),
             Change::Transfer(node) => core.leader() == Some(node),

@@ -76,35 +76,35 @@ impl<M: Machine> Handle<M> {
         visibility: Visibility,
         deadline: Duration,
     ) -> Result<Committed<M::Reply>, ProposeError> {
-        let began = self.core().now();
-        let (needs, version) = (M::version_of(command), self.core().members.state().version);
+        let began = self.core.now();
+        let (needs, version) = (M::version_of(command), self.core.members.state().version);
         if needs > version {
             return Err(ProposeError::VersionNotActive { needs, version });
         }
         let bytes: Arc<[u8]> = M::encode_command(command).into();
         check_length(&bytes)?;
-        let mut permits = Some(self.core().in_flight.acquire(bytes.len())?);
+        let mut permits = Some(self.core.in_flight.acquire(bytes.len())?);
         let everywhere = visibility != Visibility::Local;
         let writing = PendingWrite { bytes, everywhere, until: Instant::now() + deadline };
         let mut appended = false;
         let mut is_checked = false;
         let mut first = None;
         let mut retried = false;
-        let mut retry = Retry::new(self.core());
+        let mut retry = Retry::new(&self.core);
         loop {
             // `Instant` stops while the machine is suspended, so the lease clocks limit the time as
             // well. Revocations are kept for a limited time, and a repetition after that would be
             // unsafe.
-            let elapsed = Duration::from_nanos(self.core().now().longest_since(began));
+            let elapsed = Duration::from_nanos(self.core.now().longest_since(began));
             if appended && elapsed >= deadline {
                 return Err(ProposeError::OutcomeUnknown);
             }
-            self.core().check_writable().map_err(|unavailable| match unavailable {
+            self.core.check_writable().map_err(|unavailable| match unavailable {
                 _ if appended => ProposeError::OutcomeUnknown,
                 Unavailable::Fatal(fatal) => ProposeError::Fatal(fatal),
                 _ => ProposeError::ShuttingDown,
             })?;
-            match self.core().write(&writing, &mut permits).await {
+            match self.core.write(&writing, &mut permits).await {
                 Attempt::Committed { index, reply } => {
                     let applied = self.wait_until(index, writing.until).await;
                     applied.map_err(|_| ProposeError::OutcomeUnknown)?;
@@ -127,7 +127,7 @@ impl<M: Machine> Handle<M> {
                 Attempt::Clock(fault)
                     if !appended
                         && fault != ClockFault::Astray
-                        && self.core().members.state().has_single_voter() =>
+                        && self.core.members.state().has_single_voter() =>
                 {
                     return Err(ProposeError::Clock(fault));
                 }

@@ -13,8 +13,8 @@ use crate::base::environment::network::CallError;
 use crate::base::limits::RETRY_PAUSE_MAX;
 use crate::base::machine::Machine;
 use crate::handle::Handle;
-use crate::node::answerer::Answerer;
 use crate::node::attempt::wait_ms;
+use crate::node::core::Answerer;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::questions::{Question, QuestionAnswer};
 
@@ -32,7 +32,7 @@ pub enum AskError {
 impl<M: Machine> Handle<M> {
     /// Answers the questions of other nodes with `answerer`, until the node shuts down.
     pub fn answer_with(&self, answerer: Arc<dyn Answerer>) {
-        self.core().answer_with(Some(answerer));
+        self.core.answer_with(Some(answerer));
     }
 
     /// Sends `question` to the leader, or to another voter if no leader is known, and returns the
@@ -42,7 +42,7 @@ impl<M: Machine> Handle<M> {
         question: Vec<u8>,
         deadline: Duration,
     ) -> Result<Vec<u8>, AskError> {
-        let core = self.core();
+        let core = &self.core;
         let until = Instant::now() + deadline;
         let mut question = Question { wait_ms: 0, bytes: question };
         loop {

@@ -1,8 +1,8 @@
 //! The status of this node and of every member.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use tokio::task::JoinSet;
+use futures_util::future::join_all;
 
 use crate::base::ids::ClusterId;
 use crate::base::machine::Machine;
@@ -10,7 +10,7 @@ use crate::handle::Handle;
 use crate::lease::Reason;
 use crate::node::not_ready::NotReady;
 use crate::peer::link::{Links, Target};
-use crate::peer::wire::members::Role;
+use crate::peer::wire::members::{Role, StatusAnswer};
 use crate::store::damage::Damage;
 use crate::store::scrub::ScrubReport;
 
@@ -47,8 +47,6 @@ pub struct Status {
     pub lease_refused: Option<Reason>,
     /// The version of the state machine that the cluster has activated.
     pub version: u32,
-    /// The newest version of the state machine that this build supports.
-    pub newest_version: u32,
     /// The result of the background check of the journal.
     pub scrub: ScrubReport,
     /// The ids of removed nodes.
@@ -70,8 +68,7 @@ impl Status {
     }
 }
 
-/// A member of the cluster, with the status that it reports. The optional fields are `None` if the
-/// member does not answer.
+/// A member of the cluster, with the status that it reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
     pub id: u64,
@@ -79,34 +76,23 @@ pub struct MemberStatus {
     pub address: String,
     /// Whether the member has a vote.
     pub voter: bool,
-    /// The current role in the Raft protocol.
-    pub role: Option<Role>,
-    /// The Raft term that the member is in.
-    pub term: Option<u64>,
-    /// The last index of the member's log, committed or not.
-    pub last_log_index: Option<u64>,
-    /// The last index that the member has applied and published.
-    pub applied_index: Option<u64>,
-    /// The remaining time of the member's lease, in milliseconds; 0 without a lease.
-    pub lease_left_ms: Option<u64>,
-    /// Why the leader refused the member's last request for a lease; `None` if the leader granted
-    /// one.
-    pub lease_refused: Option<Reason>,
-    /// The newest version of the state machine that the member's build supports.
-    pub newest_version: Option<u32>,
-    /// The name of the reason why the member is not ready; `unreachable` if the member does not
-    /// answer.
-    pub not_ready: Option<&'static str>,
-    /// The longest round trip that the member's timeouts allow for, in milliseconds.
-    pub round_trip_max_ms: Option<u64>,
-    /// The round trip that the member measures to each voter that answers it, in microseconds.
-    pub round_trips_us: BTreeMap<u64, u64>,
+    /// `None` if the member does not answer.
+    pub status: Option<StatusAnswer>,
+}
+
+impl MemberStatus {
+    /// Returns the name of the reason why the member is not ready; `unreachable` if the member does
+    /// not answer.
+    pub fn not_ready(&self) -> Option<&'static str> {
+        let Some(status) = &self.status else { return Some(NotReady::UNREACHABLE) };
+        NotReady::name_of(status.not_ready)
+    }
 }
 
 impl<M: Machine> Handle<M> {
     /// Returns the status of this node.
     pub fn status(&self) -> Status {
-        let core = self.core();
+        let core = &self.core;
         let metrics = core.metrics();
         let (own, cluster) = (core.own_status(), core.members.state());
         Status {
@@ -125,7 +111,6 @@ impl<M: Machine> Handle<M> {
             lease_left_ms: own.lease_left_ms,
             lease_refused: own.lease_refused,
             version: cluster.version,
-            newest_version: own.newest_version,
             scrub: core.scrub.report(),
             removed: cluster.removed.iter().copied().collect(),
             damage: core.journal.damage.get().and_then(|f| f.damage(core.has_other_voters())),
@@ -137,49 +122,22 @@ impl<M: Machine> Handle<M> {
     /// Returns every member with the status that it reports, sorted by id. A member has one second
     /// to answer.
     pub async fn members(&self) -> Vec<MemberStatus> {
-        let core = self.core();
-        let cluster = core.members.state();
-        let mut requests = JoinSet::new();
-        for (id, member) in cluster.membership.membership().nodes() {
-            let (core, target) = (core.clone(), Target::member(*id, member));
-            requests.spawn(async move {
-                let own = target.node == core.identity.node;
+        let (core, cluster) = (&self.core, self.core.members.state());
+        let mut requests = Vec::new();
+        for (&id, member) in cluster.membership.membership().nodes() {
+            let (target, voter) = (Target::member(id, member), cluster.is_voter(id));
+            requests.push(async move {
+                let own = id == core.identity.node;
                 let status =
                     if own { Some(core.own_status()) } else { core.ask_status(&target).await.ok() };
-                (target, status)
+                MemberStatus { id, address: target.address, voter, status }
             });
         }
-        let mut members = Vec::new();
-        while let Some(joined) = requests.join_next().await {
-            // Leave out a member whose task panicked. The others are still useful.
-            let Ok((target, status)) = joined else { continue };
-            let status = status.as_ref();
-            members.push(MemberStatus {
-                id: target.node,
-                voter: cluster.is_voter(target.node),
-                address: target.address,
-                role: status.map(|status| status.role),
-                term: status.map(|status| status.term),
-                last_log_index: status.map(|status| status.last_log_index),
-                applied_index: status.map(|status| status.applied_index),
-                lease_left_ms: status.map(|status| status.lease_left_ms),
-                lease_refused: status.and_then(|status| status.lease_refused),
-                newest_version: status.map(|status| status.newest_version),
-                not_ready: status.map_or(Some(NotReady::UNREACHABLE), |status| {
-                    NotReady::name_of(status.not_ready)
-                }),
-                round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
-                round_trips_us: status
-                    .map(|status| status.round_trips_us.clone())
-                    .unwrap_or_default(),
-            });
-        }
-        members.sort_by_key(|member| member.id);
-        members
+        join_all(requests).await
     }
 
     /// Returns the number of messages that this node has sent to peers, by message type.
     pub fn messages_sent(&self) -> Vec<(&'static str, u64)> {
-        self.core().links.as_ref().map(Links::sent).unwrap_or_default()
+        self.core.links.as_ref().map(Links::sent).unwrap_or_default()
     }
 }

@@ -38,11 +38,7 @@ pub enum LookupError {
     Command(#[from] CommandError),
 }
 
-/// Looks up the records of domains, and proposes the results.
-#[derive(Clone)]
-pub struct DomainLookups(pub(super) Arc<NodeContext>);
-
-impl DomainLookups {
+impl NodeContext {
     /// Looks up the record of a domain, and returns the domain with the new result.
     ///
     /// # Errors
@@ -53,7 +49,7 @@ impl DomainLookups {
         context: RequestContext,
         domain: &DnsDomain,
     ) -> Result<Completed<Arc<DnsDomain>>, LookupError> {
-        let answer = self.0.resolver.texts(&domain.txt_name()).await?;
+        let answer = self.resolver.texts(&domain.txt_name()).await?;
         let check = RecordDomainCheck {
             id: mint::ulid().to_be_bytes(),
             domain: domain.id,
@@ -61,7 +57,7 @@ impl DomainLookups {
             epoch: domain.epoch,
             seen: to_stored(answer, &domain.txt_value()),
         };
-        Ok(self.0.proposals.propose(context, check).await?)
+        Ok(self.proposals.propose(context, check).await?)
     }
 }
 
@@ -150,8 +146,7 @@ impl RechecksState {
     }
 
     async fn recheck(&self, domain: &DnsDomain) {
-        let lookups = DomainLookups(Arc::clone(&self.node));
-        match lookups.look_up(RequestContext::of_node(self.node.id), domain).await {
+        match self.node.look_up(RequestContext::of_node(self.node.id), domain).await {
             Ok(_) => {}
             Err(LookupError::NoAnswer(why)) => {
                 warn!(domain = %domain.name, %why, "no DNS answer; the domain keeps its status");

@@ -79,57 +79,55 @@ impl Keys {
     }
 }
 
-pub(super) struct KeysState {
+pub(super) struct KeysActor {
     pub(super) node: Arc<NodeContext>,
     pub(super) signer: Arc<ArcSwapOption<NodeSigner>>,
 }
 
-pub(super) struct KeysActor;
-
 impl Actor for KeysActor {
     type Msg = KeysMessage;
-    type State = KeysState;
-    type Arguments = KeysState;
+    type State = ();
+    type Arguments = ();
 
     async fn pre_start(
         &self,
         myself: ActorRef<KeysMessage>,
-        state: KeysState,
-    ) -> Result<KeysState, ActorProcessingErr> {
+        (): (),
+    ) -> Result<(), ActorProcessingErr> {
         // A learner signs no tokens.
-        if state.node.voter {
+        if self.node.voter {
             myself.send_message(KeysMessage::Inspect)?;
         }
-        Ok(state)
+        Ok(())
     }
 
     async fn handle(
         &self,
         myself: ActorRef<KeysMessage>,
         message: KeysMessage,
-        state: &mut KeysState,
+        (): &mut (),
     ) -> Result<(), ActorProcessingErr> {
         match message {
             KeysMessage::Inspect => {
-                let can_serve = state.node.can_serve();
-                if can_serve && let Err(error) = state.inspect().await {
+                let can_serve = self.node.can_serve();
+                if can_serve && let Err(error) = self.inspect().await {
                     warn!(%error, "no signing key is ready; this node tries again in a second");
                 }
                 let pause = if can_serve { INSPECTION_EVERY } else { START_CHECKED_EVERY };
                 myself.send_after(pause, || KeysMessage::Inspect);
             }
             KeysMessage::Rotate(context, reply) => {
-                let _ = reply.send(state.rotate(context).await);
+                let _ = reply.send(self.rotate(context).await);
             }
             KeysMessage::Revoke(context, id, reply) => {
-                let _ = reply.send(state.revoke(context, id).await);
+                let _ = reply.send(self.revoke(context, id).await);
             }
         }
         Ok(())
     }
 }
 
-impl KeysState {
+impl KeysActor {
     /// Rotates the key unless a registered one is young enough.
     async fn inspect(&self) -> Result<(), CommandError> {
         let age_ms = |key: &SigningKey| u128::from(clock::now_ms().saturating_sub(key.created_at));

@@ -34,7 +34,7 @@ pub use agents::{Agents, NewAgent, SignedToken, TokenAnswer};
 pub use command::{
     CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext,
 };
-pub use domains::{DomainLookups, LookupError};
+pub use domains::LookupError;
 pub use key_store::{KeyStore, KeyStoreError};
 pub use keys::Keys;
 pub use node::NodeContext;

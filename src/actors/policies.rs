@@ -403,7 +403,7 @@ impl CompiledPolicies {
     ) -> Self {
         let compile = |policy: &Arc<Policy>| {
             let known = older.and_then(|older| older.by_id.get(&policy.id));
-            match known.filter(|known| known.source() == policy) {
+            match known.filter(|known| known.source == *policy) {
                 Some(known) => known.clone(),
                 None => CompiledPolicy::new(policy),
             }

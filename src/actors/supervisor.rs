@@ -10,10 +10,10 @@ use tokio::{task::JoinHandle, time::timeout};
 use tracing::{error, warn};
 
 use super::{
-    Agents, DomainLookups, KeyUse, Keys, NodeContext, Policies,
+    Agents, KeyUse, Keys, NodeContext, Policies,
     agents::{Admission, AgentsActor},
     domains::RechecksActor,
-    keys::{KeysActor, KeysState},
+    keys::KeysActor,
     policies::PoliciesActor,
     slot::Slot,
     upkeep::UpkeepActor,
@@ -39,8 +39,6 @@ pub struct Actors {
     pub keys: Keys,
     /// Collects the last use of each API key.
     pub key_use: KeyUse,
-    /// Looks up the records of domains.
-    pub lookups: DomainLookups,
     deliveries: Arc<DeliveryContext>,
     webhooks: Slot<WebhooksMessage>,
 }
@@ -73,7 +71,6 @@ impl Supervisor {
             policies,
             keys: Keys::default(),
             key_use: KeyUse::default(),
-            lookups: DomainLookups(Arc::clone(&node)),
             deliveries: Arc::new(DeliveryContext::new(Arc::clone(&node))),
             webhooks: Slot::default(),
             node,
@@ -146,8 +143,8 @@ impl Actors {
                 spawn(AgentsActor, (node, self.keys.clone(), admission.clone()), slot, root).await
             }
             Child::Keys => {
-                let state = KeysState { node, signer: Arc::clone(&self.keys.signer) };
-                spawn(KeysActor, state, &self.keys.slot, root).await
+                let actor = KeysActor { node, signer: Arc::clone(&self.keys.signer) };
+                spawn(actor, (), &self.keys.slot, root).await
             }
             Child::Policies => {
                 spawn(PoliciesActor, self.policies.clone(), &self.policies.slot, root).await

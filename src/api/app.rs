@@ -1,6 +1,6 @@
 //! The parts of a node that the handlers use.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use authrai_cluster::Handle;
 use authrai_core::RootOrganization;
@@ -29,22 +29,7 @@ use crate::{
 };
 
 /// The parts of a node that the handlers use. Clones share them.
-#[derive(Clone)]
-pub struct App(Arc<Parts>);
-
-impl Deref for App {
-    type Target = Parts;
-
-    fn deref(&self) -> &Parts {
-        &self.0
-    }
-}
-
-impl From<Parts> for App {
-    fn from(parts: Parts) -> Self {
-        Self(Arc::new(parts))
-    }
-}
+pub type App = Arc<Parts>;
 
 /// See [`App`].
 #[derive(Clone)]

@@ -55,7 +55,7 @@ impl ChainCheck {
         let entry = self.reader.entry(self.next)?;
         match entry.fields() {
             Ok(_) => Ok(entry.hash),
-            Err(what) => Err(self.reader.chain().damaged(entry.seq, what)),
+            Err(what) => Err(self.reader.chain.damaged(entry.seq, what)),
         }
     }
 

@@ -24,9 +24,8 @@ use crate::limits::audit::{
 pub struct Export {
     search: Search,
     format: Format,
-    head: u64,
     /// The most records that one call of [`Export::piece`] reads.
-    reads_max: u64,
+    pub(super) reads_max: u64,
     progress: Progress,
 }
 
@@ -40,13 +39,12 @@ enum Progress {
 impl Export {
     /// Starts an export of the events that match `filter`.
     pub fn new(chain: Chain, filter: &Filter, format: Format) -> Result<Self, AuditError> {
-        let head = chain.head();
-        let search = Search::new(chain, filter, head)?;
+        let search = Search::new(chain, filter)?;
         let reads_max = match filter.needs_scan() {
             true => AUDIT_SCAN_MAX_RECORDS,
             false => AUDIT_CHUNK_MAX_RECORDS as u64,
         };
-        Ok(Self { search, format, head, reads_max, progress: Progress::Start })
+        Ok(Self { search, format, reads_max, progress: Progress::Start })
     }
 
     /// Starts an export of the whole chain of `tenant`.
@@ -58,14 +56,9 @@ impl Export {
         Self::new(Chain::new(records, tenant), &Filter::default(), format)
     }
 
-    /// The most records that one call of [`Export::piece`] reads.
-    pub const fn reads_max(&self) -> u64 {
-        self.reads_max
-    }
-
     /// Sequence number of the last event of the chain when the export started.
     pub fn head(&self) -> u64 {
-        self.head
+        self.search.head
     }
 
     /// Returns the next chunk, or `None` after the last one. A chunk has a bounded size. It is
@@ -108,7 +101,7 @@ impl Export {
     }
 
     fn csv(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
-        let mut out = table::writer();
+        let (mut out, chain) = (table::writer(), &self.search.reader.chain);
         let written = |result: csv::Result<()>| {
             result.map_err(|error| AuditError::Disk(format!("a CSV row was not written: {error}")))
         };
@@ -116,7 +109,7 @@ impl Export {
             written(out.write_record(table::HEADER))?;
         }
         for entry in entries {
-            let fields = entry.fields().map_err(|what| self.search.damaged(entry.seq, what))?;
+            let fields = entry.fields().map_err(|what| chain.damaged(entry.seq, what))?;
             let (prev_hash, hash) = (hex::encode(entry.prev_hash), hex::encode(entry.hash));
             let cells = table::cells(&fields, &prev_hash, &hash, &entry.text);
             written(out.write_record(cells))?;

@@ -113,7 +113,7 @@ impl AuditLog {
         mut export: Export,
     ) -> Result<Option<(Vec<u8>, Export)>, AuditError> {
         loop {
-            let cost = cost(export.reads_max());
+            let cost = cost(export.reads_max);
             let read = self.run(tenant, cost, move || (export.piece(), export));
             let (piece, rest) = read.await?;
             match piece? {
@@ -161,9 +161,9 @@ impl AuditLog {
             return Ok(Vec::new());
         }
         let read = move || {
-            let (head, filter) = (chain.head(), Filter { after_seq: after, ..Filter::default() });
+            let filter = Filter { after_seq: after, ..Filter::default() };
             let mut budget = u64::MAX;
-            Ok(Search::new(chain, &filter, head)?.take(records_max, bytes_max, &mut budget)?.0)
+            Ok(Search::new(chain, &filter)?.take(records_max, bytes_max, &mut budget)?.0)
         };
         self.run(tenant, cost(records_max as u64), read).await?
     }

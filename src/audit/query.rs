@@ -102,8 +102,7 @@ pub fn page(
     order: Order,
     span: Span<u64>,
 ) -> Result<Page, QueryError> {
-    let head = chain.head();
-    let mut search = Search::new(chain, filter, head)?;
+    let mut search = Search::new(chain, filter)?;
     let total = match filter.needs_scan() {
         true => None,
         false => search.selection.total(filter.is_countable())?,
@@ -128,7 +127,9 @@ pub fn page(
 
 /// Iterates over the events that match a filter, up to a fixed last event.
 pub struct Search {
-    reader: EventReader,
+    pub reader: EventReader,
+    /// The last event of the chain when the search started.
+    pub head: u64,
     selection: Selection,
     /// The number of selected events that are read at a time.
     read_together: usize,
@@ -152,7 +153,8 @@ pub enum SearchStep {
 
 impl Search {
     /// Starts before the first match.
-    pub fn new(chain: Chain, filter: &Filter, head: u64) -> Result<Self, AuditError> {
+    pub fn new(chain: Chain, filter: &Filter) -> Result<Self, AuditError> {
+        let head = chain.head();
         let (from, to) = filter.times();
         let mut after = filter.after_seq;
         if let Some(from) = from {
@@ -164,6 +166,7 @@ impl Search {
         };
         Ok(Self {
             reader: EventReader::new(chain.clone()),
+            head,
             selection: Selection::new(chain, filter.tags(), after, last)?,
             read_together: 1,
             unexamined: Vec::new(),
@@ -185,7 +188,7 @@ impl Search {
             let Some(entry) = self.unexamined.pop() else { return Ok(SearchStep::End) };
             let seq = entry.seq;
             self.last_examined = seq;
-            if self.matches(&entry).map_err(|what| self.damaged(seq, what))? {
+            if self.matches(&entry).map_err(|what| self.reader.chain.damaged(seq, what))? {
                 return Ok(SearchStep::Match(entry));
             }
         }
@@ -193,12 +196,12 @@ impl Search {
 
     /// Reads the next selected events, and returns the number of records that this has taken.
     fn read(&mut self) -> Result<u64, AuditError> {
-        let before = self.reader.records_read();
+        let before = self.reader.records_read;
         let seqs = (0..self.read_together).map_while(|_| self.selection.next().transpose());
         for seq in seqs.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
             self.unexamined.push(self.reader.entry(seq)?);
         }
-        Ok(self.reader.records_read() - before)
+        Ok(self.reader.records_read - before)
     }
 
     /// Returns the next matches: at most `records_max`, and no further one once `bytes_max` is
@@ -244,11 +247,6 @@ impl Search {
             }
         }
         Ok(true)
-    }
-
-    /// Returns the error for a damaged event.
-    pub fn damaged(&self, seq: u64, what: String) -> AuditError {
-        self.reader.chain().damaged(seq, what)
     }
 
     fn matches(&self, entry: &Entry) -> Result<bool, String> {

@@ -138,7 +138,7 @@ const READ_THROUGH_MAX_RECORDS: u64 = 32;
 
 /// Reads the events of one chain. Ascending order is the fastest.
 pub struct EventReader {
-    chain: Chain,
+    pub chain: Chain,
     /// Records that were read ahead, starting at `next`.
     ahead: VecDeque<(u64, Vec<u8>)>,
     next: u64,
@@ -146,7 +146,8 @@ pub struct EventReader {
     previous: Hash,
     /// Number of records of the next read. Doubles while access is sequential.
     batch: usize,
-    records_read: u64,
+    /// Number of records read so far, including those read ahead.
+    pub records_read: u64,
 }
 
 impl EventReader {
@@ -157,15 +158,6 @@ impl EventReader {
     pub fn new(chain: Chain) -> Self {
         let batch = Self::BATCH_MIN;
         Self { chain, ahead: VecDeque::new(), next: 1, previous: [0; 32], batch, records_read: 0 }
-    }
-
-    pub fn chain(&self) -> &Chain {
-        &self.chain
-    }
-
-    /// Number of records read so far, including those read ahead.
-    pub fn records_read(&self) -> u64 {
-        self.records_read
     }
 
     /// Returns the event at `seq`, checked against its predecessor. An event beyond the head is

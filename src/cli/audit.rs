@@ -27,20 +27,16 @@ Exit codes: 0 intact, 1 not intact, 66 the file cannot be read.
 Examples:
   authrai audit verify audit.json
   authrai audit verify audit.csv --head \"$HEAD\"     where HEAD is head_hash of GET /v1/audit/verify")]
-    Verify(Verify),
-}
-
-/// `authrai audit verify`
-#[derive(Debug, clap::Args)]
-pub struct Verify {
-    /// The export, CSV or JSON; - reads standard input
-    file: PathBuf,
-    /// A hash that the log is known to have reached: the file must contain it
-    #[arg(long, value_name = "HASH", value_parser = head)]
-    head: Option<Hash>,
-    /// Format of the file [default: detected]
-    #[arg(long, value_enum)]
-    format: Option<Format>,
+    Verify {
+        /// The export, CSV or JSON; - reads standard input
+        file: PathBuf,
+        /// A hash that the log is known to have reached: the file must contain it
+        #[arg(long, value_name = "HASH", value_parser = head)]
+        head: Option<Hash>,
+        /// Format of the file [default: detected]
+        #[arg(long, value_enum)]
+        format: Option<Format>,
+    },
 }
 
 /// The format of an export.
@@ -73,7 +69,7 @@ fn head(text: &str) -> Result<Hash, String> {
 /// # Errors
 /// If the file cannot be read or is not intact.
 pub fn run(command: Command) -> Result<(), Failure> {
-    let Command::Verify(Verify { file, head, format }) = command;
+    let Command::Verify { file, head, format } = command;
     let format = format.map(Into::into);
     let (name, checked) = if file == Path::new("-") {
         ("standard input".to_owned(), offline::check(buffered(io::stdin()), format, head))

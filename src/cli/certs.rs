@@ -1,4 +1,5 @@
-//! `authrai cluster certs`: creates a CA and the certificates that nodes authenticate with.
+//! `authrai cluster certs`: creates a CA and the certificates that nodes authenticate with. Also
+//! creates the certificate of `authrai dev --tls`.
 //!
 //! For trying a cluster out, and for operators without a CA. All files are in one directory; a
 //! later run adds the missing nodes, under the same CA and for the same cluster.
@@ -14,6 +15,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, 
 use tempfile::NamedTempFile;
 
 use super::{Exit, Failure, output::unwritable, print};
+use crate::config::Config;
 
 const CLUSTER: &str = "cluster-id";
 const CA: &str = "ca.pem";
@@ -62,11 +64,8 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
         let signed = named.and_then(|named| named.signed_by(&own, &issuer));
         let signed = signed.map_err(|error| failed(&error))?;
         let key = dir.join(format!("node-{node}.key"));
-        if key.exists() {
-            // An interrupted run left this key without a certificate.
-            fs::remove_file(&key).map_err(|error| unwritable(&key, &error))?;
-        }
-        write(&key, 0o600, own.serialize_pem().as_bytes())?;
+        // An interrupted run can have left this key without a certificate.
+        replace(&key, 0o600, own.serialize_pem().as_bytes())?;
         write(&certificate, 0o644, signed.pem().as_bytes())?;
         made.push(node.to_string());
     }
@@ -151,8 +150,38 @@ fn ca_key(dir: &Path) -> Result<KeyPair, Failure> {
     Ok(key)
 }
 
+/// Creates the configured certificate of `authrai dev --tls` and its key, unless both exist. It is
+/// for this machine only, and signed by itself.
+///
+/// # Errors
+/// If a file cannot be written.
+pub fn create_for_dev(config: &Config) -> Result<(), Failure> {
+    let (Some(certificate), Some(key)) = (&config.tls.certificate_file, &config.tls.key_file)
+    else {
+        return Ok(());
+    };
+    if certificate.exists() && key.exists() {
+        return Ok(());
+    }
+    let mut names = vec!["localhost".to_owned(), "127.0.0.1".into(), "::1".into()];
+    if !config.listen.ip().is_unspecified() && !config.listen.ip().is_loopback() {
+        names.push(config.listen.ip().to_string());
+    }
+    let made = rcgen::generate_simple_self_signed(names).map_err(|error| failed(&error))?;
+    for path in [certificate, key] {
+        let dir = path.parent().unwrap_or(Path::new("."));
+        fs::create_dir_all(dir).map_err(|error| unwritable(dir, &error))?;
+        if path.exists() {
+            // An interrupted start left one of the files.
+            fs::remove_file(path).map_err(|error| unwritable(path, &error))?;
+        }
+    }
+    write(key, 0o600, made.signing_key.serialize_pem().as_bytes())?;
+    write(certificate, 0o644, made.cert.pem().as_bytes())
+}
+
 /// Creates the file atomically, so that the next run can continue after an interruption.
-pub(super) fn write(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
+fn write(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
     let written = draft(path, mode, bytes).and_then(|file| Ok(file.persist_noclobber(path)?));
     written.map(drop).map_err(|error| unwritable(path, &error))
 }
@@ -173,6 +202,6 @@ fn draft(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<NamedTempFile> {
     Ok(file)
 }
 
-pub(super) fn failed(error: &dyn std::fmt::Display) -> Failure {
+fn failed(error: &dyn std::fmt::Display) -> Failure {
     Failure::new(Exit::Internal, format!("cannot create a certificate: {error}"))
 }

@@ -3,7 +3,8 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use authrai_cluster::JoinTarget;
-use clap::{Args, Subcommand};
+use authrai_core::id::OperatorKeyId;
+use clap::Subcommand;
 use tracing::info;
 
 use super::{
@@ -19,7 +20,7 @@ use crate::{
     config::Config,
     requests::setup,
     secrets::Secret,
-    server::{Founding, Server, plans},
+    server::{Founding, Server},
 };
 
 /// `authrai cluster`
@@ -37,26 +38,15 @@ joined, you can also start it with `authrai serve`.
 
 Example:
   authrai cluster join --config node-2.toml 1@10.0.0.1:7600")]
-    Join(Join),
-    /// Show the members with their role, log position, lag and lease
-    #[command(after_help = OPERATOR_KEY)]
-    Status(operator::Status),
-    /// Admit a waiting node, or make a learner a voter
-    #[command(after_help = OPERATOR_KEY)]
-    Admit(operator::Admit),
-    /// Remove a node from the cluster permanently
-    #[command(after_help = OPERATOR_KEY)]
-    Remove(operator::Member),
-    /// Make a node the leader
-    #[command(after_help = OPERATOR_KEY)]
-    TransferLeader(operator::Member),
-    /// Activate the new version's behaviour once every node has been upgraded
-    #[command(after_help = OPERATOR_KEY)]
-    RaiseVersion(operator::Target),
-    /// Confirm that a node's clock is right although it has jumped
-    #[command(after_help = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. The command applies to the node that it is sent to.")]
-    ConfirmClock(operator::Target),
+    Join {
+        /// A voter, as node id and peer address; the node tries several in turn
+        #[arg(value_name = "ID@HOST:PORT", required = true, value_parser = seed)]
+        members: Vec<JoinTarget>,
+        #[command(flatten)]
+        serve: Serve,
+    },
+    #[command(flatten)]
+    Operator(operator::Command),
     /// Replace a lost operator key; needs access to the data directory of a stopped node
     #[command(after_help = "\
 Stop the node first, and start it again afterwards. The other nodes of the cluster must run. The command \
@@ -64,20 +54,13 @@ prints a new operator key and deletes the lost one; the audit log records both.
 
 Example:
   authrai cluster replace-operator-key --config authrai.toml")]
-    ReplaceOperatorKey(operator_key::Replace),
-}
-
-const OPERATOR_KEY: &str = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. You can send the command to any node of the cluster.";
-
-/// `authrai cluster join`
-#[derive(Debug, Args)]
-pub struct Join {
-    /// A voter, as node id and peer address; the node tries several in turn
-    #[arg(value_name = "ID@HOST:PORT", required = true, value_parser = seed)]
-    members: Vec<JoinTarget>,
-    #[command(flatten)]
-    serve: Serve,
+    ReplaceOperatorKey {
+        /// Id of the lost key; optional if the cluster has only one operator key
+        #[arg(long, value_name = "ID")]
+        lost: Option<OperatorKeyId>,
+        #[command(flatten)]
+        node: NodeFlags,
+    },
 }
 
 fn seed(text: &str) -> Result<JoinTarget, String> {
@@ -100,23 +83,18 @@ pub async fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Init(args) => Box::pin(init(args)).await,
         Command::Certs(args) => certs::run(&args),
-        Command::Join(args) => Box::pin(join(args)).await,
-        Command::Status(args) => operator::status(args).await,
-        Command::Admit(args) => operator::admit(args).await,
-        Command::Remove(args) => operator::remove(args).await,
-        Command::TransferLeader(args) => operator::transfer_leader(args).await,
-        Command::RaiseVersion(args) => operator::raise_version(args).await,
-        Command::ConfirmClock(args) => operator::confirm_clock(args).await,
-        Command::ReplaceOperatorKey(args) => Box::pin(operator_key::run(args)).await,
+        Command::Join { members, serve } => Box::pin(join(members, serve)).await,
+        Command::Operator(command) => operator::run(command).await,
+        Command::ReplaceOperatorKey { lost, node } => Box::pin(operator_key::run(lost, node)).await,
     }
 }
 
-async fn join(join: Join) -> Result<(), Failure> {
+async fn join(members: Vec<JoinTarget>, serve: Serve) -> Result<(), Failure> {
     let mut signals = StopSignals::catch()?;
-    let (config, skip) = join.serve.resolve()?;
+    let (config, skip) = serve.resolve()?;
     let _log = logging::start(&config)?;
     // An operator can admit the node at any time, so there is no timeout.
-    let founding = Founding::Joining(join.members);
+    let founding = Founding::Joining(members);
     let server = tokio::select! {
         server = Server::start_skipping(&config, founding, skip) => server?,
         () = signals.next() => {
@@ -149,9 +127,8 @@ async fn init(node: NodeFlags) -> Result<(), Failure> {
 
     let server = Server::start(&config, Founding::Allowed).await?;
     let app = server.app();
-    let plans = plans(&config.plans.offered);
     let operator_key = async {
-        setup::plans(&app.requests, &plans).await?;
+        setup::plans(&app.requests, &config.plans.offered.0).await?;
         let show = |key: &Secret| print_once(&next_steps(&config, &url, key));
         setup::first_operator_key(&app.requests, show).await
     };

@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
 };
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Subcommand, ValueEnum};
 
 use crate::{
     config::{self, Config, Profile},
@@ -18,29 +18,25 @@ use super::{Failure, Overrides, print};
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Print the effective configuration with the origin of each value; secrets are hidden
-    Show(Show),
+    Show {
+        /// Configuration file (TOML)
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
+        /// Output format
+        #[arg(long, value_enum, default_value_t = Format::Toml)]
+        format: Format,
+        /// Show the configuration of `authrai dev` instead of `authrai serve`
+        #[arg(long, conflicts_with = "config")]
+        dev: bool,
+        #[command(flatten)]
+        overrides: Overrides,
+    },
     /// Print the reference of all configuration keys, in Markdown
     Reference,
 }
 
-/// `authrai config show`
-#[derive(Debug, Args)]
-pub struct Show {
-    /// Configuration file (TOML)
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Toml)]
-    format: Format,
-    /// Show the configuration of `authrai dev` instead of `authrai serve`
-    #[arg(long, conflicts_with = "config")]
-    dev: bool,
-    #[command(flatten)]
-    overrides: Overrides,
-}
-
 #[derive(Debug, Clone, Copy, ValueEnum)]
-enum Format {
+pub enum Format {
     Toml,
     Json,
 }
@@ -52,10 +48,10 @@ enum Format {
 pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Reference => print(&config::reference()),
-        Command::Show(show) => {
-            let profile = if show.dev { Profile::Dev } else { Profile::Serve };
-            let resolved = show.overrides.resolve(profile, show.config, &[])?;
-            print(&match show.format {
+        Command::Show { config: file, format, dev, overrides } => {
+            let profile = if dev { Profile::Dev } else { Profile::Serve };
+            let resolved = overrides.resolve(profile, file, &[])?;
+            print(&match format {
                 Format::Toml => config::as_toml(&resolved),
                 Format::Json => config::as_json(&resolved),
             })?;

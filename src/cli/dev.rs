@@ -7,7 +7,7 @@ use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::{
-    Exit, Failure, Overrides, certificate, invocation, logging,
+    Exit, Failure, Overrides, certs, invocation, logging,
     node::{self, StopSignals},
     output::within_timeout,
     print,
@@ -17,7 +17,7 @@ use crate::{
     config::{Config, Profile},
     requests::setup::{self, DevKeys, DevSetup},
     secrets::{self, KeyKind, Secret},
-    server::{Founding, Server, plans},
+    server::{Founding, Server},
 };
 
 /// `authrai dev`
@@ -52,15 +52,14 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     let fixed = config.dev.api_key.as_ref().map(fixed_key).transpose()?;
 
     if config.dev.tls == Some(true) {
-        certificate::create(&config)?;
+        certs::create_for_dev(&config)?;
     }
     let server = Server::start(&config, Founding::Allowed).await?;
     keep_out_of_git(&config.data_dir);
     let app = server.app();
-    let plans = plans(&config.plans.offered);
     let wishes = DevSetup {
         api_key: fixed,
-        plans: &plans,
+        plans: &config.plans.offered.0,
         plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
         default_plan: config.plans.default.0.as_str(),
     };

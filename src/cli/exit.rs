@@ -66,13 +66,11 @@ impl From<StartError> for Failure {
         use authrai_cluster::StartError as Store;
         let exit = match &error {
             StartError::Listen { .. } | StartError::Handover(_) => Exit::Unavailable,
-            StartError::DataDir { .. } | StartError::KeyFile(KeyFileError::Unwritable { .. }) => {
+            StartError::DataDir { .. } | StartError::KeyFile(KeyFileError::Unwritable(..)) => {
                 Exit::CannotCreate
             }
-            StartError::DataDirOpen { .. }
+            StartError::Config(_)
             | StartError::KeyFile(_)
-            | StartError::Peers { .. }
-            | StartError::Tls { .. }
             | StartError::CaFile(_)
             | StartError::Lease(_) => Exit::Config,
             StartError::KeyStore(KeyStoreError::Io { .. }) => Exit::Io,

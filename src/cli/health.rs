@@ -5,9 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::operator::Target;
-use super::remote::text;
-use super::{Exit, Failure, flag::CA_FILE, http, print};
+use super::{Exit, Failure, flag::CA_FILE, http, operator::Target, print, remote::text};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);

@@ -14,7 +14,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use authrai_cluster::{Handle, Machine};
 use json_subscriber::JsonLayer;
-use tracing::Subscriber;
+use opentelemetry_sdk::trace::SdkTracerProvider;
+use tracing::{Level, Subscriber};
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::fmt::time::SystemTime;
 use tracing_subscriber::layer::SubscriberExt;
@@ -22,10 +23,8 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, fmt};
 
-use super::Failure;
-use super::output::within_timeout;
-use super::traces::Traces;
-use crate::config::{Config, LogFormat, LogLevel};
+use super::{Failure, output::within_timeout, traces};
+use crate::config::{Config, LogFormat};
 use crate::limits::LOG_LINES_WAITING_MAX;
 
 /// The current Raft term of this process's node, for log lines. 0 until the node knows it.
@@ -33,12 +32,13 @@ static TERM: AtomicU64 = AtomicU64::new(0);
 
 /// Writes the waiting lines and sends the recorded traces when dropped, unless standard error or
 /// the collector blocks for too long.
-pub struct LogGuard(Option<(WorkerGuard, Traces)>);
+pub struct LogGuard(Option<(WorkerGuard, Option<SdkTracerProvider>)>);
 
 impl Drop for LogGuard {
     fn drop(&mut self) {
-        let Some((lines, traces)) = self.0.take() else { return };
-        within_timeout(move || traces.stop());
+        let Some((lines, provider)) = self.0.take() else { return };
+        // The collector can be down; the exporter has logged that.
+        within_timeout(move || provider.map(|provider| provider.shutdown()));
         // The worker reports errors on standard output, which can block as well.
         within_timeout(move || drop(lines));
     }
@@ -49,7 +49,7 @@ impl Drop for LogGuard {
 /// # Errors
 /// If the variables for the export of traces are wrong.
 pub fn start(config: &Config) -> Result<LogGuard, Failure> {
-    let traces = Traces::from_env(config.node_id)?;
+    let provider = traces::provider(config.node_id)?;
     let log = &config.log;
     let (lines, guard) = NonBlockingBuilder::default()
         .lossy(true)
@@ -67,8 +67,8 @@ pub fn start(config: &Config) -> Result<LogGuard, Failure> {
     let lines = lines.with_filter(EnvFilter::new(directives(log.level)));
     let subscriber = tracing_subscriber::registry().with(lines);
     // An optional layer would make the node evaluate the filter again at each disabled log line.
-    match traces.layer() {
-        Some(traces) => subscriber.with(traces).init(),
+    match &provider {
+        Some(provider) => subscriber.with(traces::layer(provider)).init(),
         None => subscriber.init(),
     }
     for warning in super::config::warnings(config) {
@@ -79,7 +79,7 @@ pub fn start(config: &Config) -> Result<LogGuard, Failure> {
         let message = info.payload_as_str().unwrap_or("no message");
         tracing::error!(%place, %message, "panic: please report this as a bug");
     }));
-    Ok(LogGuard(Some((guard, traces))))
+    Ok(LogGuard(Some((guard, provider))))
 }
 
 /// Returns the layer that writes one JSON object for each line. The fields of the message and of
@@ -112,12 +112,12 @@ pub async fn follow_term<M: Machine>(handle: Handle<M>) {
 
 /// Returns the filter for a level. The consensus library logs every step at `info` and warns about
 /// ordinary events of an election, which helps only to debug it.
-const fn directives(level: LogLevel) -> &'static str {
+const fn directives(level: Level) -> &'static str {
     match level {
-        LogLevel::Error => "error",
-        LogLevel::Warn => "warn",
-        LogLevel::Info => "info,openraft=error,ractor=warn",
-        LogLevel::Debug => "debug,openraft=info,hyper_util=info,h2=info",
-        LogLevel::Trace => "trace",
+        Level::ERROR => "error",
+        Level::WARN => "warn",
+        Level::INFO => "info,openraft=error,ractor=warn",
+        Level::DEBUG => "debug,openraft=info,hyper_util=info,h2=info",
+        Level::TRACE => "trace",
     }
 }

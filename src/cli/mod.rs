@@ -6,7 +6,6 @@
 mod agent;
 mod audit;
 mod backup;
-mod certificate;
 mod certs;
 mod cluster;
 mod completions;

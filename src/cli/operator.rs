@@ -5,15 +5,14 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use reqwest::Method;
 use secrecy::SecretString;
 use serde_json::{Value, json};
 
 use crate::config::Profile;
 
-pub(super) use super::remote::text;
-use super::remote::{Client, Contexts, Request};
+use super::remote::{Client, Contexts, Request, text};
 use super::{Exit, Failure, Overrides, flag::CA_FILE, print};
 
 /// The variable with the operator key. A flag would show the key in the machine's list of
@@ -60,15 +59,52 @@ impl Target {
     }
 }
 
-/// `authrai cluster status`
-#[derive(Debug, Args)]
-pub struct Status {
-    #[command(flatten)]
-    target: Target,
-    /// Print the answer of the API unchanged
-    #[arg(long)]
-    json: bool,
+/// The commands of `authrai cluster` that call a running node.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Show the members with their role, log position, lag and lease
+    #[command(after_help = OPERATOR_KEY)]
+    Status {
+        #[command(flatten)]
+        target: Target,
+        /// Print the answer of the API unchanged
+        #[arg(long)]
+        json: bool,
+    },
+    /// Admit a waiting node, or make a learner a voter
+    #[command(after_help = OPERATOR_KEY)]
+    Admit {
+        /// Id of the node
+        node: u64,
+        /// SHA-256 of the node's certificate, as the node printed it
+        #[arg(long, value_name = "HEX")]
+        fingerprint: String,
+        /// Id of the node's data directory, as the node printed it
+        #[arg(long, value_name = "HEX")]
+        directory: String,
+        /// Role of the node
+        #[arg(long, value_parser = ["voter", "learner"])]
+        role: String,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Remove a node from the cluster permanently
+    #[command(after_help = OPERATOR_KEY)]
+    Remove(Member),
+    /// Make a node the leader
+    #[command(after_help = OPERATOR_KEY)]
+    TransferLeader(Member),
+    /// Activate the new version's behaviour once every node has been upgraded
+    #[command(after_help = OPERATOR_KEY)]
+    RaiseVersion(Target),
+    /// Confirm that a node's clock is right although it has jumped
+    #[command(after_help = "\
+The operator key is read from AUTHRAI_OPERATOR_KEY. The command applies to the node that it is sent to.")]
+    ConfirmClock(Target),
 }
+
+const OPERATOR_KEY: &str = "\
+The operator key is read from AUTHRAI_OPERATOR_KEY. You can send the command to any node of the cluster.";
 
 /// `authrai cluster remove` and `transfer-leader`
 #[derive(Debug, Args)]
@@ -79,44 +115,43 @@ pub struct Member {
     target: Target,
 }
 
-/// `authrai cluster admit`
-#[derive(Debug, Args)]
-pub struct Admit {
-    /// Id of the node
-    node: u64,
-    /// SHA-256 of the node's certificate, as the node printed it
-    #[arg(long, value_name = "HEX")]
-    fingerprint: String,
-    /// Id of the node's data directory, as the node printed it
-    #[arg(long, value_name = "HEX")]
-    directory: String,
-    /// Role of the node
-    #[arg(long, value_parser = ["voter", "learner"])]
-    role: String,
-    #[command(flatten)]
-    target: Target,
-}
-
-/// Admits a waiting node, or makes a learner a voter.
+/// Runs a command.
 ///
 /// # Errors
 /// If the node does not answer, refuses, or does not finish in time.
-pub async fn admit(admit: Admit) -> Result<(), Failure> {
-    let Admit { node, fingerprint, directory, role, target } = admit;
-    let body = json!({
-        "node_id": node, "fingerprint": fingerprint, "directory": directory, "role": role,
-    });
-    connect(target)?.send(&Request::post("/v1/cluster/nodes", body)).await?;
-    print(&format!("Node {node} is admitted as a {role}.\n"))
+pub async fn run(command: Command) -> Result<(), Failure> {
+    match command {
+        Command::Status { target, json } => status(target, json).await,
+        Command::Admit { node, fingerprint, directory, role, target } => {
+            let body = json!({
+                "node_id": node, "fingerprint": fingerprint, "directory": directory, "role": role,
+            });
+            connect(target)?.send(&Request::post("/v1/cluster/nodes", body)).await?;
+            print(&format!("Node {node} is admitted as a {role}.\n"))
+        }
+        Command::Remove(Member { node, target }) => {
+            let request = Request::new(Method::DELETE, &format!("/v1/cluster/nodes/{node}"));
+            connect(target)?.send(&request).await?;
+            print(&format!("Node {node} was removed. Do not use its id again.\n"))
+        }
+        Command::TransferLeader(Member { node, target }) => {
+            let request = Request::post("/v1/cluster/leader", json!({"node_id": node}));
+            connect(target)?.send(&request).await?;
+            print(&format!("Node {node} is the leader.\n"))
+        }
+        Command::RaiseVersion(target) => {
+            let request = Request::new(Method::POST, "/v1/cluster/version");
+            let answer = connect(target)?.send(&request).await?;
+            print(&format!("The cluster is at version {}.\n", text(&answer["version"])))
+        }
+        Command::ConfirmClock(target) => confirm_clock(target).await,
+    }
 }
 
 /// Prints the status of the members.
-///
-/// # Errors
-/// If the node does not answer, or refuses.
-pub async fn status(status: Status) -> Result<(), Failure> {
-    let answer = connect(status.target)?.send(&Request::get("/v1/cluster")).await?;
-    if status.json {
+async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
+    let answer = connect(target)?.send(&Request::get("/v1/cluster")).await?;
+    if as_json {
         return print(&format!("{answer:#}\n"));
     }
     let [cluster, term, leader, version] =
@@ -187,39 +222,8 @@ pub(super) fn suspensions(answer: &Value, prefix: &str) -> String {
         .join(", ")
 }
 
-/// Removes a node from the cluster.
-///
-/// # Errors
-/// If the node does not answer, refuses, or does not finish in time.
-pub async fn remove(Member { node, target }: Member) -> Result<(), Failure> {
-    let request = Request::new(Method::DELETE, &format!("/v1/cluster/nodes/{node}"));
-    connect(target)?.send(&request).await?;
-    print(&format!("Node {node} was removed. Do not use its id again.\n"))
-}
-
-/// Makes a node the leader.
-///
-/// # Errors
-/// If the node does not answer, refuses, or does not finish in time.
-pub async fn transfer_leader(Member { node, target }: Member) -> Result<(), Failure> {
-    connect(target)?.send(&Request::post("/v1/cluster/leader", json!({"node_id": node}))).await?;
-    print(&format!("Node {node} is the leader.\n"))
-}
-
-/// Raises the cluster to the newest version that every member supports.
-///
-/// # Errors
-/// If a member does not answer, or the node does not finish in time.
-pub async fn raise_version(target: Target) -> Result<(), Failure> {
-    let answer = connect(target)?.send(&Request::new(Method::POST, "/v1/cluster/version")).await?;
-    print(&format!("The cluster is at version {}.\n", text(&answer["version"])))
-}
-
 /// Confirms the clock of the node that `target` names.
-///
-/// # Errors
-/// If the node does not answer.
-pub async fn confirm_clock(target: Target) -> Result<(), Failure> {
+async fn confirm_clock(target: Target) -> Result<(), Failure> {
     let node = connect(target)?;
     let answer = node.send(&Request::new(Method::POST, "/v1/cluster/clock")).await?;
     let status = node.send(&Request::get("/v1/cluster")).await?;

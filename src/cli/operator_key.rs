@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use authrai_core::{id::OperatorKeyId, operator_key::OperatorKey};
-use clap::Args;
 
 use super::{Exit, Failure, NodeFlags, logging, output::print_once, serve::has_no_node};
 use crate::{
@@ -21,22 +20,12 @@ use crate::{
 /// Longer than an election takes.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// `authrai cluster replace-operator-key`
-#[derive(Debug, Args)]
-pub struct Replace {
-    /// Id of the lost key; optional if the cluster has only one operator key
-    #[arg(long, value_name = "ID")]
-    lost: Option<OperatorKeyId>,
-    #[command(flatten)]
-    node: NodeFlags,
-}
-
 /// Runs `authrai cluster replace-operator-key`.
 ///
 /// # Errors
 /// If the node is running, has no vote or no quorum, or if the lost key is ambiguous.
-pub async fn run(replace: Replace) -> Result<(), Failure> {
-    let mut config = replace.node.config()?;
+pub async fn run(lost: Option<OperatorKeyId>, node: NodeFlags) -> Result<(), Failure> {
+    let mut config = node.config()?;
     let _log = logging::start(&config)?;
     if has_no_node(&config.data_dir) {
         let message = format!("the data directory {} holds no node", config.data_dir.display());
@@ -50,7 +39,7 @@ pub async fn run(replace: Replace) -> Result<(), Failure> {
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     config.metrics.listen = None;
     let server = Server::start(&config, Founding::Refused).await?;
-    let replaced = replace_key(&server, replace.lost).await;
+    let replaced = replace_key(&server, lost).await;
     server.stop().await?;
     replaced
 }

@@ -4,29 +4,27 @@
 use std::{os::unix::fs::PermissionsExt, path::Path};
 
 use authrai_cluster::{
-    SkipEntry,
-    backup::{Findings, StoppedError},
+    Config, SkipEntry,
+    backup::{Findings, StoppedError, StoppedNode},
 };
 use authrai_core::rfc3339;
 use tempfile::TempDir;
 
 use super::{Exit, Failure, exit::exit_of};
-use crate::server::{
-    StartError,
-    backup::{StoppedNode, read_stopped},
-};
+use crate::{machine::AuthMachine, server::StartError};
 
 /// A stopped node, with the working copies of its files.
 pub struct Stopped {
     /// The node's state and audit log.
-    pub node: StoppedNode,
+    pub node: StoppedNode<AuthMachine>,
     /// Removed after the node is closed.
     _scratch: TempDir,
 }
 
 impl Stopped {
-    /// Reads `data_dir`. The working copies are in `folder`, to which the command also writes its
-    /// result: the folder for temporary files is often small.
+    /// Reads `data_dir` without changing it, and loads the state into memory. The working copies are
+    /// in `folder`, to which the command also writes its result: the folder for temporary files is
+    /// often small.
     ///
     /// # Errors
     /// If a node runs in the directory, or its data cannot be read.
@@ -39,7 +37,9 @@ impl Stopped {
                 format!("cannot write to {}: {error}", folder.display()),
             )
         })?;
-        let node = read_stopped(data_dir, scratch.path(), skip).map_err(failure)?;
+        let config = Config { skip_entries: skip, ..Config::new(data_dir) };
+        let node =
+            StoppedNode::open(&config, scratch.path(), AuthMachine::default).map_err(failure)?;
         Ok(Self { node, _scratch: scratch })
     }
 

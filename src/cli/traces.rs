@@ -23,68 +23,52 @@ const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP
 /// The variables that name a protocol. The first takes precedence.
 const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
 
-/// The export of traces, if it is configured.
-pub struct Traces(Option<SdkTracerProvider>);
-
-impl Traces {
-    /// Prepares the export of the traces of a node.
-    ///
-    /// # Errors
-    /// If a variable has a value that the exporter does not accept.
-    pub fn from_env(node: u64) -> Result<Self, Failure> {
-        let value = |name: &str| std::env::var(name).unwrap_or_default();
-        let is_off = value("OTEL_SDK_DISABLED").eq_ignore_ascii_case("true")
-            || value("OTEL_TRACES_EXPORTER") == "none"
-            || ENDPOINTS.iter().all(|name| value(name).is_empty());
-        if is_off {
-            return Ok(Self(None));
-        }
-        let protocol = PROTOCOLS.into_iter().find(|name| !value(name).is_empty());
-        if let Some(name) = protocol.filter(|name| value(name) != "http/protobuf") {
-            let message = format!(
-                "cannot export traces: {name} is {:?}, but only http/protobuf is supported. Remove \
-                 the variable, and name the HTTP port of the collector, usually 4318",
-                value(name)
-            );
-            return Err(Failure::new(Exit::Config, message));
-        }
-        let exporter = SpanExporter::builder().with_http().build().map_err(|error| {
-            Failure::new(
-                Exit::Config,
-                format!(
-                    "cannot export traces: {error}. Correct the variables OTEL_EXPORTER_OTLP_*"
-                ),
-            )
-        })?;
-        let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(exporter)
-            .with_resource(resource(node))
-            .build();
-        global::set_text_map_propagator(TraceContextPropagator::new());
-        Ok(Self(Some(provider)))
+/// Prepares the export of the traces of a node, if it is configured.
+///
+/// # Errors
+/// If a variable has a value that the exporter does not accept.
+pub fn provider(node: u64) -> Result<Option<SdkTracerProvider>, Failure> {
+    let value = |name: &str| std::env::var(name).unwrap_or_default();
+    let is_off = value("OTEL_SDK_DISABLED").eq_ignore_ascii_case("true")
+        || value("OTEL_TRACES_EXPORTER") == "none"
+        || ENDPOINTS.iter().all(|name| value(name).is_empty());
+    if is_off {
+        return Ok(None);
     }
-
-    /// Returns the layer that records spans.
-    pub fn layer<S>(&self) -> Option<impl Layer<S> + use<S>>
-    where
-        S: Subscriber + for<'span> LookupSpan<'span>,
-    {
-        let tracer = self.0.as_ref()?.tracer("authrai");
-        let layer = tracing_opentelemetry::layer()
-            .with_tracer(tracer)
-            .with_location(false)
-            .with_threads(false)
-            .with_target(false);
-        Some(layer.with_filter(filter_fn(is_step)))
+    let protocol = PROTOCOLS.into_iter().find(|name| !value(name).is_empty());
+    if let Some(name) = protocol.filter(|name| value(name) != "http/protobuf") {
+        let message = format!(
+            "cannot export traces: {name} is {:?}, but only http/protobuf is supported. Remove \
+             the variable, and name the HTTP port of the collector, usually 4318",
+            value(name)
+        );
+        return Err(Failure::new(Exit::Config, message));
     }
+    let exporter = SpanExporter::builder().with_http().build().map_err(|error| {
+        Failure::new(
+            Exit::Config,
+            format!("cannot export traces: {error}. Correct the variables OTEL_EXPORTER_OTLP_*"),
+        )
+    })?;
+    let provider = SdkTracerProvider::builder()
+        .with_batch_exporter(exporter)
+        .with_resource(resource(node))
+        .build();
+    global::set_text_map_propagator(TraceContextPropagator::new());
+    Ok(Some(provider))
+}
 
-    /// Sends the recorded spans, and stops the export.
-    pub fn stop(self) {
-        if let Some(provider) = self.0 {
-            // The collector can be down; the exporter has logged that.
-            let _ = provider.shutdown();
-        }
-    }
+/// Returns the layer that records spans.
+pub fn layer<S>(provider: &SdkTracerProvider) -> impl Layer<S> + use<S>
+where
+    S: Subscriber + for<'span> LookupSpan<'span>,
+{
+    tracing_opentelemetry::layer()
+        .with_tracer(provider.tracer("authrai"))
+        .with_location(false)
+        .with_threads(false)
+        .with_target(false)
+        .with_filter(filter_fn(is_step))
 }
 
 /// Returns whether a span is a step of a request. The code opens each step at the level `DEBUG`, so

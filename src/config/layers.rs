@@ -10,12 +10,11 @@ use std::{
 use toml::de::{DeTable, DeValue};
 
 use super::{
-    error::{ConfigError, Problem},
     key::{Initial, Key, Origin, Values},
     schema::{Config, KEYS},
     setting::Setting,
+    spelling::nearest,
 };
-use crate::config::spelling::nearest;
 
 /// The command that the configuration is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +58,14 @@ pub struct Resolved {
     pub origins: Vec<(&'static Key, String, Origin)>,
 }
 
+/// All errors in a configuration, one in each line.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .problems.join("\n"))]
+pub struct ConfigError {
+    /// At least one error. Each has its position, and never the value of a secret.
+    pub problems: Vec<String>,
+}
+
 impl Sources {
     /// Returns the environment variables that lack the second underscore of a configuration key,
     /// each with the correct name.
@@ -91,7 +98,9 @@ impl Sources {
         if let Some(config) = &config {
             values.check_plans(config);
         }
-        values.drop_consequences();
+        if values.problems.is_empty() {
+            values.problems.append(&mut values.consequences);
+        }
         match config {
             Some(config) if values.problems.is_empty() => {
                 let origin = |key: &'static Key| {
@@ -116,7 +125,10 @@ struct Given {
 #[derive(Debug)]
 struct Layers {
     given: BTreeMap<&'static str, Given>,
-    problems: Vec<Problem>,
+    problems: Vec<String>,
+    /// The errors in defaults that depend on other values. They are left out if there is another
+    /// error, because an invalid value has its own.
+    consequences: Vec<String>,
 }
 
 impl Layers {
@@ -127,7 +139,7 @@ impl Layers {
             }
             Initial::From(_) => None,
         });
-        Self { given: given.collect(), problems: Vec::new() }
+        Self { given: given.collect(), problems: Vec::new(), consequences: Vec::new() }
     }
 
     fn set(&mut self, key: &'static Key, text: &str, origin: Origin) {
@@ -138,18 +150,21 @@ impl Layers {
         let text = match std::fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) => {
-                let (path, why) = (path.to_owned(), error.to_string());
-                return self.problems.push(Problem::Unreadable { path, why });
+                return self.problems.push(format!(
+                    "cannot read the configuration file {}: {error}. Check the path, or leave out \
+                     --config to run on defaults and environment variables",
+                    path.display()
+                ));
             }
         };
         let at = |offset: usize| Origin::File(path.to_owned(), line_of(&text, offset));
         match DeTable::parse(&text) {
             Ok(table) => self.table("", table.get_ref(), &at),
-            Err(error) => self.problems.push(Problem::NotToml {
-                path: path.to_owned(),
-                line: line_of(&text, error.span().map_or(0, |span| span.start)),
-                why: error.message().to_owned(),
-            }),
+            Err(error) => {
+                let origin = at(error.span().map_or(0, |span| span.start));
+                let why = error.message();
+                self.problems.push(format!("{origin}: this is not valid TOML: {why}"));
+            }
         }
     }
 
@@ -162,13 +177,13 @@ impl Layers {
                     DeValue::Table(inner) if section.is_empty() && is_section(&full) => {
                         self.table(&format!("{full}."), inner, at);
                     }
-                    _ => self.unknown_key(full, origin),
+                    _ => self.unknown_key(&full, &origin, nearest_key(&full)),
                 }
                 continue;
             };
             match toml_text(key, value.get_ref()) {
                 Ok(text) => self.set(key, text, origin),
-                Err(found) => self.problems.push(Problem::bad_value(key, origin, found)),
+                Err(found) => self.bad_value(key, &origin, &found),
             }
         }
     }
@@ -182,9 +197,7 @@ impl Layers {
             Some(key) => self.set(key, value, origin),
             None => {
                 let known: Vec<String> = KEYS.iter().map(Key::env_name).collect();
-                let nearest = nearest(name, known.iter().map(String::as_str)).map(str::to_owned);
-                let name = name.to_owned();
-                self.problems.push(Problem::UnknownKey { name, origin, nearest });
+                self.unknown_key(name, &origin, nearest(name, known.iter().map(String::as_str)));
             }
         }
     }
@@ -193,16 +206,27 @@ impl Layers {
         let origin = Origin::Flag(flag.flag);
         match find(&flag.key) {
             Some(key) => self.set(key, &flag.value, origin),
-            None => self.unknown_key(flag.key, origin),
+            None => self.unknown_key(&flag.key, &origin, nearest_key(&flag.key)),
         }
     }
 
-    fn unknown_key(&mut self, name: String, origin: Origin) {
-        let last = |name: &str| name.rsplit('.').next().map(str::to_owned);
-        let nearest = nearest(&name, KEYS.iter().map(|key| key.name))
-            .or_else(|| KEYS.iter().map(|key| key.name).find(|known| last(known) == last(&name)))
-            .map(str::to_owned);
-        self.problems.push(Problem::UnknownKey { name, origin, nearest });
+    fn unknown_key(&mut self, name: &str, origin: &Origin, nearest: Option<&str>) {
+        let hint = match nearest {
+            Some(known) => format!("did you mean `{known}`?"),
+            None => "`authrai config reference` lists them all".to_owned(),
+        };
+        self.problems.push(format!("{origin}: there is no configuration key `{name}`; {hint}"));
+    }
+
+    /// Records the error for the invalid value `found`, without that value if the key is secret.
+    fn bad_value(&mut self, key: &Key, origin: &Origin, found: &str) {
+        let found = if key.secret { "set to something else" } else { found };
+        let (name, expected) = (key.name, key.expectation());
+        let problem = format!("{origin}: `{name}` is {found}, but it must be {expected}");
+        match origin {
+            Origin::From(_) | Origin::DevDefault => self.consequences.push(problem),
+            _ => self.problems.push(problem),
+        }
     }
 
     /// Sets the defaults that depend on the command or on other keys.
@@ -231,8 +255,8 @@ impl Layers {
                 if let Some(given) = self.given.get(key)
                     && given.origin != Origin::Default
                 {
-                    let origin = given.origin.clone();
-                    self.problems.push(Problem::DevOnly { key, origin });
+                    let why = "is for `authrai dev` only; remove it";
+                    self.problems.push(format!("{}: `{key}` {why}", given.origin));
                 }
             }
         }
@@ -260,17 +284,6 @@ impl Layers {
         }
     }
 
-    /// Removes the errors in defaults that depend on an invalid value, which has its own error.
-    fn drop_consequences(&mut self) {
-        let is_cause = |problem: &Problem| {
-            let Problem::BadValue { origin, .. } = problem else { return true };
-            !matches!(origin, Origin::From(_) | Origin::DevDefault)
-        };
-        if self.problems.iter().any(is_cause) {
-            self.problems.retain(is_cause);
-        }
-    }
-
     /// Checks that the plans in other keys exist in `plans.offered`.
     fn check_plans(&mut self, config: &Config) {
         let default = Some(&config.plans.default);
@@ -281,8 +294,7 @@ impl Layers {
             let is_offered = |name: &str| config.plans.offered.0.iter().any(|it| it.name == name);
             let Some(plan) = plan.filter(|plan| !is_offered(&plan.0)) else { continue };
             if let (Some(key), Some(given)) = (find(name), self.given.get(name)) {
-                let found = format!("{:?}", plan.0);
-                self.problems.push(Problem::bad_value(key, given.origin.clone(), found));
+                self.bad_value(key, &given.origin.clone(), &format!("{:?}", plan.0));
             }
         }
     }
@@ -298,8 +310,7 @@ impl Values for Layers {
             .all(|range| given.text.parse::<u64>().is_ok_and(|number| range.contains(&number)));
         let value = if in_range { T::parse(&given.text) } else { None };
         if value.is_none() {
-            let found = format!("{:?}", given.text);
-            self.problems.push(Problem::bad_value(key, given.origin.clone(), found));
+            self.bad_value(key, &given.origin.clone(), &format!("{:?}", given.text));
         }
         value
     }
@@ -307,6 +318,13 @@ impl Values for Layers {
 
 fn find(name: &str) -> Option<&'static Key> {
     KEYS.iter().find(|key| key.name == name)
+}
+
+/// Returns the key that is most similar to `name`, or else the one with its name in another section.
+fn nearest_key(name: &str) -> Option<&'static str> {
+    let mut known = KEYS.iter().map(|key| key.name);
+    nearest(name, known.clone())
+        .or_else(|| known.find(|known| known.rsplit('.').next() == name.rsplit('.').next()))
 }
 
 fn is_section(name: &str) -> bool {

@@ -6,7 +6,6 @@
 //! file. This module must not know the use of a key.
 
 mod addresses;
-mod error;
 mod key;
 mod layers;
 mod plans;
@@ -16,12 +15,10 @@ mod show;
 pub mod spelling;
 
 pub use addresses::{Hosts, ProxyUrl};
-pub use error::{ConfigError, Problem};
 pub use key::{Initial, Key, Origin};
-pub use layers::{Flag, Profile, Resolved, Sources};
-pub use plans::{OfferedPlan, OfferedPlans};
+pub use layers::{ConfigError, Flag, Profile, Resolved, Sources};
 pub use schema::{Config, KEYS, Lease, Outbound, Peers, Server, Tls};
-pub use setting::{ForwardedHeader, LogFormat, LogLevel, RootIssuer, Setting};
+pub use setting::{ForwardedHeader, LogFormat, Setting};
 pub use show::{as_json, as_toml, reference};
 
 #[cfg(test)]

@@ -1,32 +1,15 @@
 //! Plans in the configuration: one text, with the smallest plan first.
 
-use authrai_core::limits;
+use authrai_core::{
+    billing::{Plan, PlanLimits},
+    limits,
+};
 
 use super::setting::Setting;
 
-/// A configured plan.
+/// The available plans, each ranked above the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OfferedPlan {
-    /// The unique name.
-    pub name: String,
-    /// The price as text for people.
-    pub price: String,
-    /// The maximum number of agents; `None` for no limit.
-    pub agents: Option<u64>,
-    /// The maximum number of tokens in a calendar month; `None` for no limit.
-    pub tokens_per_month: Option<u64>,
-    /// The maximum number of webhook endpoints; `None` for no limit.
-    pub webhooks: Option<u64>,
-    /// The maximum number of requests in a second, for an API key and for all keys of an
-    /// organisation.
-    pub requests_per_second: u32,
-    /// Whether an organisation can change to the plan itself.
-    pub self_service: bool,
-}
-
-/// The available plans, the smallest first.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OfferedPlans(pub Vec<OfferedPlan>);
+pub struct OfferedPlans(pub Vec<Plan>);
 
 impl Setting for OfferedPlans {
     const EXPECTED: &'static str = "plans separated by commas, the smallest first, each in the \
@@ -34,26 +17,22 @@ impl Setting for OfferedPlans {
         requests_per_second=N price=TEXT`, where a missing limit means no limit";
 
     fn parse(text: &str) -> Option<Self> {
-        let plans: Vec<OfferedPlan> = text.split(',').map(plan).collect::<Option<_>>()?;
+        let plans = text.split(',').zip(0..=u16::MAX).map(|(text, rank)| plan(text, rank));
+        let plans: Vec<Plan> = plans.collect::<Option<_>>()?;
         let is_new = |at: usize| plans[..at].iter().all(|other| other.name != plans[at].name);
         let fit = plans.len() <= limits::PLANS_MAX && (0..plans.len()).all(is_new);
         fit.then_some(Self(plans))
     }
 }
 
-fn plan(text: &str) -> Option<OfferedPlan> {
+fn plan(text: &str, rank: u16) -> Option<Plan> {
     let (terms, price) = text.split_once("price=")?;
     let mut words = terms.split_whitespace();
     let PlanName(name) = PlanName::parse(words.next()?)?;
-    let mut plan = OfferedPlan {
-        name,
-        price: price.trim().to_owned(),
-        agents: None,
-        tokens_per_month: None,
-        webhooks: None,
-        requests_per_second: 0,
-        self_service: false,
-    };
+    let price = price.trim().to_owned();
+    let limits =
+        PlanLimits { agents: None, tokens_per_month: None, webhooks: None, requests_per_second: 0 };
+    let mut plan = Plan { name, price, rank, limits, is_offered: true, self_service: false };
     for word in words {
         if word == "self_service" {
             plan.self_service = true;
@@ -62,16 +41,18 @@ fn plan(text: &str) -> Option<OfferedPlan> {
         let (limit, number) = word.split_once('=')?;
         let number: u64 = number.parse().ok().filter(|it| *it <= limits::PLAN_LIMIT_MAX)?;
         match limit {
-            "agents" => plan.agents = Some(number),
-            "tokens_per_month" => plan.tokens_per_month = Some(number),
-            "webhooks" => plan.webhooks = Some(number),
-            "requests_per_second" => plan.requests_per_second = u32::try_from(number).ok()?,
+            "agents" => plan.limits.agents = Some(number),
+            "tokens_per_month" => plan.limits.tokens_per_month = Some(number),
+            "webhooks" => plan.limits.webhooks = Some(number),
+            "requests_per_second" => {
+                plan.limits.requests_per_second = u32::try_from(number).ok()?;
+            }
             _ => return None,
         }
     }
     let is_priced = (1..=limits::NAME_MAX_CHARS).contains(&plan.price.chars().count())
         && !plan.price.chars().any(char::is_control);
-    let is_rated = (1..=limits::REQUESTS_PER_SECOND_MAX).contains(&plan.requests_per_second);
+    let is_rated = (1..=limits::REQUESTS_PER_SECOND_MAX).contains(&plan.limits.requests_per_second);
     (is_priced && is_rated).then_some(plan)
 }
 
@@ -97,22 +78,30 @@ mod tests {
         let text = "free self_service agents=25 requests_per_second=5 price=Free of charge,
              big tokens_per_month=9 webhooks=0 requests_per_second=1000000 price=29 USD a month";
         let plans = OfferedPlans::parse(text).expect("two plans");
-        let free = OfferedPlan {
+        let free = Plan {
             name: "free".into(),
             price: "Free of charge".into(),
-            agents: Some(25),
-            tokens_per_month: None,
-            webhooks: None,
-            requests_per_second: 5,
+            rank: 0,
+            limits: PlanLimits {
+                agents: Some(25),
+                tokens_per_month: None,
+                webhooks: None,
+                requests_per_second: 5,
+            },
+            is_offered: true,
             self_service: true,
         };
-        let big = OfferedPlan {
+        let big = Plan {
             name: "big".into(),
             price: "29 USD a month".into(),
-            agents: None,
-            tokens_per_month: Some(9),
-            webhooks: Some(0),
-            requests_per_second: 1_000_000,
+            rank: 1,
+            limits: PlanLimits {
+                agents: None,
+                tokens_per_month: Some(9),
+                webhooks: Some(0),
+                requests_per_second: 1_000_000,
+            },
+            is_offered: true,
             self_service: false,
         };
         assert_eq!(plans, OfferedPlans(vec![free, big]));

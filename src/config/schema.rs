@@ -5,16 +5,15 @@ use std::{
     path::PathBuf,
 };
 
+use authrai_core::RootOrganization;
 use secrecy::SecretString;
+use tracing::Level;
 
 use super::{
     addresses::{HostPort, Hosts, Issuer, ProxyUrl, PublicUrl},
     key::{Initial, Key, Values, settings},
     plans::{OfferedPlans, PlanName},
-    setting::{
-        DnsServers, ForwardedHeader, LogFormat, LogLevel, Networks, RetrySchedule, RootIssuer,
-        Setting,
-    },
+    setting::{DnsServers, ForwardedHeader, LogFormat, Networks, RetrySchedule, Setting},
 };
 
 settings! {
@@ -147,7 +146,7 @@ settings! {
             /// endpoints at `/oauth/…`: the id of an organisation, or `first` for the oldest one. Every
             /// other environment has an issuer of its own below `/o/`. Use the same value on all nodes.
             /// The default of `authrai dev` is `first`.
-            root_organization: Option<RootIssuer> = "";
+            root_organization: RootOrganization = "";
 
             /// Whether a node fetches the keys of trusted issuers from plain http URLs, and from
             /// private, loopback and link-local addresses. `authrai dev` allows this. In production it
@@ -186,7 +185,7 @@ settings! {
             format: LogFormat = "text";
 
             /// The lowest severity that is logged.
-            level: LogLevel = "info";
+            level: Level = "info";
         }
 
         /// Storage.

@@ -3,9 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
+use authrai_core::RootOrganization;
 use ipnet::IpNet;
 use secrecy::SecretString;
 use serde::Deserialize;
+use tracing::Level;
 
 use crate::{
     dns::DnsServer,
@@ -66,26 +68,17 @@ impl Setting for RetrySchedule {
     }
 }
 
-/// The organisation with the issuer of the cluster itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RootIssuer {
-    /// The oldest organisation.
-    First,
-    /// The organisation with this id.
-    Named(String),
-}
-
-impl Setting for RootIssuer {
+impl Setting for RootOrganization {
     const EXPECTED: &'static str =
         "`first`, or the id of an organisation, `org_` and 26 characters";
 
     fn parse(text: &str) -> Option<Self> {
-        if text == "first" {
-            return Some(Self::First);
+        match text {
+            "" => Some(Self::None),
+            "first" => Some(Self::First),
+            "org_system" => None,
+            id => id.parse().ok().map(Self::Named),
         }
-        let id = text.strip_prefix("org_")?;
-        let is_id = ulid::Ulid::from_string(id).is_ok_and(|it| it.to_string().to_lowercase() == id);
-        is_id.then(|| Self::Named(text.to_owned()))
     }
 }
 
@@ -206,26 +199,11 @@ impl Setting for LogFormat {
     }
 }
 
-/// The lowest severity that is logged.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LogLevel {
-    /// Failures.
-    Error,
-    /// Also conditions that can lead to a failure.
-    Warn,
-    /// Also normal events.
-    Info,
-    /// Also details for diagnosis.
-    Debug,
-    /// Also every step.
-    Trace,
-}
-
-impl Setting for LogLevel {
+impl Setting for Level {
     const EXPECTED: &'static str = "`error`, `warn`, `info`, `debug` or `trace`";
 
     fn parse(text: &str) -> Option<Self> {
-        serde_json::from_value(text.into()).ok()
+        // The library also reads capitals and numbers.
+        text.parse().ok().filter(|level: &Self| level.as_str().to_lowercase() == text)
     }
 }

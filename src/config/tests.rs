@@ -50,7 +50,7 @@ fn a_flag_precedes_the_environment_the_file_and_the_default() {
     );
     assert_eq!(resolved.config.storage.cache_mib, 32);
     assert_eq!(origin("storage.cache_mib"), Origin::File(path.clone(), 5));
-    assert_eq!(resolved.config.log.level, LogLevel::Info);
+    assert_eq!(resolved.config.log.level, tracing::Level::INFO);
     assert_eq!(origin("log.level"), Origin::Default);
     std::fs::remove_file(path).unwrap();
 }
@@ -219,10 +219,7 @@ fn an_invalid_value_is_one_error_although_defaults_depend_on_it() {
     let mut sources = sources(Profile::Dev, None, &[("AUTHRAI__LISTEN", "nowhere")]);
     sources.env.push(("AUTHRAI_DEV__PLAN".to_owned(), "no plan".to_owned()));
     let problems = sources.resolve().unwrap_err().problems;
-    let keys = problems.iter().map(|problem| match problem {
-        Problem::BadValue { key, .. } => *key,
-        other => panic!("{other}"),
-    });
+    let keys = problems.iter().map(|problem| problem.split('`').nth(1).unwrap());
     assert_eq!(keys.collect::<Vec<_>>(), ["listen", "dev.plan"]);
 }
 
@@ -241,7 +238,7 @@ fn dev_has_the_same_plans_and_another_default() {
     assert_eq!(config.plans.offered, serve.plans.offered);
     let names: Vec<&str> = serve.plans.offered.0.iter().map(|plan| plan.name.as_str()).collect();
     assert_eq!(names, ["free", "team", "enterprise", "unlimited"]);
-    assert_eq!(serve.plans.offered.0[0].agents, Some(25));
+    assert_eq!(serve.plans.offered.0[0].limits.agents, Some(25));
     assert_eq!(
         (serve.plans.default.0.as_str(), config.plans.default.0.as_str()),
         ("free", "unlimited")

@@ -48,7 +48,7 @@ impl<K: Ord + Clone> Limiter<K> {
 
     /// Changes the total. Running operations continue.
     pub fn resize(&self, total: NonZeroUsize) {
-        self.usage().capacity.total = total;
+        self.usage().capacity.total = total.get();
     }
 
     /// Returns whether at least half of the total is in use. Otherwise no operation is refused.

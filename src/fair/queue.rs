@@ -10,7 +10,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    num::NonZeroUsize,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -40,8 +39,6 @@ struct Queue<K: Ord + Clone> {
     /// Keys without waiting operations that are ahead of the current virtual time.
     ahead: BTreeSet<(u64, K)>,
     last_ticket: u64,
-    /// The number of operations that got a slot.
-    served: u64,
 }
 
 /// The waiting operations of one key, and its virtual time.
@@ -67,7 +64,6 @@ impl<K: Ord + Clone> FairQueue<K> {
             waiting: BTreeSet::new(),
             ahead: BTreeSet::new(),
             last_ticket: 0,
-            served: 0,
         })))
     }
 
@@ -89,18 +85,6 @@ impl<K: Ord + Clone> FairQueue<K> {
                 Slot { queue: self.clone(), key }
             }
         }
-    }
-
-    /// Changes the number of slots. Operations that hold one keep it.
-    pub fn resize(&self, total: NonZeroUsize) {
-        self.lock().usage.capacity.total = total;
-        self.assign_slots();
-    }
-
-    /// Returns the number of operations that got a slot so far, and whether others wait for one.
-    pub fn progress(&self) -> (u64, bool) {
-        let queue = self.lock();
-        (queue.served, !queue.waiting.is_empty())
     }
 
     /// Gives free slots to waiting operations, while there are both.
@@ -166,7 +150,6 @@ impl<K: Ord + Clone> Queue<K> {
             self.waiting.insert((later, key.clone()));
         }
         self.usage.add(&key);
-        self.served += 1;
         self.remove_idle();
         Some((key, waiter.wake))
     }

@@ -32,7 +32,7 @@ impl<K: Ord + Clone + Send + 'static> Threads<K> {
     ///
     /// If the operating system cannot create the runtime of the pool.
     pub fn new(name: &str, capacity: Capacity) -> io::Result<Self> {
-        let pool = Arc::new(Pool::new(name, capacity.total.get())?);
+        let pool = Arc::new(Pool::new(name, capacity.total)?);
         Ok(Self { queue: FairQueue::new(capacity), pool })
     }
 

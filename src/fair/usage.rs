@@ -1,27 +1,20 @@
 //! Counts the units of a resource that each key holds, and keeps a share free for the next key.
 
-use std::{collections::BTreeMap, num::NonZeroUsize};
+use std::collections::BTreeMap;
 
 /// The capacity of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
     /// Most units that all keys can hold together.
-    pub total: NonZeroUsize,
+    pub(super) total: usize,
     /// Most units that one key can hold, however many are free.
-    pub per_key: NonZeroUsize,
+    per_key: usize,
 }
 
 impl Capacity {
     /// Creates a capacity. Both numbers are raised to 1 if they are 0.
-    pub const fn new(total: usize, per_key: usize) -> Self {
-        Self { total: at_least_one(total), per_key: at_least_one(per_key) }
-    }
-}
-
-const fn at_least_one(number: usize) -> NonZeroUsize {
-    match NonZeroUsize::new(number) {
-        Some(number) => number,
-        None => NonZeroUsize::MIN,
+    pub fn new(total: usize, per_key: usize) -> Self {
+        Self { total: total.max(1), per_key: per_key.max(1) }
     }
 }
 
@@ -54,7 +47,7 @@ impl<K: Ord + Clone> Usage<K> {
     }
 
     pub(super) fn free(&self) -> usize {
-        self.capacity.total.get().saturating_sub(self.total)
+        self.capacity.total.saturating_sub(self.total)
     }
 
     /// Checks whether `key` can hold one more unit: it holds less than its maximum, and less than
@@ -64,7 +57,7 @@ impl<K: Ord + Clone> Usage<K> {
         if free == 0 {
             return Err(Full::Node);
         }
-        if held >= self.capacity.per_key.get() || held >= free {
+        if held >= self.capacity.per_key || held >= free {
             return Err(Full::Share);
         }
         Ok(())
@@ -74,7 +67,7 @@ impl<K: Ord + Clone> Usage<K> {
     /// last free one is kept for a key that holds none.
     pub(super) fn can_have_slot(&self, key: &K) -> bool {
         let (held, free) = (self.of(key), self.free());
-        free > 0 && held < self.capacity.per_key.get() && (held == 0 || free > 1)
+        free > 0 && held < self.capacity.per_key && (held == 0 || free > 1)
     }
 
     pub(super) fn add(&mut self, key: &K) {

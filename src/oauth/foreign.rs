@@ -113,6 +113,33 @@ impl Bounds {
         if is_workload_grant(jws) { Self::read(jws) } else { Ok(Self::default()) }
     }
 
+    /// Reads the limits in an assertion about a person, for the authorization server `audience` and the
+    /// agent `client`, after [`problems`] has found none.
+    ///
+    /// # Errors
+    ///
+    /// The rule that the assertion breaks, as a sentence without a full stop.
+    pub fn of_person(jws: &Jws<'_>, audience: &str, client: &str) -> Result<Self, String> {
+        if jws.typ.as_deref() != Some(ID_JAG) {
+            return Err(format!("typ is not {ID_JAG}"));
+        }
+        if jws.audiences() != [audience] {
+            return Err(format!("aud is not exactly {audience}"));
+        }
+        if jws.text("client_id") != Some(client) {
+            return Err(format!("client_id is not {client}"));
+        }
+        let (Some(issued_at), Some(end), Some(_)) =
+            (jws.time("iat"), jws.time("exp"), jws.text("jti"))
+        else {
+            return Err("jti, iat or exp is missing".into());
+        };
+        if end.saturating_sub(issued_at) > SINGLE_USE_TTL_MAX_S {
+            return Err(format!("exp is more than {SINGLE_USE_TTL_MAX_S} seconds after iat"));
+        }
+        Self::read(jws)
+    }
+
     /// Reads the limits in a grant.
     ///
     /// # Errors
@@ -158,45 +185,6 @@ pub fn is_trust_domain(issuer: &str) -> bool {
         let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-._".contains(c);
         !domain.is_empty() && domain.chars().all(is_name)
     })
-}
-
-/// The claims of an assertion about a person.
-#[derive(Debug, PartialEq, Eq)]
-pub struct PersonAssertion {
-    /// The person at the identity provider.
-    pub subject: String,
-    /// The limits of the access.
-    pub bounds: Bounds,
-}
-
-impl PersonAssertion {
-    /// Reads an assertion for the authorization server `audience` and the agent `client`, after
-    /// [`problems`] has found none.
-    ///
-    /// # Errors
-    ///
-    /// The rule that it breaks, as a sentence without a full stop.
-    pub fn read(jws: &Jws<'_>, audience: &str, client: &str) -> Result<Self, String> {
-        if jws.typ.as_deref() != Some(ID_JAG) {
-            return Err(format!("typ is not {ID_JAG}"));
-        }
-        if jws.audiences() != [audience] {
-            return Err(format!("aud is not exactly {audience}"));
-        }
-        if jws.text("client_id") != Some(client) {
-            return Err(format!("client_id is not {client}"));
-        }
-        let (Some(issued_at), Some(end), Some(_)) =
-            (jws.time("iat"), jws.time("exp"), jws.text("jti"))
-        else {
-            return Err("jti, iat or exp is missing".into());
-        };
-        if end.saturating_sub(issued_at) > SINGLE_USE_TTL_MAX_S {
-            return Err(format!("exp is more than {SINGLE_USE_TTL_MAX_S} seconds after iat"));
-        }
-        let subject = jws.text("sub").unwrap_or_default().to_owned();
-        Ok(Self { subject, bounds: Bounds::read(jws)? })
-    }
 }
 
 #[cfg(test)]
@@ -310,12 +298,11 @@ mod tests {
             "iat": NOW, "exp": NOW + 300, "scope": "a b", "resource": "https://mcp.example"});
         let read = |typ: &str, claims: &Value| {
             let text = token(&json!({"alg": "RS256", "typ": typ}), claims);
-            PersonAssertion::read(&Jws::read(&text, 10_000).unwrap(), "I", "agent_1")
+            Bounds::of_person(&Jws::read(&text, 10_000).unwrap(), "I", "agent_1")
         };
         let found = read("oauth-id-jag+jwt", &good).unwrap();
-        assert_eq!(found.subject, "alice");
-        assert_eq!(found.bounds.scope, Some(vec!["a".into(), "b".into()]));
-        assert_eq!(found.bounds.resources, Some(vec!["https://mcp.example".into()]));
+        assert_eq!(found.scope, Some(vec!["a".into(), "b".into()]));
+        assert_eq!(found.resources, Some(vec!["https://mcp.example".into()]));
         assert!(read("JWT", &good).is_err());
         for (member, value) in [
             ("aud", json!(["I", "J"])),

@@ -13,7 +13,7 @@ mod shared_issuers;
 mod width;
 
 pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
-pub use foreign::{Bounds, ID_JAG, PersonAssertion, is_trust_domain, is_workload_grant, problems};
+pub use foreign::{Bounds, ID_JAG, is_trust_domain, is_workload_grant, problems};
 pub use form::Form;
 pub use identity::{matches, type_mismatch};
 pub use resource_uri::resource_key;

@@ -23,15 +23,6 @@ use super::{
 };
 use crate::dns::NoAddress;
 
-/// What happens to a connection after its request.
-#[derive(Debug, Clone, Copy)]
-pub enum Connections {
-    /// It is closed.
-    Closed,
-    /// One connection to each server stays open for this time.
-    KeptFor(Duration),
-}
-
 /// Sends requests to addresses that its guard allows. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
@@ -45,10 +36,16 @@ pub struct Client {
 
 impl Client {
     /// Creates a client that waits for at most `limit` until the head of a response has arrived. The
-    /// lookup and the connection have shorter limits, so that a timeout names its step.
-    pub fn new(guard: &Arc<Guard>, network: &Network, limit: Duration, kept: Connections) -> Self {
+    /// lookup and the connection have shorter limits, so that a timeout names its step. After its request,
+    /// one connection to each server stays open for `kept_for`; without it, none does.
+    pub fn new(
+        guard: &Arc<Guard>,
+        network: &Network,
+        limit: Duration,
+        kept_for: Option<Duration>,
+    ) -> Self {
         let lookup = Lookup { guard: Arc::clone(guard), limit: limit * 4 / 5 };
-        let builder = || builder(network, kept).connect_timeout(limit * 9 / 10);
+        let builder = || builder(network, kept_for).connect_timeout(limit * 9 / 10);
         let build = |builder: reqwest::ClientBuilder| {
             builder.build().expect("the TLS settings are for the rustls that reqwest uses")
         };
@@ -95,7 +92,7 @@ impl Client {
     }
 }
 
-fn builder(network: &Network, kept: Connections) -> reqwest::ClientBuilder {
+fn builder(network: &Network, kept_for: Option<Duration>) -> reqwest::ClientBuilder {
     let uncompressed = (header::ACCEPT_ENCODING, HeaderValue::from_static("identity"));
     let builder = reqwest::Client::builder()
         .tls_backend_preconfigured(rustls::ClientConfig::clone(&network.tls))
@@ -107,9 +104,9 @@ fn builder(network: &Network, kept: Connections) -> reqwest::ClientBuilder {
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true);
-    match kept {
-        Connections::Closed => builder.pool_max_idle_per_host(0),
-        Connections::KeptFor(time) => builder.pool_max_idle_per_host(1).pool_idle_timeout(time),
+    match kept_for {
+        None => builder.pool_max_idle_per_host(0),
+        Some(time) => builder.pool_max_idle_per_host(1).pool_idle_timeout(time),
     }
 }
 

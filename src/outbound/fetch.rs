@@ -10,7 +10,7 @@ use reqwest::{
 use serde_json::Value;
 
 use super::{
-    client::{Client, Connections},
+    client::Client,
     fault::{self, Fault},
     guard::{Guard, check_url},
     network::Network,
@@ -96,7 +96,7 @@ impl Fetcher {
     /// Creates a fetcher that only connects to addresses that `guard` allows.
     pub fn new(guard: Guard, network: &Network) -> Self {
         let allow_private = guard.allows_private();
-        let client = Client::new(&Arc::new(guard), network, TIMEOUT, Connections::Closed);
+        let client = Client::new(&Arc::new(guard), network, TIMEOUT, None);
         Self { client, allow_private }
     }
 

@@ -77,10 +77,6 @@ pub struct Forbidden {
     what: &'static str,
 }
 
-fn check_address(address: IpAddr) -> Result<(), Forbidden> {
-    refusal_reason(address).map_or(Ok(()), |what| Err(Forbidden { address, what }))
-}
-
 /// Parses a URL that a tenant chose. Checks an IP address in any notation. A name is checked when it
 /// is resolved for a connection.
 ///
@@ -112,16 +108,13 @@ pub fn check_url(text: &str, allow_private: bool) -> Result<Url, String> {
     let forbidden = match url.host() {
         None => return Err("must name a host".into()),
         Some(_) if allow_private => None,
-        Some(Host::Ipv4(address)) => check_address(address.into()).err(),
-        Some(Host::Ipv6(address)) => check_address(address.into()).err(),
-        Some(Host::Domain(name)) => is_local(name)
-            .then_some(Forbidden { address: Ipv4Addr::LOCALHOST.into(), what: "this machine" }),
+        Some(Host::Ipv4(address)) => refusal_reason(address.into()),
+        Some(Host::Ipv6(address)) => refusal_reason(address.into()),
+        Some(Host::Domain(name)) => is_local(name).then_some("this machine"),
     };
     match forbidden {
         None => Ok(url),
-        Some(Forbidden { what, .. }) => {
-            Err(format!("must lead to the public internet, but its host is {what}"))
-        }
+        Some(what) => Err(format!("must lead to the public internet, but its host is {what}")),
     }
 }
 
@@ -168,9 +161,9 @@ impl Resolve for Guard {
             if addresses.is_empty() {
                 return Err(NoAddress::Unknown.into());
             }
-            if !allow_private {
-                for address in &addresses {
-                    check_address(address.ip())?;
+            for address in addresses.iter().map(SocketAddr::ip) {
+                if !allow_private && let Some(what) = refusal_reason(address) {
+                    return Err(Forbidden { address, what }.into());
                 }
             }
             Ok(Box::new(addresses.into_iter()) as Addrs)

@@ -10,7 +10,7 @@ mod fetch;
 pub mod guard;
 mod network;
 
-pub use client::{Client, Connections};
+pub use client::Client;
 pub use fault::Fault;
 pub use fetch::{FetchError, Fetched, Fetcher};
 pub use guard::{Forbidden, Guard, check_url};

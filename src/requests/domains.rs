@@ -11,31 +11,10 @@ use authrai_core::{
 use super::Requests;
 use crate::{
     actors::{CommandError, Completed, LookupError, ProposalResult, RequestContext},
-    dns::NoAnswer,
-    fair::{Capacity, Full, Limiter},
+    fair::{Capacity, Limiter},
     limits, secrets,
     sys::mint,
 };
-
-/// Why a domain was not checked.
-#[derive(Debug)]
-pub enum DomainCheckError {
-    /// The DNS did not answer.
-    NoAnswer(NoAnswer),
-    /// The command that records the result failed.
-    Command(CommandError),
-    /// The limit of concurrent checks is reached.
-    Full(Full),
-}
-
-impl From<LookupError> for DomainCheckError {
-    fn from(error: LookupError) -> Self {
-        match error {
-            LookupError::NoAnswer(why) => Self::NoAnswer(why),
-            LookupError::Command(error) => Self::Command(error),
-        }
-    }
-}
 
 /// Returns the limit of concurrent domain checks on a node.
 pub(super) fn domain_check_limiter() -> Limiter<OrgId> {
@@ -63,28 +42,25 @@ impl Requests {
     ///
     /// # Errors
     ///
-    /// If `org` has no such domain, the DNS does not answer, this node has reached its limit of
-    /// concurrent checks, or the core refuses the result.
+    /// If the caller's organisation has no such domain, the DNS does not answer, or the core refuses
+    /// the result.
     pub async fn check_domain(
         &self,
         context: RequestContext,
-        org: OrgId,
         id: DomainId,
-    ) -> Result<Completed<Arc<DnsDomain>>, DomainCheckError> {
-        let _permit = self.domain_checks.enter(org).map_err(DomainCheckError::Full)?;
+    ) -> Result<Completed<Arc<DnsDomain>>, LookupError> {
         let mut attempt = 1;
         loop {
             let view = self.actors.node.views.load_full();
             let not_found = CommandError::Refused(Refusal::NotFound(ResourceKind::Domain(())));
-            let domain = view.state.domains.find(org, id);
-            let domain = domain.ok_or(DomainCheckError::Command(not_found))?;
-            match self.actors.lookups.look_up(context.clone(), domain).await {
+            let domain = view.state.domains.find(context.org, id).ok_or(not_found)?;
+            match self.actors.node.look_up(context.clone(), domain).await {
                 Err(LookupError::Command(CommandError::Refused(Refusal::DomainCheckStale(()))))
                     if attempt < limits::DOMAIN_CHECK_ATTEMPTS_MAX =>
                 {
                     attempt += 1;
                 }
-                result => return Ok(result?),
+                result => return result,
             }
         }
     }

@@ -4,36 +4,36 @@
 //! command and returns its reply. Any other command is passed to [`Requests::propose`]. The API,
 //! the setup and the command line use this module. This module must not know HTTP.
 
-mod api_keys;
-mod cluster;
 mod domains;
-mod operator_keys;
-mod policies;
+mod keys;
 pub mod setup;
 mod webhooks;
 
 use std::sync::Arc;
 
-use authrai_core::{Action, Decide, id::OrgId, verify::Views};
+use authrai_core::{
+    Action, Actor, Decide,
+    cluster::{ClusterOperation, RecordClusterOperation},
+    id::OrgId,
+    verify::Views,
+};
 
 use crate::{
     actors::{Actors, Agents, CommandError, ProposalResult, RequestContext},
     fair::Limiter,
     secrets::Secret,
+    sys::mint,
     webhooks::SigningSecret,
 };
 
-pub use api_keys::{NewApiKey, api_key_kind};
-pub use domains::DomainCheckError;
-pub use operator_keys::new_operator_key;
-pub use policies::{ChangeDraft, PolicyDraft, PolicyPatch};
-pub use webhooks::NewWebhook;
+pub use keys::{NewApiKey, api_key_kind, new_operator_key};
 
 /// Handles requests on this node. Clones share its limits.
 #[derive(Clone)]
 pub struct Requests {
     actors: Actors,
-    domain_checks: Limiter<OrgId>,
+    /// The limit of concurrent calls of [`Requests::check_domain`].
+    pub domain_checks: Limiter<OrgId>,
     webhook_tests: Limiter<OrgId>,
 }
 
@@ -79,22 +79,23 @@ impl Requests {
         &self.actors.agents
     }
 
-    /// Proposes a command whose reply contains `secret`.
-    async fn propose_with_secret<C, T>(
+    /// Records an operation on the cluster in its audit chain. Without `context`, it is an operation of
+    /// this node.
+    ///
+    /// # Errors
+    ///
+    /// As [`Requests::propose`]. The caller must then not start the operation.
+    pub async fn record_operation(
         &self,
-        context: RequestContext,
-        command: C,
-        secret: &Secret,
-    ) -> ProposalResult<WithSecret<T>>
-    where
-        C: Decide<Reply = Arc<T>> + Into<Action>,
-    {
-        let proposals = &self.actors.node.proposals;
-        let completed = proposals.propose_with_secret(context, command, secret.expose()).await?;
-        completed.try_map(|(value, secret)| {
-            let secret = Secret::read(&secret).map_err(|_| CommandError::Unrecoverable)?;
-            Ok(WithSecret { value, secret })
-        })
+        context: Option<RequestContext>,
+        operation: ClusterOperation,
+    ) -> Result<(), CommandError> {
+        let context = context.unwrap_or_else(|| {
+            let request_id = format!("node-{:032x}", mint::ulid());
+            RequestContext::new(Actor::Node(self.actors.node.id), OrgId::SYSTEM, request_id)
+        });
+        let record = RecordClusterOperation { id: mint::ulid().to_be_bytes(), operation };
+        self.propose(context, record).await.map(drop)
     }
 }
 

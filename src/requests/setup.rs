@@ -123,7 +123,7 @@ pub async fn development(
             permissions: Permissions::all(),
             expires_at: None,
         };
-        when_ready(requests.create_api_key_with(context(), new, secret)).await?;
+        when_ready(requests.propose(context(), new.with_secret(secret))).await?;
     }
     Ok(DevKeys { api_key, operator_key })
 }

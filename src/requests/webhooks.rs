@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_core::{
-    Action, Decide, Refusal, ResourceKind,
+    Action, Decide,
     id::{EventId, OrgId, Tenant, WebhookId},
     rfc3339,
     webhook::{CreateWebhook, RotateWebhookSecret, Webhook},
@@ -23,19 +23,6 @@ use crate::{
 /// The type of test messages. No event has this name.
 const TEST_NAME: &str = "webhook.test";
 
-/// A new endpoint.
-#[derive(Debug, Clone)]
-pub struct NewWebhook {
-    /// The tenant of the caller.
-    pub tenant: Tenant,
-    /// The URL, which [`Requests::check_webhook_url`] must have accepted.
-    pub url: String,
-    /// The names of the events to deliver, or only `*` for all events.
-    pub events: BTreeSet<String>,
-    /// The purpose.
-    pub description: Option<String>,
-}
-
 /// Returns the limit of concurrent test messages on a node.
 pub(super) fn test_limiter() -> Limiter<OrgId> {
     let of_one = limits::webhooks::WEBHOOK_TESTS_PER_ORGANIZATION_MAX;
@@ -52,7 +39,8 @@ impl Requests {
         outbound::check_url(url, self.actors.node.deliverer.allows_private()).map(|_| ())
     }
 
-    /// Creates an endpoint with a new signing secret.
+    /// Creates an endpoint with a new signing secret. [`Requests::check_webhook_url`] must have
+    /// accepted its URL.
     ///
     /// # Errors
     ///
@@ -60,12 +48,14 @@ impl Requests {
     pub async fn create_webhook(
         &self,
         context: RequestContext,
-        new: NewWebhook,
+        tenant: Tenant,
+        url: String,
+        events: BTreeSet<String>,
+        description: Option<String>,
     ) -> ProposalResult<WebhookWithSecret> {
         let id = WebhookId::from_ulid(mint::ulid());
         let secret = SigningSecret::mint();
-        let sealed_secret = secret.seal(&self.actors.node.key_file, new.tenant, id, 1).sealed;
-        let NewWebhook { url, events, description, .. } = new;
+        let sealed_secret = secret.seal(&self.actors.node.key_file, tenant, id, 1).sealed;
         let create = CreateWebhook { id, url, events, description, sealed_secret };
         self.propose_with_signing_secret(context, create, &secret).await
     }
@@ -79,21 +69,14 @@ impl Requests {
     pub async fn rotate_webhook_secret(
         &self,
         context: RequestContext,
-        tenant: Tenant,
-        id: WebhookId,
+        webhook: &Webhook,
         grace_s: u64,
     ) -> ProposalResult<WebhookWithSecret> {
-        let version = self.find_webhook(tenant, id)?.secret.version.saturating_add(1);
+        let (id, version) = (webhook.id, webhook.secret.version.saturating_add(1));
         let new = SigningSecret::mint();
-        let secret = new.seal(&self.actors.node.key_file, tenant, id, version);
+        let secret = new.seal(&self.actors.node.key_file, webhook.tenant, id, version);
         let rotate = RotateWebhookSecret { id, secret, grace_s };
         self.propose_with_signing_secret(context, rotate, &new).await
-    }
-
-    fn find_webhook(&self, tenant: Tenant, id: WebhookId) -> Result<Arc<Webhook>, CommandError> {
-        let not_found = CommandError::Refused(Refusal::NotFound(ResourceKind::Webhook(())));
-        let view = self.actors.node.views.load();
-        view.state.webhooks.find(tenant, id).cloned().ok_or(not_found)
     }
 
     async fn propose_with_signing_secret<C>(
@@ -118,13 +101,9 @@ impl Requests {
     ///
     /// # Errors
     ///
-    /// If the endpoint does not exist, or this node has reached its limit of concurrent tests.
-    pub async fn test_webhook(
-        &self,
-        tenant: Tenant,
-        id: WebhookId,
-    ) -> Result<Answer, CommandError> {
-        let webhook = self.find_webhook(tenant, id)?;
+    /// If this node has reached its limit of concurrent tests.
+    pub async fn test_webhook(&self, webhook: &Webhook) -> Result<Answer, CommandError> {
+        let Webhook { tenant, id, .. } = *webhook;
         let _permit = self.webhook_tests.enter(tenant.org)?;
         let at = clock::now_ms();
         let key_file = &self.actors.node.key_file;

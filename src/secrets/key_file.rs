@@ -60,19 +60,11 @@ pub enum KeyFileError {
     )]
     NotAKeyFile(PathBuf),
     /// The file could not be read.
-    #[error("the key file {path} could not be read: {source}")]
-    Unreadable {
-        path: PathBuf,
-        /// The error of the operating system.
-        source: io::Error,
-    },
+    #[error("the key file {0} could not be read: {1}")]
+    Unreadable(PathBuf, #[source] io::Error),
     /// The file could not be written.
-    #[error("the key file {path} could not be written: {source}")]
-    Unwritable {
-        path: PathBuf,
-        /// The error of the operating system.
-        source: io::Error,
-    },
+    #[error("the key file {0} could not be written: {1}")]
+    Unwritable(PathBuf, #[source] io::Error),
 }
 
 impl KeyFileError {
@@ -80,11 +72,11 @@ impl KeyFileError {
     pub fn is_lost(&self) -> bool {
         match self {
             Self::Damaged(..) | Self::NotAKeyFile(_) => true,
-            Self::Unreadable { source, .. } => {
+            Self::Unreadable(_, source) => {
                 let bad_sector = Some(rustix::io::Errno::IO.raw_os_error());
                 source.kind() == io::ErrorKind::NotFound || source.raw_os_error() == bad_sector
             }
-            Self::Exists(_) | Self::Open(..) | Self::Unwritable { .. } => false,
+            Self::Exists(_) | Self::Open(..) | Self::Unwritable(..) => false,
         }
     }
 }
@@ -113,7 +105,7 @@ impl KeyFile {
         let keys = Self::in_memory();
         keys.write(path).map_err(|source| match source.kind() {
             io::ErrorKind::AlreadyExists => KeyFileError::Exists(path.to_owned()),
-            _ => KeyFileError::Unwritable { path: path.to_owned(), source },
+            _ => KeyFileError::Unwritable(path.to_owned(), source),
         })?;
         Ok(keys)
     }
@@ -133,7 +125,7 @@ impl KeyFile {
         let text = std::str::from_utf8(text);
         let text = text.map_err(|_| KeyFileError::NotAKeyFile(path.to_owned()))?;
         let keys = Self::read(path, text)?;
-        let unwritable = |source| KeyFileError::Unwritable { path: path.to_owned(), source };
+        let unwritable = |source| KeyFileError::Unwritable(path.to_owned(), source);
         if let Some(folder) = path.parent() {
             std::fs::create_dir_all(folder).map_err(unwritable)?;
         }
@@ -232,7 +224,7 @@ impl fmt::Debug for KeyFile {
 }
 
 fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
-    let unreadable = |source| KeyFileError::Unreadable { path: path.to_owned(), source };
+    let unreadable = |source| KeyFileError::Unreadable(path.to_owned(), source);
     let file = File::open(path).map_err(unreadable)?;
     let found = file.metadata().map_err(unreadable)?;
     let mode = found.mode() & 0o7777;
@@ -306,7 +298,7 @@ authrai key file 1
         let loaded = KeyFile::load(&path).unwrap();
         assert_eq!(*loaded.open(b"owner", &sealed).unwrap(), b"attack at dawn");
         let error = KeyFile::create(&folder.path().join("missing/keys")).unwrap_err();
-        assert!(matches!(error, KeyFileError::Unwritable { .. }), "{error}");
+        assert!(matches!(error, KeyFileError::Unwritable(..)), "{error}");
     }
 
     #[test]
@@ -382,7 +374,7 @@ authrai key file 1
             assert!(matches!(error, KeyFileError::NotAKeyFile(_)), "{error}");
         }
         let error = KeyFile::load(Path::new("no/such/file")).unwrap_err();
-        assert!(matches!(error, KeyFileError::Unreadable { .. }), "{error}");
+        assert!(matches!(error, KeyFileError::Unreadable(..)), "{error}");
     }
 
     /// Computed with another implementation, which reproduces the test vector of

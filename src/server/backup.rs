@@ -1,18 +1,17 @@
-//! Reads a stopped node, checks backups, and creates a new cluster from one, without a running node.
+//! Creates a new cluster from a backup, without a running node.
 //!
 //! The cluster crate reads the files; this module interprets their state. This module must not know
 //! the command line.
 
-use std::{cell::Cell, io::Read, path::Path};
+use std::io::Read;
 
 use authrai_cluster::{
-    ClusterId, SkipEntry,
-    backup::{self, BackupError, Contents, StoppedError},
+    ClusterId,
+    backup::{self, Contents},
 };
 use authrai_core::{
     Actor, Command, State,
     cluster::{BackupOrigin, Restore},
-    verify::Views,
 };
 
 use super::{SIGNING_KEYS, StartError, permissions, storage};
@@ -25,24 +24,6 @@ use crate::{
     webhooks::SigningSecret,
 };
 
-/// The contents of a backup.
-#[derive(Debug)]
-pub struct Inventory {
-    /// Origin, size and checksum.
-    pub contents: Contents,
-    pub state: State,
-}
-
-/// A cluster that was created from a backup.
-pub struct Restored<'a> {
-    /// The contents of the backup.
-    pub inventory: Inventory,
-    /// The id of the new cluster.
-    pub cluster: ClusterId,
-    /// The only operator key of the new cluster.
-    pub operator_key: &'a Secret,
-}
-
 /// Why a restore failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
@@ -54,39 +35,9 @@ pub enum RestoreError {
     Restore(#[from] backup::RestoreError),
 }
 
-/// The state and the audit log of a stopped node.
-pub type StoppedNode = backup::StoppedNode<AuthMachine>;
-
-/// Reads the data directory of a stopped node without changing it. `scratch` is an empty directory
-/// for working copies. Loads the state into memory.
-///
-/// # Errors
-///
-/// If a node runs there, or the data cannot be read.
-pub fn read_stopped(
-    data_dir: &Path,
-    scratch: &Path,
-    skip_entries: Vec<SkipEntry>,
-) -> Result<StoppedNode, StoppedError> {
-    let config = authrai_cluster::Config { skip_entries, ..authrai_cluster::Config::new(data_dir) };
-    StoppedNode::open(&config, scratch, || AuthMachine::new(Views::default()))
-}
-
-/// Checks a whole backup: every frame, the hash of every record, and that state and journal match.
-/// Loads the state into memory.
-///
-/// # Errors
-///
-/// Returns the first problem.
-pub fn inspect(from: impl Read) -> Result<Inventory, BackupError> {
-    let mut machine = AuthMachine::default();
-    let contents = backup::check(from, &mut machine)?;
-    Ok(Inventory { contents, state: machine.state().clone() })
-}
-
 /// Creates a cluster from a backup in the configured data directory. Needs the key file of the old
-/// cluster. `show` prints the new operator key, which is not stored. If `show` fails, no cluster is
-/// created.
+/// cluster. `show` gets the id of the new cluster, and prints its only operator key, which is not
+/// stored. If `show` fails, no cluster is created.
 ///
 /// # Errors
 ///
@@ -94,7 +45,7 @@ pub fn inspect(from: impl Read) -> Result<Inventory, BackupError> {
 pub fn restore(
     config: &Config,
     from: impl Read,
-    show: impl FnOnce(&Restored) -> Result<(), String>,
+    show: impl FnOnce(&Contents, ClusterId, &Secret) -> Result<(), String>,
 ) -> Result<(), RestoreError> {
     let key_file = KeyFile::load(&config.secrets.key_file).map_err(StartError::from)?;
     permissions::restrict(&config.data_dir)?;
@@ -103,21 +54,17 @@ pub fn restore(
         return Err(backup::RestoreError::NotEmpty { dir }.into());
     }
     let operator_key = Secret::mint(KeyKind::Operator);
-    let inventory = Cell::new(None);
-    let machine = AuthMachine::new(Views::default());
     let first = |machine: &AuthMachine, contents: &Contents, cluster| {
         let state = machine.state();
         check_key_file(config, &key_file, state)?;
-        inventory.set(Some(Inventory { contents: contents.clone(), state: state.clone() }));
         let command = command(contents, cluster, &operator_key);
         match state.decide(clock::now_ms().max(state.clock), &command) {
             Ok(_) => Ok(vec![command]),
             Err(refusal) => Err(format!("the state of the backup cannot be restored: {refusal:?}")),
         }
     };
-    backup::restore(&storage(config)?, machine, from, first, |restored| {
-        let inventory = inventory.take().ok_or("the state of the backup was not read")?;
-        show(&Restored { inventory, cluster: restored.cluster, operator_key: &operator_key })
+    backup::restore(&storage(config)?, AuthMachine::default(), from, first, |restored| {
+        show(&restored.contents, restored.cluster, &operator_key)
     })?;
     Ok(())
 }

@@ -9,6 +9,7 @@
 use std::{
     io,
     net::{SocketAddr, TcpListener},
+    os::fd::OwnedFd,
     sync::Arc,
     time::Duration,
 };
@@ -25,7 +26,7 @@ use super::connection::{ConnectionHandler, Transport};
 use crate::{
     api::{self, Api, ShedReason},
     limits,
-    sys::descriptors::{self, Spare},
+    sys::descriptors,
 };
 
 /// A listener that serves requests. Cuts its connections off when dropped.
@@ -44,7 +45,7 @@ impl Listener {
         bound_buffers(&listener)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let handler = Arc::new(ConnectionHandler::new(transport));
-        let (connections, spare) = (TaskTracker::new(), Spare::take());
+        let (connections, spare) = (TaskTracker::new(), descriptors::spare());
         let acceptor = Acceptor { handler: Arc::clone(&handler), connections, spare };
         Ok(Self { handler, serving: tokio::spawn(acceptor.serve(listener)) })
     }
@@ -92,7 +93,7 @@ impl Drop for Listener {
 struct Acceptor {
     handler: Arc<ConnectionHandler>,
     connections: TaskTracker,
-    spare: Spare,
+    spare: Option<OwnedFd>,
 }
 
 impl Acceptor {
@@ -156,11 +157,11 @@ impl Acceptor {
         for _ in 0..limits::connections::EVICTED_AT_ONCE {
             self.handler.transport.limiter.evict();
         }
-        self.spare.release();
+        self.spare = None;
         while let Ok(Ok((_, peer))) = timeout(Duration::ZERO, listener.accept()).await {
             shed(ShedReason::Descriptors, peer);
         }
-        self.spare = Spare::take();
+        self.spare = descriptors::spare();
         let pause = Duration::from_millis(limits::connections::ACCEPT_PAUSE_MS);
         let _ = timeout(pause, self.handler.stages.closing.cancelled()).await;
     }

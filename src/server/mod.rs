@@ -3,7 +3,6 @@
 
 mod admission;
 pub mod backup;
-mod configured_plans;
 mod connection;
 mod connection_limiter;
 mod connection_state;
@@ -35,8 +34,8 @@ use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-pub use self::{configured_plans::plans, start_error::StartError};
-use authrai_core::{RootOrganization, cluster::ClusterOperation, verify::Views};
+pub use self::start_error::StartError;
+use authrai_core::{cluster::ClusterOperation, verify::Views};
 
 use self::{
     connection::Transport, connection_limiter::ConnectionLimiter, forwarded::TrustedProxies,
@@ -49,7 +48,7 @@ use crate::{
         handover::{self, Handover, HandoverError},
     },
     audit::AuditLog,
-    config::{self, Config, Peers, RootIssuer},
+    config::{self, Config, Peers},
     dns::Resolver,
     limits,
     machine::AuthMachine,
@@ -169,7 +168,6 @@ impl Server {
         key_store.check()?;
         let deliverer = Deliverer::new(Guard::of_system(config.webhooks.allow_private), &network);
         let fetcher = Fetcher::new(Guard::of_system(config.oauth.allow_private), &network);
-        let root = root_organization(config);
         let audit = AuditLog::new(Arc::new(node.handle().journal()));
         let sessions = Arc::clone(&key_file);
         let issuer: Arc<str> = config.tokens.issuer.0.as_str().into();
@@ -188,7 +186,7 @@ impl Server {
             retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
             resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
             recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
-            plans: plans(&config.plans.offered),
+            plans: config.plans.offered.0.clone(),
         })
         .await
         .map_err(|error| StartError::Actors(error.to_string()))?;
@@ -204,7 +202,7 @@ impl Server {
             requests: Requests::new(actors),
             audit,
             issuer,
-            root,
+            root: config.oauth.root_organization,
             trusted_keys: TrustedKeys::new(fetcher),
             auth_failures: api::AuthFailures::new(config.rate_limits.oauth_per_address),
             public_url: config.public_url.0.as_str().into(),
@@ -277,7 +275,7 @@ impl Server {
                 let requests = requests.clone();
                 Box::pin(async move {
                     let operation = ClusterOperation::KeyFileGiven(node);
-                    let recorded = requests.record_own_operation(operation).await;
+                    let recorded = requests.record_operation(None, operation).await;
                     if let Err(error) = &recorded {
                         warn!(
                             node, %error,
@@ -382,17 +380,6 @@ pub fn install_crypto_provider() {
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-fn root_organization(config: &Config) -> RootOrganization {
-    match &config.oauth.root_organization {
-        None => RootOrganization::None,
-        Some(RootIssuer::First) => RootOrganization::First,
-        // The configuration accepts only ids.
-        Some(RootIssuer::Named(id)) => {
-            id.parse().map_or(RootOrganization::None, RootOrganization::Named)
-        }
-    }
-}
-
 /// Binds an address, and returns its listener and the actual address.
 fn listen(
     address: SocketAddr,
@@ -456,7 +443,13 @@ fn storage(config: &Config) -> Result<authrai_cluster::Config, StartError> {
 /// Converts the configuration of the peer connections, if there is one.
 fn peers(peers: &Peers) -> Result<Option<PeerConfig>, StartError> {
     let Some(listen) = peers.listen else { return Ok(None) };
-    let file = |path: &Option<PathBuf>, missing| path.clone().ok_or(StartError::Peers { missing });
+    let missing = |key: &str| {
+        StartError::Config(format!(
+            "peers.listen is set, but {key} is not: nodes communicate over mutual TLS. `authrai \
+             cluster certs` creates certificates to try it out"
+        ))
+    };
+    let file = |path: &Option<PathBuf>, key| path.clone().ok_or_else(|| missing(key));
     Ok(Some(PeerConfig {
         listen,
         advertise: peers.advertise.clone().map(|address| address.0).unwrap_or_default(),

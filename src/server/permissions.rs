@@ -38,20 +38,24 @@ pub fn restrict(dir: &Path) -> Result<(), StartError> {
     if mode & OF_OTHERS == 0 {
         return Ok(());
     }
-    let open = |why: String| StartError::DataDirOpen { path: dir.to_owned(), mode, why };
+    let open = |why: &str| {
+        StartError::Config(format!(
+            "the data directory {} is open to others (mode {mode:o}), and {why}. Give this node a \
+             directory of its own, with mode 700 and owned by the user that it runs as",
+            dir.display()
+        ))
+    };
     if mode & (STICKY | WRITTEN_BY_ALL) != 0 {
-        return Err(open(
-            "everybody can write to it, so it is not private to this node".to_owned(),
-        ));
+        return Err(open("everybody can write to it, so it is not private to this node"));
     }
     fs::set_permissions(dir, Permissions::from_mode(0o700))
-        .map_err(|error| open(format!("its mode cannot be changed: {error}")))?;
+        .map_err(|error| open(&format!("its mode cannot be changed: {error}")))?;
     tracing::warn!(
         data_dir = %dir.display(),
         mode = format!("{mode:o}"),
         "others could access the data directory; its mode was changed to 700"
     );
-    close(dir).map_err(|error| open(format!("the modes in it cannot be changed: {error}")))
+    close(dir).map_err(|error| open(&format!("the modes in it cannot be changed: {error}")))
 }
 
 /// Removes the access of others to everything in `dir`. A secret that is mounted there belongs to

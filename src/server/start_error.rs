@@ -33,37 +33,10 @@ pub enum StartError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// Other users can access the data directory, and its permissions cannot be changed.
-    #[error(
-        "the data directory {} is open to others (mode {mode:o}), and {why}. Give this node a \
-         directory of its own, with mode 700 and owned by the user that it runs as",
-        path.display()
-    )]
-    DataDirOpen {
-        /// The configured path.
-        path: PathBuf,
-        /// The Unix permissions.
-        mode: u32,
-        /// Why the permissions were not changed.
-        why: String,
-    },
-    /// The configuration of the peer connections is incomplete.
-    #[error(
-        "peers.listen is set, but {missing} is not: nodes communicate over mutual TLS. `authrai \
-         cluster certs` creates certificates to try it out"
-    )]
-    Peers {
-        /// The missing configuration key.
-        missing: &'static str,
-    },
-    /// The TLS certificate of the API cannot be used.
-    #[error("{key}: {detail}")]
-    Tls {
-        /// The configuration key of the file.
-        key: &'static str,
-        /// What is wrong with it.
-        detail: String,
-    },
+    /// The configuration of TLS or of the peers cannot be used, or others can access the data
+    /// directory.
+    #[error("{0}")]
+    Config(String),
     /// The length and the renewal interval of leases do not fit together.
     #[error(transparent)]
     Lease(#[from] InvalidParams),

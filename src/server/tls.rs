@@ -43,11 +43,10 @@ impl Tls {
     ///
     /// # Errors
     ///
-    /// [`StartError::Tls`] names the key whose file is missing or cannot be used.
+    /// [`StartError::Config`] names the key whose file is missing or cannot be used.
     pub fn start(files: &config::Tls) -> Result<Option<Self>, StartError> {
-        let missing = |key: &'static str, other: &'static str| StartError::Tls {
-            key,
-            detail: format!("it is required with {other}"),
+        let missing = |key: &str, other: &str| {
+            StartError::Config(format!("{key}: it is required with {other}"))
         };
         match (&files.certificate_file, &files.key_file, &files.client_ca_file) {
             (None, None, None) => return Ok(None),
@@ -119,8 +118,8 @@ fn digest(files: &config::Tls) -> [u8; 32] {
 }
 
 fn read(files: &config::Tls) -> Result<ServerConfig, StartError> {
-    let unusable = |key: &'static str, path: &Path, error: &dyn std::fmt::Display| {
-        StartError::Tls { key, detail: format!("{} cannot be used: {error}", path.display()) }
+    let unusable = |key: &str, path: &Path, error: &dyn std::fmt::Display| {
+        StartError::Config(format!("{key}: {} cannot be used: {error}", path.display()))
     };
     let certificate = files.certificate_file.as_deref().unwrap_or(Path::new(""));
     let chain = certificates(certificate)

@@ -44,20 +44,9 @@ pub fn is_reserved(descriptor: &impl AsRawFd) -> bool {
     number >= for_connections()
 }
 
-/// A descriptor held in reserve, to be closed when no other descriptor is free.
-#[derive(Debug)]
-pub struct Spare(Option<OwnedFd>);
-
-impl Spare {
-    /// Opens the descriptor.
-    pub fn take() -> Self {
-        Self(rustix::io::dup(rustix::stdio::stderr()).ok())
-    }
-
-    /// Closes the descriptor.
-    pub fn release(&mut self) {
-        self.0 = None;
-    }
+/// Opens a descriptor to hold in reserve, and to close when no other descriptor is free.
+pub fn spare() -> Option<OwnedFd> {
+    rustix::io::dup(rustix::stdio::stderr()).ok()
 }
 
 #[cfg(test)]
@@ -71,7 +60,7 @@ mod tests {
         assert_eq!(current, maximum, "the limit was raised");
         let (limit, left) = (limit(), limit() - for_connections());
         assert!(left == DESCRIPTORS_RESERVED_MAX || left == limit / 2, "{left} of {limit}");
-        let opened = Spare::take().0.expect("a descriptor");
+        let opened = spare().expect("a descriptor");
         assert!(!is_reserved(&opened), "a test process has few open descriptors");
     }
 }

@@ -14,10 +14,10 @@ use authrai_core::webhook::DeliveryFault;
 use reqwest::{Method, RequestBuilder, Response, header};
 use tokio::time::Instant;
 
-use super::{SigningSecret, sign::signature};
+use super::{SigningSecret, signature};
 use crate::{
     limits,
-    outbound::{Client, Connections, Guard, Network, check_url},
+    outbound::{Client, Guard, Network, check_url},
     sys::descriptors,
 };
 
@@ -130,13 +130,13 @@ impl Deliverer {
     fn with_timeout(guard: Guard, network: &Network, timeout: Duration) -> Self {
         let allow_private = guard.allows_private();
         let guard = Arc::new(guard);
-        let client = |connections| Client::new(&guard, network, timeout, connections);
+        let client = |kept_for| Client::new(&guard, network, timeout, kept_for);
         let kept = KeptConnections::new(descriptors::at_most(
             limits::webhooks::WEBHOOK_IDLE_CONNECTIONS_MAX,
         ));
         Self {
-            pooled: client(Connections::KeptFor(IDLE_FOR)),
-            unpooled: client(Connections::Closed),
+            pooled: client(Some(IDLE_FOR)),
+            unpooled: client(None),
             kept: Arc::new(kept),
             allow_private,
             timeout,

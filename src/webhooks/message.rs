@@ -3,7 +3,7 @@
 //! The same event always gives the same bytes, so all attempts send the same. This module does not
 //! know the recipients.
 
-use authrai_core::id::{EventId, NotAnId, Tenant};
+use authrai_core::id::{EventId, Tenant};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -23,16 +23,8 @@ pub struct Message {
 #[error("this is not an event: {0}")]
 pub struct NotAnEvent(String);
 
-impl From<serde_json::Error> for NotAnEvent {
-    fn from(error: serde_json::Error) -> Self {
-        Self(error.to_string())
-    }
-}
-
-impl From<NotAnId> for NotAnEvent {
-    fn from(error: NotAnId) -> Self {
-        Self(error.to_string())
-    }
+fn not_an_event(error: impl std::fmt::Display) -> NotAnEvent {
+    NotAnEvent(error.to_string())
 }
 
 /// The members of an audit event that webhooks contain.
@@ -55,7 +47,7 @@ impl Message {
     ///
     /// If the text is not an event.
     pub fn of(tenant: Tenant, event: &str) -> Result<Self, NotAnEvent> {
-        let parsed: AuditEvent = serde_json::from_str(event)?;
+        let parsed: AuditEvent = serde_json::from_str(event).map_err(not_an_event)?;
         let mut data = parsed.data;
         let subjects = [
             ("agent_id", parsed.agent_id),
@@ -64,7 +56,7 @@ impl Message {
         ];
         let subjects = subjects.into_iter();
         data.extend(subjects.filter_map(|(name, id)| Some((name.to_owned(), id?.into()))));
-        let event = parsed.id.parse::<EventId>()?;
+        let event = parsed.id.parse::<EventId>().map_err(not_an_event)?;
         Ok(Self::new(tenant, event, parsed.event, &parsed.at, data))
     }
 
@@ -97,7 +89,7 @@ impl Message {
         struct Named {
             event: String,
         }
-        let named: Named = serde_json::from_str(event)?;
+        let named: Named = serde_json::from_str(event).map_err(not_an_event)?;
         Ok(named.event)
     }
 }

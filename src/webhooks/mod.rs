@@ -6,9 +6,7 @@
 mod deliver;
 mod message;
 mod secret;
-mod sign;
 
 pub use deliver::{Answer, Deliverer, OutgoingMessage};
 pub use message::{Message, NotAnEvent};
-pub use secret::{SigningSecret, Unsealed};
-pub use sign::signature;
+pub use secret::{SigningSecret, signature};

@@ -1,5 +1,5 @@
-//! Signing secrets of webhooks: `whsec_` and the standard base64 of 32 bytes, as in Standard
-//! Webhooks.
+//! Signing secrets and signatures of webhooks, as in Standard Webhooks 1.0. A secret is `whsec_` and
+//! the standard base64 of 32 bytes, and a signature is HMAC-SHA256 over id, timestamp and body.
 //!
 //! Signing needs the secret itself, not a hash of it. So it is stored encrypted with the key file,
 //! and bound to its endpoint and version, so that one secret cannot replace another. This module
@@ -12,6 +12,8 @@ use authrai_core::{
     webhook::SealedSecret,
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
 use zeroize::Zeroizing;
 
 use crate::secrets::{self, KeyFile, OpenError};
@@ -22,17 +24,6 @@ const SECRET_BYTES: usize = 32;
 /// A signing secret. Erased from memory when dropped.
 #[derive(Clone)]
 pub struct SigningSecret(Zeroizing<[u8; SECRET_BYTES]>);
-
-/// Why a stored secret cannot be used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Unsealed {
-    /// The decryption failed.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    /// The decrypted bytes are not a signing secret.
-    #[error("the decrypted bytes are not a signing secret")]
-    NotASecret,
-}
 
 impl SigningSecret {
     /// Generates a new secret.
@@ -59,11 +50,6 @@ impl SigningSecret {
         text
     }
 
-    /// Returns the key of the HMAC.
-    pub(super) fn bytes(&self) -> &[u8] {
-        self.0.as_slice()
-    }
-
     /// Encrypts the secret as version `version` for an endpoint.
     pub fn seal(
         &self,
@@ -86,11 +72,25 @@ impl SigningSecret {
         tenant: Tenant,
         id: WebhookId,
         sealed: &SealedSecret,
-    ) -> Result<Self, Unsealed> {
+    ) -> Result<Self, OpenError> {
         let opened = keys.open(&associated_data(tenant, id, sealed.version), &sealed.sealed)?;
-        let bytes = opened.as_slice().try_into().map_err(|_| Unsealed::NotASecret)?;
+        let bytes = opened.as_slice().try_into().map_err(|_| OpenError::NotSealed)?;
         Ok(Self(Zeroizing::new(bytes)))
     }
+}
+
+/// Returns the value of `webhook-signature`: one `v1,…` for each secret, separated by spaces. During a
+/// rotation, both secrets sign, and the recipient accepts either signature.
+pub fn signature(secrets: &[SigningSecret], id: &str, timestamp_s: u64, body: &[u8]) -> String {
+    let one = |secret: &SigningSecret| one(secret.0.as_slice(), id, timestamp_s, body);
+    secrets.iter().map(one).collect::<Vec<_>>().join(" ")
+}
+
+fn one(key: &[u8], id: &str, timestamp_s: u64, body: &[u8]) -> String {
+    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("an HMAC takes keys of any length");
+    mac.update(format!("{id}.{timestamp_s}.").as_bytes());
+    mac.update(body);
+    format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()))
 }
 
 fn associated_data(tenant: Tenant, id: WebhookId, version: u32) -> Vec<u8> {
@@ -121,7 +121,7 @@ mod tests {
         let (tenant, id) = (Tenant::live(OrgId::from_ulid(1)), WebhookId::from_ulid(2));
         let secret = SigningSecret::mint();
         let sealed = secret.seal(&keys, tenant, id, 3);
-        assert!(!sealed.sealed.windows(8).any(|bytes| bytes == &secret.bytes()[..8]));
+        assert!(!sealed.sealed.windows(8).any(|bytes| bytes == &secret.0[..8]));
         let opened = SigningSecret::open(&keys, tenant, id, &sealed).expect("opens");
         assert_eq!(*opened.text(), *secret.text());
         let elsewhere = Tenant::live(OrgId::from_ulid(2));
@@ -133,7 +133,7 @@ mod tests {
             (&others, tenant, id, &sealed),
         ] {
             let result = SigningSecret::open(keys, tenant, id, sealed).map(|_| ());
-            assert_eq!(result, Err(Unsealed::Open(OpenError::Tampered)));
+            assert_eq!(result, Err(OpenError::Tampered));
         }
     }
 
@@ -142,5 +142,30 @@ mod tests {
         let secret = SigningSecret(Zeroizing::new([0xfb; 32]));
         assert_eq!(*secret.text(), "whsec_+/v7+/v7+/v7+/v7+/v7+/v7+/v7+/v7+/v7+/v7+/s=");
         assert_eq!(format!("{secret:?}"), "SigningSecret(…)");
+    }
+
+    /// The example from the Standard Webhooks libraries.
+    #[test]
+    fn a_signature_equals_that_of_the_reference_libraries() {
+        let key = STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").expect("base64");
+        let body = b"{\"test\": 2432232314}";
+        assert_eq!(
+            one(&key, "msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, body),
+            "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="
+        );
+    }
+
+    #[test]
+    fn every_secret_signs_id_timestamp_and_body() {
+        let secrets = [SigningSecret::mint(), SigningSecret::mint()];
+        let both = signature(&secrets, "evt_1", 5, b"{}");
+        let parts: Vec<&str> = both.split(' ').collect();
+        assert_eq!(parts[0], signature(&secrets[..1], "evt_1", 5, b"{}"));
+        assert_eq!(parts[1], signature(&secrets[1..], "evt_1", 5, b"{}"));
+        assert!(parts.iter().all(|part| part.starts_with("v1,") && part.len() == 47));
+        for (id, timestamp, body) in [("evt_2", 5, b"{}"), ("evt_1", 6, b"{}"), ("evt_1", 5, b"[]")]
+        {
+            assert_ne!(signature(&secrets, id, timestamp, body), both);
+        }
     }
 }

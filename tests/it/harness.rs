@@ -10,7 +10,7 @@ use std::{
 use authrai::{
     config::{Config, Flag, Profile, Sources},
     requests::setup::{self, DevSetup},
-    server::{Founding, Server, plans},
+    server::{Founding, Server},
 };
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
@@ -276,7 +276,7 @@ impl TestNode {
         let (server, config) = open(folder.path(), settings).await;
         let options = DevSetup {
             api_key: None,
-            plans: &plans(&config.plans.offered),
+            plans: &config.plans.offered.0,
             plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
             default_plan: config.plans.default.0.as_str(),
         };

@@ -37,7 +37,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("dns", &[]),
     ("fair", &[]),
     ("secrets", &[]),
-    ("config", &["dns"]),
+    ("config", &["core", "dns"]),
     ("sys", &["config"]),
     ("oauth", &["core", "policy", "token"]),
     ("outbound", &["config", "core", "dns"]),
@@ -72,8 +72,8 @@ const MODULES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "actors", "api", "audit", "cluster", "config", "core", "oauth", "outbound", "requests",
-            "secrets", "server", "sys", "token", "webhooks",
+            "actors", "api", "audit", "cluster", "config", "core", "machine", "oauth", "outbound",
+            "requests", "secrets", "server", "sys", "token", "webhooks",
         ],
     ),
     ("main", &["cli"]),

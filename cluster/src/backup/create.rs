@@ -57,7 +57,7 @@ impl<M: Machine> Handle<M> {
     /// writes, too. `program` is stored in the backup.
     pub async fn backup(&self, program: String, deadline: Duration) -> Result<Backup, Unavailable> {
         self.read_index(deadline).await?;
-        let core = self.core();
+        let core = &self.core;
         let state =
             core.raft.with_state_machine(|apply| Box::pin(std::future::ready(apply.freeze())));
         let state = state.await.map_err(|e| match core.check_running() {

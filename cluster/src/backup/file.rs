@@ -73,8 +73,7 @@ impl<W: Write> Writer<W> {
     pub(super) fn new(mut out: W, origin: &Origin) -> io::Result<Writer<W>> {
         let prefix = [MAGIC.as_slice(), &[FORMAT]].concat();
         out.write_all(&prefix)?;
-        let mut hash = Sha256::new();
-        hash.update(&prefix);
+        let hash = Sha256::new_with_prefix(&prefix);
         let state = Vec::with_capacity(BACKUP_FRAME_BYTES);
         let mut writer = Writer { out, frames: 0, hash, state };
         let header = codec::encode(CONTENT_VERSION, origin).map_err(io::Error::other)?;
@@ -158,8 +157,7 @@ impl<R: Read> Reader<R> {
         if found != FORMAT {
             return Err(BackupError::Version { found, supported: FORMAT });
         }
-        let mut hash = Sha256::new();
-        hash.update(start);
+        let hash = Sha256::new_with_prefix(start);
         let offset = start.len() as u64;
         Ok(Reader { from, frames: 0, began: offset, offset, hash })
     }

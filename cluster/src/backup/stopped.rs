@@ -183,7 +183,7 @@ impl<M: Machine> StoppedNode<M> {
         let segments = Segments::open(dir).map_err(io)?;
         let journal = Arc::new(JournalShared::open(store.0.clone(), segments)?);
         let snapshots = Arc::new(Snapshots::open(dir, identity.cluster)?);
-        let covered = snapshots.newest().and_then(|(meta, _)| meta.last_log_id);
+        let covered = snapshots.last_log_id();
         let skips = Skips::open(dir, &store.0, &config.skip_entries)?;
         let stores =
             Stores { journal: journal.clone(), snapshots, writer: WriterHandle::stopped(), skips };
@@ -219,7 +219,7 @@ impl<M: Machine> StoppedNode<M> {
 
     /// Returns the journal, which can be read until this value is dropped.
     pub fn journal(&self) -> Journal {
-        Journal::new(self.journal.clone())
+        Journal { shared: self.journal.clone() }
     }
 
     /// Returns the index of the last entry that the state includes.

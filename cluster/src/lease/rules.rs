@@ -1,8 +1,8 @@
 //! The rules of the guarantee, by name, so that the lease model can switch them off.
 //!
-//! Outside tests, [`Rules`] has no state and every rule is active. The model switches off single
-//! rules to show that it detects the resulting violation. This module must not know how the code
-//! follows a rule.
+//! Outside tests, every rule is active, and the compiler removes the checks. The model switches off
+//! single rules to show that it detects the resulting violation. This module must not know how the
+//! code follows a rule.
 
 /// A rule that the lease code follows. The numbers are those of the rules in `docs/guarantee.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,34 +70,18 @@ impl Rule {
     ];
 }
 
-/// The active rules, which are all.
-#[cfg(not(test))]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Rules;
-
-#[cfg(not(test))]
-impl Rules {
-    pub(super) const ALL: Rules = Rules;
-
-    #[inline]
-    pub(super) fn keep(self, _: Rule) -> bool {
-        true
-    }
-}
-
 /// The active rules: all, except one that the model switched off.
-#[cfg(test)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Rules {
     broken: u32,
 }
 
-#[cfg(test)]
 impl Rules {
     /// Every rule.
     pub const ALL: Rules = Rules { broken: 0 };
 
     /// Returns every rule except `rule`. The guarantee is then broken.
+    #[cfg(test)]
     #[must_use]
     pub fn without(rule: Rule) -> Rules {
         Rules { broken: 1 << rule as u8 }
@@ -105,6 +89,6 @@ impl Rules {
 
     #[inline]
     pub(super) fn keep(self, rule: Rule) -> bool {
-        self.broken & (1 << rule as u8) == 0
+        !cfg!(test) || self.broken & (1 << rule as u8) == 0
     }
 }

@@ -10,9 +10,8 @@ use hyper::body::Bytes;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::timeout_at;
 
-use super::answerer::Answerer;
-use super::attempt::{Attempt, PendingWrite, Read, check_length, until};
-use super::core::Core;
+use super::attempt::{Attempt, PendingWrite, check_length, until};
+use super::core::{Answerer, Core};
 use super::membership::peer_roles::is_plausible_term;
 use crate::base::codec::Message;
 use crate::base::environment::files::File;
@@ -28,9 +27,6 @@ use crate::peer::wire::members::{AskAdmit, AskStatus, AskWaiting, Join, WaitingA
 use crate::peer::wire::questions::{Question, QuestionAnswer};
 use crate::peer::wire::raft::{Append, AskVote, SnapshotHead, Transfer, TransferAnswer};
 use crate::peer::wire::{Propose, ProposeAnswer, ReadIndex, ReadIndexAnswer, Rpc};
-
-/// The service that a running node provides to its peers.
-pub(crate) struct PeerService<M: Machine>(pub Arc<Core<M>>);
 
 /// Decodes a message of the peer `from`.
 fn decode<T: Message>(from: Requester, message: &[u8]) -> Result<T, Rejected> {
@@ -81,7 +77,7 @@ fn check_sender(from: Requester, node: u64) -> Result<(), Rejected> {
     Err(Rejected)
 }
 
-impl<M: Machine> Service for PeerService<M> {
+impl<M: Machine> Service for Arc<Core<M>> {
     async fn answer(
         &self,
         from: Requester,
@@ -89,12 +85,10 @@ impl<M: Machine> Service for PeerService<M> {
         message: Bytes,
         permit: &RequestPermit,
     ) -> Result<Vec<u8>, Rejected> {
-        let raft = &self.0.raft;
+        let raft = &self.raft;
         match rpc {
             // This node can have lost entries that it had acknowledged: see `node::rebuild`.
-            Rpc::Vote | Rpc::PreVote | Rpc::TransferLeader if self.0.is_rebuilding() => {
-                Err(Rejected)
-            }
+            Rpc::Vote | Rpc::PreVote | Rpc::TransferLeader if self.is_rebuilding() => Err(Rejected),
             Rpc::Append => {
                 let append: Append = decode(from, &message)?;
                 let Append { vote, prev_log_id, entries, leader_commit } = &append;
@@ -120,52 +114,49 @@ impl<M: Machine> Service for PeerService<M> {
             Rpc::Propose => self.propose(from, &message).await,
             Rpc::ReadIndex => {
                 let ReadIndex { wait_ms } = decode(from, &message)?;
-                encode(&match self.0.read_index_here(until(wait_ms)).await {
-                    Read::Confirmed { index, last } => ReadIndexAnswer::Confirmed { index, last },
-                    Read::NotLeader => ReadIndexAnswer::NotLeader,
-                    Read::NoQuorum | Read::Failed(_) => ReadIndexAnswer::NoQuorum,
-                })
+                let answer = self.read_index_here(until(wait_ms)).await;
+                encode(&answer.unwrap_or(ReadIndexAnswer::NoQuorum))
             }
             // The granter checks whether the sender is a member.
             Rpc::Lease => {
                 let request: Request = decode(from, &message)?;
                 check_sender(from, request.node)?;
-                encode(&self.0.leasing.request(from.node, request).await.ok_or(Rejected)?)
+                encode(&self.leasing.request(from.node, request).await.ok_or(Rejected)?)
             }
             Rpc::LeaseReport => {
                 let report: Report = decode(from, &message)?;
                 check_sender(from, report.node)?;
-                self.0.leasing.report(from.node, report).await;
+                self.leasing.report(from.node, report).await;
                 encode(&())
             }
             Rpc::Join => {
                 let join: Join = decode(from, &message)?;
                 check_sender(from, join.node)?;
-                encode(&self.0.handle_join(&join, from.fingerprint).await)
+                encode(&self.handle_join(&join, from.fingerprint).await)
             }
-            Rpc::Change => encode(&self.0.change(decode(from, &message)?).await),
+            Rpc::Change => encode(&self.change(decode(from, &message)?).await),
             Rpc::Admit => {
                 let admit: AskAdmit = decode(from, &message)?;
                 if admit.by.len() > ADMITTED_BY_MAX_BYTES {
                     return Err(Rejected);
                 }
-                encode(&self.0.admit(&admit).await)
+                encode(&self.admit(&admit).await)
             }
             Rpc::Waiting => {
                 let AskWaiting {} = decode(from, &message)?;
-                encode(&WaitingAnswer { nodes: self.0.waiting.list() })
+                encode(&WaitingAnswer { nodes: self.waiting.list() })
             }
             Rpc::Status => {
                 let AskStatus {} = decode(from, &message)?;
-                encode(&self.0.own_status())
+                encode(&self.own_status())
             }
-            Rpc::Chains => encode(&self.0.chains_after(&decode(from, &message)?)),
+            Rpc::Chains => encode(&self.chains_after(&decode(from, &message)?)),
             Rpc::Records => {
-                encode(&self.0.records_from(decode(from, &message)?, permit.clone()).await)
+                encode(&self.records_from(decode(from, &message)?, permit.clone()).await)
             }
             Rpc::Question => {
                 let question = decode(from, &message)?;
-                encode(&self.0.answer_question(from.node, question, permit.clone()).await?)
+                encode(&self.answer_question(from.node, question, permit.clone()).await?)
             }
             // A snapshot arrives as a stream, through the method `snapshot`.
             Rpc::Snapshot => Err(Rejected),
@@ -189,39 +180,39 @@ impl<M: Machine> Service for PeerService<M> {
         let sender = Target::member(node, sender);
         // Checked before the engine gets the file, because a damaged snapshot in the engine stops
         // this node.
-        let snapshots = self.0.snapshots.clone();
+        let snapshots = self.snapshots.clone();
         let checking = move || snapshots.is_restorable::<M>(node, &mut file).then_some(file);
-        let checked = self.0.environment.tasks.spawn_blocking(checking).await;
+        let checked = self.environment.tasks.spawn_blocking(checking).await;
         let file = checked.ok().flatten().ok_or(Rejected)?;
-        if let Err(error) = self.0.backfill(&sender).await {
+        if let Err(error) = self.backfill(&sender).await {
             if should_log(node, "journal") {
                 tracing::warn!(node, %error, "cannot fetch the journal records for a snapshot");
             }
             return Err(Rejected);
         }
         let snapshot = Snapshot { meta, snapshot: file };
-        let installed = self.0.raft.install_full_snapshot(vote, snapshot).await;
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         encode(&installed.map_err(|_| Rejected)?)
     }
 }
 
-impl<M: Machine> PeerService<M> {
+impl<M: Machine> Core<M> {
     /// Returns the newest term that the engine has accepted.
     fn own_term(&self) -> u64 {
-        self.0.raft.server_metrics().borrow_watched().vote.leader_id().term
+        self.raft.server_metrics().borrow_watched().vote.leader_id().term
     }
 
     async fn propose(&self, from: Requester, message: &[u8]) -> Result<Vec<u8>, Rejected> {
         let Propose { everywhere, wait_ms, command } = decode(from, message)?;
         check_length(&command).map_err(|_| Rejected)?;
-        if self.0.check_writable().is_err() {
+        if self.check_writable().is_err() {
             return encode(&ProposeAnswer::NotAppended);
         }
-        let Ok(permits) = self.0.in_flight.acquire(command.len()) else {
+        let Ok(permits) = self.in_flight.acquire(command.len()) else {
             return encode(&ProposeAnswer::Overloaded);
         };
         let writing = PendingWrite { bytes: command.into(), everywhere, until: until(wait_ms) };
-        let attempt = self.0.append(&writing, &mut Some(permits)).await;
+        let attempt = self.append(&writing, &mut Some(permits)).await;
         encode(&match attempt {
             Attempt::Committed { index, reply } => {
                 ProposeAnswer::Committed { index, reply: M::encode_reply(&reply) }
@@ -241,16 +232,14 @@ impl<M: Machine> PeerService<M> {
             }
         })
     }
-}
 
-impl<M: Machine> Core<M> {
     /// Sets or removes the [`Answerer`] of this node.
     pub(crate) fn answer_with(&self, answerer: Option<Arc<dyn Answerer>>) {
         *self.answerer.lock().unwrap_or_else(PoisonError::into_inner) = answerer;
     }
 
     /// Answers a question of the member `from`. An error means that the outcome is unknown.
-    pub(crate) async fn answer_question(
+    async fn answer_question(
         &self,
         from: u64,
         question: Question,

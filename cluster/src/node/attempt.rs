@@ -46,19 +46,6 @@ pub(crate) enum Attempt<R> {
     EpochEnded(R),
 }
 
-/// The outcome of one attempt at a linearizable read.
-pub(crate) enum Read {
-    /// Every write that was acknowledged before the read is at `index` or below. The leader's log
-    /// ends at `last`.
-    Confirmed {
-        index: u64,
-        last: u64,
-    },
-    NotLeader,
-    NoQuorum,
-    Failed(Unavailable),
-}
-
 /// A command to propose.
 #[derive(Clone)]
 pub(crate) struct PendingWrite {
@@ -150,12 +137,17 @@ impl<M: Machine> Core<M> {
         let PendingWrite { bytes, everywhere, until } = writing;
         let message =
             Propose { everywhere: *everywhere, wait_ms: wait_ms(*until), command: bytes.to_vec() };
+        let decode = |reply: &[u8]| {
+            M::decode_reply(reply).inspect_err(|error| {
+                tracing::error!(%error, node = leader.node, "the leader's reply does not decode");
+            })
+        };
         match self.ask(leader, Rpc::Propose, &message, *until).await {
             Ok(ProposeAnswer::Committed { index, reply }) => {
-                decode_reply::<M>(leader, &reply, |reply| Attempt::Committed { index, reply })
+                decode(&reply).map_or(Attempt::Unknown, |reply| Attempt::Committed { index, reply })
             }
             Ok(ProposeAnswer::EpochEnded { reply }) => {
-                decode_reply::<M>(leader, &reply, Attempt::EpochEnded)
+                decode(&reply).map_or(Attempt::Unknown, Attempt::EpochEnded)
             }
             Ok(ProposeAnswer::NotAppended) | Err(CallError::NotSent(_) | CallError::Removed) => {
                 Attempt::NotAppended
@@ -170,58 +162,38 @@ impl<M: Machine> Core<M> {
     }
 
     /// Returns the index that a linearizable read needs, as confirmed by the leader.
-    pub(crate) async fn read_index(&self, until: Instant) -> Read {
+    pub(crate) async fn read_index(&self, until: Instant) -> Result<ReadIndexAnswer, Unavailable> {
         let Some(leader) = self.leader_elsewhere() else {
             return self.read_index_here(until).await;
         };
         let message = ReadIndex { wait_ms: wait_ms(until) };
-        match self.ask(&leader, Rpc::ReadIndex, &message, until).await {
-            Ok(ReadIndexAnswer::Confirmed { index, last }) => Read::Confirmed { index, last },
-            Ok(ReadIndexAnswer::NotLeader) => Read::NotLeader,
-            Ok(ReadIndexAnswer::NoQuorum) => Read::NoQuorum,
-            // A read changes nothing, so the caller can repeat it after any error.
-            Err(error) => {
-                tracing::debug!(%error, node = leader.node, "the leader did not answer a read");
-                Read::NotLeader
-            }
-        }
+        let answer = self.ask(&leader, Rpc::ReadIndex, &message, until).await;
+        // A read changes nothing, so the caller can repeat it after any error.
+        Ok(answer.unwrap_or_else(|error| {
+            tracing::debug!(%error, node = leader.node, "the leader did not answer a read");
+            ReadIndexAnswer::NotLeader
+        }))
     }
 
     /// Confirms that this node leads, for a local read or for a peer.
-    pub(crate) async fn read_index_here(&self, until: Instant) -> Read {
+    pub(crate) async fn read_index_here(
+        &self,
+        until: Instant,
+    ) -> Result<ReadIndexAnswer, Unavailable> {
         let read = self.raft.get_read_linearizer(ReadPolicy::ReadIndex);
-        match timeout_at(until, read).await {
-            Err(_) => Read::Failed(Unavailable::Timeout),
-            Ok(Ok(confirmed)) => {
+        match timeout_at(until, read).await.map_err(|_| Unavailable::Timeout)? {
+            Ok(confirmed) => {
                 let index = confirmed.read_log_id().index();
-                Read::Confirmed { index, last: self.log.last_index().max(index) }
+                Ok(ReadIndexAnswer::Confirmed { index, last: self.log.last_index().max(index) })
             }
-            Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_)))) => {
-                Read::NotLeader
-            }
-            Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) => {
-                Read::NoQuorum
-            }
-            Ok(Err(RaftError::Fatal(e))) => {
-                let fatal = self.fatal.get();
+            Err(RaftError::APIError(error)) => Ok(match error {
+                LinearizableReadError::ForwardToLeader(_) => ReadIndexAnswer::NotLeader,
+                LinearizableReadError::QuorumNotEnough(_) => ReadIndexAnswer::NoQuorum,
+            }),
+            Err(RaftError::Fatal(e)) => {
                 let engine = || Fatal::Consensus { detail: e.to_string() };
-                Read::Failed(Unavailable::Fatal(fatal.unwrap_or_else(engine)))
+                Err(Unavailable::Fatal(self.fatal.get().unwrap_or_else(engine)))
             }
-        }
-    }
-}
-
-/// Decodes the leader's reply, and passes it to `then`.
-fn decode_reply<M: Machine>(
-    leader: &Target,
-    reply: &[u8],
-    then: impl FnOnce(M::Reply) -> Attempt<M::Reply>,
-) -> Attempt<M::Reply> {
-    match M::decode_reply(reply) {
-        Ok(reply) => then(reply),
-        Err(error) => {
-            tracing::error!(%error, node = leader.node, "the leader's reply does not decode");
-            Attempt::Unknown
         }
     }
 }

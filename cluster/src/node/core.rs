@@ -1,13 +1,13 @@
 //! The shared state of a running node.
 
 use std::collections::BTreeSet;
+use std::pin::Pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use openraft::Raft;
 use tokio::sync::watch;
 
-use super::answerer::Answerer;
 use super::in_flight::InFlightLimit;
 use super::leasing::handle::Leasing;
 use super::membership::members::Members;
@@ -21,11 +21,11 @@ use crate::base::clock::{LeaseClock, Reading, WallClock};
 use crate::base::environment::Environment;
 use crate::base::error::Unavailable;
 use crate::base::fatal::FatalCell;
-use crate::base::ids::Fingerprint;
 use crate::base::machine::Machine;
 use crate::base::types::TypeConfig;
 use crate::lease::TimeBounds;
 use crate::peer::link::Links;
+use crate::peer::wire::members::WaitingNode;
 use crate::store::apply::Apply;
 use crate::store::clock_record::ClockFile;
 use crate::store::data_dir::DataDir;
@@ -37,13 +37,15 @@ use crate::store::progress::Progress;
 use crate::store::scrub::Scrub;
 use crate::store::snapshot::Snapshots;
 
-/// The membership that a node requests.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DesiredMembership {
-    /// The address at which peers reach the node; empty for a node without peers.
-    pub address: String,
-    /// Whether the node requests a vote.
-    pub voter: bool,
+/// The future of an answer. It returns `None` if the question was not processed, so that the sender
+/// can ask another node.
+pub type Answering = Pin<Box<dyn Future<Output = Option<Vec<u8>>> + Send>>;
+
+/// Answers the questions of other nodes.
+pub trait Answerer: Send + Sync + 'static {
+    /// Answers a question of the member `from`. This node has checked the sender's certificate and
+    /// membership.
+    fn answer(&self, from: u64, question: Vec<u8>) -> Answering;
 }
 
 /// The shared state of a running node.
@@ -58,14 +60,14 @@ pub(crate) struct Core<M: Machine> {
     pub progress: Arc<Progress>,
     pub members: Arc<Members>,
     pub peer_roles: Arc<PeerRoles>,
-    pub scrub: Scrub,
+    pub scrub: Arc<Scrub>,
     pub fatal: FatalCell,
     pub identity: Identity,
-    /// The fingerprint of this node's certificate; zeros if the node has none.
-    pub fingerprint: Fingerprint,
     /// The newest version of the state machine that this build supports.
     pub newest_version: u32,
-    pub desired: DesiredMembership,
+    /// The membership that this node requests, and the values by which an operator admits it. A node
+    /// without peers has an empty address and a fingerprint of zeros.
+    pub desired: WaitingNode,
     /// True until a shutdown begins or a fatal error occurs.
     pub serving: AtomicBool,
     /// Becomes true with the first lease.
@@ -86,6 +88,8 @@ pub(crate) struct Core<M: Machine> {
     pub changes: tokio::sync::Mutex<()>,
     pub clock_file: ClockFile,
     pub stalls: Stalls,
+    /// The leader that rejects writes, and the name of its reason.
+    pub leader_refuses: watch::Sender<Option<(u64, &'static str)>>,
     pub timing: Timing,
     pub round_trips: RoundTrips,
     pub data_dir: DataDir,
@@ -114,12 +118,12 @@ impl<M: Machine> Core<M> {
 
     /// Returns whether this node holds a lease.
     pub(crate) fn has_lease(&self) -> bool {
-        self.leasing.gate().usable(self.now())
+        self.leasing.gate.usable(self.now())
     }
 
     /// Returns the bounds of the cluster's time that this node knows.
     pub(crate) fn time_bounds(&self) -> TimeBounds {
-        self.leasing.gate().time_bounds(self.now())
+        self.leasing.gate.time_bounds(self.now())
     }
 
     /// Writes the clock record, which the next start reads.

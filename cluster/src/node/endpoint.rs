@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use super::answer::PeerService;
+use tokio::net::TcpListener;
+
 use super::config::Config;
 use super::core::Core;
 use crate::base::environment::Environment;
@@ -13,12 +14,12 @@ use crate::base::ids::{DirectoryId, Fingerprint};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
 use crate::peer::link::{Links, Transport};
-use crate::peer::server::{self, Listening, Server};
+use crate::peer::server::{self, Server};
 use crate::peer::tls::Credentials;
 
 /// The source of requests from peers.
 enum Listener {
-    Tls(Listening, Credentials),
+    Tls(TcpListener, Credentials),
     /// The network of the environment, for tests.
     Custom(Arc<dyn Network>),
 }
@@ -55,13 +56,13 @@ impl Endpoint {
                 credentials.cluster,
             ));
         }
-        let listening = server::listen(peers.listen).await?;
+        let (listener, bound) = server::listen(peers.listen).await?;
         if address.is_empty() {
-            address = listening.address.to_string();
+            address = bound.to_string();
         }
         config.cluster_id = Some(credentials.cluster);
-        let (fingerprint, bound_address) = (credentials.fingerprint, Some(listening.address));
-        let listener = Some(Listener::Tls(listening, credentials));
+        let (fingerprint, bound_address) = (credentials.fingerprint, Some(bound));
+        let listener = Some(Listener::Tls(listener, credentials));
         Ok(Endpoint { listener, address, fingerprint, bound_address })
     }
 
@@ -81,14 +82,14 @@ impl Endpoint {
         let server = Server {
             own: core.identity.directory,
             members: core.peer_roles.clone(),
-            service: PeerService(core.clone()),
+            service: core.clone(),
             incoming: core.data_dir.join("snapshots").join("incoming"),
             files: core.environment.files.clone(),
             tasks: core.environment.tasks.clone(),
             stopping: core.stopping.subscribe(),
         };
         Some(match listener {
-            Listener::Tls(listening, credentials) => server::serve(listening, credentials, server),
+            Listener::Tls(listener, credentials) => server::serve(listener, credentials, server),
             Listener::Custom(network) => server::serve_on(network, server),
         })
     }

@@ -2,15 +2,13 @@
 //!
 //! [`run`] starts and stops a node, [`open`] reads its data directory, and [`core`] holds the
 //! shared state. [`attempt`] makes one attempt at a write or a read. [`leasing`] drives the read
-//! leases, and [`membership`] changes and applies the membership. Each other file contains one
-//! background task or one part of the shared state.
+//! leases, and [`membership`] changes and applies the membership. Each other file contains the
+//! background tasks of one subject, or one part of the shared state.
 
 pub(crate) mod answer;
-pub(crate) mod answerer;
 pub(crate) mod attempt;
 pub(crate) mod backfill;
 pub(crate) mod cluster_time;
-mod commit_record;
 pub(crate) mod config;
 pub(crate) mod core;
 pub(crate) mod endpoint;
@@ -19,6 +17,7 @@ pub(crate) mod leadership;
 pub(crate) mod leasing;
 pub(crate) mod membership;
 pub(crate) mod network;
+mod next_start;
 pub(crate) mod not_ready;
 pub(crate) mod open;
 pub(crate) mod peers;

@@ -95,16 +95,10 @@ impl NotReady {
     /// The tag of a node that the other members are rebuilding.
     pub(crate) const REBUILDING: u8 = 17;
 
-    /// Every name, including [`NotReady::UNREACHABLE`].
-    pub const NAMES: [&'static str; NAMES.len() + 1] = {
-        let mut names = [Self::UNREACHABLE; NAMES.len() + 1];
-        let mut index = 0;
-        while index < NAMES.len() {
-            names[index] = NAMES[index].1;
-            index += 1;
-        }
-        names
-    };
+    /// Returns every name that a node can report about itself.
+    pub fn names() -> impl Iterator<Item = &'static str> {
+        NAMES.into_iter().map(|(_, name)| name)
+    }
 
     /// Returns the name for programs, which never changes.
     #[must_use]

@@ -10,6 +10,7 @@ use openraft::EntryPayload;
 
 use super::config::Config;
 use super::membership::members::Members;
+use crate::base::cluster_state::FIRST_VERSION;
 use crate::base::environment::Environment;
 use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal};
@@ -20,7 +21,7 @@ use crate::base::types::{LogId, Proposed};
 use crate::store::apply::{Apply, Stores};
 use crate::store::clock_record::{ClockFile, ClockRecord};
 use crate::store::data_dir::{DataDir, Lock};
-use crate::store::database::Store;
+use crate::store::database::{Store, read_value};
 use crate::store::identity::{self, Identity, NewIdentity};
 use crate::store::journal::JournalShared;
 use crate::store::log::Log;
@@ -31,7 +32,7 @@ use crate::store::skips::Skips;
 use crate::store::snapshot::Snapshots;
 use crate::store::tail::Tail;
 use crate::store::writer::{self, Job, WriterHandle};
-use crate::store::{rebuild, sled_damage, version};
+use crate::store::{keys, rebuild, sled_damage};
 
 /// The open store and the thread that writes to it.
 pub(crate) struct Opened {
@@ -178,13 +179,16 @@ impl StoredParts {
             rebuilding: rebuild::under_way(path),
         };
         let identity = identity::check_or_write(path, store, fresh, tasks)?;
-        let version = version::read(store).map_err(start_error)?;
+        let (place, doing) = ("the state-machine version", "reading the active version");
+        let version =
+            store.with(|trees| read_value(&trees.meta, keys::ACTIVE_VERSION, place, doing));
+        let version = version.map_err(start_error)?.unwrap_or(FIRST_VERSION);
         if version > newest_version {
             return Err(start_error(Fatal::VersionUnknown { version, newest: newest_version }));
         }
         let snapshots = Snapshots::open(path, identity.cluster)?;
         let (log, metadata) = LogShared::open(path, store.clone(), fatal.clone())?;
-        let newest = snapshots.newest().and_then(|(meta, _)| meta.last_log_id);
+        let newest = snapshots.last_log_id();
         check_completeness(&log, newest.as_ref()).map_err(start_error)?;
         let skips = Skips::open(path, store, &config.skip_entries).map_err(start_error)?;
         check_skips(&log, newest.as_ref(), &skips).map_err(start_error)?;

@@ -64,14 +64,9 @@ fn reasons(c: Conditions) -> impl Iterator<Item = NotReady> {
 }
 
 impl<M: Machine> Core<M> {
-    /// Returns the most serious reason why this node is not ready, or `None` if it is ready.
-    pub(crate) fn not_ready(&self) -> Option<NotReady> {
-        reasons(self.conditions()).next()
-    }
-
     /// Returns every reason why this node is not ready, the most serious first.
-    pub(crate) fn reasons_not_ready(&self) -> Vec<NotReady> {
-        reasons(self.conditions()).collect()
+    pub(crate) fn reasons_not_ready(&self) -> impl Iterator<Item = NotReady> {
+        reasons(self.conditions())
     }
 
     fn conditions(&self) -> Conditions {
@@ -103,7 +98,7 @@ impl<M: Machine> Core<M> {
             snapshot_refused: self.snapshots.refused_received(),
             stuck: self.stalls.stuck(Instant::now()),
             rebuilding: self.is_rebuilding(),
-            leader_refuses: self.stalls.leader_refuses().filter(|(node, _)| leader == Some(*node)),
+            leader_refuses: self.leader_refuses.borrow().filter(|(node, _)| leader == Some(*node)),
             paused_ms: self.timestamps.paused_ms(),
         }
     }
@@ -128,12 +123,12 @@ pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
             tokio::join!(sleep(READINESS_CHECK_INTERVAL), survey::ask_voters(&core));
         // A single report can be out of date, so two in a row are required.
         let before = std::mem::replace(&mut refused, refuses);
-        core.stalls.note_leader(refuses.filter(|_| refuses == before));
+        core.leader_refuses.send_replace(refuses.filter(|_| refuses == before));
         // A node with a penalty is not stuck: it gets a lease again without a restart.
         let has_penalty = core.leasing.refused() == Some(Reason::Slow);
         let waits = core.leader().is_some() && !core.has_lease() && !has_penalty;
         core.stalls.note(Instant::now(), core.progress.published(), waits);
-        let reason = core.not_ready();
+        let reason = core.reasons_not_ready().next();
         let name = reason.as_ref().map(NotReady::name);
         if name != logged {
             match &reason {

@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use tokio::time::{Instant, sleep};
 
-use super::attempt::Read;
 use super::core::Core;
 use crate::base::limits::{REBUILD_ATTEMPT_MAX, RETRY_PAUSE_MAX};
 use crate::base::machine::Machine;
+use crate::peer::wire::ReadIndexAnswer::Confirmed;
 use crate::store::rebuild;
 
 /// Waits until this node has applied every entry that it can have acknowledged, then enables its
@@ -40,7 +40,7 @@ async fn is_complete<M: Machine>(core: &Core<M>) -> bool {
     if core.leader_elsewhere().is_none() {
         return false;
     }
-    let Read::Confirmed { last, .. } = core.read_index(until).await else { return false };
+    let Ok(Confirmed { last, .. }) = core.read_index(until).await else { return false };
     let mut published = core.progress.subscribe();
     let reached = published.wait_for(|published| *published >= last);
     tokio::time::timeout(REBUILD_ATTEMPT_MAX, reached).await.is_ok_and(|reached| reached.is_ok())

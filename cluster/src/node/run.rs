@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::config::Config;
-use super::core::{Core, DesiredMembership};
+use super::core::Core;
 use super::endpoint::Endpoint;
 use super::in_flight::InFlightLimit;
 use super::leasing::driver;
@@ -24,18 +24,18 @@ use super::leasing::handle::Leasing;
 use super::membership::joining::{self, JoinTarget};
 use super::membership::peer_roles::PeerRoles;
 use super::membership::waiting::WaitingNodes;
-use super::membership::{rolled_back, unfinished, voters_file};
+use super::membership::{changes, rolled_back};
 use super::network::EngineNetwork;
 use super::open::{NewDirectory, Opened, Parts, open};
 use super::round_trips::RoundTrips;
 use super::stalls::Stalls;
 use super::timestamps::Timestamps;
-use super::{commit_record, leadership, readiness, rebuild, repair, snapshots, version};
+use super::{leadership, next_start, readiness, rebuild, repair, snapshots, version};
 use crate::base::environment::Environment;
 use crate::base::environment::tasks::{Task, Worker};
 use crate::base::error::Fatal;
 use crate::base::ids::Boot;
-use crate::base::limits::{CLOCK_RECORD_INTERVAL, HANDOVER_MAX};
+use crate::base::limits::HANDOVER_MAX;
 use crate::base::machine::Machine;
 use crate::base::metrics;
 use crate::base::start_error::StartError;
@@ -48,12 +48,12 @@ use crate::store::clock_record::BootId;
 use crate::store::data_dir::DataDir;
 use crate::store::identity::{self, Identity};
 use crate::store::log::Log;
-use crate::store::scrub::{Scrub, ScrubRate};
+use crate::store::scrub::Scrub;
 
 /// A running node. End it with [`Node::shutdown`]: a node that is only dropped keeps running until
 /// the runtime ends.
 pub struct Node<M: Machine> {
-    core: Arc<Core<M>>,
+    pub(crate) core: Arc<Core<M>>,
     opened: Opened,
     scrub_thread: Worker,
     archive_thread: Worker,
@@ -174,8 +174,7 @@ impl<M: Machine> Node<M> {
             }
         };
         let (bytes_per_second, between) = (config.scrub_bytes_per_second, config.scrub_pause);
-        let rate = ScrubRate { bytes_per_second, between };
-        let (scrub, scrub_thread) = Scrub::spawn(&tasks, &parts.journal, rate);
+        let (scrub, scrub_thread) = Scrub::spawn(&tasks, &parts.journal, bytes_per_second, between);
         let archive_thread = archiver::spawn(&tasks, &parts.journal, opened.writer.clone());
         let (clock, boot_id) = (environment.clock.clone(), BootId::read(&environment.files));
         let record = parts.clock_record.as_ref();
@@ -197,9 +196,14 @@ impl<M: Machine> Node<M> {
             scrub,
             fatal: parts.fatal,
             identity,
-            fingerprint: endpoint.fingerprint,
             newest_version,
-            desired: DesiredMembership { address: endpoint.address.clone(), voter: config.voter },
+            desired: WaitingNode {
+                id: identity.node,
+                address: endpoint.address.clone(),
+                directory,
+                fingerprint: endpoint.fingerprint,
+                voter: config.voter,
+            },
             serving: AtomicBool::new(true),
             ready: watch::Sender::new(false),
             unfit: watch::Sender::new(false),
@@ -211,6 +215,7 @@ impl<M: Machine> Node<M> {
             answerer: Mutex::default(),
             clock_file: parts.clock_file,
             stalls: Stalls::default(),
+            leader_refuses: watch::Sender::new(None),
             timing: config.timing,
             round_trips: RoundTrips::default(),
             waiting: WaitingNodes::default(),
@@ -234,11 +239,11 @@ impl<M: Machine> Node<M> {
             tasks.spawn(version::activate_or_remind(core.clone())),
             tasks.spawn(leadership::hand_over_while_unfit(core.clone())),
             tasks.spawn(readiness::watch(core.clone())),
-            tasks.spawn(keep_clock(core.clone())),
-            tasks.spawn(voters_file::keep(core.clone(), opened.writer.clone())),
-            tasks.spawn(commit_record::keep(core.clone(), opened.writer.clone())),
+            tasks.spawn(next_start::keep_clock(core.clone())),
+            tasks.spawn(next_start::keep_voters(core.clone(), opened.writer.clone())),
+            tasks.spawn(next_start::keep_commit(core.clone(), opened.writer.clone())),
             tasks.spawn(rolled_back::watch_logs(core.clone())),
-            tasks.spawn(unfinished::finish_changes(core.clone())),
+            tasks.spawn(changes::finish_changes(core.clone())),
             tasks.spawn(repair::repair(core.clone())),
             tasks.spawn(repair::check_snapshots(core.clone(), config.scrub_pause)),
             tasks.spawn(rebuild::finish(core.clone())),
@@ -258,10 +263,6 @@ impl<M: Machine> Node<M> {
     /// Returns the address on which the node listens for peers, if it has peers.
     pub fn peer_address(&self) -> Option<SocketAddr> {
         self.peer_address
-    }
-
-    pub(crate) fn core(&self) -> &Arc<Core<M>> {
-        &self.core
     }
 
     /// Resolves after a fatal error. The process should then stop with a non-zero status.
@@ -324,7 +325,7 @@ impl<M: Machine> Node<M> {
             links.close();
         }
         core.scrub.stop();
-        core.journal.archive_signal.stop();
+        core.journal.archiver_stop.send_replace(true);
         let closed = self.opened.close().await;
         self.scrub_thread.ended("the background check").await;
         self.archive_thread.ended("the journal's archive").await;
@@ -408,13 +409,5 @@ async fn watch_consensus<M: Machine>(core: Arc<Core<M>>) {
     };
     if !*core.stopping.borrow() {
         core.fatal.fail(Fatal::Consensus { detail });
-    }
-}
-
-/// Writes the clock record regularly, for the next start.
-async fn keep_clock<M: Machine>(core: Arc<Core<M>>) {
-    loop {
-        tokio::time::sleep(CLOCK_RECORD_INTERVAL).await;
-        core.write_clock_record().await;
     }
 }

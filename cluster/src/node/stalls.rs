@@ -1,4 +1,4 @@
-//! Conditions that only repeated observation shows: a stuck node, and a leader that rejects writes.
+//! Detects a stuck node, which only repeated observation shows.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -6,37 +6,23 @@ use tokio::time::Instant;
 
 use crate::base::limits::STUCK_AFTER;
 
-/// The latest observations.
+/// The time since which the node has had no lease and applied nothing, and the last applied index.
 #[derive(Debug, Default)]
-pub(crate) struct Stalls {
-    /// The time since which the node has had no lease and applied nothing, and the last applied
-    /// index.
-    idle: Mutex<Option<(Instant, u64)>>,
-    /// The leader that rejects writes, and the name of its reason.
-    leader_refuses: Mutex<Option<(u64, &'static str)>>,
-}
+pub(crate) struct Stalls(Mutex<Option<(Instant, u64)>>);
 
 impl Stalls {
     /// Records the last applied index. `waits` means that the node knows a leader but has no lease.
     pub(crate) fn note(&self, now: Instant, applied_index: u64, waits: bool) {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let same = idle.filter(|(_, before)| *before == applied_index);
         *idle = waits.then(|| same.unwrap_or((now, applied_index)));
     }
 
     /// Returns the last applied index and the seconds since then, if the node is stuck.
     pub(crate) fn stuck(&self, now: Instant) -> Option<(u64, u64)> {
-        let (since, applied_index) = (*self.idle.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let (since, applied_index) = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
         let idle = now.saturating_duration_since(since);
         (idle >= STUCK_AFTER).then_some((applied_index, idle.as_secs()))
-    }
-
-    pub(crate) fn note_leader(&self, refuses: Option<(u64, &'static str)>) {
-        *self.leader_refuses.lock().unwrap_or_else(PoisonError::into_inner) = refuses;
-    }
-
-    pub(crate) fn leader_refuses(&self) -> Option<(u64, &'static str)> {
-        *self.leader_refuses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

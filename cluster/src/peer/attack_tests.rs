@@ -71,7 +71,7 @@ fn directory(node: u64) -> u64 {
 
 fn target(of: &Node<Counter>) -> Target {
     let address = of.peer_address().expect("it listens").to_string();
-    let Identity { node, directory, .. } = of.handle().core().identity;
+    let Identity { node, directory, .. } = of.handle().core.identity;
     Target { node, address, directory: Some(directory) }
 }
 
@@ -121,7 +121,7 @@ impl Victim {
     async fn learner(&self, node: u64, address: String) {
         let nodes = BTreeMap::from([(node, Member { address, directory: directory(node) })]);
         let handle = self.handle();
-        let raft = &handle.core().raft;
+        let raft = &handle.core.raft;
         raft.change_membership(ChangeMembers::AddNodes(nodes), true).await.expect("commits");
     }
 
@@ -142,7 +142,7 @@ impl Victim {
 /// Creates a message of a leader that was never elected, with an entry of its own.
 fn forged(victim: &Victim, node: u64, term: u64) -> Append {
     let handle = victim.handle();
-    let last = handle.core().raft.metrics().borrow_watched().last_applied;
+    let last = handle.core.raft.metrics().borrow_watched().last_applied;
     let index = last.map_or(0, |id| id.index()) + 1;
     let vote = Vote::new_committed(term, node);
     let log_id = LogId::new(*vote.leader_id(), index);
@@ -185,10 +185,10 @@ async fn the_last_term_is_rejected_from_every_node() {
     victim.learner(2, "127.0.0.1:1".into()).await;
     let (handle, ids) = (victim.handle(), BTreeSet::from([2]));
     let promoting = tokio::spawn(async move {
-        handle.core().raft.change_membership(ChangeMembers::AddVoterIds(ids), true).await
+        handle.core.raft.change_membership(ChangeMembers::AddVoterIds(ids), true).await
     });
     let end = Instant::now() + DEADLINE;
-    while !victim.handle().core().peer_roles.has_vote(2) {
+    while !victim.handle().core.peer_roles.has_vote(2) {
         assert!(Instant::now() < end, "the change begins in time");
         tokio::task::yield_now().await;
     }
@@ -291,9 +291,8 @@ async fn serve_as_node_3(
         tasks: Tasks::default(),
         stopping,
     };
-    let listening = listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
-    let address = listening.address;
-    serve(listening, victim.credentials(3), server);
+    let (listener, address) = listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
+    serve(listener, victim.credentials(3), server);
     (address, stop)
 }
 
@@ -308,19 +307,19 @@ async fn only_a_voter_can_report_a_removal_and_a_lease_outweighs_it() {
     let (address, _serving) = serve_as_node_3(&victim, members, service).await;
     victim.learner(3, address.to_string()).await;
     let handle = victim.handle();
-    let removed_by = || handle.core().links.as_ref().expect("it has peers").removed_by();
+    let removed_by = || handle.core.links.as_ref().expect("it has peers").removed_by();
     wait_until("the report arrives", || removed_by() == BTreeSet::from([3])).await;
-    assert_eq!(handle.core().removed_by(), None, "the report of a learner does not count");
+    assert_eq!(handle.core.removed_by(), None, "the report of a learner does not count");
     assert_eq!(handle.not_ready(), None);
     victim.check_unharmed(term).await;
     // The promotion cannot be committed without an answer of node 3. But from now on node 3 can
     // have a vote, and could know of a removal.
     let (promoted, ids) = (handle.clone(), BTreeSet::from([3]));
     let promoting = tokio::spawn(async move {
-        promoted.core().raft.change_membership(ChangeMembers::AddVoterIds(ids), true).await
+        promoted.core.raft.change_membership(ChangeMembers::AddVoterIds(ids), true).await
     });
-    wait_until("the change begins", || handle.core().peer_roles.has_vote(3)).await;
-    assert_eq!(handle.core().removed_by(), Some(3));
+    wait_until("the change begins", || handle.core.peer_roles.has_vote(3)).await;
+    assert_eq!(handle.core.removed_by(), Some(3));
     let removed = Some(NotReady::ReportedRemoved { by: 3 });
     wait_until("its lease runs out", || handle.not_ready() == removed).await;
     assert_eq!(handle.status().removed, Vec::<u64>::new(), "the node only reports it");
@@ -342,11 +341,11 @@ async fn the_leader_finishes_an_interrupted_promotion() {
     victim.learner(3, address.to_string()).await;
     let handle = victim.handle();
     let voters = || {
-        let metrics = handle.core().raft.metrics();
+        let metrics = handle.core.raft.metrics();
         let now = metrics.borrow_watched().membership_config.clone();
         now.membership().get_joint_config().clone()
     };
-    let (raft, ids) = (&handle.core().raft, BTreeSet::from([3]));
+    let (raft, ids) = (&handle.core.raft, BTreeSet::from([3]));
     tokio::select! {
         biased;
         () = wait_until("the change begins", || voters().len() == 2) => {}
@@ -426,7 +425,7 @@ async fn a_slow_learner_does_not_make_its_leader_keep_the_log() {
         wait_until("the learner receives the entry", || sent() >= index).await;
     }
     // Only a few of the following entries fit into one message.
-    let purged = || handle.core().log.purged().map_or(0, |id| id.index());
+    let purged = || handle.core.log.purged().map_or(0, |id| id.index());
     let end = Instant::now() + LAG_CHECK_INTERVAL + DEADLINE;
     while purged() <= sent() {
         assert!(Instant::now() < end, "the missing entries are purged in time");
@@ -483,7 +482,7 @@ async fn a_learner_as_join_target_cannot_lead_after_the_first_lease() {
         for _ in 0..10 {
             victim.check_unharmed(term).await;
         }
-        let metrics = node.handle().core().raft.metrics();
+        let metrics = node.handle().core.raft.metrics();
         wait_until("it writes a snapshot", || metrics.borrow_watched().snapshot.is_some()).await;
         node.shutdown().await.expect("stops");
     }

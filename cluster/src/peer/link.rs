@@ -17,13 +17,14 @@ use hyper::body::Bytes;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper::{Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use rustls::pki_types::{DnsName, ServerName};
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::directories::{DIRECTORIES, Directories};
 use super::rights::RequestRule;
-use super::tls::Credentials;
+use super::tls::{Credentials, certificate_name};
 use super::wire::{REMOVED, Rpc};
 use crate::base::codec::Message;
 use crate::base::environment::network::{Body, CallError, Network};
@@ -256,7 +257,8 @@ pub(super) async fn connect(
     credentials: &Credentials,
     target: &Target,
 ) -> io::Result<SendRequest<Body>> {
-    let name = credentials.server_name(target.node).ok_or(io::ErrorKind::InvalidInput)?;
+    let name = DnsName::try_from(certificate_name(&credentials.cluster, target.node));
+    let name = ServerName::DnsName(name.map_err(|_| io::ErrorKind::InvalidInput)?);
     let stream = dial(&target.address, credentials.connect_from).await?;
     stream.set_nodelay(true)?;
     let connector = TlsConnector::from(credentials.client.clone());

@@ -80,18 +80,12 @@ pub(crate) trait Service: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Vec<u8>, Rejected>> + Send;
 }
 
-/// A bound address that accepts no connections yet.
-pub(crate) struct Listening {
-    listener: TcpListener,
-    pub address: SocketAddr,
-}
-
-/// Binds the address.
-pub(crate) async fn listen(address: SocketAddr) -> Result<Listening, StartError> {
+/// Binds the address, and returns it with the port that the system has selected.
+pub(crate) async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {
     let error = |e: io::Error| StartError::Listen { address, detail: e.to_string() };
     let listener = TcpListener::bind(address).await.map_err(error)?;
     let address = listener.local_addr().map_err(error)?;
-    Ok(Listening { listener, address })
+    Ok((listener, address))
 }
 
 /// The settings and the dependencies of a server.
@@ -108,17 +102,16 @@ pub(crate) struct Server<S> {
 
 /// Accepts connections until [`Server::stopping`] becomes true.
 pub(crate) fn serve<S: Service>(
-    listening: Listening,
+    listener: TcpListener,
     credentials: Credentials,
     server: Server<S>,
 ) -> Task<()> {
-    let tasks = server.tasks.clone();
+    let (tasks, mut stopping) = (server.tasks.clone(), server.stopping.clone());
     let serving = Arc::new(RunningServer::new(server));
     tasks.spawn(async move {
-        let mut stopping = serving.server.stopping.clone();
         tokio::select! {
             _ = stopping.wait_for(|stopping| *stopping) => {}
-            () = accept(listening.listener, credentials, serving) => {}
+            () = accept(listener, credentials, serving) => {}
         }
     })
 }

@@ -161,9 +161,8 @@ async fn start_server_with<S: Service>(
         tasks: Tasks::default(),
         stopping,
     };
-    let listening = listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
-    let address = listening.address;
-    serve(listening, credentials(ca, dir, 1), server);
+    let (listener, address) = listen((Ipv4Addr::LOCALHOST, 0).into()).await.expect("a free port");
+    serve(listener, credentials(ca, dir, 1), server);
     (address, stop)
 }
 

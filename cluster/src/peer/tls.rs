@@ -10,7 +10,7 @@ use std::sync::Arc;
 use rustls::client::Resumption;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, DnsName, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -121,11 +121,6 @@ impl Credentials {
             server: Arc::new(server),
             connect_from: config.connect_from,
         })
-    }
-
-    /// Returns the name that the certificate of `node` must contain.
-    pub(crate) fn server_name(&self, node: u64) -> Option<ServerName<'static>> {
-        DnsName::try_from(certificate_name(&self.cluster, node)).ok().map(ServerName::DnsName)
     }
 }
 

@@ -17,6 +17,7 @@ use openraft::{EntryPayload, OptionalSend};
 
 use super::journal::JournalShared;
 use super::journal_rows::damaged;
+use super::keys;
 use super::log_state::{LogShared, next_index};
 use super::progress::{AppliedCluster, Barrier, Progress, PublishedPositions};
 use super::record_limits::exceeded_limit;
@@ -24,7 +25,6 @@ use super::skips::Skips;
 use super::snapshot::{Builder, Snapshots, file_error};
 use super::snapshot_file::{Header, Reader};
 use super::tail::Size;
-use super::version;
 use super::writer::{Job, WriterHandle};
 use crate::base::cluster_state::ClusterState;
 use crate::base::environment::files::File;
@@ -33,7 +33,7 @@ use crate::base::error::{Fatal, panic_message};
 use crate::base::fatal::FatalCell;
 use crate::base::limits::{APPLY_BATCH_MAX_BYTES, APPLY_BATCH_MAX_ENTRIES, LOG_READ_MAX_BYTES};
 use crate::base::log_event::LogEvent;
-use crate::base::machine::{Applied, LogPosition, Machine, Record};
+use crate::base::machine::{LogPosition, Machine, Record};
 use crate::base::skip::{SkipEntry, Unappliable};
 use crate::base::types::{
     Command, Entry, LogId, Outcome, Proposed, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
@@ -270,7 +270,9 @@ impl<M: Machine> Apply<M> {
         if version <= self.cluster.state().version {
             return Ok(Vec::new());
         }
-        version::write(&self.journal.store, version)?;
+        // If a crash comes before the next sync of the store, the log still contains the version.
+        let store = &self.journal.store;
+        store.put_meta(keys::ACTIVE_VERSION, &version, "writing the active version")?;
         self.machine.activate_version(version);
         self.cluster.replace(ClusterState { version, ..(*self.cluster.state()).clone() });
         tracing::info!(version, "the cluster has activated a new version of the state machine");
@@ -296,16 +298,7 @@ impl<M: Machine> Apply<M> {
             records.extend(self.machine.skip(position, &entry.sha256));
             return Ok((Outcome(None), 1));
         }
-        let (applied, items) = self.apply_decoded(position, proposed)?;
-        records.extend(applied.records);
-        Ok((Outcome(Some(Box::new(applied.reply))), items))
-    }
-
-    fn apply_decoded(
-        &mut self,
-        position: LogPosition,
-        Command { bytes, decoded, .. }: &Command,
-    ) -> Result<(Applied<M::Reply>, u64), Fatal> {
+        let Command { bytes, decoded, .. } = proposed;
         let named = || Unappliable {
             entry: SkipEntry::of(position.index, bytes),
             command: M::decode_command(bytes).ok().map(|command| M::name(&command)),
@@ -317,10 +310,11 @@ impl<M: Machine> Apply<M> {
         // After a panic the state is unknown, so the state machine is never used again.
         let applied = catch_unwind(AssertUnwindSafe(|| self.machine.apply(position, command)))
             .map_err(|_| Fatal::MachinePanicked { command: named() })?;
-        match applied.records.iter().find_map(exceeded_limit) {
-            None => Ok((applied, items)),
-            Some(detail) => Err(Fatal::RecordOverLimits { command: named(), detail }),
+        if let Some(detail) = applied.records.iter().find_map(exceeded_limit) {
+            return Err(Fatal::RecordOverLimits { command: named(), detail });
         }
+        records.extend(applied.records);
+        Ok((Outcome(Some(Box::new(applied.reply))), items))
     }
 
     /// Returns the current state, between two batches.

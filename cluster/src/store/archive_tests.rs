@@ -56,7 +56,7 @@ fn a_move_interrupted_by_a_crash_is_repeated() {
     {
         let open = open(dir.path());
         open.append(1..=3 * BLOCK, 100);
-        let copied = open.store.with(|trees| archive::copy(trees, &open.shared.segments, CHAIN, 0));
+        let copied = open.store.with(|trees| open.shared.segments.copy(rows(trees), CHAIN, 0));
         drop(copied.expect("the segment is written, and then the node crashes"));
     }
     std::fs::write(dir.path().join("journal/draft.tmp"), b"half a segment").expect("writes");

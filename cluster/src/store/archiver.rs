@@ -1,11 +1,16 @@
 //! The worker that writes the posting lists of complete journal blocks and moves the blocks into
-//! segments.
+//! segments, because the store keeps every row that was ever read in memory.
+//!
+//! The newest complete block of a chain stays in the store with the incomplete one, so that the
+//! store alone shows the head of a chain. A block is in a segment exactly when the store has no row
+//! of it: the rows are removed in one batch, once the segment is durable.
 //!
 //! A failed move has no effect, and is repeated when the next block is complete.
 
 use std::sync::{Arc, Weak};
 
-use super::archive::ArchiveSignal;
+use tokio::sync::watch;
+
 use super::journal::JournalShared;
 use super::writer::{Job, WriterHandle};
 use crate::base::environment::tasks::{Tasks, Worker};
@@ -13,14 +18,14 @@ use crate::base::error::Fatal;
 
 /// Starts the worker, which runs until all other references to `journal` are dropped.
 pub(crate) fn spawn(tasks: &Tasks, journal: &Arc<JournalShared>, writer: WriterHandle) -> Worker {
-    let (signal, journal) = (journal.archive_signal.clone(), Arc::downgrade(journal));
+    let mut stop = journal.archiver_stop.subscribe();
     // A previous run can have left complete blocks.
-    signal.notify();
-    tasks.worker(run(journal, signal, writer))
+    stop.mark_changed();
+    tasks.worker(run(Arc::downgrade(journal), stop, writer))
 }
 
-async fn run(journal: Weak<JournalShared>, signal: ArchiveSignal, writer: WriterHandle) {
-    while signal.wait().await {
+async fn run(journal: Weak<JournalShared>, mut stop: watch::Receiver<bool>, writer: WriterHandle) {
+    while stop.changed().await.is_ok() && !*stop.borrow() {
         let Some(journal) = journal.upgrade() else { return };
         match journal.seal() {
             Ok(()) => {}
@@ -36,7 +41,7 @@ async fn run(journal: Weak<JournalShared>, signal: ArchiveSignal, writer: Writer
         }
         for (chain, blocks) in journal.due() {
             for block in blocks {
-                if signal.stopped() {
+                if *stop.borrow() {
                     return;
                 }
                 // A segment must never contain records that the store can still lose.

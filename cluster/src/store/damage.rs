@@ -77,13 +77,8 @@ impl DamageCell {
 
     /// Clears the damage if it was in `block`, which has been repaired.
     pub(crate) fn repaired(&self, block: &Block) {
-        self.0.send_if_modified(|found| {
-            let repaired = found.as_ref().is_some_and(|found| found.block.as_ref() == Some(block));
-            if repaired {
-                *found = None;
-            }
-            repaired
-        });
+        let is_repaired = |found: &mut FoundDamage| found.block.as_ref() == Some(block);
+        self.0.send_if_modified(|found| found.take_if(is_repaired).is_some());
     }
 
     pub(crate) fn get(&self) -> Option<FoundDamage> {

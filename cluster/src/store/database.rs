@@ -5,8 +5,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{PoisonError, RwLock};
 use std::time::Instant;
 
+use serde::{Serialize, de::DeserializeOwned};
+
 use super::data_dir::DataDir;
-use crate::base::codec::CodecError;
+use super::stored;
 use crate::base::environment::files::File;
 use crate::base::environment::rows::{Db, Tree};
 use crate::base::environment::sled_files;
@@ -67,9 +69,16 @@ impl Store {
     }
 
     /// Stores `value` under `key` in the tree `meta`. Errors contain `doing`.
-    pub(crate) fn write_meta(&self, key: &[u8], value: &[u8], doing: &str) -> Result<(), Fatal> {
+    pub(crate) fn put_meta(
+        &self,
+        key: &[u8],
+        value: &impl Serialize,
+        doing: &str,
+    ) -> Result<(), Fatal> {
+        let bytes = stored::encode(value)
+            .map_err(|e| Fatal::codec(DamagedPart::Mark, key.escape_ascii().to_string(), e))?;
         self.with(|trees| {
-            trees.meta.insert(key, value).map_err(|e| Fatal::sled(DamagedPart::Mark, doing, e))
+            trees.meta.insert(key, &bytes).map_err(|e| Fatal::sled(DamagedPart::Mark, doing, e))
         })
     }
 
@@ -113,15 +122,14 @@ impl Store {
 }
 
 /// Returns the value under `key`. Errors contain `place` and `doing`.
-pub(crate) fn read_value<T>(
+pub(crate) fn read_value<T: DeserializeOwned>(
     tree: &Tree,
     key: &[u8],
     place: &str,
     doing: &str,
-    decode: impl FnOnce(&[u8]) -> Result<T, CodecError>,
 ) -> Result<Option<T>, Fatal> {
     let bytes = tree.get(key).map_err(|e| Fatal::sled_read(DamagedPart::Mark, doing, e))?;
-    let value = bytes.map(|bytes| decode(&bytes)).transpose();
+    let value = bytes.map(|bytes| stored::decode(&bytes)).transpose();
     value.map_err(|e| Fatal::codec(DamagedPart::Mark, place, e))
 }
 

@@ -12,12 +12,13 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow, Range};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use super::archive::{self, ArchiveSignal};
+use tokio::sync::watch;
+
 use super::damage::DamageCell;
 use super::database::{Store, Trees};
 use super::frame::{self, RowBuilder};
 use super::journal_rows::{
-    Scan, StoredRecord, UnreadableRecord, encode_record, parse, put_row, record_error, rows,
+    Scan, StoredRecord, UnreadableRecord, encode_record, parse, record_error, row_batch, rows,
 };
 use super::keys;
 use super::postings::{Lists, Unsealed, block_of, completes_block, first_of, is_sealed};
@@ -44,19 +45,14 @@ pub(crate) struct JournalShared {
     /// lock is held for reading while record rows are read, and for writing while rows are removed
     /// from the store. While a thread holds the lock, it must never wait for `chains`.
     archived: RwLock<Archived>,
-    /// Wakes the archive worker when a block is complete.
-    pub archive_signal: ArchiveSignal,
+    /// `true` ends the archive worker after the current block. Marking the value as changed wakes
+    /// the worker.
+    pub archiver_stop: watch::Sender<bool>,
     /// The damage that reads and the background check have found.
     pub damage: DamageCell,
 }
 
 pub(crate) type Archived = BTreeMap<Vec<u8>, u64>;
-
-impl Drop for JournalShared {
-    fn drop(&mut self) {
-        self.archive_signal.stop();
-    }
-}
 
 impl JournalShared {
     /// Finds the head of every chain, and rebuilds the postings of its last block.
@@ -75,8 +71,8 @@ impl JournalShared {
             Ok(())
         })?;
         let (chains, archived) = (RwLock::new(chains), RwLock::new(archived));
-        let (archive_signal, damage) = (ArchiveSignal::default(), DamageCell::default());
-        Ok(JournalShared { store, segments, chains, archived, archive_signal, damage })
+        let (archiver_stop, damage) = Default::default();
+        Ok(JournalShared { store, segments, chains, archived, archiver_stop, damage })
     }
 
     fn archived(&self) -> RwLockReadGuard<'_, Archived> {
@@ -108,7 +104,9 @@ impl JournalShared {
         let chains = self.chains();
         let blocks = chains.iter().map(|(name, chain)| {
             let done = archived.get(name).copied().unwrap_or(0);
-            (name.clone(), done..archive::due(chain.head).min(chain.unsealed.sealed))
+            // The newest complete block stays in the store.
+            let end = (chain.head / limits::JOURNAL_BLOCK_RECORDS).saturating_sub(1);
+            (name.clone(), done..end.min(chain.unsealed.sealed))
         });
         blocks.filter(|(_, blocks)| !blocks.is_empty()).collect()
     }
@@ -116,7 +114,7 @@ impl JournalShared {
     /// Moves `block` of `chain`, the first one outside the segments, into a segment.
     pub(crate) fn archive(&self, chain: &[u8], block: u64) -> Result<(), Fatal> {
         self.store.with(|trees| {
-            let removal = archive::copy(trees, &self.segments, chain, block)?;
+            let removal = self.segments.copy(rows(trees), chain, block)?;
             let mut archived = self.archived.write().unwrap_or_else(PoisonError::into_inner);
             rows(trees).write(removal, "removing archived rows")?;
             archived.insert(chain.to_vec(), block + 1);
@@ -186,21 +184,23 @@ impl JournalShared {
         let mut chains = self.chains_mut();
         let (mut completed, mut overdue) = (false, false);
         self.store.with(|trees| {
-            let mut batch = Batch::default();
-            let mut heads = Vec::new();
+            let (mut batches, mut heads) = (Vec::new(), Vec::new());
             for (name, records) in by_chain {
                 let chain = chains.entry(name.clone()).or_default();
                 let (replayed, new) = split_replayed(&name, chain.head, records)?;
                 self.check_replayed(trees, &name, replayed)?;
-                let head = append_chain(&name, chain, new, &mut batch)?;
+                let head = append_chain(&name, chain, new, &mut batches)?;
                 if let Some((block, _)) = chain.unsealed.due(head) {
                     completed = true;
                     overdue |= block_of(head) - block > limits::JOURNAL_UNSEALED_MAX_BLOCKS;
                 }
                 heads.push((name, head));
             }
+            // A batch for each row is much faster than one for all, as long as a row has one part.
             // A crash can leave the first rows only. The log then restores the others.
-            rows(trees).write_in_order(&batch, "appending to the journal")?;
+            for batch in batches {
+                rows(trees).write(batch, "appending to the journal")?;
+            }
             for (name, head) in heads {
                 chains.entry(name).or_default().head = head;
             }
@@ -208,7 +208,7 @@ impl JournalShared {
         })?;
         drop(chains);
         if completed {
-            self.archive_signal.notify();
+            self.archiver_stop.send_modify(|_| {});
         }
         // If the archive worker is too slow, the appending thread seals the blocks itself.
         if overdue { self.seal() } else { Ok(()) }
@@ -368,26 +368,27 @@ fn split_replayed(
     Ok((replayed, new))
 }
 
-/// Adds `records` to `batch` as rows. Returns the new head.
+/// Adds `records` to `batches`, one for each row. Returns the new head.
 fn append_chain(
     name: &[u8],
     chain: &mut Chain,
     records: Vec<Record>,
-    batch: &mut Batch,
+    batches: &mut Vec<Batch>,
 ) -> Result<u64, Fatal> {
     let mut head = chain.head;
     let mut row: Option<RowBuilder> = None;
+    let mut put = |row: Option<RowBuilder>| batches.extend(row.map(|row| row_batch(name, row)));
     for record in records {
         head = record.seq;
         chain.unsealed.push(head, &record.tags);
         let payload = encode_record(name, head, &record.into())?;
-        put_row(batch, name, row.take_if(|row| !row.fits(&payload, limits::JOURNAL_ROW_MAX_BYTES)));
+        put(row.take_if(|row| !row.fits(&payload, limits::JOURNAL_ROW_MAX_BYTES)));
         row.get_or_insert_with(|| RowBuilder::new(name, head)).push(&payload);
         if completes_block(head) {
-            put_row(batch, name, row.take());
+            put(row.take());
         }
     }
-    put_row(batch, name, row);
+    put(row);
     Ok(head)
 }
 
@@ -395,14 +396,10 @@ fn append_chain(
 /// [`JournalError::Closed`].
 #[derive(Clone)]
 pub struct Journal {
-    shared: Arc<JournalShared>,
+    pub(crate) shared: Arc<JournalShared>,
 }
 
 impl Journal {
-    pub(crate) fn new(shared: Arc<JournalShared>) -> Journal {
-        Journal { shared }
-    }
-
     /// Returns the chains that have at least one record, in order.
     pub fn chains(&self) -> Vec<Vec<u8>> {
         self.shared.chains().iter().filter(|(_, c)| c.head > 0).map(|(k, _)| k.clone()).collect()

@@ -155,9 +155,9 @@ pub(crate) fn decode_record(chain: &[u8], seq: u64, payload: &[u8]) -> Result<St
     codec::decode(VERSION, payload).map_err(|e| record_error(chain, seq, e))
 }
 
-/// Adds a finished row to `batch`, if there is one.
-pub(crate) fn put_row(batch: &mut Batch, chain: &[u8], row: Option<RowBuilder>) {
-    if let Some(row) = row {
-        row_parts::put(batch, &keys::journal_row(chain, row.first), &frame::compress(row.finish()));
-    }
+/// Returns the batch that writes a finished row.
+pub(crate) fn row_batch(chain: &[u8], row: RowBuilder) -> Batch {
+    let (key, mut batch) = (keys::journal_row(chain, row.first), Batch::default());
+    row_parts::put(&mut batch, &key, &frame::compress(row.finish()));
+    batch
 }

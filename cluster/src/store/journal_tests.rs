@@ -14,7 +14,7 @@ use crate::base::limits::{
 use crate::base::limits::{JOURNAL_BLOCK_RECORDS as BLOCK, TAG_MAX_BYTES};
 use crate::store::data_dir::DataDir;
 use crate::store::journal_rows::decode_record;
-use crate::store::scrub::{Scrub, ScrubRate};
+use crate::store::scrub::Scrub;
 use crate::store::suite::sled;
 
 #[path = "archive_tests.rs"]
@@ -64,7 +64,7 @@ fn try_open(dir: &Path) -> Result<Open, Fatal> {
             return Err(fatal);
         }
     };
-    let journal = Journal::new(shared.clone());
+    let journal = Journal { shared: shared.clone() };
     Ok(Open { journal, shared, store })
 }
 
@@ -380,8 +380,8 @@ fn damage_in_the_newest_row_is_reported_at_the_start() {
 
 /// Returns the report after a whole pass of the background check.
 fn scrub(open: &Open) -> crate::ScrubReport {
-    let rate = ScrubRate { bytes_per_second: u64::MAX, between: Duration::from_secs(60) };
-    let (scrub, worker) = Scrub::spawn(&Tasks::default(), &open.shared, rate);
+    let (scrub, worker) =
+        Scrub::spawn(&Tasks::default(), &open.shared, u64::MAX, Duration::from_secs(60));
     let until = Instant::now() + Duration::from_secs(20);
     while scrub.report().passes == 0 {
         assert!(Instant::now() < until, "a pass ends in time");

@@ -14,7 +14,8 @@ pub(crate) const PURGED: &[u8] = b"p";
 pub(crate) const VOTE: &[u8] = b"vote";
 /// In tree `meta`: the last log id that is known to be committed.
 pub(crate) const COMMITTED: &[u8] = b"committed";
-/// In tree `meta`: the active version of the state machine.
+/// In tree `meta`: the active version of the state machine. The log and the snapshots are
+/// authoritative. This copy lets a program that is too old stop before it changes anything.
 pub(crate) const ACTIVE_VERSION: &[u8] = b"version";
 /// In tree `meta`: a lower bound of the value in the file `mark`.
 pub(crate) const SYNC_MARK_MIN: &[u8] = b"marked";

@@ -12,12 +12,13 @@ use openraft::EntryPayload;
 
 use super::data_dir::DataDir;
 use super::database::{Store, Trees, read_value};
+use super::keys;
 use super::log_rows::{Position, missing};
 use super::log_tree::LogTree;
 use super::removed::Removed;
+use super::stored::{StoredLogId, StoredVote};
 use super::sync_mark::SyncMark;
 use super::vote_file::VoteFile;
-use super::{keys, stored};
 use crate::base::environment::rows::Tree;
 use crate::base::error::Fatal;
 use crate::base::fatal::FatalCell;
@@ -86,10 +87,8 @@ impl State {
 
     /// Drops the entries from index `from` on.
     pub(super) fn truncate(&mut self, from: u64) {
-        while self.cache.back().is_some_and(|e| e.log_id.index() >= from) {
-            if let Some(entry) = self.cache.pop_back() {
-                self.cache_bytes -= entry_bytes(&entry);
-            }
+        while let Some(entry) = self.cache.pop_back_if(|entry| entry.log_id.index() >= from) {
+            self.cache_bytes -= entry_bytes(&entry);
         }
         self.persisted = self.persisted.min(from);
         self.removals += 1;
@@ -129,10 +128,9 @@ impl LogShared {
         if state.vote.is_some() || state.last.is_some() || super::rebuild::under_way(data_dir) {
             state.vote = vote;
         }
-        let mark_min = store.with(|trees| {
-            let doing = "reading the sync mark";
-            read_value(&trees.meta, keys::SYNC_MARK_MIN, "the store", doing, stored::decode_index)
-        });
+        let (place, doing) = ("the store", "reading the sync mark");
+        let mark_min =
+            store.with(|trees| read_value(&trees.meta, keys::SYNC_MARK_MIN, place, doing));
         let mark_min = mark_min.map_err(start_error)?.unwrap_or(0);
         let mark_error = match mark.check(mark_min) {
             // A single voter cannot fetch the log from another node, and the log can still be
@@ -275,11 +273,12 @@ pub(crate) fn entry_bytes(entry: &Entry) -> usize {
 fn read_state(trees: &Trees, synced: Position) -> Result<State, Fatal> {
     let doing = "reading the vote or a log id";
     let log_id = |tree: &Tree, key: &[u8]| {
-        read_value(tree, key, "the store", doing, stored::decode_log_id).map(Option::flatten)
+        let id = read_value::<Option<StoredLogId>>(tree, key, "the store", doing);
+        id.map(|id| id.flatten().map(LogId::from))
     };
     let purged = log_id(&trees.log, keys::PURGED)?;
     let mut state = State {
-        vote: read_value(&trees.meta, keys::VOTE, "the store", doing, stored::decode_vote)?,
+        vote: read_value(&trees.meta, keys::VOTE, "the store", doing)?.map(StoredVote::vote),
         committed: log_id(&trees.meta, keys::COMMITTED)?,
         purged,
         last: purged,

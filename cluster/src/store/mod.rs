@@ -19,7 +19,6 @@
 //! must not know the meaning of commands and records.
 
 pub(crate) mod apply;
-pub(crate) mod archive;
 pub(crate) mod archiver;
 pub(crate) mod checked;
 pub(crate) mod clock_record;
@@ -52,7 +51,6 @@ pub(crate) mod snapshot_file;
 pub(crate) mod stored;
 pub(crate) mod sync_mark;
 pub(crate) mod tail;
-pub(crate) mod version;
 pub(crate) mod vote_file;
 pub(crate) mod writer;
 

@@ -6,7 +6,7 @@
 //! of parts. All parts of a value are written in one batch. This module must not know the content
 //! of the values.
 
-use crate::base::environment::rows::{Batch, Change, Range, Tree};
+use crate::base::environment::rows::{Batch, Range, Tree};
 use crate::base::error::{DamagedPart, Fatal};
 use crate::base::limits::ROW_PART_MAX_BYTES;
 
@@ -27,15 +27,12 @@ fn part_key(key: &[u8], part: u16) -> Vec<u8> {
 
 /// Adds `value` to `batch` under `key`.
 pub(crate) fn put(batch: &mut Batch, key: &[u8], value: &[u8]) {
-    let chunks = value.chunks(ROW_PART_MAX_BYTES).collect::<Vec<_>>();
-    // The codec limits values to about 70 parts.
+    let mut chunks = value.chunks(ROW_PART_MAX_BYTES);
+    // The codec limits values to fewer than 300 parts. An empty value has one.
     let parts = chunks.len().max(1) as u16;
-    if chunks.is_empty() {
-        batch.insert(part_key(key, 0), parts.to_le_bytes().as_slice());
-    }
-    for (part, chunk) in chunks.into_iter().enumerate() {
-        let bytes = [parts.to_le_bytes().as_slice(), chunk].concat();
-        batch.insert(part_key(key, part as u16), bytes);
+    for part in 0..parts {
+        let bytes = [parts.to_le_bytes().as_slice(), chunks.next().unwrap_or_default()].concat();
+        batch.insert(part_key(key, part), bytes);
     }
 }
 
@@ -43,15 +40,6 @@ impl Rows<'_> {
     /// Applies `batch` to the tree. `doing` names the operation in errors.
     pub(crate) fn write(&self, batch: Batch, doing: &str) -> Result<(), Fatal> {
         self.tree.apply_batch(batch).map_err(|e| Fatal::sled(self.what, doing, e))
-    }
-
-    /// Writes the rows in `batch` one after the other, so a crash can leave only the first ones.
-    /// The parts of each row take effect together. This is much faster than [`Rows::write`], as
-    /// long as the rows have one part.
-    pub(crate) fn write_in_order(&self, batch: &Batch, doing: &str) -> Result<(), Fatal> {
-        let row = |key: &[u8]| key.len().saturating_sub(PART_BYTES);
-        let same_row = |(a, _): &Change, (b, _): &Change| a[..row(a)] == b[..row(b)];
-        batch.0.chunk_by(same_row).try_for_each(|parts| self.write(Batch(parts.to_vec()), doing))
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fatal> {

@@ -32,95 +32,79 @@ pub struct ScrubReport {
     pub damage: Option<String>,
 }
 
-/// The speed of the check, and the time between two passes.
-#[derive(Clone, Copy)]
-pub(crate) struct ScrubRate {
-    pub bytes_per_second: u64,
-    /// The time from the end of a pass to the start of the next.
-    pub between: Duration,
-}
-
+/// A running check.
 #[derive(Default)]
-struct Shared {
+pub(crate) struct Scrub {
+    /// The results, and whether the check must stop.
     state: Mutex<(ScrubReport, bool)>,
     stop: Condvar,
 }
 
-impl Shared {
+impl Scrub {
+    /// Starts the check of `journal`, which runs until all other references to `journal` are
+    /// dropped. `between` is the time from the end of a pass to the start of the next.
+    pub(crate) fn spawn(
+        tasks: &Tasks,
+        journal: &Arc<JournalShared>,
+        bytes_per_second: u64,
+        between: Duration,
+    ) -> (Arc<Scrub>, Worker) {
+        let scrub = Arc::new(Scrub::default());
+        let (running, journal) = (scrub.clone(), Arc::downgrade(journal));
+        let run = move || running.run(&journal, bytes_per_second.max(1), between);
+        (scrub, tasks.background_check(run))
+    }
+
     fn state(&self) -> MutexGuard<'_, (ScrubReport, bool)> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for `time`. Returns whether the check must continue.
-    fn pause(&self, time: Duration) -> bool {
-        let state = self.state();
-        let waited = self.stop.wait_timeout_while(state, time, |(_, stopped)| !*stopped);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.1
-    }
-}
-
-#[derive(Clone)]
-pub(crate) struct Scrub(Arc<Shared>);
-
-impl Scrub {
-    /// Starts the check of `journal`, which runs until all other references to `journal` are
-    /// dropped.
-    pub(crate) fn spawn(
-        tasks: &Tasks,
-        journal: &Arc<JournalShared>,
-        rate: ScrubRate,
-    ) -> (Scrub, Worker) {
-        let shared = Arc::new(Shared::default());
-        let (scrub, journal) = (Scrub(shared.clone()), Arc::downgrade(journal));
-        (scrub, tasks.background_check(move || run(&journal, rate, &shared)))
-    }
-
     pub(crate) fn report(&self) -> ScrubReport {
-        self.0.state().0.clone()
+        self.state().0.clone()
     }
 
     /// Clears the reported damage, which has been repaired.
     pub(crate) fn repaired(&self) {
-        self.0.state().0.damage = None;
+        self.state().0.damage = None;
     }
 
     pub(crate) fn stop(&self) {
-        self.0.state().1 = true;
-        self.0.stop.notify_all();
+        self.state().1 = true;
+        self.stop.notify_all();
     }
-}
 
-fn run(journal: &Weak<JournalShared>, rate: ScrubRate, shared: &Shared) {
-    let per_second = rate.bytes_per_second.max(1);
-    let mut pass = Pass::default();
-    while let Some(journal) = journal.upgrade() {
-        // The only possible error is a closed store.
-        let checked =
-            journal.with_parts(|rows, segments, archived| Ok(pass.step(rows, segments, archived)));
-        let Ok(step) = checked else { return };
-        if let Some(fatal) = &step.damage {
-            journal.damage.report(fatal, step.block.clone());
-            report(shared, fatal);
-        }
-        drop(journal);
-        shared.state().0.rows += step.rows;
-        let mut time = Duration::from_micros(step.bytes.saturating_mul(1_000_000) / per_second);
-        if step.ended {
-            shared.state().0.passes += 1;
-            pass = Pass::default();
-            time = rate.between;
-        }
-        if !shared.pause(time) {
-            return;
-        }
+    /// Waits for `time`. Returns whether the check must continue.
+    fn pause(&self, time: Duration) -> bool {
+        let waited = self.stop.wait_timeout_while(self.state(), time, |(_, stopped)| !*stopped);
+        !waited.unwrap_or_else(PoisonError::into_inner).0.1
     }
-}
 
-fn report(shared: &Shared, fatal: &Fatal) {
-    let mut state = shared.state();
-    if state.0.damage.is_none() {
-        tracing::error!(damage = %fatal, "the journal is damaged");
-        state.0.damage = Some(fatal.to_string());
+    fn run(&self, journal: &Weak<JournalShared>, per_second: u64, between: Duration) {
+        let mut pass = Pass::default();
+        while let Some(journal) = journal.upgrade() {
+            // The only possible error is a closed store.
+            let checked = journal
+                .with_parts(|rows, segments, archived| Ok(pass.step(rows, segments, archived)));
+            let Ok(step) = checked else { return };
+            if let Some(fatal) = &step.damage {
+                journal.damage.report(fatal, step.block.clone());
+                self.state().0.damage.get_or_insert_with(|| {
+                    tracing::error!(damage = %fatal, "the journal is damaged");
+                    fatal.to_string()
+                });
+            }
+            drop(journal);
+            self.state().0.rows += step.rows;
+            let mut time = Duration::from_micros(step.bytes.saturating_mul(1_000_000) / per_second);
+            if step.ended {
+                self.state().0.passes += 1;
+                pass = Pass::default();
+                time = between;
+            }
+            if !self.pause(time) {
+                return;
+            }
+        }
     }
 }
 

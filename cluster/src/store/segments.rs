@@ -21,11 +21,14 @@ use serde::{Deserialize, Serialize};
 use super::checked::checksum;
 use super::data_dir::DataDir;
 use super::frame::{self, RowBuilder};
-use super::journal_rows::{damaged, encode_record, place, record_error};
+use super::journal_rows::{damaged, encode_record, expand, parse, place, record_error};
+use super::keys;
 use super::postings::first_of;
 use super::record_limits::check_limits;
+use super::row_parts::Rows;
 use crate::base::codec;
 use crate::base::environment::files::{File, Files, if_exists};
+use crate::base::environment::rows::Batch;
 use crate::base::error::{DamagedPart, Fatal};
 use crate::base::limits::{JOURNAL_BLOCK_RECORDS, JOURNAL_ROW_MAX_BYTES};
 use crate::base::machine::Record;
@@ -74,6 +77,25 @@ impl Segments {
         let (segments, chain, file) = (self.clone(), chain.to_vec(), BufWriter::new(file));
         let (next, row, index) = (first_of(block), None, Index::default());
         Ok(SegmentWriter { segments, chain, block, temp, file, next, row, index })
+    }
+
+    /// Copies the rows of `block` from the store into a segment and checks every record. Returns
+    /// the batch that removes the rows from the store.
+    pub(crate) fn copy(&self, rows: Rows<'_>, chain: &[u8], block: u64) -> Result<Batch, Fatal> {
+        let [from, end] = [block, block + 1].map(|b| keys::journal_row(chain, first_of(b)));
+        let mut segment = self.create(chain, block, "draft.tmp")?;
+        let mut batch = Batch::default();
+        for row in rows.from(&from, &end) {
+            let (key, row) = row?;
+            let (_, first) = parse(&key)?;
+            for record in frame::records(chain, first, &expand(chain, first, &row)?) {
+                let (seq, payload) = record.map_err(|(seq, e)| record_error(chain, seq, e))?;
+                segment.push(seq, payload)?;
+            }
+            rows.remove(&mut batch, &key)?;
+        }
+        segment.finish()?;
+        Ok(batch)
     }
 
     /// Opens the segment of `block` and checks its index.

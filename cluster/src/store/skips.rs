@@ -11,16 +11,14 @@ use std::collections::BTreeMap;
 use super::data_dir::DataDir;
 use super::database::{Store, read_value};
 use super::{keys, stored};
-use crate::base::codec::{self, CodecError};
+use crate::base::codec::CodecError;
 use crate::base::environment::files::if_exists;
 use crate::base::error::{DamagedPart, Fatal};
 use crate::base::skip::SkipEntry;
 
-const VERSION: u8 = 1;
 pub(crate) const FILE: &str = "skipped";
 
 /// The entries to skip, by index.
-#[derive(Default)]
 pub(crate) struct Skips {
     requested: BTreeMap<u64, [u8; 32]>,
     recorded: BTreeMap<u64, [u8; 32]>,
@@ -29,8 +27,7 @@ pub(crate) struct Skips {
     /// The index of the last command that this node has applied or skipped, as recorded in the
     /// store.
     applied: u64,
-    /// The directory of the file, or `None` for a node that skips nothing.
-    data_dir: Option<DataDir>,
+    data_dir: DataDir,
 }
 
 impl Skips {
@@ -42,17 +39,13 @@ impl Skips {
         requested: &[SkipEntry],
     ) -> Result<Skips, Fatal> {
         let doing = "reading the skipped entries";
-        let recorded =
-            store.with(|trees| read_value(&trees.meta, keys::SKIPS, PLACE, doing, decode))?;
-        let mut recorded = recorded.unwrap_or_default();
+        let recorded = store.with(|trees| read_value(&trees.meta, keys::SKIPS, PLACE, doing))?;
+        let mut recorded: BTreeMap<_, _> = recorded.unwrap_or_default();
         let copied = read_copy(data_dir);
         let unsaved = recorded != copied;
         recorded.extend(copied);
-        let applied = store.with(|trees| {
-            read_value(&trees.meta, keys::APPLIED, PLACE, doing, stored::decode_index)
-        })?;
-        let applied = applied.unwrap_or(0);
-        let data_dir = Some(data_dir.clone());
+        let applied = store.with(|trees| read_value(&trees.meta, keys::APPLIED, PLACE, doing))?;
+        let (applied, data_dir) = (applied.unwrap_or(0), data_dir.clone());
         let mut skips = Skips { requested: BTreeMap::new(), recorded, unsaved, applied, data_dir };
         for entry in requested {
             let known = skips.recorded.get(&entry.index).copied();
@@ -107,14 +100,12 @@ impl Skips {
     /// the data durable. If a crash comes first, the next start needs the same request again.
     pub(crate) fn save(&mut self, store: &Store, applied: u64) -> Result<(), Fatal> {
         if std::mem::take(&mut self.unsaved) {
-            let bytes = codec::encode(VERSION, &self.recorded).map_err(damaged)?;
-            store.write_meta(keys::SKIPS, &bytes, WRITING)?;
-            let replaced = self.data_dir.as_ref().map_or(Ok(()), |dir| dir.replace(FILE, &bytes));
-            replaced.map_err(|error| Fatal::disk(WRITING, &error))?;
+            store.put_meta(keys::SKIPS, &self.recorded, WRITING)?;
+            let bytes = stored::encode(&self.recorded).map_err(damaged)?;
+            self.data_dir.replace(FILE, &bytes).map_err(|error| Fatal::disk(WRITING, &error))?;
         }
         if applied > self.applied {
-            let bytes = stored::encode_index(applied).map_err(damaged)?;
-            store.write_meta(keys::APPLIED, &bytes, WRITING)?;
+            store.put_meta(keys::APPLIED, &applied, WRITING)?;
             self.applied = applied;
         }
         Ok(())
@@ -133,16 +124,12 @@ fn damaged(error: CodecError) -> Fatal {
     Fatal::codec(DamagedPart::Mark, PLACE, error)
 }
 
-fn decode(bytes: &[u8]) -> Result<BTreeMap<u64, [u8; 32]>, CodecError> {
-    codec::decode(VERSION, bytes)
-}
-
 /// Returns the entries in the file. Without the file, a node stops at the entry and needs a new
 /// request.
 fn read_copy(data_dir: &DataDir) -> BTreeMap<u64, [u8; 32]> {
     let path = data_dir.join(FILE);
     let read = if_exists(data_dir.files.read(&path)).and_then(|bytes| {
-        let recorded = bytes.map(|bytes| decode(&bytes)).transpose();
+        let recorded = bytes.map(|bytes| stored::decode(&bytes)).transpose();
         Ok(recorded.map_err(damaged)?.unwrap_or_default())
     });
     read.unwrap_or_else(|error| {

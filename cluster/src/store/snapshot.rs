@@ -31,7 +31,7 @@ use crate::base::limits::SNAPSHOT_RETRY_PAUSE;
 use crate::base::machine::{Machine, Undecodable};
 use crate::base::metrics;
 use crate::base::start_error::StartError;
-use crate::base::types::{Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::base::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 const EXTENSION: &str = "snap";
 /// The extension of a snapshot that is not complete.
@@ -115,9 +115,9 @@ impl Snapshots {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the metadata of the newest snapshot, and its size in bytes.
-    pub(crate) fn newest(&self) -> Option<(SnapshotMeta, u64)> {
-        self.current().as_ref().map(|c| (c.meta.clone(), c.bytes))
+    /// Returns the last entry that the newest snapshot includes.
+    pub(crate) fn last_log_id(&self) -> Option<LogId> {
+        self.current().as_ref()?.meta.last_log_id
     }
 
     /// Returns the size of the newest snapshot, or 0 if there is none.
@@ -126,7 +126,7 @@ impl Snapshots {
     }
 
     pub(crate) fn last_index(&self) -> Option<u64> {
-        self.current().as_ref().and_then(|c| c.meta.last_log_id).map(|id| id.index())
+        self.last_log_id().map(|id| id.index())
     }
 
     pub(crate) fn read(&self) -> Result<Option<(SnapshotMeta, PathBuf, File)>, Fatal> {

@@ -9,12 +9,21 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::base::codec::{self, CodecError};
 use crate::base::types::{self, Admit, Command, Member, Membership, Proposed};
 
 const VERSION: u8 = 1;
+
+/// Encodes a stored form of this module, or a plain value such as an index.
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+    codec::encode(VERSION, value)
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+    codec::decode(VERSION, bytes)
+}
 
 /// Tags of [`StoredEntry::kind`].
 mod kind {
@@ -117,45 +126,43 @@ pub(crate) fn encode_entry(entry: &types::Entry) -> Result<Vec<u8>, CodecError> 
             (kind, command.at_ms, command.bytes.clone())
         }
         EntryPayload::Normal(Proposed::Barrier { term, boot }) => {
-            (kind::BARRIER, 0, codec::encode(VERSION, &(term, boot))?.into())
+            (kind::BARRIER, 0, encode(&(term, boot))?.into())
         }
         EntryPayload::Normal(Proposed::Version { version, at_ms }) => {
-            (kind::VERSION_ACTIVATED, *at_ms, codec::encode(VERSION, version)?.into())
+            (kind::VERSION_ACTIVATED, *at_ms, encode(version)?.into())
         }
         EntryPayload::Normal(Proposed::Admit(Admit { node, admitted, by, at_ms })) => {
-            (kind::ADMIT, *at_ms, codec::encode(VERSION, &(node, admitted, by))?.into())
+            (kind::ADMIT, *at_ms, encode(&(node, admitted, by))?.into())
         }
-        EntryPayload::Membership(membership) => (
-            kind::MEMBERSHIP,
-            0,
-            codec::encode(VERSION, &StoredMembership::from(membership))?.into(),
-        ),
+        EntryPayload::Membership(membership) => {
+            (kind::MEMBERSHIP, 0, encode(&StoredMembership::from(membership))?.into())
+        }
     };
-    codec::encode(VERSION, &StoredEntry { id: (&entry.log_id).into(), kind, at_ms, bytes })
+    encode(&StoredEntry { id: (&entry.log_id).into(), kind, at_ms, bytes })
 }
 
 pub(crate) fn decode_entry(bytes: &[u8]) -> Result<types::Entry, CodecError> {
-    let stored: StoredEntry = codec::decode(VERSION, bytes)?;
+    let stored: StoredEntry = decode(bytes)?;
     let payload = match stored.kind {
         kind::BLANK if stored.bytes.is_empty() => EntryPayload::Blank,
         kind::COMMAND | kind::COMMAND_EVERYWHERE => EntryPayload::Normal(Proposed::Command(
             Command::new(stored.at_ms, stored.kind == kind::COMMAND_EVERYWHERE, stored.bytes),
         )),
         kind::BARRIER => {
-            let (term, boot) = codec::decode(VERSION, &stored.bytes)?;
+            let (term, boot) = decode(&stored.bytes)?;
             EntryPayload::Normal(Proposed::Barrier { term, boot })
         }
         kind::VERSION_ACTIVATED => {
-            let version = codec::decode(VERSION, &stored.bytes)?;
+            let version = decode(&stored.bytes)?;
             EntryPayload::Normal(Proposed::Version { version, at_ms: stored.at_ms })
         }
         kind::ADMIT => {
-            let (node, admitted, by) = codec::decode(VERSION, &stored.bytes)?;
+            let (node, admitted, by) = decode(&stored.bytes)?;
             let admit = Admit { node, admitted, by, at_ms: stored.at_ms };
             EntryPayload::Normal(Proposed::Admit(admit))
         }
         kind::MEMBERSHIP => {
-            let membership: StoredMembership = codec::decode(VERSION, &stored.bytes)?;
+            let membership: StoredMembership = decode(&stored.bytes)?;
             EntryPayload::Membership(membership.try_into()?)
         }
         unknown => {
@@ -163,30 +170,6 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<types::Entry, CodecError> {
         }
     };
     Ok(types::Entry { log_id: stored.id.into(), payload })
-}
-
-pub(crate) fn encode_vote(vote: &types::Vote) -> Result<Vec<u8>, CodecError> {
-    codec::encode(VERSION, &StoredVote::from(vote))
-}
-
-pub(crate) fn decode_vote(bytes: &[u8]) -> Result<types::Vote, CodecError> {
-    codec::decode(VERSION, bytes).map(StoredVote::vote)
-}
-
-pub(crate) fn encode_index(index: u64) -> Result<Vec<u8>, CodecError> {
-    codec::encode(VERSION, &index)
-}
-
-pub(crate) fn decode_index(bytes: &[u8]) -> Result<u64, CodecError> {
-    codec::decode(VERSION, bytes)
-}
-
-pub(crate) fn encode_log_id(id: Option<&types::LogId>) -> Result<Vec<u8>, CodecError> {
-    codec::encode(VERSION, &id.map(StoredLogId::from))
-}
-
-pub(crate) fn decode_log_id(bytes: &[u8]) -> Result<Option<types::LogId>, CodecError> {
-    Ok(codec::decode::<Option<StoredLogId>>(VERSION, bytes)?.map(Into::into))
 }
 
 #[cfg(test)]
@@ -256,12 +239,14 @@ mod tests {
     #[test]
     fn the_stored_form_of_votes_and_log_ids_does_not_change() {
         let vote = types::Vote::new_committed(2, 3);
-        assert_eq!(encode_vote(&vote).as_deref(), Ok([1, 2, 3, 1].as_slice()));
+        let decode_vote = |bytes: &[u8]| decode(bytes).map(StoredVote::vote);
+        assert_eq!(encode(&StoredVote::from(&vote)).as_deref(), Ok([1, 2, 3, 1].as_slice()));
         assert_eq!(decode_vote(&[1, 2, 3, 1]), Ok(vote));
         assert_eq!(decode_vote(&[1, 2, 3, 0]), Ok(types::Vote::new(2, 3)));
-        assert_eq!(encode_log_id(Some(&id(9))).as_deref(), Ok([1, 1, 2, 3, 9].as_slice()));
-        assert_eq!(decode_log_id(&[1, 1, 2, 3, 9]), Ok(Some(id(9))));
-        assert_eq!(decode_log_id(&[1, 0]), Ok(None));
+        let stored = Some(StoredLogId::from(&id(9)));
+        assert_eq!(encode(&stored).as_deref(), Ok([1, 1, 2, 3, 9].as_slice()));
+        assert_eq!(decode(&[1, 1, 2, 3, 9]), Ok(stored));
+        assert_eq!(decode(&[1, 0]), Ok(None::<StoredLogId>));
     }
 
     #[test]

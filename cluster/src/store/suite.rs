@@ -38,9 +38,10 @@ pub(crate) fn open(dir: &Path) -> (Log, Apply<Counter>, Arc<Store>) {
     let (writer, _) = writer::spawn(&tasks, shared.clone(), metadata);
     let segments = Segments::open(dir).expect("opens");
     let journal = Arc::new(JournalShared::open(store.clone(), segments).expect("opens"));
+    let skips = Skips::open(dir, &store, &[]).expect("opens");
     let mut apply = Apply::new(
         Counter::default(),
-        Stores { journal, snapshots, writer: writer.clone(), skips: Skips::default() },
+        Stores { journal, snapshots, writer: writer.clone(), skips },
         Arc::new(Progress::default()),
         Arc::new(Members::new(1, BTreeSet::new())),
         fatal,

@@ -23,11 +23,11 @@ use tokio::sync::oneshot;
 use tracing::Span;
 
 use super::database::Trees;
+use super::keys;
 use super::log_rows::Position;
 use super::log_state::{LogMetadata, LogShared, entry_bytes, next_index};
 use super::log_tree::LogTree;
-use super::{keys, stored};
-use crate::base::codec::CodecError;
+use super::stored::{self, StoredLogId, StoredVote};
 use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal, panic_message};
 use crate::base::limits::{
@@ -184,7 +184,7 @@ impl Writer {
             match job {
                 Job::Vote { vote, .. } => {
                     self.metadata.vote_file.save_vote(vote)?;
-                    self.put_meta(keys::VOTE, stored::encode_vote(vote))?;
+                    self.put_meta(keys::VOTE, &StoredVote::from(vote))?;
                 }
                 Job::Others(others) => self.metadata.vote_file.save_others(others.clone())?,
                 Job::Removed(removed) => self.metadata.removed.add(removed)?,
@@ -217,7 +217,7 @@ impl Writer {
         let is_due =
             if exactly { committed != self.committed } else { new >= COMMITTED_RECORDED_EVERY };
         if is_due && index(committed.as_ref()) < self.end.next {
-            self.put_meta(keys::COMMITTED, stored::encode_log_id(committed.as_ref()))?;
+            self.put_meta(keys::COMMITTED, &committed.as_ref().map(StoredLogId::from))?;
             self.committed = committed;
         }
         Ok(())
@@ -227,7 +227,7 @@ impl Writer {
     /// purge.
     fn record_mark(&mut self) -> Result<(), Fatal> {
         if let Some(min) = self.metadata.mark.persist()? {
-            self.put_meta(keys::SYNC_MARK_MIN, stored::encode_index(min))?;
+            self.put_meta(keys::SYNC_MARK_MIN, &min)?;
             self.metadata.mark_min = min;
         }
         Ok(())
@@ -249,7 +249,7 @@ impl Writer {
         if from < self.metadata.mark_min {
             // The bound is lowered before the mark. Otherwise a crash in between would make the
             // mark look outdated.
-            self.put_meta(keys::SYNC_MARK_MIN, stored::encode_index(from))?;
+            self.put_meta(keys::SYNC_MARK_MIN, &from)?;
             self.log.store.sync()?;
             self.metadata.mark_min = from;
         }
@@ -262,7 +262,7 @@ impl Writer {
     /// begins at or below `upto`, reads ignore its entries up to there.
     fn purge(&mut self, upto: &LogId) -> Result<(), Fatal> {
         self.record_mark()?;
-        let purged = stored::encode_log_id(Some(upto))
+        let purged = stored::encode(&Some(StoredLogId::from(upto)))
             .map_err(|e| Fatal::codec(DamagedPart::Mark, "the purged log id", e))?;
         self.purged.end = self.log.store.with(|trees| {
             let written = trees.log.insert(keys::PURGED, &purged);
@@ -278,10 +278,8 @@ impl Writer {
         self.log.store.with(|trees| LogTree(&trees.log).purge(&mut self.purged, max_parts))
     }
 
-    fn put_meta(&self, key: &[u8], value: Result<Vec<u8>, CodecError>) -> Result<(), Fatal> {
-        let value = value
-            .map_err(|e| Fatal::codec(DamagedPart::Mark, key.escape_ascii().to_string(), e))?;
-        self.log.store.write_meta(key, &value, "writing the vote or a log id")
+    fn put_meta(&self, key: &[u8], value: &impl serde::Serialize) -> Result<(), Fatal> {
+        self.log.store.put_meta(key, value, "writing the vote or a log id")
     }
 }
 

@@ -128,7 +128,7 @@ async fn a_rebuild_completes_after_a_failure_at_any_call() {
 /// The entry point of the child process.
 #[tokio::test(flavor = "multi_thread")]
 async fn child_under_a_fault() {
-    scenario::child().await;
+    Box::pin(scenario::child()).await;
 }
 
 /// The disk stays full during several starts, as under a supervisor, and then has space again.

@@ -141,8 +141,9 @@ fn lowers_mark(before: &[u8], offset: usize, bytes: &[u8]) -> bool {
 
 /// Returns the keys of the heads of the rows that a start reads: those after the last purged entry.
 fn live_rows(log: &BTreeMap<Vec<u8>, Vec<u8>>) -> Vec<Vec<u8>> {
-    let purged = log.get(keys::PURGED).and_then(|id| stored::decode_log_id(id).expect("a log id"));
-    let is_live = |(first, part)| part == HEAD && purged.is_none_or(|id| first > id.index());
+    let purged: Option<stored::StoredLogId> =
+        log.get(keys::PURGED).and_then(|id| stored::decode(id).expect("a log id"));
+    let is_live = |(first, part)| part == HEAD && purged.is_none_or(|id| first > id.index);
     log.keys().filter(|key| keys::parse_log_part(key).is_some_and(is_live)).cloned().collect()
 }
 

@@ -179,10 +179,7 @@ pub mod tag_or_zero {
 /// Serde functions for byte strings. They copy the bytes at once instead of visiting each byte, and
 /// allocate no memory before the bytes have arrived.
 pub mod bytes {
-    use std::fmt;
-    use std::marker::PhantomData;
-
-    use serde::{Deserializer, Serializer, de::Error, de::Visitor};
+    use serde::{Deserialize, Deserializer, Serializer};
 
     /// Writes the length, and then the bytes.
     pub fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
@@ -190,26 +187,10 @@ pub mod bytes {
     }
 
     /// Returns the bytes as a `Vec<u8>` or an `Arc<[u8]>`.
-    pub fn deserialize<'de, D, B>(from: D) -> Result<B, D::Error>
-    where
-        D: Deserializer<'de>,
-        B: for<'a> From<&'a [u8]>,
-    {
-        from.deserialize_bytes(Bytes(PhantomData))
-    }
-
-    struct Bytes<B>(PhantomData<B>);
-
-    impl<B: for<'a> From<&'a [u8]>> Visitor<'_> for Bytes<B> {
-        type Value = B;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a byte string")
-        }
-
-        fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<B, E> {
-            Ok(bytes.into())
-        }
+    pub fn deserialize<'de, D: Deserializer<'de>, B: From<&'de [u8]>>(
+        from: D,
+    ) -> Result<B, D::Error> {
+        <&[u8]>::deserialize(from).map(B::from)
     }
 }
 

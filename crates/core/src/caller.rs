@@ -77,14 +77,10 @@ impl<'a> Caller<'a> {
 
     /// Refuses an agent that acts for another one.
     pub(super) fn check_acts_for(self, agent: AgentId) -> Result<(), Refusal> {
-        match self {
-            Self::Agent(own) if own.id != agent => {
-                Err(Refusal::forbidden("an agent can do this only for itself"))
-            }
-            Self::Agent(_) | Self::ApiKey(_) | Self::Operator | Self::Node(_) | Self::Setup => {
-                Ok(())
-            }
+        if self.agent().is_some_and(|own| own != agent) {
+            return Err(Refusal::forbidden("an agent can do this only for itself"));
         }
+        Ok(())
     }
 
     /// Returns the caller's id if it is an agent.
@@ -125,60 +121,20 @@ impl<'a> Caller<'a> {
 }
 
 /// The callers that can give a command.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Callers {
-    /// The permission that an API key needs; `None` if no API key can give the command.
-    permission: Option<Permission>,
-    /// A second permission that an API key needs.
-    second: Option<Permission>,
-    agent: bool,
-    operator: bool,
-    node: bool,
-    setup: bool,
-}
+pub(super) type Callers = &'static [Allowed];
 
-/// An agent, for itself.
-pub(super) fn agent() -> Callers {
-    Callers { agent: true, ..Callers::default() }
-}
-
-pub(super) fn api_key(permission: Permission) -> Callers {
-    Callers { permission: Some(permission), ..Callers::default() }
-}
-
-pub(super) fn operator() -> Callers {
-    Callers { operator: true, ..Callers::default() }
-}
-
-pub(super) fn node() -> Callers {
-    Callers { node: true, ..Callers::default() }
-}
-
-pub(super) fn setup() -> Callers {
-    Callers { setup: true, ..Callers::default() }
-}
-
-impl Callers {
-    /// Requires a second permission of API keys.
-    pub(super) fn with(self, permission: Permission) -> Self {
-        Self { second: Some(permission), ..self }
-    }
-}
-
-/// Combines the callers of both sides.
-impl std::ops::BitOr for Callers {
-    type Output = Self;
-
-    fn bitor(self, other: Self) -> Self {
-        Self {
-            permission: self.permission.or(other.permission),
-            second: self.second.or(other.second),
-            agent: self.agent || other.agent,
-            operator: self.operator || other.operator,
-            node: self.node || other.node,
-            setup: self.setup || other.setup,
-        }
-    }
+/// A kind of caller that can give a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Allowed {
+    /// An API key with this permission.
+    Key(Permission),
+    /// An API key with both permissions.
+    KeyWithBoth(Permission, Permission),
+    /// An agent, for itself.
+    Agent,
+    Operator,
+    Node,
+    Setup,
 }
 
 /// Returns the caller if it is among `callers` at `at`.
@@ -194,19 +150,19 @@ pub(super) fn admit(
     actor: Actor,
     callers: Callers,
 ) -> Result<Caller<'_>, Refusal> {
-    let (is_among, caller, why) = match actor {
+    let (kind, caller, why) = match actor {
         Actor::ApiKey(id) => return admit_api_key(state, at, id, callers),
         Actor::Agent(id) => return admit_agent(state, id, callers),
         Actor::Operator(id) => {
             if !state.operator_keys.contains(&id) {
                 return Err(Refusal::CallerUnknown(()));
             }
-            (callers.operator, Caller::Operator, "an operator key cannot do this")
+            (Allowed::Operator, Caller::Operator, "an operator key cannot do this")
         }
-        Actor::Node(id) => (callers.node, Caller::Node(id), "a node cannot do this"),
-        Actor::Setup(()) => (callers.setup, Caller::Setup, "setup cannot do this"),
+        Actor::Node(id) => (Allowed::Node, Caller::Node(id), "a node cannot do this"),
+        Actor::Setup(()) => (Allowed::Setup, Caller::Setup, "setup cannot do this"),
     };
-    if is_among { Ok(caller) } else { Err(Refusal::forbidden(why)) }
+    if callers.contains(&kind) { Ok(caller) } else { Err(Refusal::forbidden(why)) }
 }
 
 fn check_organization(state: &State, org: OrgId) -> Result<(), Refusal> {
@@ -221,7 +177,7 @@ fn admit_agent(state: &State, id: AgentId, callers: Callers) -> Result<Caller<'_
     let agent = state.agents.get(&id).filter(|agent| agent.status != AgentStatus::Revoked);
     let agent = agent.ok_or(Refusal::CallerUnknown(()))?;
     check_organization(state, agent.tenant.org)?;
-    if callers.agent {
+    if callers.contains(&Allowed::Agent) {
         Ok(Caller::Agent(agent))
     } else {
         Err(Refusal::forbidden("an agent cannot do this"))
@@ -240,10 +196,13 @@ fn admit_api_key(
     if state.api_keys.is_suspended(id) {
         return Err(Refusal::CallerSuspended(()));
     }
-    let needed = callers.permission;
-    let needed = needed.ok_or_else(|| Refusal::forbidden("an API key cannot do this"))?;
-    let all = [Some(needed), callers.second];
-    if let Some(missing) = all.into_iter().flatten().find(|it| !key.permissions.contains(*it)) {
+    let needed = callers.iter().find_map(|allowed| match *allowed {
+        Allowed::Key(needed) => Some((needed, needed)),
+        Allowed::KeyWithBoth(needed, second) => Some((needed, second)),
+        Allowed::Agent | Allowed::Operator | Allowed::Node | Allowed::Setup => None,
+    });
+    let (needed, second) = needed.ok_or_else(|| Refusal::forbidden("an API key cannot do this"))?;
+    if let Some(missing) = [needed, second].into_iter().find(|it| !key.permissions.contains(*it)) {
         let missing = missing.as_str();
         return Err(Refusal::forbidden(format!("this takes the permission {missing}")));
     }

@@ -12,7 +12,7 @@ use super::{
     api_key::{CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey},
     approval::{Approve, DenyApproval},
     billing::{ChangePlan, SetPlans},
-    caller::{Actor, Caller, Callers, agent, api_key, node, operator, setup},
+    caller::{Actor, Allowed, Caller, Callers},
     cluster::{LiftSuspension, RecordClusterOperation, Restore},
     credential::Credential,
     dns_domain::{CreateDomain, DeleteDomain, RecordDomainCheck},
@@ -152,7 +152,6 @@ macro_rules! commands {
             }
         )+
 
-
         impl Action {
             /// The name of each command, and when its caller gets the reply.
             pub const VISIBLE: &[(&str, Visible)] =
@@ -162,7 +161,7 @@ macro_rules! commands {
             pub fn urgent_for_api_keys() -> impl Iterator<Item = &'static str> {
                 [$( (stringify!($name), stringify!($callers), stringify!($limited)) ),+]
                     .into_iter()
-                    .filter(|(_, callers, limited)| callers.contains("api_key") && *limited != "AtQuota")
+                    .filter(|(_, callers, limited)| callers.contains("Key") && *limited != "AtQuota")
                     .map(|(name, ..)| name)
             }
 
@@ -194,6 +193,7 @@ macro_rules! commands {
     };
 }
 
+use Allowed::{Agent, Key, KeyWithBoth, Node, Operator, Setup};
 use Limited::{AtDouble, AtQuota, Never};
 use Permission::{
     AgentsWrite, ApiKeysWrite, ApprovalsWrite, AuditRead, BillingWrite, DomainsWrite,
@@ -203,89 +203,89 @@ use Repeat::{Deletes, Harmless, RestoresRight};
 
 commands! { command;
     // Command: callers, visible, effect of a repeat, limited by a quota.
-    1   CreateOrganization: operator() | setup(), Committed, Harmless, Never;
-    2   UpdateOrganization: operator(), Everywhere,
+    1   CreateOrganization: &[Operator, Setup], Committed, Harmless, Never;
+    2   UpdateOrganization: &[Operator], Everywhere,
             if command.suspended == Some(false) { RestoresRight } else { Harmless }, Never;
-    3   DeleteOrganization: operator(), Everywhere, Harmless, Never;
-    4   UpdateSettings: api_key(PoliciesWrite), Everywhere,
+    3   DeleteOrganization: &[Operator], Everywhere, Harmless, Never;
+    4   UpdateSettings: &[Key(PoliciesWrite)], Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless },
             if command.gives_right() { AtQuota } else { AtDouble };
-    10  CreateApiKey: api_key(ApiKeysWrite) | operator() | setup(), Everywhere, Harmless, AtQuota;
-    11  UpdateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere,
+    10  CreateApiKey: &[Key(ApiKeysWrite), Operator, Setup], Everywhere, Harmless, AtQuota;
+    11  UpdateApiKey: &[Key(ApiKeysWrite), Operator], Everywhere,
             if command.enabled == Some(true) { RestoresRight } else { Harmless },
             if command.only_disables() { Never } else { AtQuota };
-    12  RotateApiKey: api_key(ApiKeysWrite) | operator(), Everywhere, Harmless, AtDouble;
-    13  DeleteApiKey: api_key(ApiKeysWrite) | operator(), Everywhere,
+    12  RotateApiKey: &[Key(ApiKeysWrite), Operator], Everywhere, Harmless, AtDouble;
+    13  DeleteApiKey: &[Key(ApiKeysWrite), Operator], Everywhere,
             Deletes(Resource::ApiKey(command.0)), Never;
-    14  TouchApiKeys: node(), Committed, Harmless, Never;
-    20  CreateAgent: api_key(AgentsWrite), Committed, Harmless, AtQuota;
-    21  UpdateAgent: api_key(AgentsWrite), Everywhere,
+    14  TouchApiKeys: &[Node], Committed, Harmless, Never;
+    20  CreateAgent: &[Key(AgentsWrite)], Committed, Harmless, AtQuota;
+    21  UpdateAgent: &[Key(AgentsWrite)], Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless },
             if command.only_restricts() { Never }
             else if command.only_sets_limits() { AtDouble } else { AtQuota };
-    22  RotateAgentKey: api_key(AgentsWrite), Everywhere, RestoresRight, AtDouble;
-    23  RevokeAgentTokens: api_key(AgentsWrite), Everywhere, Harmless, Never;
-    24  RevokeAgent: api_key(AgentsWrite), Everywhere, Harmless, Never;
-    30  IssueToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota;
-    31  RevokeToken: api_key(TokensRevoke) | agent(), Everywhere, Harmless, Never;
-    32  DenyToken: api_key(TokensIssue) | agent(), Committed, Harmless, AtQuota;
-    35  RevokePerson: api_key(TokensRevoke), Everywhere, Harmless, Never;
-    36  UseAssertion: agent(), Committed, Harmless, AtQuota;
-    40  RegisterSigningKey: node(), Everywhere, Harmless, Never;
-    41  RetireSigningKey: operator() | node(), Committed, Harmless, Never;
-    42  RevokeSigningKey: operator(), Everywhere, Harmless, Never;
-    50  CreateOperatorKey: operator() | setup(), Everywhere, Harmless, Never;
-    51  DeleteOperatorKey: operator(), Everywhere,
+    22  RotateAgentKey: &[Key(AgentsWrite)], Everywhere, RestoresRight, AtDouble;
+    23  RevokeAgentTokens: &[Key(AgentsWrite)], Everywhere, Harmless, Never;
+    24  RevokeAgent: &[Key(AgentsWrite)], Everywhere, Harmless, Never;
+    30  IssueToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
+    31  RevokeToken: &[Key(TokensRevoke), Agent], Everywhere, Harmless, Never;
+    32  DenyToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
+    35  RevokePerson: &[Key(TokensRevoke)], Everywhere, Harmless, Never;
+    36  UseAssertion: &[Agent], Committed, Harmless, AtQuota;
+    40  RegisterSigningKey: &[Node], Everywhere, Harmless, Never;
+    41  RetireSigningKey: &[Operator, Node], Committed, Harmless, Never;
+    42  RevokeSigningKey: &[Operator], Everywhere, Harmless, Never;
+    50  CreateOperatorKey: &[Operator, Setup], Everywhere, Harmless, Never;
+    51  DeleteOperatorKey: &[Operator], Everywhere,
             Deletes(Resource::OperatorKey(command.0)), Never;
-    52  ReplaceOperatorKey: setup(), Everywhere, Harmless, Never;
-    60  Tick: node(), Committed, Harmless, Never;
-    70  CreatePolicy: api_key(PoliciesWrite), Committed, Harmless,
+    52  ReplaceOperatorKey: &[Setup], Everywhere, Harmless, Never;
+    60  Tick: &[Node], Committed, Harmless, Never;
+    70  CreatePolicy: &[Key(PoliciesWrite)], Committed, Harmless,
             if command.rules.is_short_denial() { AtDouble } else { AtQuota };
-    71  UpdatePolicy: api_key(PoliciesWrite), Committed, Harmless,
+    71  UpdatePolicy: &[Key(PoliciesWrite)], Committed, Harmless,
             if command.only_deactivates() { Never }
             else if command.only_switches_or_denies() { AtDouble } else { AtQuota };
-    72  DeletePolicy: api_key(PoliciesWrite), Committed,
+    72  DeletePolicy: &[Key(PoliciesWrite)], Committed,
             Deletes(Resource::Policy(command.0)), Never;
-    73  ApplyPolicies: api_key(PoliciesWrite), Committed, Harmless, AtQuota;
-    80  Approve: api_key(ApprovalsWrite), Committed, Harmless, AtQuota;
-    81  DenyApproval: api_key(ApprovalsWrite), Committed, Harmless, Never;
+    73  ApplyPolicies: &[Key(PoliciesWrite)], Committed, Harmless, AtQuota;
+    80  Approve: &[Key(ApprovalsWrite)], Committed, Harmless, AtQuota;
+    81  DenyApproval: &[Key(ApprovalsWrite)], Committed, Harmless, Never;
     // A webhook receives the audit log.
-    100 CreateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless, AtQuota;
-    101 UpdateWebhook: api_key(WebhooksWrite).with(AuditRead), Committed, Harmless,
+    100 CreateWebhook: &[KeyWithBoth(WebhooksWrite, AuditRead)], Committed, Harmless, AtQuota;
+    101 UpdateWebhook: &[KeyWithBoth(WebhooksWrite, AuditRead)], Committed, Harmless,
             if command.only_disables() { Never } else { AtQuota };
-    102 DeleteWebhook: api_key(WebhooksWrite), Committed,
+    102 DeleteWebhook: &[Key(WebhooksWrite)], Committed,
             Deletes(Resource::Webhook(command.0)), Never;
-    103 RotateWebhookSecret: api_key(WebhooksWrite), Committed, Harmless, AtDouble;
-    104 RecordDeliveries: node(), Committed, Harmless, Never;
-    105 RetryDelivery: api_key(WebhooksWrite), Committed, Harmless, AtQuota;
-    120 CreateDomain: api_key(DomainsWrite), Committed, Harmless, AtQuota;
-    121 DeleteDomain: api_key(DomainsWrite), Committed,
+    103 RotateWebhookSecret: &[Key(WebhooksWrite)], Committed, Harmless, AtDouble;
+    104 RecordDeliveries: &[Node], Committed, Harmless, Never;
+    105 RetryDelivery: &[Key(WebhooksWrite)], Committed, Harmless, AtQuota;
+    120 CreateDomain: &[Key(DomainsWrite)], Committed, Harmless, AtQuota;
+    121 DeleteDomain: &[Key(DomainsWrite)], Committed,
             Deletes(Resource::Domain(command.0)), Never;
-    122 RecordDomainCheck: api_key(DomainsWrite) | node(), Committed, Harmless, AtQuota;
-    130 SetPlans: node() | setup(), Committed, Harmless, Never;
+    122 RecordDomainCheck: &[Key(DomainsWrite), Node], Committed, Harmless, AtQuota;
+    130 SetPlans: &[Node, Setup], Committed, Harmless, Never;
     // A higher plan is the way out of a full quota.
-    131 ChangePlan: api_key(BillingWrite) | operator() | setup(), Committed, Harmless, AtDouble;
-    150 Restore: setup(), Committed, Harmless, Never;
-    151 LiftSuspension: operator(), Everywhere, Harmless, Never;
+    131 ChangePlan: &[Key(BillingWrite), Operator, Setup], Committed, Harmless, AtDouble;
+    150 Restore: &[Setup], Committed, Harmless, Never;
+    151 LiftSuspension: &[Operator], Everywhere, Harmless, Never;
     // A resource limits the scopes of its tokens, and only the node applies that limit.
-    160 CreateResource: api_key(ResourcesWrite), Everywhere, Harmless, AtQuota;
-    161 UpdateResource: api_key(ResourcesWrite), Everywhere, RestoresRight,
+    160 CreateResource: &[Key(ResourcesWrite)], Everywhere, Harmless, AtQuota;
+    161 UpdateResource: &[Key(ResourcesWrite)], Everywhere, RestoresRight,
             if command.only_sets_limits() { AtDouble } else { AtQuota };
-    162 DeleteResource: api_key(ResourcesWrite), Everywhere,
+    162 DeleteResource: &[Key(ResourcesWrite)], Everywhere,
             Deletes(Resource::ProtectedResource(command.0)), Never;
     // The keys of an issuer are a credential of every agent behind it.
-    170 CreateTrustedIssuer: api_key(TrustedIssuersWrite).with(AgentsWrite),
+    170 CreateTrustedIssuer: &[KeyWithBoth(TrustedIssuersWrite, AgentsWrite)],
             Committed, Harmless, AtQuota;
     // For introspection, only the node checks the token of a workload.
-    171 UpdateTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere, RestoresRight,
+    171 UpdateTrustedIssuer: &[Key(TrustedIssuersWrite)], Everywhere, RestoresRight,
             if command.only_disables() { Never }
             else if command.only_sets_limits() { AtDouble } else { AtQuota };
-    172 DeleteTrustedIssuer: api_key(TrustedIssuersWrite), Everywhere,
+    172 DeleteTrustedIssuer: &[Key(TrustedIssuersWrite)], Everywhere,
             Deletes(Resource::TrustedIssuer(command.0)), Never;
-    175 AddIdentity: api_key(AgentsWrite), Committed, Harmless, AtQuota;
-    176 RemoveIdentity: api_key(AgentsWrite), Everywhere,
+    175 AddIdentity: &[Key(AgentsWrite)], Committed, Harmless, AtQuota;
+    176 RemoveIdentity: &[Key(AgentsWrite)], Everywhere,
             Deletes(Resource::Identity(command.id)), Never;
-    220 RecordClusterOperation: if command.operation.is_of_a_node() { node() } else { operator() },
+    220 RecordClusterOperation: if command.operation.is_of_a_node() { &[Node] } else { &[Operator] },
             Committed, Harmless, Never;
 }
 

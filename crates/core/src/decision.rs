@@ -1,5 +1,7 @@
 //! The decision on a command: its events, and its reply.
 
+use std::sync::Arc;
+
 use super::{
     Event, Fact, Millis, Refusal, ResourceKind, State,
     caller::Caller,
@@ -84,6 +86,18 @@ impl<R> Decision<R> {
     {
         let Self { events, reply, uses_nonce } = self;
         Decision { events, reply: reply.map(Into::into), uses_nonce }
+    }
+}
+
+impl<T> Decision<Arc<T>> {
+    /// Creates a decision with one event of `chain`. The event holds `record`, which is also the reply.
+    pub(super) fn storing<E: Into<Fact>>(
+        chain: Tenant,
+        record: T,
+        event: impl FnOnce(Arc<T>) -> E,
+    ) -> Self {
+        let record = Arc::new(record);
+        Self::one(chain, event(Arc::clone(&record)), record)
     }
 }
 

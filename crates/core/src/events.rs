@@ -22,6 +22,12 @@ pub struct Event {
     pub fact: Fact,
 }
 
+impl Event {
+    pub(crate) fn new(chain: Tenant, fact: impl Into<Fact>) -> Self {
+        Self { chain, fact: fact.into() }
+    }
+}
+
 /// Declares [`Fact`]: one variant for the events of each kind of resource.
 macro_rules! facts {
     ($( $variant:ident($events:ident) ),+ $(,)?) => {

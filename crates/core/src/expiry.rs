@@ -43,7 +43,7 @@ impl Decide for Tick {
 }
 
 fn system(fact: impl Into<Fact>) -> Event {
-    Event { chain: Tenant::SYSTEM, fact: fact.into() }
+    Event::new(Tenant::SYSTEM, fact)
 }
 
 impl State {
@@ -100,5 +100,5 @@ fn expire_approval(approval: &Arc<Approval>) -> Event {
     } else {
         ApprovalEvent::Forgotten(approval.id)
     };
-    Event { chain: approval.tenant, fact: event.into() }
+    Event::new(approval.tenant, event)
 }

@@ -105,8 +105,10 @@ ids! {
     /// An organisation: `org_…`, or `org_system`, which holds the cluster's own events.
     OrgId = "org",
     /// An agent: `agent_…`.
+    #[derive(Default)]
     AgentId = "agent",
-    /// A token: `tok_…`, also the `jti` of its JWS.
+    /// A token: `tok_…`, also the `jti` of its JWS. The default is the lowest id, which no token has.
+    #[derive(Default)]
     TokenId = "tok",
     /// An API key: `key_…`.
     ApiKeyId = "key",
@@ -129,16 +131,10 @@ ids! {
     /// A protected resource: `res_…`.
     ResourceId = "res",
     /// A trusted issuer: `tis_…`.
+    #[derive(Default)]
     TrustedIssuerId = "tis",
     /// An identity of an agent at a trusted issuer: `idn_…`.
     IdentityId = "idn",
-}
-
-/// The lowest id, which no token has.
-impl Default for TokenId {
-    fn default() -> Self {
-        Self::from_ulid(0)
-    }
 }
 
 impl OrgId {

@@ -29,111 +29,49 @@ use super::{
 };
 use crate::codec::{self, CodecError, stored_enum};
 
-stored_enum! {
-    /// The stored form of every reply.
-    #[derive(Debug, Clone, PartialEq, Eq)]
-    pub enum Outcome {
-        /// The organisation after the command.
-        1 => Organization(Arc<Organization>),
-        /// The API key after the command.
-        2 => ApiKey(Arc<ApiKey>),
-        /// The operator key after the command.
-        3 => OperatorKey(Arc<OperatorKey>),
-        /// The agent after the command.
-        4 => Agent(Arc<Agent>),
-        /// An agent's tokens are revoked, with or without the agent.
-        5 => AgentTokensRevoked(AgentTokensRevoked),
-        6 => TokenIssued(Arc<TokenDetails>),
-        7 => TokenRevoked(TokenRevoked),
-        /// The signing key after the command.
-        8 => SigningKey(Arc<SigningKey>),
-        /// The resource is deleted.
-        9 => Deleted(Deleted),
-        /// A command without a reply is applied.
-        10 => Done(()),
-        /// The policy after the command.
-        11 => Policy(Arc<Policy>),
-        /// The approval after the command.
-        12 => Approval(Arc<Approval>),
-        /// Policies deny the token: this rule, or the default effect.
-        13 => TokenDenied(Option<RuleRef>),
-        /// A throttle denies the token.
-        14 => TokenThrottled(Throttled),
-        /// The token needs an approval.
-        15 => ApprovalPending(Arc<Approval>),
-        /// The command is refused, but the nonce of its signed request is used up.
-        16 => Refused(Refusal),
-        /// The settings of an environment after the command.
-        17 => Settings(Settings),
-        /// Several changes of policies are applied.
-        18 => PoliciesApplied(PoliciesApplied),
-        /// The webhook endpoint after the command.
-        30 => Webhook(Arc<Webhook>),
-        /// The delivery after the command.
-        31 => Delivery(Arc<Delivery>),
-        /// The domain after the command.
-        35 => Domain(Arc<DnsDomain>),
-        /// The protected resource after the command.
-        60 => Resource(Arc<ProtectedResource>),
-        /// The trusted issuer after the command.
-        61 => TrustedIssuer(Arc<TrustedIssuer>),
-        62 => Identity(Arc<Identity>),
-        /// The tokens on behalf of a person are revoked.
-        63 => PersonRevoked(PersonRevoked),
-        /// The reply to an earlier request with the same `Idempotency-Key`.
-        40 => Replayed(StoredReply),
-        /// The state belongs to a new cluster.
-        50 => Restored(Arc<Restoration>),
-        /// The number of suspensions that were lifted.
-        51 => SuspensionsLifted(SuspensionsLifted),
-    }
-}
-
-impl Outcome {
-    /// Returns whether an idempotency record keeps the reply, so that a repeated request gets it
-    /// again.
-    pub(super) const fn is_kept(&self) -> bool {
-        match self {
-            Self::TokenDenied(_)
-            | Self::TokenThrottled(_)
-            | Self::Refused(_)
-            | Self::Replayed(_) => false,
-            Self::Organization(_)
-            | Self::ApiKey(_)
-            | Self::OperatorKey(_)
-            | Self::Agent(_)
-            | Self::AgentTokensRevoked(_)
-            | Self::TokenIssued(_)
-            | Self::TokenRevoked(_)
-            | Self::SigningKey(_)
-            | Self::Deleted(_)
-            | Self::Done(())
-            | Self::Policy(_)
-            | Self::PoliciesApplied(_)
-            | Self::Settings(_)
-            | Self::Approval(_)
-            | Self::ApprovalPending(_)
-            | Self::Webhook(_)
-            | Self::Delivery(_)
-            | Self::Domain(_)
-            | Self::Resource(_)
-            | Self::TrustedIssuer(_)
-            | Self::Identity(_)
-            | Self::PersonRevoked(_)
-            | Self::Restored(_)
-            | Self::SuspensionsLifted(_) => true,
-        }
-    }
-}
-
 /// The type of a command's reply.
 pub trait Reply: Into<Outcome> {
     /// Reads the stored form; `None` if it is that of another type.
     fn read(outcome: Outcome) -> Option<Self>;
 }
 
+/// Declares [`Outcome`]. Each row is a type of reply, with its tag and variant. An idempotency record
+/// keeps all of them.
 macro_rules! replies {
-    ($( $variant:ident => $reply:ty ),+ $(,)?) => {
+    ($( $(#[$meta:meta])* $tag:literal => $variant:ident($reply:ty), )+) => {
+        stored_enum! {
+            /// The stored form of every reply.
+            #[derive(Debug, Clone, PartialEq, Eq)]
+            pub enum Outcome {
+                $( $(#[$meta])* $tag => $variant($reply), )+
+                6 => TokenIssued(Arc<TokenDetails>),
+                /// Policies deny the token: this rule, or the default effect.
+                13 => TokenDenied(Option<RuleRef>),
+                /// A throttle denies the token.
+                14 => TokenThrottled(Throttled),
+                /// The token needs an approval.
+                15 => ApprovalPending(Arc<Approval>),
+                /// The command is refused, but the nonce of its signed request is used up.
+                16 => Refused(Refusal),
+                /// The reply to an earlier request with the same `Idempotency-Key`.
+                40 => Replayed(StoredReply),
+            }
+        }
+
+        impl Outcome {
+            /// Returns whether an idempotency record keeps the reply, so that a repeated request
+            /// gets it again.
+            pub(super) const fn is_kept(&self) -> bool {
+                match self {
+                    Self::TokenDenied(_)
+                    | Self::TokenThrottled(_)
+                    | Self::Refused(_)
+                    | Self::Replayed(_) => false,
+                    Self::TokenIssued(_) | Self::ApprovalPending(_) $( | Self::$variant(_) )+ => true,
+                }
+            }
+        }
+
         $(
             impl From<$reply> for Outcome {
                 fn from(reply: $reply) -> Self {
@@ -151,28 +89,48 @@ macro_rules! replies {
 }
 
 replies! {
-    Organization => Arc<Organization>,
-    ApiKey => Arc<ApiKey>,
-    OperatorKey => Arc<OperatorKey>,
-    Agent => Arc<Agent>,
-    AgentTokensRevoked => AgentTokensRevoked,
-    TokenRevoked => TokenRevoked,
-    SigningKey => Arc<SigningKey>,
-    Deleted => Deleted,
-    Done => (),
-    Policy => Arc<Policy>,
-    PoliciesApplied => PoliciesApplied,
-    Settings => Settings,
-    Approval => Arc<Approval>,
-    Webhook => Arc<Webhook>,
-    Delivery => Arc<Delivery>,
-    Domain => Arc<DnsDomain>,
-    Resource => Arc<ProtectedResource>,
-    TrustedIssuer => Arc<TrustedIssuer>,
-    Identity => Arc<Identity>,
-    PersonRevoked => PersonRevoked,
-    Restored => Arc<Restoration>,
-    SuspensionsLifted => SuspensionsLifted,
+    /// The organisation after the command.
+    1 => Organization(Arc<Organization>),
+    /// The API key after the command.
+    2 => ApiKey(Arc<ApiKey>),
+    /// The operator key after the command.
+    3 => OperatorKey(Arc<OperatorKey>),
+    /// The agent after the command.
+    4 => Agent(Arc<Agent>),
+    /// An agent's tokens are revoked, with or without the agent.
+    5 => AgentTokensRevoked(AgentTokensRevoked),
+    7 => TokenRevoked(TokenRevoked),
+    /// The signing key after the command.
+    8 => SigningKey(Arc<SigningKey>),
+    /// The resource is deleted.
+    9 => Deleted(Deleted),
+    /// A command without a reply is applied.
+    10 => Done(()),
+    /// The policy after the command.
+    11 => Policy(Arc<Policy>),
+    /// The approval after the command.
+    12 => Approval(Arc<Approval>),
+    /// The settings of an environment after the command.
+    17 => Settings(Settings),
+    /// Several changes of policies are applied.
+    18 => PoliciesApplied(PoliciesApplied),
+    /// The webhook endpoint after the command.
+    30 => Webhook(Arc<Webhook>),
+    /// The delivery after the command.
+    31 => Delivery(Arc<Delivery>),
+    /// The domain after the command.
+    35 => Domain(Arc<DnsDomain>),
+    /// The protected resource after the command.
+    60 => Resource(Arc<ProtectedResource>),
+    /// The trusted issuer after the command.
+    61 => TrustedIssuer(Arc<TrustedIssuer>),
+    62 => Identity(Arc<Identity>),
+    /// The tokens on behalf of a person are revoked.
+    63 => PersonRevoked(PersonRevoked),
+    /// The state belongs to a new cluster.
+    50 => Restored(Arc<Restoration>),
+    /// The number of suspensions that were lifted.
+    51 => SuspensionsLifted(SuspensionsLifted),
 }
 
 /// The reply to the deletion of a resource.

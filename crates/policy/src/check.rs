@@ -148,7 +148,7 @@ fn compile_all(drafts: &[RuleDraft]) -> Vec<Option<Result<u64, String>>> {
         return vec![None; drafts.len()];
     }
     let cost = |text: &String| {
-        Condition::compile(text).map(|known| known.steps()).map_err(|error| error.to_string())
+        Condition::compile(text).map(|known| known.steps).map_err(|error| error.to_string())
     };
     let all = || drafts.iter().map(|draft| draft.condition.as_ref().map(cost)).collect();
     condition::on_parser_stack(all).unwrap_or_else(|| {

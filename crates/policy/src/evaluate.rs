@@ -82,7 +82,8 @@ enum AgentPattern {
 /// A policy in its compiled form. Clones share the rules.
 #[derive(Debug, Clone)]
 pub struct CompiledPolicy {
-    source: Arc<Policy>,
+    /// The policy before compilation.
+    pub source: Arc<Policy>,
     rules: Vec<Arc<CompiledRule>>,
 }
 
@@ -101,11 +102,6 @@ impl CompiledPolicy {
             rules(RuleCondition::of)
         };
         Self { source: Arc::clone(policy), rules }
-    }
-
-    /// Returns the policy before compilation.
-    pub fn source(&self) -> &Arc<Policy> {
-        &self.source
     }
 }
 
@@ -128,7 +124,7 @@ impl PolicySet {
         let mut patterns = Patterns::new();
         for rule in &rules {
             if let RuleCondition::If(condition) = &rule.when {
-                patterns.extend(condition.patterns().clone());
+                patterns.extend(condition.patterns.clone());
             }
         }
         Self { rules, patterns: Arc::new(patterns) }

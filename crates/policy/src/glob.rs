@@ -10,51 +10,36 @@
 pub struct Glob {
     /// The text before the first `*`, or the whole text.
     head: String,
-    /// The texts after the first `*`; `None` without a star.
-    rest: Option<Rest>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Rest {
+    /// The texts between two stars that are not empty.
     middle: Vec<String>,
-    tail: String,
+    /// The text after the last `*`; `None` without a star.
+    tail: Option<String>,
 }
 
 impl Glob {
     /// Parses a pattern. Every text is valid.
     pub fn new(text: &str) -> Self {
         let mut pieces = text.split('*').map(str::to_owned);
-        let head = pieces.next().unwrap_or_default();
-        let mut middle: Vec<String> = pieces.collect();
-        let rest = middle.pop().map(|tail| {
-            middle.retain(|piece| !piece.is_empty());
-            Rest { middle, tail }
-        });
-        Self { head, rest }
+        let (head, tail) = (pieces.next().unwrap_or_default(), pieces.next_back());
+        Self { head, middle: pieces.filter(|piece| !piece.is_empty()).collect(), tail }
     }
 
     /// Returns whether the pattern matches `text`.
     pub fn matches(&self, text: &str) -> bool {
-        let Some(after_head) = text.strip_prefix(self.head.as_str()) else {
-            return false;
-        };
-        match &self.rest {
-            None => after_head.is_empty(),
-            Some(rest) => {
-                rest.after_middle(after_head).is_some_and(|end| end.ends_with(&rest.tail))
-            }
+        match &self.tail {
+            None => text == self.head,
+            Some(tail) => self.after_middle(text).is_some_and(|end| end.ends_with(tail)),
         }
     }
 
     /// Returns whether the pattern matches every text.
     pub fn matches_all(&self) -> bool {
-        self.head.is_empty()
-            && self.rest.as_ref().is_some_and(|rest| rest.middle.is_empty() && rest.tail.is_empty())
+        self.head.is_empty() && self.middle.is_empty() && self.tail.as_deref() == Some("")
     }
 
     /// Returns whether the pattern matches `text` and nothing else.
     pub fn is_exactly(&self, text: &str) -> bool {
-        self.rest.is_none() && self.head == text
+        self.tail.is_none() && self.head == text
     }
 
     /// Returns whether the pattern and the requested `scope` have a scope in common.
@@ -62,7 +47,7 @@ impl Glob {
         let Some(stem) = scope.strip_suffix('*') else {
             return self.matches(scope);
         };
-        match self.rest {
+        match self.tail {
             // At least one character must follow the stem: `db.*` does not include `db.`.
             None => self.head.len() > stem.len() && self.head.starts_with(stem),
             // The first star of the pattern matches any text of the requested star.
@@ -77,19 +62,12 @@ impl Glob {
         };
         // The requested star can be any text. Only a star at the end of the pattern matches all of
         // them, so the stem must contain the rest of the pattern.
-        self.rest.as_ref().is_some_and(|rest| {
-            rest.tail.is_empty()
-                && stem
-                    .strip_prefix(self.head.as_str())
-                    .is_some_and(|after_head| rest.after_middle(after_head).is_some())
-        })
+        self.tail.as_deref() == Some("") && self.after_middle(stem).is_some()
     }
-}
 
-impl Rest {
-    /// Returns the rest of `text` after the first occurrence of all middle pieces in order.
+    /// Returns the rest of `text` after the head and the first occurrence of all middle pieces in order.
     fn after_middle<'a>(&self, text: &'a str) -> Option<&'a str> {
-        self.middle.iter().try_fold(text, |rest, piece| {
+        self.middle.iter().try_fold(text.strip_prefix(self.head.as_str())?, |rest, piece| {
             // A search first analyses the piece, however short the text is.
             let at = (piece.len() <= rest.len()).then(|| rest.find(piece.as_str()))??;
             Some(&rest[at + piece.len()..])

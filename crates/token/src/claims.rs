@@ -10,32 +10,24 @@ use serde::{Deserialize, Deserializer, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claims<'a> {
     /// The id of the token. It comes first, so that [`super::peek_id`] finds it without parsing.
-    #[serde(borrow)]
     pub jti: Cow<'a, str>,
     /// The issuer's URL.
-    #[serde(borrow)]
     pub iss: Cow<'a, str>,
     /// The party on whose behalf the token acts: an agent or a person.
-    #[serde(borrow)]
     pub sub: Cow<'a, str>,
     /// The id of the agent that holds the token.
-    #[serde(borrow)]
     pub client_id: Cow<'a, str>,
     /// The target service.
-    #[serde(borrow)]
     pub aud: Cow<'a, str>,
     /// The scopes, separated by spaces.
-    #[serde(borrow)]
     pub scope: Cow<'a, str>,
     /// Time of issue, in seconds since the Unix epoch.
     pub iat: u64,
     /// Expiry, in seconds since the Unix epoch.
     pub exp: u64,
     /// The id of the agent's organisation.
-    #[serde(borrow)]
     pub org: Cow<'a, str>,
     /// The environment: `live` or `test`.
-    #[serde(borrow)]
     pub env: Cow<'a, str>,
     /// The purpose of the token, as stated in the request.
     #[serde(default, deserialize_with = "text", skip_serializing_if = "Option::is_none")]
@@ -118,9 +110,4 @@ pub(super) fn json(members: &impl Serialize) -> Vec<u8> {
     let mut text = Vec::with_capacity(512);
     serde_json::to_writer(&mut text, members).expect("strings and integers have a JSON form");
     text
-}
-
-/// Splits a `scope` claim into its scopes.
-pub fn split_scopes(scope: &str) -> impl Iterator<Item = &str> {
-    scope.split(' ').filter(|scope| !scope.is_empty())
 }

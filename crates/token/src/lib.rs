@@ -18,7 +18,7 @@ mod sign;
 pub mod signature;
 pub mod target;
 
-pub use claims::{Actor, Claims, OriginClaims, SubjectId, split_scopes};
+pub use claims::{Actor, Claims, OriginClaims, SubjectId};
 pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};
 pub use jws::{Jws, Malformed};
 pub use key::{Algorithm, NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey, thumbprint};

@@ -122,18 +122,7 @@ impl Drop for Charge {
 
 /// A charge that was taken before the answer existed. It travels in the extensions of the answer.
 #[derive(Debug, Clone)]
-pub struct Reserved(Arc<Mutex<Option<Charge>>>);
-
-impl Reserved {
-    /// Returns the extension that holds `charge`.
-    pub fn new(charge: Charge) -> Self {
-        Self(Arc::new(Mutex::new(Some(charge))))
-    }
-
-    fn take(&self) -> Option<Charge> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
-    }
-}
+pub struct Reserved(pub Arc<Charge>);
 
 /// Marks the answer to a POST that changed nothing, so that the answer can still be refused.
 #[derive(Debug, Clone, Copy)]
@@ -243,7 +232,7 @@ pub fn charged(
         return Ok(response);
     }
     let Some(bytes) = held_by(&response) else { return Ok(response) };
-    let charge = match reserved.and_then(|reserved| reserved.take()) {
+    let charge = match reserved.and_then(|Reserved(charge)| Arc::into_inner(charge)) {
         Some(mut charge) => {
             charge.set(bytes);
             charge

@@ -108,7 +108,7 @@ impl PagePermit {
             Err(_) => return Err(shutting_down()),
         };
         let kind = [(header::CONTENT_TYPE, "application/json")];
-        Ok((Extension(Reserved::new(charge)), kind, Body::from(json)).into_response())
+        Ok((Extension(Reserved(Arc::new(charge))), kind, Body::from(json)).into_response())
     }
 }
 

@@ -5,13 +5,14 @@
 //! a [`crate::api::freshness::views::Serving`] view, as a verification does with a token. This module must not know
 //! the work of a handler.
 
-use std::{marker::PhantomData, sync::Arc};
+use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
 use authrai_core::{
     Action, Actor, Decide, Hash, Permission, ResourceKind, State,
     agent::Agent,
     api_key::ApiKey,
     cluster::ClusterOperation,
+    collections::{Found, Span},
     id::{AgentId, Environment, OrgId, Tenant},
     operator_key::OperatorKey,
     organization::OrganizationStatus,
@@ -190,6 +191,15 @@ impl<P, K> Caller<P, K> {
         let view = self.app.views.without_lease();
         self.app.pages.render(self.org(), move || make(&view.state)).await
     }
+
+    /// Does the same for the records that `find` selects for `span`, each shown as a `T`.
+    pub async fn page<T: Serialize + for<'a> From<&'a R>, Id: Display + Send + 'static, R>(
+        &self,
+        span: Span<Id>,
+        find: impl FnOnce(&State) -> Found<Id, Arc<R>> + Send + 'static,
+    ) -> Answer<Response> {
+        self.list(move |state| List::of(&span, find(state), |record| T::from(&record))).await
+    }
 }
 
 /// Returns the client whose share a request uses while it waits for this node to catch up.
@@ -204,7 +214,7 @@ fn waiter(context: &RequestContext) -> Client {
 impl Operator {
     /// Records an operation on the cluster, which must not start if this fails.
     pub async fn record(&self, operation: ClusterOperation) -> Answer<()> {
-        Ok(self.app.requests.record_operation(self.context(), operation).await?)
+        Ok(self.app.requests.record_operation(Some(self.context()), operation).await?)
     }
 }
 

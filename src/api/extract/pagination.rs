@@ -4,7 +4,7 @@
 //! that the next page always begins at `offset + limit`. This module must not know the items of a
 //! list.
 
-use std::{fmt::Display, io, str::FromStr, sync::Arc};
+use std::{fmt::Display, io, str::FromStr};
 
 use authrai_core::collections::{Found, Span};
 use serde::Serialize;
@@ -96,14 +96,6 @@ impl<T: Serialize> List<T> {
             next_starting_after: next.map(|id| id.to_string()),
             searched,
         }
-    }
-
-    /// Does the same for the records of a table.
-    pub fn of_records<Id: Display, R>(span: &Span<Id>, found: Found<Id, Arc<R>>) -> Self
-    where
-        T: for<'a> From<&'a R>,
-    {
-        Self::of(span, found, |record| T::from(&*record))
     }
 }
 

@@ -100,12 +100,7 @@ fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
         let name: HeaderName = name.parse().ok()?;
         Some((name, HeaderValue::from_bytes(&value).ok()?))
     };
-    // `collect` would keep only the last of several headers with one name.
-    headers.into_iter().map(header).try_fold(HeaderMap::new(), |mut all, one| {
-        let (name, value) = one?;
-        all.append(name, value);
-        Some(all)
-    })
+    headers.into_iter().map(header).collect()
 }
 
 /// The stream never ends, and the clock is that of this node, so neither can be forwarded.
@@ -324,8 +319,12 @@ impl ForwardedRequests {
         Arc::new(Self { router, stopping })
     }
 
-    async fn respond(self, from: u64, question: &[u8]) -> Option<Vec<u8>> {
-        let (head, body) = decode(question)?;
+    async fn respond(self, from: u64, question: Vec<u8>) -> Option<Vec<u8>> {
+        if self.stopping.is_cancelled() {
+            return None;
+        }
+        tracing::debug!(node = from, "answering a forwarded request");
+        let (head, body) = decode(&question)?;
         let mut request = Request::new(Body::from(Bytes::copy_from_slice(body)));
         *request.method_mut() = head.method.parse().ok()?;
         *request.uri_mut() = head.target.parse::<Uri>().ok()?;
@@ -349,14 +348,7 @@ impl ForwardedRequests {
 
 impl Answerer for ForwardedRequests {
     fn answer(&self, from: u64, question: Vec<u8>) -> Answering {
-        let forwarded = self.clone();
-        Box::pin(async move {
-            if forwarded.stopping.is_cancelled() {
-                return None;
-            }
-            tracing::debug!(node = from, "answering a forwarded request");
-            forwarded.respond(from, &question).await
-        })
+        Box::pin(self.clone().respond(from, question))
     }
 }
 

@@ -229,7 +229,7 @@ fn measure(handle: &Handle<AuthMachine>) {
     let unready = handle.not_ready().filter(|reason| !reason.is_warning());
     show(READY, f64::from(u8::from(unready.is_none())));
     let current = unready.as_ref().map(NotReady::name);
-    for reason in NotReady::NAMES.into_iter().filter(|reason| *reason != NotReady::UNREACHABLE) {
+    for reason in NotReady::names() {
         let holds = f64::from(u8::from(current == Some(reason)));
         gauge!(NOT_READY, "node" => node.clone(), "reason" => reason).set(holds);
     }

@@ -22,45 +22,36 @@ use crate::{
     oauth::{Bounds, Form, read_scope_list, resource_key},
 };
 
-/// The access that a token gives.
-pub struct Access {
-    /// The service.
-    pub target: Target,
-    pub scope: Vec<String>,
-}
-
-impl Access {
-    /// Reads the access that `agent` requests, within the `bounds` of its assertions and of the token that it
-    /// exchanges.
-    ///
-    /// # Errors
-    ///
-    /// `invalid_target` or `invalid_scope` names the rule.
-    pub fn read(
-        state: &State,
-        server: &Server,
-        form: &Form,
-        agent: &Agent,
-        bounds: &[&Bounds],
-        exchange: Option<&Exchange<'_>>,
-    ) -> Result<Self, Problem> {
-        let services = || bounds.iter().filter_map(|it| it.resources.as_deref());
-        let only = services().find_map(|all| if let [one] = all { Some(&**one) } else { None });
-        let of_parent = exchange.map(|exchange| &*exchange.access.target_service);
-        let target = Target::read(state, server, form, of_parent, only)?;
-        if !services().all(|all| all.iter().any(|one| is_same(one, &target.name))) {
-            return Err(refused("must be one that the assertion names"));
-        }
-        let allowed: Vec<&[String]> = bounds.iter().filter_map(|it| it.scope.as_deref()).collect();
-        let of_parent = exchange.map(|exchange| &*exchange.access.scope);
-        let default = of_parent.or(allowed.first().copied());
-        let requested = requested_scopes(form, &agent.client, &target, default)?;
-        if let Some(exchange) = exchange {
-            exchange.check(&requested, &target.name)?;
-        }
-        let scope = granted_scopes(requested, &agent.client, &target, &allowed)?;
-        Ok(Self { target, scope })
+/// Reads the service and the scopes that `agent` requests, within the `bounds` of its assertions and of the
+/// token that it exchanges.
+///
+/// # Errors
+///
+/// `invalid_target` or `invalid_scope` names the rule.
+pub fn read_access(
+    state: &State,
+    server: &Server,
+    form: &Form,
+    agent: &Agent,
+    bounds: &[&Bounds],
+    exchange: Option<&Exchange<'_>>,
+) -> Result<(Target, Vec<String>), Problem> {
+    let services = || bounds.iter().filter_map(|it| it.resources.as_deref());
+    let only = services().find_map(|all| if let [one] = all { Some(&**one) } else { None });
+    let of_parent = exchange.map(|exchange| &*exchange.access.target_service);
+    let target = Target::read(state, server, form, of_parent, only)?;
+    if !services().all(|all| all.iter().any(|one| is_same(one, &target.name))) {
+        return Err(refused("must be one that the assertion names"));
     }
+    let allowed: Vec<&[String]> = bounds.iter().filter_map(|it| it.scope.as_deref()).collect();
+    let of_parent = exchange.map(|exchange| &*exchange.access.scope);
+    let default = of_parent.or(allowed.first().copied());
+    let requested = requested_scopes(form, &agent.client, &target, default)?;
+    if let Some(exchange) = exchange {
+        exchange.check(&requested, &target.name)?;
+    }
+    let scope = granted_scopes(requested, &agent.client, &target, &allowed)?;
+    Ok((target, scope))
 }
 
 /// The service for which a token is intended.

@@ -217,10 +217,11 @@ impl Request<'_> {
 
     async fn by_secret(&self, id: &str, secret: &str) -> Result<AgentClient, Problem> {
         let agent = self.find_agent(id).await?;
+        let checks = &self.app.signature_checks;
         let is_right = match agent.secret_hash {
             // A hash does not help to find its secret, so the comparison need not take constant time.
             Some(hash) => hash == *Sha256::digest(secret),
-            None => self.in_turn(|| is_private_half(secret, &agent)).await?,
+            None => checks.run(self.payer(), || is_private_half(secret, &agent)).await?,
         };
         if !is_right {
             return Err(unknown_agent());

@@ -8,69 +8,46 @@ use serde_json::{Value, json};
 
 /// Adds the endpoints to the paths, and their error to the schemas.
 pub fn describe(document: &mut Value) {
-    let paths = [
+    let paths = &mut document["paths"];
+    paths["/.well-known/oauth-authorization-server"]["get"] = operation(
+        "getAuthorizationServer",
+        "Find the endpoints of an authorization server",
+        "Returns the metadata of RFC 8414. Each environment of an organisation is an \
+         authorization server of its own: for one with the issuer `https://HOST/o/…`, the path \
+         `/o/…` follows here, and precedes the paths below.",
+        ("The metadata.", &json!({"type": "object", "required": ["issuer", "token_endpoint"]})),
+        None,
+    );
+    paths["/oauth/token"]["post"] = operation(
+        "getOAuthToken",
+        "Get a token as an agent",
+        "Issues a token to the agent that authenticates itself: with its id and its secret key, \
+         with an assertion that it has signed, or with a token of its platform (RFC 6749, RFC \
+         7523, RFC 8693). While a person has to approve the request, the error is \
+         `authorization_pending`: send the same request again.",
+        ("The new token.", &token()),
+        Some(token_request()),
+    );
+    paths["/oauth/introspect"]["post"] = operation(
+        "introspectToken",
+        "Inspect a token as a service",
+        "Returns the claims of a valid token, and otherwise only `\"active\": false` (RFC 7662). An \
+         agent sees its own tokens, those that derive from them, and those for its service; an API \
+         key sees all.",
         (
-            "/.well-known/oauth-authorization-server",
-            "get",
-            operation(
-                "getAuthorizationServer",
-                "Find the endpoints of an authorization server",
-                "Returns the metadata of RFC 8414. Each environment of an organisation is an \
-                 authorization server of its own: for one with the issuer `https://HOST/o/…`, the path \
-                 `/o/…` follows here, and precedes the paths below.",
-                (
-                    "The metadata.",
-                    &json!({"type": "object", "required": ["issuer", "token_endpoint"]}),
-                ),
-                None,
-            ),
+            "The claims of the token.",
+            &json!({"type": "object", "required": ["active"], "properties": {"active": {"type": "boolean"}}}),
         ),
-        (
-            "/oauth/token",
-            "post",
-            operation(
-                "getOAuthToken",
-                "Get a token as an agent",
-                "Issues a token to the agent that authenticates itself: with its id and its secret key, \
-                 with an assertion that it has signed, or with a token of its platform (RFC 6749, RFC \
-                 7523, RFC 8693). While a person has to approve the request, the error is \
-                 `authorization_pending`: send the same request again.",
-                ("The new token.", &token()),
-                Some(token_request()),
-            ),
-        ),
-        (
-            "/oauth/introspect",
-            "post",
-            operation(
-                "introspectToken",
-                "Inspect a token as a service",
-                "Returns the claims of a valid token, and otherwise only `\"active\": false` (RFC 7662). An \
-                 agent sees its own tokens, those that derive from them, and those for its service; an API \
-                 key sees all.",
-                (
-                    "The claims of the token.",
-                    &json!({"type": "object", "required": ["active"], "properties": {"active": {"type": "boolean"}}}),
-                ),
-                Some(about_token()),
-            ),
-        ),
-        (
-            "/oauth/revoke",
-            "post",
-            operation(
-                "revokeOAuthToken",
-                "Revoke a token as an agent",
-                "Revokes a token and all that derive from it (RFC 7009). The answer arrives once no node \
-                 accepts them.",
-                ("The token is not valid, or no longer.", &Value::Null),
-                Some(about_token()),
-            ),
-        ),
-    ];
-    for (path, method, operation) in paths {
-        document["paths"][path][method] = operation;
-    }
+        Some(about_token()),
+    );
+    paths["/oauth/revoke"]["post"] = operation(
+        "revokeOAuthToken",
+        "Revoke a token as an agent",
+        "Revokes a token and all that derive from it (RFC 7009). The answer arrives once no node \
+         accepts them.",
+        ("The token is not valid, or no longer.", &Value::Null),
+        Some(about_token()),
+    );
     document["components"]["schemas"]["OAuthError"] = error();
 }
 

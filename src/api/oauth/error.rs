@@ -81,18 +81,17 @@ const TABLE: &[(u16, &str, &[Code])] = &[
     (500, "server_error", &[Code::INTERNAL_ERROR, Code::AUDIT_DAMAGED]),
 ];
 
-/// Returns the error for every other problem: the request itself is wrong.
-const INVALID_REQUEST: (u16, &str) = (400, "invalid_request");
-
-/// Turns a problem into the error of an OAuth endpoint.
-pub fn oauth(problem: Problem) -> Problem {
+/// Turns a problem into the error of an OAuth endpoint, for a client with this challenge.
+pub fn oauth_for(challenge: Option<&'static str>, problem: Problem) -> Problem {
     let found = TABLE.iter().find(|(.., codes)| codes.contains(&problem.code));
     let (status, error) = match problem.errors.first().map(|error| error.field.as_str()) {
         Some(field) if field.starts_with("scope") => (400, "invalid_scope"),
         Some("resource" | "audience" | "target_service") => (400, "invalid_target"),
-        _ => found.map_or(INVALID_REQUEST, |(status, error, _)| (*status, *error)),
+        // Every other problem means that the request itself is wrong.
+        _ => found.map_or((400, "invalid_request"), |(status, error, _)| (*status, *error)),
     };
-    as_error(problem, status, error)
+    let problem = as_error(problem, status, error);
+    Problem { challenge: challenge.filter(|_| problem.code.status == 401), ..problem }
 }
 
 /// Returns the challenge of a 401 for a client that has sent these headers: it names the scheme that the
@@ -104,12 +103,6 @@ pub fn challenge_for(headers: &HeaderMap) -> Option<&'static str> {
         true => "Basic realm=\"authrai\"",
         false => "Bearer realm=\"authrai\"",
     })
-}
-
-/// Turns a problem into the error for a client with this challenge.
-pub fn oauth_for(challenge: Option<&'static str>, problem: Problem) -> Problem {
-    let problem = oauth(problem);
-    Problem { challenge: challenge.filter(|_| problem.code.status == 401), ..problem }
 }
 
 /// Returns the problem with this status and `error`.
@@ -135,6 +128,11 @@ pub fn invalid_client(detail: impl Into<std::borrow::Cow<'static, str>>) -> Prob
     as_error(Code::INVALID_API_KEY.problem(detail), 401, "invalid_client")
 }
 
+/// Returns the refusal of an assertion that is itself the grant.
+pub fn invalid_grant(detail: impl Into<std::borrow::Cow<'static, str>>) -> Problem {
+    as_error(Code::ASSERTION_REFUSED.problem(detail), 400, "invalid_grant")
+}
+
 /// Returns the refusal of a request with a wrong parameter.
 pub fn invalid_request(detail: impl Into<std::borrow::Cow<'static, str>>) -> Problem {
     as_error(Code::BAD_REQUEST.problem(detail), 400, "invalid_request")
@@ -151,7 +149,7 @@ mod tests {
         let unique: std::collections::BTreeSet<_> = listed.iter().collect();
         assert_eq!(unique.len(), listed.len());
         for code in Code::ALL {
-            let problem = oauth(code.problem("x"));
+            let problem = oauth_for(None, code.problem("x"));
             let Some(Extension::OAuth(OAuthError { error, .. })) = problem.extension.as_deref()
             else {
                 panic!("{} has no error", code.name);
@@ -170,7 +168,7 @@ mod tests {
             ("target_service", "invalid_target"),
             ("ttl", "invalid_request"),
         ] {
-            let problem = oauth(Problem::invalid_field(field, "is wrong"));
+            let problem = oauth_for(None, Problem::invalid_field(field, "is wrong"));
             let found = problem.extension.as_deref();
             assert!(matches!(found, Some(Extension::OAuth(it)) if it.error == expected), "{field}");
             assert_eq!(problem.code.status, 400);

@@ -23,7 +23,6 @@ use super::{
     error::{as_error, invalid_client, invalid_request},
     request::{self, read_form},
     server::Server,
-    workload::Vouched,
 };
 use crate::{
     actors::{CommandError, RequestContext},
@@ -74,7 +73,7 @@ async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answ
         let request = request::Request { app, server, headers, extensions, form: &form };
         catch_up_for_min_index(app, request.client(), headers).await?;
         let client = request.authenticate().await?;
-        if client.workload.as_ref().is_some_and(Vouched::has_single_use) {
+        if client.workload.as_ref().is_some_and(|workload| workload.has_single_use) {
             return Err(invalid_client(
                 "This token of the platform works once, for a token request. Authenticate in another way.",
             ));

@@ -41,11 +41,6 @@ impl Request<'_> {
         Payer { client: self.client(), server: Some(self.server.tenant), is_urgent }
     }
 
-    /// Checks a signature when it is the turn of this client.
-    pub async fn in_turn<T>(&self, check: impl FnOnce() -> T) -> Result<T, Problem> {
-        self.app.signature_checks.run(self.payer(), check).await
-    }
-
     /// Returns the result of an attempt to authenticate, and counts it if the credentials were wrong.
     pub fn count_failure<T>(&self, attempt: Result<T, Problem>) -> Result<T, Problem> {
         let is_wrong = |it: &Problem| it.code.status == 401 || it.code == Code::ASSERTION_REFUSED;

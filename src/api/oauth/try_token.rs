@@ -23,7 +23,7 @@ use crate::{
         wire::trust::CheckedToken,
     },
     limits,
-    oauth::{Bounds, Jws, PersonAssertion, problems, type_mismatch},
+    oauth::{Bounds, Jws, problems, type_mismatch},
 };
 
 /// Returns everything that is wrong with a token of `issuer`, and the agent that could use it.
@@ -133,7 +133,7 @@ fn of_person(
 ) -> Result<Option<Arc<Agent>>, Problem> {
     let named = jws.text("client_id").unwrap_or_default();
     let audience = super::issuer_of(app, issuer.tenant);
-    problems.extend(PersonAssertion::read(jws, &audience, named).err());
+    problems.extend(Bounds::of_person(jws, &audience, named).err());
     let serving = serve(app)?;
     let agent = named.parse().ok().and_then(|id| serving.view().state.agents.get(&id));
     let agent = agent.filter(|agent| agent.tenant == issuer.tenant);

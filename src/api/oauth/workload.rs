@@ -15,7 +15,7 @@ use authrai_token::NamedKey;
 use sha2::{Digest, Sha256};
 
 use super::{
-    error::{as_error, invalid_client},
+    error::{as_error, invalid_client, invalid_grant},
     proofs::{identified, is_signed_by_any},
     request::Request,
 };
@@ -30,24 +30,18 @@ use crate::{
         },
         problem::{Code, Problem},
     },
-    oauth::{Bounds, Customers, Jws, PersonAssertion, is_workload_grant, problems},
+    oauth::{Bounds, Customers, Jws, is_workload_grant, problems},
 };
 
 /// An agent for which a trusted issuer vouches.
 pub struct Vouched {
     pub agent: Arc<Agent>,
-    pub issuer: Arc<TrustedIssuer>,
+    /// Whether the token of the issuer works once.
+    pub has_single_use: bool,
     /// The result, which the core checks again.
     pub proof: ForeignProof,
     /// The limits that the issuer sets to the access.
     pub bounds: Bounds,
-}
-
-impl Vouched {
-    /// Returns whether the token of the issuer works once.
-    pub fn has_single_use(&self) -> bool {
-        self.proof.single_use || self.issuer.has_single_use()
-    }
 }
 
 /// Returns the enabled issuer of a token in a request: one for people, or one for workloads.
@@ -206,7 +200,8 @@ pub async fn identify(
         .map_err(CommandError::Refused)?;
     let bounds = Bounds::of_workload(jws);
     let bounds = bounds.map_err(|why| refused(format!("The grant is not valid: {why}.")))?;
-    Ok(Vouched { agent: Arc::clone(agent), issuer, proof, bounds })
+    let has_single_use = proof.single_use || issuer.has_single_use();
+    Ok(Vouched { agent: Arc::clone(agent), has_single_use, proof, bounds })
 }
 
 /// Checks an assertion about the person for whom `agent` acts.
@@ -218,25 +213,23 @@ pub async fn identify_person(
     request: &Request<'_>,
     jws: &Jws<'_>,
     agent: &Agent,
-) -> Result<(PersonAssertion, ForeignProof), Problem> {
-    let refused =
-        |detail: String| as_error(Code::ASSERTION_REFUSED.problem(detail), 400, "invalid_grant");
-    let server = request.server;
-    jws.check_verifiable().map_err(|why| refused(format!("The assertion is not valid: {why}.")))?;
+) -> Result<(Bounds, ForeignProof), Problem> {
+    let not_valid = |why| invalid_grant(format!("The assertion is not valid: {why}."));
+    jws.check_verifiable().map_err(not_valid)?;
     let issuer = find_issuer(request, jws, true).await?.ok_or_else(|| {
-        refused("The issuer of the assertion is no trusted identity provider.".into())
+        invalid_grant("The issuer of the assertion is no trusted identity provider.")
     })?;
     check(request, &issuer, jws).await.map_err(|problem| match problem.code.status {
-        401 => refused(problem.detail.into_owned()),
+        401 => invalid_grant(problem.detail),
         _ => problem,
     })?;
-    let person = PersonAssertion::read(jws, &server.issuer, &agent.id.to_string());
-    let person = person.map_err(|why| refused(format!("The assertion is not valid: {why}.")))?;
+    let bounds = Bounds::of_person(jws, &request.server.issuer, &agent.id.to_string());
+    let bounds = bounds.map_err(not_valid)?;
     let proof = proof(&issuer, jws, None);
     if let Some(why) = suspension(&serve(request.app)?.view().state, &proof) {
-        return Err(refused(format!("The assertion is refused: {why}.")));
+        return Err(invalid_grant(format!("The assertion is refused: {why}.")));
     }
-    Ok((person, proof))
+    Ok((bounds, proof))
 }
 
 /// Returns the cause and the remedy, if a restore has suspended the issuer or the identity of a proof.

@@ -3,8 +3,6 @@
 //! The schemas are types. Some contain the value of a field in an answer; DTOs name the others with
 //! `value_type`.
 
-use std::borrow::Cow;
-
 use authrai_cluster::{Role, lease};
 use authrai_core::{limits, verify};
 use serde::Serialize;
@@ -76,11 +74,7 @@ macro_rules! schemas {
             }
         }
 
-        impl ToSchema for $name {
-            fn name() -> Cow<'static, str> {
-                stringify!($name).into()
-            }
-        }
+        impl ToSchema for $name {}
     )+
 
     /// Returns all schemas by name. Some occur only in parameters, where utoipa does not find them.
@@ -94,8 +88,12 @@ fn string() -> ObjectBuilder {
     ObjectBuilder::new().schema_type(Type::String)
 }
 
+fn limited(chars_max: usize, example: &str) -> ObjectBuilder {
+    string().max_length(Some(chars_max)).examples([json!(example)])
+}
+
 fn matching(pattern: &str, chars_max: usize, example: &str) -> ObjectBuilder {
-    string().max_length(Some(chars_max)).pattern(Some(pattern)).examples([json!(example)])
+    limited(chars_max, example).pattern(Some(pattern))
 }
 
 fn object() -> ObjectBuilder {
@@ -127,11 +125,8 @@ fn not_blank(chars_max: usize, example: &str) -> ObjectBuilder {
 
 /// An id with this prefix.
 fn id(prefix: &str) -> ObjectBuilder {
-    const CHARS: usize = "_01j1qz4zk8e6m2v7x9c3b5n0ah".len();
-    string()
-        .max_length(Some(prefix.len() + CHARS))
-        .pattern(Some(format!("^{prefix}_[0-7][0-9a-hjkmnp-tv-z]{{25}}$")))
-        .examples([json!(format!("{prefix}_01j1qz4zk8e6m2v7x9c3b5n0ah"))])
+    let example = format!("{prefix}_01j1qz4zk8e6m2v7x9c3b5n0ah");
+    matching(&format!("^{prefix}_[0-7][0-9a-hjkmnp-tv-z]{{25}}$"), example.len(), &example)
 }
 
 fn url(chars_max: usize, example: &str) -> ObjectBuilder {
@@ -163,7 +158,8 @@ fn metadata(entry: impl Into<Schema>) -> ObjectBuilder {
         .examples([json!({"region": "eu-west-1"})])
 }
 
-fn patterns(item: ObjectBuilder, example: &str) -> ArrayBuilder {
+fn patterns(pattern: &str, bytes_max: usize, example: &str) -> ArrayBuilder {
+    let item = string().max_length(Some(bytes_max)).pattern(Some(pattern));
     list(item, limits::PATTERNS_MAX).examples([json!([example])])
 }
 
@@ -190,9 +186,7 @@ schemas! {
         .pattern(Some(LINES));
     /// A model, its provider or a framework.
     Model = text(limits::DESCRIPTION_MAX_CHARS, "langchain");
-    TokenText = string()
-        .max_length(Some(limits::TOKEN_MAX_BYTES))
-        .examples([json!("rai_live_…")]);
+    TokenText = limited(limits::TOKEN_MAX_BYTES, "rai_live_…");
     /// The purpose of a token, which can have several lines.
     Intent = text(limits::INTENT_MAX_CHARS, "Rotate the database password").pattern(Some(LINES));
     /// The service that accepts a token.
@@ -223,11 +217,8 @@ schemas! {
             .schema_type(SchemaType::Array(vec![Type::String, Type::Null])),
     );
     /// An Ed25519 public key: base64url of 32 bytes, without padding.
-    PublicKey(String) = string()
-        .max_length(Some(43))
-        .pattern(Some(PUBLIC_KEY))
-        // Nobody has the private key of this example.
-        .examples([json!("XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc")]);
+    // Nobody has the private key of this example.
+    PublicKey(String) = matching(PUBLIC_KEY, 43, "XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc");
     /// Public keys of an agent.
     AgentJwks(Value) = jwk_set(limits::AGENT_KEYS_MAX);
     /// Public keys of a trusted issuer.
@@ -239,10 +230,8 @@ schemas! {
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
         .examples([json!("2026-07-01T14:00:00Z")]);
     /// A time in the future.
-    FutureTimestamp = string()
-        .max_length(Some(crate::limits::TIMESTAMP_MAX_BYTES))
-        .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
-        .examples([json!("2099-01-01T00:00:00Z")]);
+    FutureTimestamp = limited(crate::limits::TIMESTAMP_MAX_BYTES, "2099-01-01T00:00:00Z")
+        .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
     /// A permission of an API key.
     Permission(Word) = words(authrai_core::Permission::ALL.iter().map(|known| known.as_str()));
     /// Permissions without duplicates.
@@ -282,7 +271,8 @@ schemas! {
     CertificateOf(Word) = words(host::CERTIFICATES);
     /// The reason why a node is not ready.
     NotReady(Word) = words(
-        authrai_cluster::NotReady::NAMES.into_iter().chain([NO_SIGNING_KEY, STARTING])
+        authrai_cluster::NotReady::names()
+            .chain([authrai_cluster::NotReady::UNREACHABLE, NO_SIGNING_KEY, STARTING])
     );
     /// A kind of resource that a restore suspends.
     IdentityKind(Word) = words(IDENTITY_KINDS);
@@ -315,17 +305,12 @@ schemas! {
     /// The time after which an approval expires, in seconds.
     ApprovalTtlSeconds(u64) = integer(1, limits::APPROVAL_TTL_MAX_S);
     /// A CEL expression.
-    Condition(String) = string()
-        .max_length(Some(limits::CONDITION_MAX_BYTES))
-        .examples([json!("request.ttl <= 300 && agent.owner == 'engineering'")]);
+    Condition(String) =
+        limited(limits::CONDITION_MAX_BYTES, "request.ttl <= 300 && agent.owner == 'engineering'");
     /// Texts in which `*` matches any sequence of characters.
-    Patterns(Vec<String>) = patterns(string()
-        .max_length(Some(limits::PATTERN_MAX_BYTES))
-        .pattern(Some(TEXT)), "engineering*");
+    Patterns(Vec<String>) = patterns(TEXT, limits::PATTERN_MAX_BYTES, "engineering*");
     /// Scopes in which `*` matches any sequence of characters.
-    ScopePatterns(Vec<String>) = patterns(string()
-        .max_length(Some(limits::SCOPE_MAX_BYTES))
-        .pattern(Some("^[!#-+\\--\\[\\]-~]+$")), "db.*");
+    ScopePatterns(Vec<String>) = patterns("^[!#-+\\--\\[\\]-~]+$", limits::SCOPE_MAX_BYTES, "db.*");
     /// An audit event's id.
     EventId(String) = id("evt");
     /// The name of an audit event.
@@ -338,10 +323,8 @@ schemas! {
         .pattern(Some("^((key|op)_[0-7][0-9a-hjkmnp-tv-z]{25}|0|[1-9][0-9]{0,18}|setup)$"))
         .examples([json!("key_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
     /// A SHA-256 in lowercase hex.
-    HashHex(String) = string()
-        .max_length(Some(64))
-        .pattern(Some("^[0-9a-f]{64}$"))
-        .examples([json!("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")]);
+    HashHex(String) = limited(64, "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")
+        .pattern(Some("^[0-9a-f]{64}$"));
     ExportFormatName = words(Format::ALL.map(Format::as_str));
     /// The order of audit events.
     OrderName = words(Order::ALL.map(Order::as_str));
@@ -350,10 +333,8 @@ schemas! {
     WebhookId(String) = id("wh");
     DeliveryId(String) = id("dlv");
     /// The target of a webhook: an https URL on the public internet.
-    WebhookUrl(String) = string()
-        .max_length(Some(limits::WEBHOOK_URL_MAX_BYTES))
-        .format(Some(SchemaFormat::Custom("uri".to_owned())))
-        .examples([json!("https://example.com/webhooks")]);
+    WebhookUrl(String) = limited(limits::WEBHOOK_URL_MAX_BYTES, "https://example.com/webhooks")
+        .format(Some(SchemaFormat::Custom("uri".to_owned())));
     /// Names of events, or only `*` for all events.
     WebhookEvents(Vec<String>) = set(
         words(
@@ -379,10 +360,8 @@ schemas! {
     IdentityId(String) = id("idn");
     PersonId(String) = matching("^usr_[a-z2-7]{26}$", 30, "usr_mfrggzdfmztwq2lkmfrggzdfmz");
     /// An agent, or a person on whose behalf agents act.
-    SubjectId = string()
-        .max_length(Some(32))
-        .pattern(Some("^(agent_[0-7][0-9a-hjkmnp-tv-z]{25}|usr_[a-z2-7]{26})$"))
-        .examples([json!("agent_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
+    SubjectId = limited(32, "agent_01j1qz4zk8e6m2v7x9c3b5n0ah")
+        .pattern(Some("^(agent_[0-7][0-9a-hjkmnp-tv-z]{25}|usr_[a-z2-7]{26})$"));
     /// The agent that acts, and in its `act` the one that acted before (RFC 8693, section 4.1).
     Act = object()
         .property("sub", id("agent"))
@@ -407,9 +386,8 @@ schemas! {
     /// The `sub` of a person at an identity provider.
     ExternalSubject = not_blank(limits::SUBJECT_MAX_BYTES, "248289761001");
     /// A JWT of a trusted issuer.
-    ForeignToken = string()
-        .max_length(Some(crate::limits::oauth::ASSERTION_MAX_BYTES))
-        .examples([json!("eyJhbGciOiJSUzI1NiIsImtpZCI6IjEifQ…")]);
+    ForeignToken =
+        limited(crate::limits::oauth::ASSERTION_MAX_BYTES, "eyJhbGciOiJSUzI1NiIsImtpZCI6IjEifQ…");
     /// Algorithms of signatures.
     Algorithms(Vec<Word>) = set(
         words(authrai_token::Algorithm::ALL.map(authrai_token::Algorithm::as_str)),
@@ -432,9 +410,6 @@ schemas! {
     DomainId(String) = id("dom");
     DomainName(String) = matching(DOMAIN, limits::DOMAIN_NAME_MAX_BYTES, "acme.example");
     DomainStatus(Word) = words(authrai_core::dns_domain::DomainStatus::ALL.map(authrai_core::dns_domain::DomainStatus::as_str));
-    PlanName(String) = string()
-        .min_length(Some(1))
-        .max_length(Some(limits::PLAN_NAME_MAX_BYTES))
-        .pattern(Some("^[a-z0-9_-]+$"))
-        .examples([json!("unlimited")]);
+    PlanName(String) =
+        matching("^[a-z0-9_-]+$", limits::PLAN_NAME_MAX_BYTES, "unlimited").min_length(Some(1));
 }

@@ -14,7 +14,7 @@ use authrai_core::{
 };
 
 use super::{Code, Extension, FieldError, PlanLimit, Problem};
-use crate::{actors::CommandError, requests::DomainCheckError};
+use crate::actors::CommandError;
 
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
@@ -386,25 +386,6 @@ pub fn policy_throttled(by: &Throttled) -> Problem {
     );
     let problem = Code::POLICY_THROTTLED.problem(detail).with(Extension::Policy(policy));
     problem.retry_after(by.retry_after_s)
-}
-
-/// Returns the problem for a check of a domain that failed.
-pub fn domain_check_failed(error: DomainCheckError) -> Problem {
-    match error {
-        DomainCheckError::Command(error) => error.into(),
-        DomainCheckError::Full(full) => Problem::limit_reached(
-            full,
-            "This node has reached its limit of concurrent domain checks. Nothing was done; try \
-             again shortly.",
-            "Your organisation has reached its limit of concurrent domain checks on this node. \
-             Wait until one has finished.",
-        ),
-        DomainCheckError::NoAnswer(why) => Code::DNS_FAILED.problem(format!(
-            "The DNS query failed, so the state of the record is unknown and nothing was changed: \
-             {why}. Try again. If this continues, check the domain's name servers, and dns.servers \
-             in this node's configuration."
-        )),
-    }
 }
 
 const fn noun(kind: ResourceKind) -> &'static str {

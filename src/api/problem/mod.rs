@@ -10,7 +10,7 @@ mod code;
 pub mod error;
 pub mod error_format;
 
-use std::{borrow::Cow, sync::Arc};
+use std::borrow::Cow;
 
 use axum::{
     body::Body,
@@ -304,14 +304,10 @@ impl Problem {
     }
 }
 
-/// A problem in the extensions of a response, until [`with_problem_body`] writes the body.
-#[derive(Debug, Clone)]
-struct Carried(Arc<Problem>);
-
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let mut response = self.status().into_response();
-        response.extensions_mut().insert(Carried(Arc::new(self)));
+        response.extensions_mut().insert(self);
         response
     }
 }
@@ -335,8 +331,8 @@ pub fn with_converted_problem_body(
     request_id: &str,
     convert: impl FnOnce(Problem) -> Problem,
 ) -> Response {
-    if let Some(Carried(problem)) = response.extensions_mut().remove::<Carried>() {
-        return convert(Arc::unwrap_or_clone(problem)).write_to(response, request_id);
+    if let Some(problem) = response.extensions_mut().remove::<Problem>() {
+        return convert(problem).write_to(response, request_id);
     }
     let status = response.status();
     let kind = response.headers().get(header::CONTENT_TYPE);

@@ -1,6 +1,6 @@
 //! Agents, the identities to which tokens are issued.
 
-use authrai_core::{State, agent, collections::Span, id::AgentId};
+use authrai_core::{agent, collections::Span, id::AgentId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -43,9 +43,7 @@ async fn create(
     caller.check_unread_answers()?;
     let new = body.into_new(caller.tenant());
     let completed = caller.app.requests.agents().create(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(
-        completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
-    ))
+    Ok(Reply::created(completed.map(AgentWithSecret::from)))
 }
 
 /// List agents
@@ -61,14 +59,10 @@ async fn create(
 )]
 async fn list(
     caller: Caller<perm::AgentsRead>,
-    Query((filter, span)): Query<(AgentFilter, Span<AgentId>)>,
+    Query((filter, span)): Query<(agent::AgentConditions, Span<AgentId>)>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    let make = move |state: &State| {
-        let found = state.agents.search(tenant, &filter.into(), span);
-        List::of(&span, found, |agent| Agent::new(&agent))
-    };
-    caller.list(make).await
+    caller.page::<Agent, _, _>(span, move |state| state.agents.search(tenant, &filter, span)).await
 }
 
 /// Get an agent
@@ -82,8 +76,7 @@ async fn list(
     security(("api_key" = ["agents:read"])),
 )]
 async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Json<Agent>> {
-    let agent = caller.find_agent(id).await?;
-    Ok(Json(Agent::new(&agent)))
+    Ok(Json(caller.find_agent(id).await?.as_ref().into()))
 }
 
 /// Update an agent
@@ -109,7 +102,7 @@ async fn update(
     caller.check_unread_answers()?;
     let completed =
         caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
-    Ok(Reply::ok(completed.map(|agent| Agent::new(&agent))))
+    Ok(Reply::ok(completed.map(|agent| agent.as_ref().into())))
 }
 
 /// Rotate an agent's secret key
@@ -133,9 +126,7 @@ async fn rotate_key(
 ) -> Written<AgentWithSecret> {
     let (context, environment) = (caller.idempotent_context(), caller.tenant().environment);
     let completed = caller.app.requests.agents().rotate_key(context, id, environment).await?;
-    Ok(Reply::ok(
-        completed.map(|(agent, secret)| AgentWithSecret::new(Agent::new(&agent), secret.as_ref())),
-    ))
+    Ok(Reply::ok(completed.map(AgentWithSecret::from)))
 }
 
 /// Revoke an agent's tokens

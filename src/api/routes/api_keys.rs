@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{State, api_key, collections::Span, id::ApiKeyId};
+use authrai_core::{api_key, collections::Span, id::ApiKeyId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -45,7 +45,7 @@ async fn create(
 ) -> Written<ApiKey> {
     let new = body.into_new(caller.org(), caller.key.permissions);
     let completed = caller.app.requests.create_api_key(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key))))
+    Ok(Reply::created(completed.map(ApiKey::from)))
 }
 
 /// List API keys
@@ -63,11 +63,9 @@ async fn list(
     Query(span): Query<Span<ApiKeyId>>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    let make = move |state: &State| {
-        let found = state.api_keys.page_seen_from(tenant, span);
-        List::of(&span, found, |key| ApiKey::masked(&key))
-    };
-    caller.list(make).await
+    caller
+        .page::<ApiKey, _, _>(span, move |state| state.api_keys.page_seen_from(tenant, span))
+        .await
 }
 
 /// Get an API key
@@ -81,20 +79,13 @@ async fn list(
     security(("api_key" = ["api_keys:read"])),
 )]
 async fn get(caller: Caller<perm::ApiKeysRead>, Id(id): Id<ApiKeyId>) -> Answer<Json<ApiKey>> {
-    let key = find_key(&caller, id).await?;
-    Ok(Json(ApiKey::masked(&key)))
+    Ok(Json(find_key(&caller, id).await?.as_ref().into()))
 }
 
 /// Returns the key with this id, if the caller can see it.
-async fn find_key<P>(
-    caller: &Caller<P>,
-    id: ApiKeyId,
-) -> Answer<Arc<authrai_core::api_key::ApiKey>> {
-    let find = |state: &State| {
-        let key = state.api_keys.get(&id).filter(|key| key.is_seen_from(caller.tenant()))?;
-        Some(Arc::clone(key))
-    };
-    caller.find(ApiKeyId::KIND, find).await
+async fn find_key<P>(caller: &Caller<P>, id: ApiKeyId) -> Answer<Arc<api_key::ApiKey>> {
+    let is_seen = |key: &Arc<api_key::ApiKey>| key.is_seen_from(caller.tenant());
+    caller.find(ApiKeyId::KIND, |state| state.api_keys.get(&id).cloned().filter(is_seen)).await
 }
 
 /// Update an API key
@@ -116,7 +107,7 @@ async fn update(
     Json(PatchApiKey { name, enabled }): Json<PatchApiKey>,
 ) -> Written<ApiKey> {
     let completed = caller.propose(api_key::UpdateApiKey { id, name, enabled }).await?;
-    Ok(Reply::ok(completed.map(|key| ApiKey::masked(&key))))
+    Ok(Reply::ok(completed.map(|key| key.as_ref().into())))
 }
 
 /// Delete an API key
@@ -161,5 +152,5 @@ async fn rotate(
     let key = find_key(&caller, id).await?;
     let (context, grace_s) = (caller.idempotent_context(), body.grace_seconds.unwrap_or(0));
     let completed = caller.app.requests.rotate_api_key(context, &key, grace_s).await?;
-    Ok(Reply::ok(completed.map(|key| ApiKey::with_secret(&key))))
+    Ok(Reply::ok(completed.map(ApiKey::from)))
 }

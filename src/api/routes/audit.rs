@@ -9,6 +9,7 @@ use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
     Head,
+    collections::Span,
     id::{Environment, OrgId, Tenant},
 };
 use axum::{
@@ -34,11 +35,11 @@ use crate::{
         },
         problem::{Code, Problem, ProblemBody, error},
         wire::audit::{
-            AuditEvent, AuditFilter, AuditMessage, AuditOrder, AuditPage, AuditQuery,
-            AuditVerified, ChainQuery, ExportFormat, StreamQuery,
+            AuditEvent, AuditFilter, AuditMessage, AuditOrder, AuditPage, AuditVerified,
+            ChainQuery, ExportFormat, StreamQuery,
         },
     },
-    audit::{AuditError, Entry, Export, Filter, QueryError, offline::Format},
+    audit::{AuditError, Entry, Export, Filter, Order, QueryError, offline::Format},
     fair::{Full, Permit},
     limits,
 };
@@ -105,6 +106,9 @@ impl Auditor {
     }
 }
 
+/// A request for a page of events.
+type PageQuery = (Span<u64>, (Order, Filter));
+
 /// Query the audit log
 ///
 /// Returns the events of the environment that match all filters, oldest first unless `order` is `desc`.
@@ -123,9 +127,9 @@ impl Auditor {
 )]
 async fn query(
     auditor: Auditor,
-    Query((chain, query)): Query<(ChainQuery, AuditQuery)>,
+    Query((chain, query)): Query<(ChainQuery, PageQuery)>,
 ) -> Answer<Response> {
-    let AuditQuery { filter, order, span } = query;
+    let (span, (order, filter)) = query;
     let Auditor { app, tenant, .. } = auditor.of(&chain)?;
     // Reserves memory for the page before anything is read.
     let permit = app.pages.permit(tenant.org).await?;

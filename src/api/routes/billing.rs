@@ -1,7 +1,7 @@
 //! The organisation's plan, with its limits and usage. Live and test keys read the same values;
 //! only a live key can change the plan.
 
-use authrai_core::{State, billing::Period, collections::Span, id::OrgId};
+use authrai_core::{State, collections::Span, id::OrgId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -23,11 +23,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 
 /// Returns the billing data of the caller's organisation.
 async fn billing<P>(caller: &Caller<P>) -> Answer<Billing> {
-    let org = caller.org();
-    let find = |state: &State| {
-        let at = clock::now_ms().max(state.clock);
-        Some(Billing::of(org, state.plan_of(org)?, state.usage_of(org, at), Period::of(at)))
-    };
+    let find = |state: &State| Billing::of(state, caller.org(), clock::now_ms().max(state.clock));
     caller.find(OrgId::KIND, find).await
 }
 

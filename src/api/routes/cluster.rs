@@ -33,6 +33,8 @@ use crate::{
     sys::clock,
 };
 
+const CHANGE_WITHIN: Duration = Duration::from_millis(limits::MEMBER_CHANGE_DEADLINE_MS);
+
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(status))
@@ -107,7 +109,7 @@ async fn admit_node(
     let by = operator.key.id.to_string();
     tracing::warn!(operator = by, node_id, "an operator admits a node");
     let admission = Admission { node: node_id, fingerprint, directory, voter };
-    let admitted = handle.admit_member(admission, &by, change_within()).await;
+    let admitted = handle.admit_member(admission, &by, CHANGE_WITHIN).await;
     changed(&operator, node_id, admitted).await
 }
 
@@ -128,7 +130,7 @@ async fn remove_node(operator: Operator, Path(id): Path<String>) -> Written<Chan
     let node_id = id.parse().map_err(|_| member_not_found(&id))?;
     tracing::warn!(operator = %operator.key.id, node_id, "an operator removes a node");
     operator.record(ClusterOperation::NodeRemovalOrdered(node_id)).await?;
-    let removed = operator.app.handle.remove_member(node_id, change_within()).await;
+    let removed = operator.app.handle.remove_member(node_id, CHANGE_WITHIN).await;
     changed(&operator, node_id, removed).await
 }
 
@@ -149,7 +151,7 @@ async fn transfer_leader(
 ) -> Written<ChangedMember> {
     tracing::warn!(operator = %operator.key.id, node_id, "an operator transfers leadership");
     operator.record(ClusterOperation::LeaderChangeOrdered(node_id)).await?;
-    let transferred = operator.app.handle.transfer_leader(node_id, change_within()).await;
+    let transferred = operator.app.handle.transfer_leader(node_id, CHANGE_WITHIN).await;
     changed(&operator, node_id, transferred).await
 }
 
@@ -171,7 +173,7 @@ async fn transfer_leader(
 async fn activate_newest_version(operator: Operator) -> Written<ClusterVersion> {
     tracing::warn!(operator = %operator.key.id, "an operator activates a new version");
     operator.record(ClusterOperation::VersionActivationOrdered(())).await?;
-    let activated = operator.app.handle.activate_newest_version(change_within()).await;
+    let activated = operator.app.handle.activate_newest_version(CHANGE_WITHIN).await;
     let refused = |refusal: MemberRefusal| {
         Code::CONFLICT.problem(format!("The new version was not activated: {refusal}."))
     };
@@ -217,10 +219,6 @@ async fn changed(
     let index = index.unwrap_or_else(|_| operator.app.handle.applied_index());
     let value = ChangedMember { node_id: schema::NodeId(node_id) };
     Ok(Reply::ok(Completed { index, value, replayed: false }))
-}
-
-const fn change_within() -> Duration {
-    Duration::from_millis(limits::MEMBER_CHANGE_DEADLINE_MS)
 }
 
 fn member_not_found(id: &str) -> Problem {
@@ -310,7 +308,7 @@ async fn create_operator_key(
 ) -> Written<OperatorKey> {
     let context = operator.idempotent_context();
     let completed = operator.app.requests.create_operator_key(context, name).await?;
-    Ok(Reply::created(completed.map(|key| OperatorKey::with_secret(&key))))
+    Ok(Reply::created(completed.map(OperatorKey::from)))
 }
 
 /// List operator keys
@@ -326,10 +324,9 @@ async fn list_operator_keys(
     operator: Operator,
     Query(span): Query<Span<OperatorKeyId>>,
 ) -> Answer<Response> {
-    let make = move |state: &State| {
-        List::of(&span, state.operator_keys.page(&[()], span), |key| OperatorKey::masked(&key))
-    };
-    operator.list(make).await
+    operator
+        .page::<OperatorKey, _, _>(span, move |state| state.operator_keys.page(&[()], span))
+        .await
 }
 
 /// Delete an operator key

@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use authrai_core::{State, collections::Span, dns_domain, id::DomainId};
+use authrai_core::{collections::Span, dns_domain, id::DomainId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    App,
-    extract::{Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm},
-    openapi::schema,
-    problem::error::domain_check_failed,
-    wire::{
-        Deleted,
-        domain::{CreateDomain, Domain},
+use crate::{
+    actors::LookupError,
+    api::{
+        App,
+        extract::{Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm},
+        openapi::schema,
+        problem::{Code, Problem},
+        wire::{
+            Deleted,
+            domain::{CreateDomain, Domain},
+        },
     },
 };
 
@@ -59,9 +62,7 @@ async fn list(
     Query(span): Query<Span<DomainId>>,
 ) -> Answer<Response> {
     let org = caller.org();
-    let make =
-        move |state: &State| List::<Domain>::of_records(&span, state.domains.page(&[org], span));
-    caller.list(make).await
+    caller.page::<Domain, _, _>(span, move |state| state.domains.page(&[org], span)).await
 }
 
 /// Get a domain
@@ -113,7 +114,23 @@ async fn delete(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Wri
 )]
 async fn verify(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Written<Domain> {
     find_domain(&caller, id).await?;
-    let checked = caller.app.requests.check_domain(caller.context(), caller.org(), id).await;
-    let completed = checked.map_err(domain_check_failed)?;
+    let _permit = caller.app.requests.domain_checks.enter(caller.org()).map_err(|full| {
+        Problem::limit_reached(
+            full,
+            "This node has reached its limit of concurrent domain checks. Nothing was done; try \
+             again shortly.",
+            "Your organisation has reached its limit of concurrent domain checks on this node. \
+             Wait until one has finished.",
+        )
+    })?;
+    let checked = caller.app.requests.check_domain(caller.context(), id).await;
+    let completed = checked.map_err(|error| match error {
+        LookupError::Command(error) => error.into(),
+        LookupError::NoAnswer(why) => Code::DNS_FAILED.problem(format!(
+            "The DNS query failed, so the state of the record is unknown and nothing was changed: \
+             {why}. Try again. If this continues, check the domain's name servers, and dns.servers \
+             in this node's configuration."
+        )),
+    })?;
     Ok(Reply::ok(completed.map(|domain| domain.as_ref().into())))
 }

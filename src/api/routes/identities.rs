@@ -78,10 +78,9 @@ async fn list(
     Id(agent): Id<AgentId>,
 ) -> Answer<Response> {
     caller.find_agent(agent).await?;
-    let make = move |state: &State| {
-        List::<AgentIdentity>::of_records(&span, state.identities.page(&[agent], span))
-    };
-    caller.list(make).await
+    caller
+        .page::<AgentIdentity, _, _>(span, move |state| state.identities.page(&[agent], span))
+        .await
 }
 
 /// Remove an identity of an agent

@@ -40,7 +40,7 @@ async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Wri
     let id = OrgId::from_ulid(mint::ulid());
     let completed =
         operator.propose_once(organization::CreateOrganization { id, name, plan }).await?;
-    Ok(Reply::created(completed.map(|new| Organization::new(&new))))
+    Ok(Reply::created(completed.map(|new| new.as_ref().into())))
 }
 
 /// List organisations
@@ -53,11 +53,9 @@ async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Wri
     security(("operator_key" = [])),
 )]
 async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Response> {
-    let make = move |state: &State| {
-        let found = state.organizations.page(&[()], span);
-        List::of(&span, found, |organization| Organization::new(&organization))
-    };
-    operator.list(make).await
+    operator
+        .page::<Organization, _, _>(span, move |state| state.organizations.page(&[()], span))
+        .await
 }
 
 /// Get an organisation
@@ -70,7 +68,7 @@ async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Res
     security(("operator_key" = [])),
 )]
 async fn get(operator: Operator, Id(id): Id<OrgId>) -> Answer<Json<Organization>> {
-    let find = |state: &State| Some(Organization::new(state.organizations.get(&id)?));
+    let find = |state: &State| Some(state.organizations.get(&id)?.as_ref().into());
     operator.find(OrgId::KIND, find).await.map(Json)
 }
 
@@ -94,10 +92,10 @@ async fn update(
     Id(id): Id<OrgId>,
     Json(body): Json<PatchOrganization>,
 ) -> Written<Organization> {
-    let PatchOrganization { name, suspended, plan } = body;
+    let PatchOrganization { name, status, plan } = body;
+    let suspended = status.map(|status| status == organization::OrganizationStatus::Suspended);
     let update = organization::UpdateOrganization { id, name, suspended, plan };
-    let completed = operator.propose(update).await?;
-    Ok(Reply::ok(completed.map(|organization| Organization::new(&organization))))
+    Ok(Reply::ok(operator.propose(update).await?.map(|updated| updated.as_ref().into())))
 }
 
 /// Delete an organisation
@@ -142,5 +140,5 @@ async fn create_api_key(
     let new = body.into_new(id, all_but_plans.collect());
     let context = operator.idempotent_context();
     let completed = operator.app.requests.create_api_key(context, new).await?;
-    Ok(Reply::created(completed.map(|key| ApiKey::with_secret(&key))))
+    Ok(Reply::created(completed.map(ApiKey::from)))
 }

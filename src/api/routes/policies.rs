@@ -1,7 +1,7 @@
-//! Policies, whose rules decide token requests.
+//! Policies, whose rules decide token requests. New rules are checked before they are proposed.
 
-use authrai_core::{State, collections::Span, id::PolicyId, limits, policy::DeletePolicy};
-use authrai_policy::FieldFault;
+use authrai_core::{State, collections::Span, id::PolicyId, limits, policy};
+use authrai_policy::{Effort, FieldFault};
 use axum::{
     Extension,
     http::header,
@@ -25,7 +25,7 @@ use crate::{
             Deleted,
             policy::{
                 CreatePolicy, PatchPolicy, Policy, PolicyFilter,
-                change::{AppliedChanges, ApplyPolicies},
+                change::{AppliedChanges, ApplyPolicies, PolicyChange},
                 simulation::{Simulate, SimulatedRequest, Simulation},
             },
         },
@@ -70,9 +70,9 @@ async fn create(
     Json(body): Json<CreatePolicy>,
 ) -> Written<Policy> {
     caller.check_unread_answers()?;
-    let context = caller.idempotent_context();
-    let completed = caller.app.requests.create_policy(context, body.into()).await?;
-    Ok(Reply::created(completed.map(|policy| policy.as_ref().into())))
+    let effort = Effort::of(&body.rules);
+    let create = caller.app.policies.check(caller.org(), effort, || body.check()).await?;
+    Ok(Reply::created(caller.propose_once(create).await?.map(|policy| policy.as_ref().into())))
 }
 
 /// List policies
@@ -89,15 +89,11 @@ async fn list(
     caller: Caller<perm::PoliciesRead>,
     Query((filter, span)): Query<(PolicyFilter, Span<PolicyId>)>,
 ) -> Answer<Response> {
-    let tenant = caller.tenant();
-    let make = move |state: &State| {
-        let is_wanted = |policy: &authrai_core::policy::Policy| {
-            filter.is_active.is_none_or(|wanted| policy.is_active == wanted)
-        };
-        let most = limits::POLICIES_PER_TENANT_MAX;
-        List::<Policy>::of_records(&span, state.policies.search(&[tenant], most, span, is_wanted))
-    };
-    caller.list(make).await
+    let (tenant, most) = (caller.tenant(), limits::POLICIES_PER_TENANT_MAX);
+    let is_wanted =
+        move |policy: &policy::Policy| filter.is_active.is_none_or(|it| policy.is_active == it);
+    let find = move |state: &State| state.policies.search(&[tenant], most, span, is_wanted);
+    caller.page::<Policy, _, _>(span, find).await
 }
 
 /// Get a policy
@@ -131,8 +127,9 @@ async fn update(
     Json(body): Json<PatchPolicy>,
 ) -> Written<Policy> {
     caller.check_unread_answers()?;
-    let completed = caller.app.requests.update_policy(caller.context(), id, body.into()).await?;
-    Ok(Reply::ok(completed.map(|policy| policy.as_ref().into())))
+    let effort = Effort::of(body.rules.iter().flatten());
+    let update = caller.app.policies.check(caller.org(), effort, move || body.check(id)).await?;
+    Ok(Reply::ok(caller.propose(update).await?.map(|policy| policy.as_ref().into())))
 }
 
 /// Delete a policy
@@ -146,7 +143,7 @@ async fn update(
     security(("api_key" = ["policies:write"])),
 )]
 async fn delete(caller: Caller<perm::PoliciesWrite>, Id(id): Id<PolicyId>) -> Written<Deleted> {
-    Ok(Reply::deleted(caller.propose(DeletePolicy(id)).await?, id))
+    Ok(Reply::deleted(caller.propose(policy::DeletePolicy(id)).await?, id))
 }
 
 /// Change several policies
@@ -169,7 +166,7 @@ async fn apply(
 ) -> Written<AppliedChanges> {
     caller.check_unread_answers()?;
     let (app, dry_run) = (&caller.app, body.dry_run.unwrap_or(false));
-    let changes = app.requests.check_changes(caller.org(), body.changes).await?;
+    let changes = check_changes(&caller, body.changes).await?;
     let completed = if dry_run {
         // The real request would be decided after every earlier write.
         catch_up(app, Client::Organization(caller.org())).await?;
@@ -178,6 +175,39 @@ async fn apply(
         caller.propose_once(changes).await?
     };
     Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run))))
+}
+
+/// Checks the rules of several changes, and returns the command that makes them. A refusal names the
+/// faults of the first change that has any.
+async fn check_changes<P>(
+    caller: &Caller<P>,
+    changes: Vec<PolicyChange>,
+) -> Answer<policy::ApplyPolicies> {
+    let mut checked = Vec::with_capacity(changes.len());
+    for batch in batches(changes) {
+        let effort = Effort::of(batch.iter().flat_map(PolicyChange::rules));
+        let placed = batch.into_iter().zip(checked.len()..);
+        let check = || placed.map(|(one, place)| one.check(place)).collect::<Result<Vec<_>, _>>();
+        checked.extend(caller.app.policies.check(caller.org(), effort, check).await?);
+    }
+    Ok(policy::ApplyPolicies(checked))
+}
+
+/// Divides changes into batches with no more rules than one policy can have, so that a batch occupies a
+/// thread no longer than that policy.
+fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
+    let (mut batches, mut rules) = (Vec::<Vec<_>>::new(), 0);
+    for change in changes {
+        rules += change.rules().len();
+        match batches.last_mut() {
+            Some(batch) if rules <= limits::RULES_MAX => batch.push(change),
+            _ => {
+                rules = change.rules().len();
+                batches.push(vec![change]);
+            }
+        }
+    }
+    batches
 }
 
 /// Simulate a decision
@@ -202,7 +232,7 @@ async fn simulate(
     let (request, changes) = body.into_request(issuer_of(app, caller.tenant()));
     caller.find_agent(request.agent).await?;
     request.check_size(&app.views.without_lease().state)?;
-    let changes = app.requests.check_changes(caller.org(), changes).await?;
+    let changes = check_changes(&caller, changes).await?;
     if !changes.0.is_empty() {
         // The changes can name a policy that another node has just written.
         catch_up(app, Client::Organization(caller.org())).await?;

@@ -89,10 +89,7 @@ async fn list(
     Query(span): Query<Span<ResourceId>>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    let make = move |state: &State| {
-        List::<Resource>::of_records(&span, state.resources.page(&[tenant], span))
-    };
-    caller.list(make).await
+    caller.page::<Resource, _, _>(span, move |state| state.resources.page(&[tenant], span)).await
 }
 
 /// Get a resource

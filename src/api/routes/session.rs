@@ -23,7 +23,7 @@ use zeroize::Zeroizing;
 use crate::{
     api::{
         App,
-        extract::{Anyone, Json, Query, auth},
+        extract::{Anyone, Json, auth},
         freshness::catch_up::wait_for_min_index,
         problem::{Code, Problem},
         wire::{Deleted, session::Identity},
@@ -57,7 +57,6 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 )]
 async fn create(
     Known { app, identity, key }: Known,
-    Query(()): Query<()>,
 ) -> ([(HeaderName, String); 1], Json<Identity>) {
     let expires_at_ms = clock::now_ms() + 1_000 * limits::connections::SESSION_MAX_S;
     let sealed = seal(&app.key_file, &key, expires_at_ms);
@@ -73,7 +72,7 @@ async fn create(
     responses((status = 200, description = "The key.", body = Identity)),
     security(("api_key" = []), ("operator_key" = [])),
 )]
-async fn get(Known { identity, .. }: Known, Query(()): Query<()>) -> Json<Identity> {
+async fn get(Known { identity, .. }: Known) -> Json<Identity> {
     Json(identity)
 }
 
@@ -86,11 +85,7 @@ async fn get(Known { identity, .. }: Known, Query(()): Query<()>) -> Json<Identi
     responses((status = 200, description = "The session has ended.", body = Deleted)),
     security(()),
 )]
-async fn delete(
-    _: Anyone,
-    State(app): State<App>,
-    Query(()): Query<()>,
-) -> ([(HeaderName, String); 1], Json<Deleted>) {
+async fn delete(_: Anyone, State(app): State<App>) -> ([(HeaderName, String); 1], Json<Deleted>) {
     let body = Json(Deleted { id: "session".into(), deleted: true });
     ([(header::SET_COOKIE, cookie(&app, "", 0))], body)
 }

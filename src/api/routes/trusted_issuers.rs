@@ -124,11 +124,8 @@ async fn list(
     Query(span): Query<Span<TrustedIssuerId>>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    let make = move |state: &State| {
-        let issuers = state.trusted_issuers.page(&[tenant], span);
-        List::<TrustedIssuer>::of_records(&span, issuers)
-    };
-    caller.list(make).await
+    let find = move |state: &State| state.trusted_issuers.page(&[tenant], span);
+    caller.page::<TrustedIssuer, _, _>(span, find).await
 }
 
 /// Get a trusted issuer

@@ -90,7 +90,7 @@ pub(crate) struct Finding {
 
 impl From<Finding> for VerdictBody {
     fn from(finding: Finding) -> Self {
-        Self::from(finding.verdict).with_staleness(finding.stale_s)
+        Self::new(finding.verdict, finding.stale_s)
     }
 }
 
@@ -207,7 +207,7 @@ fn check_signature(
 /// Counts a verdict, and returns it as the body of an answer.
 pub(crate) fn counted(verdict: Verdict) -> VerdictBody {
     count(&verdict);
-    verdict.into()
+    VerdictBody::new(verdict, None)
 }
 
 fn count(verdict: &Verdict) {

@@ -27,7 +27,6 @@ use crate::{
         },
     },
     outbound::fault,
-    requests::NewWebhook,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -63,9 +62,9 @@ async fn create(
     Json(CreateWebhook { url, events, description }): Json<CreateWebhook>,
 ) -> Written<Webhook> {
     check_url(&caller.app, &url)?;
-    let new = NewWebhook { tenant: caller.tenant(), url, events, description };
-    let completed = caller.app.requests.create_webhook(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(completed.map(Webhook::from)))
+    let (context, tenant) = (caller.idempotent_context(), caller.tenant());
+    let created = caller.app.requests.create_webhook(context, tenant, url, events, description);
+    Ok(Reply::created(created.await?.map(Webhook::from)))
 }
 
 /// List webhooks
@@ -82,10 +81,7 @@ async fn list(
     Query(span): Query<Span<WebhookId>>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    let make = move |state: &State| {
-        List::<Webhook>::of_records(&span, state.webhooks.page(&[tenant], span))
-    };
-    caller.list(make).await
+    caller.page::<Webhook, _, _>(span, move |state| state.webhooks.page(&[tenant], span)).await
 }
 
 /// Get a webhook
@@ -164,8 +160,8 @@ async fn test(
     caller: Caller<perm::WebhooksWrite>,
     Id(id): Id<WebhookId>,
 ) -> Answer<Json<TestResult>> {
-    find_webhook(&caller, id).await?;
-    let answer = caller.app.requests.test_webhook(caller.tenant(), id).await?;
+    let webhook = find_webhook(&caller, id).await?;
+    let answer = caller.app.requests.test_webhook(&webhook).await?;
     let cause = answer.fault.map(fault::explain).unwrap_or_default();
     TestResult::of(answer).map(Json).map_err(|target| {
         let detail = match target.response_status {
@@ -198,11 +194,9 @@ async fn rotate_secret(
     Id(id): Id<WebhookId>,
     OptionalBody(body): OptionalBody<RotateSecret>,
 ) -> Written<Webhook> {
-    let (context, tenant) = (caller.idempotent_context(), caller.tenant());
-    find_webhook(&caller, id).await?;
+    let (context, webhook) = (caller.idempotent_context(), find_webhook(&caller, id).await?);
     let grace_s = body.grace_seconds.unwrap_or(limits::WEBHOOK_GRACE_DEFAULT_S);
-    let requests = &caller.app.requests;
-    let completed = requests.rotate_webhook_secret(context, tenant, id, grace_s).await?;
+    let completed = caller.app.requests.rotate_webhook_secret(context, &webhook, grace_s).await?;
     Ok(Reply::ok(completed.map(Webhook::from)))
 }
 

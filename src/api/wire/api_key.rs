@@ -17,7 +17,6 @@ use crate::{
 
 request_body! {
     /// The fields with which an API key is created.
-    #[derive(PartialEq, Eq)]
     pub struct CreateApiKey {
         /// A name that describes the purpose of the key.
         required name: String as schema::Name = name,
@@ -61,7 +60,6 @@ impl CreateApiKey {
 
 request_body! {
     /// Changes to an API key, as a JSON merge patch (RFC 7396): omitted fields keep their values.
-    #[derive(PartialEq, Eq)]
     pub struct PatchApiKey {
         /// A name that describes the purpose of the key.
         changeable name: String as schema::Name = name,
@@ -72,7 +70,6 @@ request_body! {
 
 request_body! {
     /// The parameters of the rotation of an API key.
-    #[derive(PartialEq, Eq)]
     pub struct RotateKey {
         /// The time for which the old secret remains valid, in seconds. Defaults to 0.
         optional grace_seconds: u64 as schema::GraceSeconds =
@@ -114,24 +111,20 @@ pub struct ApiKey {
     pub previous_key_expires_at: Option<schema::Timestamp>,
 }
 
-impl ApiKey {
-    /// Returns the key without its secret.
-    pub fn masked(key: &authrai_core::api_key::ApiKey) -> Self {
-        let prefix = api_key_kind(key.tenant.environment).prefix();
-        Self::new(key, format!("{prefix}…{}", key.last_four))
+impl From<WithSecret<authrai_core::api_key::ApiKey>> for ApiKey {
+    fn from(new: WithSecret<authrai_core::api_key::ApiKey>) -> Self {
+        Self { key: new.secret.expose().to_owned(), ..new.value.as_ref().into() }
     }
+}
 
-    /// Returns a new or rotated key with its secret.
-    pub fn with_secret(key: &WithSecret<authrai_core::api_key::ApiKey>) -> Self {
-        Self::new(&key.value, key.secret.expose().to_owned())
-    }
-
-    fn new(key: &authrai_core::api_key::ApiKey, text: String) -> Self {
+/// Masks the secret.
+impl From<&authrai_core::api_key::ApiKey> for ApiKey {
+    fn from(key: &authrai_core::api_key::ApiKey) -> Self {
         let permissions = key.permissions.iter().map(Permission::as_str);
         Self {
             id: schema::ApiKeyId(key.id.to_string()),
             name: key.name.clone(),
-            key: text,
+            key: format!("{}…{}", api_key_kind(key.tenant.environment).prefix(), key.last_four),
             environment: schema::Environment(key.tenant.environment.as_str()),
             permissions: permissions.map(schema::Permission).collect(),
             enabled: key.enabled,
@@ -190,12 +183,12 @@ mod tests {
             last_used_at: None,
             created_by: None,
         };
-        let masked = serde_json::to_string(&ApiKey::masked(&key)).unwrap();
+        let masked = serde_json::to_string(&ApiKey::from(&key)).unwrap();
         assert!(!masked.contains(secret.expose()));
-        assert_eq!(ApiKey::masked(&key).key, format!("rai_pk_live_…{}", secret.last_four()));
+        assert_eq!(ApiKey::from(&key).key, format!("rai_pk_live_…{}", secret.last_four()));
         let text = secret.expose().to_owned();
         let key = WithSecret { value: Arc::new(key), secret };
-        assert_eq!(ApiKey::with_secret(&key).key, text);
+        assert_eq!(ApiKey::from(key).key, text);
     }
 
     #[test]

@@ -216,7 +216,7 @@ impl FromQuery for Filter {
 /// The order of a page of events.
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
-#[allow(dead_code, reason = "describes a field of AuditQuery")]
+#[allow(dead_code, reason = "describes Order")]
 pub struct AuditOrder {
     /// `asc` for the oldest event first, or `desc` for the newest first. The API defaults to `asc`, and
     /// the command line to `desc`.
@@ -224,26 +224,9 @@ pub struct AuditOrder {
     pub order: Option<String>,
 }
 
-/// A request for a page of events.
-#[derive(Debug)]
-pub struct AuditQuery {
-    /// The conditions that the events must meet.
-    pub filter: Filter,
-    /// The end of the log at which the pages begin.
-    pub order: Order,
-    /// The part of the matching events, by their sequence numbers.
-    pub span: Span<u64>,
-}
-
-impl FromQuery for AuditQuery {
+impl FromQuery for Order {
     fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            span: Span::read(parameters),
-            order: parameters
-                .one_of("order", Order::ALL, Order::as_str)
-                .unwrap_or(Order::Ascending),
-            filter: Filter::read(parameters),
-        }
+        parameters.one_of("order", Self::ALL, Self::as_str).unwrap_or(Self::Ascending)
     }
 }
 

@@ -1,6 +1,7 @@
 //! DTOs of plans and usage.
 
 use authrai_core::{
+    Millis, State,
     billing::{Period, Usage},
     id::OrgId,
     limits,
@@ -19,7 +20,6 @@ pub(super) fn plan_name(value: Value) -> Checked<String> {
 
 request_body! {
     /// The plan to which the organisation moves.
-    #[derive(PartialEq, Eq)]
     pub struct ChangePlan {
         /// The name of an available plan.
         required plan: String as schema::PlanName = plan_name,
@@ -140,23 +140,19 @@ pub struct Billing {
 }
 
 impl Billing {
-    /// Returns the data of an organisation with this plan.
-    pub fn of(
-        org: OrgId,
-        plan: &authrai_core::billing::Plan,
-        usage: Usage,
-        period: Period,
-    ) -> Self {
-        Self {
+    /// Returns the data of an organisation at `at`, if `state` has it.
+    pub fn of(state: &State, org: OrgId, at: Millis) -> Option<Self> {
+        let (plan, period) = (state.plan_of(org)?, Period::of(at));
+        Some(Self {
             organization_id: schema::OrganizationId(org.to_string()),
             plan: schema::PlanName(plan.name.clone()),
             price: plan.price.clone(),
             limits: (&plan.limits).into(),
-            usage: usage.into(),
+            usage: state.usage_of(org, at).into(),
             period: PeriodBody {
                 starts_at: time(period.starts_at()),
                 ends_at: time(period.ends_at()),
             },
-        }
+        })
     }
 }

@@ -12,7 +12,6 @@ use crate::{
 
 request_body! {
     /// A domain whose control you want to prove with a DNS record.
-    #[derive(PartialEq, Eq)]
     pub struct CreateDomain {
         /// The name of the domain, with at least two labels. An international name is converted to
         /// its `xn--…` form.

@@ -17,7 +17,6 @@ pub mod organization;
 pub mod policy;
 mod public_key;
 pub mod resource;
-mod round_trip;
 pub mod session;
 pub mod settings;
 pub mod token;

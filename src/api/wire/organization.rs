@@ -2,21 +2,13 @@
 
 use authrai_core::organization::OrganizationStatus;
 use serde::Serialize;
-use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{billing::plan_name, name, schema, time};
-use crate::api::extract::{Checked, Fields, FromFields, request_body, rules};
-
-/// A rule: the status of an organisation. Returns whether it is suspended.
-fn status(value: Value) -> Checked<bool> {
-    let status = rules::one_of(OrganizationStatus::SETTABLE, OrganizationStatus::as_str)(value)?;
-    Ok(status == OrganizationStatus::Suspended)
-}
+use crate::api::extract::{request_body, rules};
 
 request_body! {
     /// The fields with which an organisation is created.
-    #[derive(PartialEq, Eq)]
     pub struct CreateOrganization {
         /// A label for people. It need not be unique.
         required name: String as schema::Name = name,
@@ -25,29 +17,17 @@ request_body! {
     }
 }
 
-/// Changes to an organisation, as a JSON merge patch (RFC 7396): omitted fields keep their values.
-#[derive(Debug, PartialEq, Eq, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct PatchOrganization {
-    /// A label for people. It need not be unique.
-    #[schema(value_type = schema::Name, required = false)]
-    pub name: Option<String>,
-    /// Whether the organisation can use the cluster. While it is `suspended`, its API keys get a 403
-    /// `organization_suspended`, and its tokens are not valid.
-    #[schema(rename = "status", value_type = schema::SettableOrganizationStatus, required = false)]
-    pub suspended: Option<bool>,
-    /// The name of an available plan, which need not be `self_service`.
-    #[schema(value_type = schema::PlanName, required = false)]
-    pub plan: Option<String>,
-}
-
-impl FromFields for PatchOrganization {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        Some(Self {
-            name: fields.changeable("name", name),
-            suspended: fields.changeable("status", status),
-            plan: fields.changeable("plan", plan_name),
-        })
+request_body! {
+    /// Changes to an organisation, as a JSON merge patch (RFC 7396): omitted fields keep their values.
+    pub struct PatchOrganization {
+        /// A label for people. It need not be unique.
+        changeable name: String as schema::Name = name,
+        /// Whether the organisation can use the cluster. While it is `suspended`, its API keys get a 403
+        /// `organization_suspended`, and its tokens are not valid.
+        changeable status: OrganizationStatus as schema::SettableOrganizationStatus =
+            rules::one_of(OrganizationStatus::SETTABLE, OrganizationStatus::as_str),
+        /// The name of an available plan, which need not be `self_service`.
+        changeable plan: String as schema::PlanName = plan_name,
     }
 }
 
@@ -68,9 +48,8 @@ pub struct Organization {
     pub updated_at: schema::Timestamp,
 }
 
-impl Organization {
-    /// Returns the organisation as the API shows it.
-    pub fn new(organization: &authrai_core::organization::Organization) -> Self {
+impl From<&authrai_core::organization::Organization> for Organization {
+    fn from(organization: &authrai_core::organization::Organization) -> Self {
         Self {
             id: schema::OrganizationId(organization.id.to_string()),
             name: organization.name.clone(),

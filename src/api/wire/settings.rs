@@ -12,7 +12,6 @@ use crate::api::extract::{request_body, rules};
 
 request_body! {
     /// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.
-    #[derive(PartialEq, Eq)]
     pub struct PatchSettings {
         /// The decision on token requests that no policy matches. An agent that asks for itself
         /// also needs an `allowed_scope`.

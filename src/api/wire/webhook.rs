@@ -20,7 +20,6 @@ use crate::{
 
 request_body! {
     /// An endpoint that is to receive events.
-    #[derive(PartialEq, Eq)]
     pub struct CreateWebhook {
         /// The URL that receives the events: https, on the public internet.
         required url: String as schema::WebhookUrl = rules::string,
@@ -51,7 +50,6 @@ fn event_name(value: Value) -> Checked<String> {
 request_body! {
     /// Changes to a webhook, as a JSON merge patch (RFC 7396): omitted fields keep their values,
     /// and null removes the description.
-    #[derive(PartialEq, Eq)]
     pub struct PatchWebhook {
         /// The URL that receives the events: https, on the public internet.
         changeable url: String as schema::WebhookUrl = rules::string,
@@ -67,7 +65,6 @@ request_body! {
 
 request_body! {
     /// The parameters of the rotation of a signing secret.
-    #[derive(PartialEq, Eq)]
     pub struct RotateSecret {
         /// The time for which messages are also signed with the old secret, in seconds. Defaults to
         /// one day; 0 ends the old secret at once.

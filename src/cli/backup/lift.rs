@@ -11,18 +11,9 @@ use crate::cli::{
     remote::Request,
 };
 
-/// `authrai backup lift`
-#[derive(Debug, Args)]
-pub struct Lift {
-    #[command(flatten)]
-    selection: Selection,
-    #[command(flatten)]
-    target: Target,
-}
-
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
-struct Selection {
+pub struct Selection {
     /// All API keys, agents and trust anchors
     #[arg(long)]
     all: bool,
@@ -65,14 +56,14 @@ pub async fn suspended(target: Target) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If the API key, agent or trust anchor does not exist, or the node does not finish in time.
-pub async fn run(lift: Lift) -> Result<(), Failure> {
-    let body: Value = match lift.selection {
+pub async fn run(selection: Selection, target: Target) -> Result<(), Failure> {
+    let body: Value = match selection {
         Selection { api_key: Some(id), .. } => json!({"api_key_id": id}),
         Selection { agent: Some(id), .. } => json!({"agent_id": id}),
         Selection { trust_anchor: Some(id), .. } => json!({"trust_anchor_id": id}),
         Selection { .. } => json!({"all": true}),
     };
-    let node = connect(lift.target)?;
+    let node = connect(target)?;
     let answer = node.send(&Request::post("/v1/cluster/suspensions/lift", body)).await?;
     let [lifted, remaining] = ["", "suspended_"].map(|prefix| suspensions(&answer, prefix));
     print(&format!("Lifted: {lifted}. Still suspended: {remaining}.\n"))

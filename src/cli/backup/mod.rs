@@ -4,9 +4,11 @@ mod create;
 mod lift;
 mod offline;
 
+use std::path::PathBuf;
+
 use clap::Subcommand;
 
-use super::{Failure, block_on, operator::Target};
+use super::{Failure, NodeFlags, block_on, operator::Target};
 
 /// `authrai backup`
 #[derive(Debug, Subcommand)]
@@ -30,7 +32,10 @@ Recomputes every checksum, every hash of the audit log and the ends of its chain
 damaged place. Needs as much memory as the state takes in a node.
 
 Exit codes: 0 intact, 1 not intact, 66 the file cannot be read.")]
-    Verify(offline::Verify),
+    Verify {
+        /// The backup file
+        file: PathBuf,
+    },
     /// Create a new cluster from a backup, in an empty data directory
     #[command(after_help = "\
 Stop the old cluster first, and put its key file at secrets.key_file. The new cluster has a new id, and \
@@ -41,7 +46,12 @@ cluster works, and API keys, agents and trust anchors are suspended until you ru
 
 Example:
   authrai backup restore authrai.backup --config node-1.toml")]
-    Restore(offline::Restore),
+    Restore {
+        /// The backup file
+        file: PathBuf,
+        #[command(flatten)]
+        node: NodeFlags,
+    },
     /// List everything that a restore suspended, and what it does to each kind of credential
     Suspended(Target),
     /// Lift the suspension of API keys, agents and trust anchors after a restore
@@ -52,7 +62,12 @@ revoke and delete again what was revoked or deleted after it.
 Examples:
   authrai backup lift --api-key key_01j1qz4zk8e6m2v7x9c3b5n0ah
   authrai backup lift --all")]
-    Lift(lift::Lift),
+    Lift {
+        #[command(flatten)]
+        selection: lift::Selection,
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 /// Runs `authrai backup`.
@@ -62,9 +77,9 @@ Examples:
 pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Create(args) => block_on(create::run(args)),
-        Command::Verify(args) => offline::verify(&args),
-        Command::Restore(args) => offline::restore(args),
+        Command::Verify { file } => offline::verify(&file),
+        Command::Restore { file, node } => offline::restore(&file, node),
         Command::Suspended(args) => block_on(lift::suspended(args)),
-        Command::Lift(args) => block_on(lift::run(args)),
+        Command::Lift { selection, target } => block_on(lift::run(selection, target)),
     }
 }

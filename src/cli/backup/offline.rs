@@ -1,10 +1,12 @@
 //! `authrai backup verify` and `restore`: they read a file and need no running node.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use authrai_cluster::backup::{self, BackupError};
-use authrai_core::rfc3339;
-use clap::Args;
+use authrai_cluster::{
+    ClusterId,
+    backup::{self, BackupError, Contents},
+};
+use authrai_core::{State, rfc3339};
 
 use super::lift::effects;
 use crate::{
@@ -14,43 +16,34 @@ use crate::{
         print,
     },
     config::Config,
-    server::backup::{Inventory, RestoreError, Restored, inspect, restore as restore_from},
+    machine::AuthMachine,
+    secrets::Secret,
+    server::backup::{RestoreError, restore as restore_from},
 };
 
-/// `authrai backup verify`
-#[derive(Debug, Args)]
-pub struct Verify {
-    /// The backup file
-    file: PathBuf,
-}
-
-/// `authrai backup restore`
-#[derive(Debug, Args)]
-pub struct Restore {
-    /// The backup file
-    file: PathBuf,
-    #[command(flatten)]
-    node: NodeFlags,
-}
-
-/// Checks a backup and prints its contents.
+/// Checks a whole backup and prints its contents: every frame, the hash of every record, and that
+/// state and journal match. Loads the state into memory.
 ///
 /// # Errors
 /// If the file cannot be read or is not intact.
-pub fn verify(Verify { file }: &Verify) -> Result<(), Failure> {
-    let inventory = inspect(open(file)?).map_err(|error| bad(file, &error, Exit::Negative))?;
-    print(&format!("{}: intact\n\n{}", file.display(), contents_table(&inventory)))
+pub fn verify(file: &Path) -> Result<(), Failure> {
+    let mut machine = AuthMachine::default();
+    let checked = backup::check(open(file)?, &mut machine);
+    let contents = checked.map_err(|error| bad(file, &error, Exit::Negative))?;
+    print(&format!("{}: intact\n\n{}", file.display(), contents_table(&contents, machine.state())))
 }
 
 /// Creates a cluster from a backup.
 ///
 /// # Errors
 /// If no cluster is created.
-pub fn restore(Restore { file, node }: Restore) -> Result<(), Failure> {
+pub fn restore(file: &Path, node: NodeFlags) -> Result<(), Failure> {
     let config = node.config()?;
     let _log = logging::start(&config)?;
-    let show = |restored: &Restored<'_>| print_once(&next_steps(&config, &file, restored));
-    restore_from(&config, open(&file)?, show).map_err(|error| failure(&file, error))
+    let show = |contents: &Contents, cluster, key: &Secret| {
+        print_once(&next_steps(&config, file, contents, cluster, key))
+    };
+    restore_from(&config, open(file)?, show).map_err(|error| failure(file, error))
 }
 
 fn bad(file: &Path, error: &BackupError, exit: Exit) -> Failure {
@@ -79,8 +72,7 @@ fn failure(file: &Path, error: RestoreError) -> Failure {
     }
 }
 
-fn contents_table(inventory: &Inventory) -> String {
-    let Inventory { contents, state } = inventory;
+fn contents_table(contents: &Contents, state: &State) -> String {
     let rows = [
         ("cluster", contents.origin.cluster_hex()),
         ("log index", contents.origin.index.to_string()),
@@ -99,8 +91,13 @@ fn contents_table(inventory: &Inventory) -> String {
     rows.map(|(name, value)| format!("  {name:<14} {value}\n")).concat()
 }
 
-fn next_steps(config: &Config, file: &Path, restored: &Restored<'_>) -> String {
-    let Restored { inventory, cluster, operator_key } = restored;
+fn next_steps(
+    config: &Config,
+    file: &Path,
+    of: &Contents,
+    cluster: ClusterId,
+    key: &Secret,
+) -> String {
     format!(
         "\
 A new cluster was created in {data_dir} from the backup of {made}.
@@ -126,9 +123,9 @@ Revoke again what was revoked after the backup. Then lift the suspensions:
   authrai backup lift --api-key ID | --agent ID | --trust-anchor ID | --all
 ",
         data_dir = config.data_dir.display(),
-        made = rfc3339::seconds(inventory.contents.origin.at_ms / 1000),
+        made = rfc3339::seconds(of.origin.at_ms / 1000),
         cluster = hex::encode(cluster),
-        key = operator_key.expose(),
+        key = key.expose(),
         effects = effects(),
         serve = invocation::with_command_without(2, "serve", file),
     )

@@ -1,5 +1,7 @@
 //! `authrai doctor`: checks a node and this machine, and gives the remedy for each fault.
 
+use std::fmt::Display;
+
 use authrai_cluster::limits::ROUND_TRIP_MAX;
 use authrai_core::rfc3339;
 use clap::{ArgMatches, Command};
@@ -27,26 +29,20 @@ pub fn command() -> Command {
     with_flags(Command::new("doctor").about("Check a cluster, and say how to repair it"))
 }
 
-/// The result of one check. There is a remedy if the check has found a fault.
+/// The result of one check.
 struct Check {
-    what: String,
-    found: String,
-    remedy: Option<String>,
-    /// Whether the check could not be made, which is neither a success nor a fault.
-    is_skipped: bool,
+    line: String,
+    is_fault: bool,
 }
 
 impl Check {
-    fn new(what: &str, found: impl Into<String>, remedy: Option<String>) -> Self {
-        Self { what: what.into(), found: found.into(), remedy, is_skipped: false }
-    }
-
-    fn line(&self) -> String {
-        let Self { what, found, remedy, is_skipped } = self;
+    /// There is a remedy if the check has found a fault.
+    fn new(what: &str, found: impl Display, remedy: Option<String>) -> Self {
         match remedy {
-            None if *is_skipped => format!("skip   {what}: {found}\n"),
-            None => format!("ok     {what}: {found}\n"),
-            Some(remedy) => format!("FAULT  {what}: {found}\n       {remedy}\n"),
+            None => Self { line: format!("ok     {what}: {found}\n"), is_fault: false },
+            Some(remedy) => {
+                Self { line: format!("FAULT  {what}: {found}\n       {remedy}\n"), is_fault: true }
+            }
         }
     }
 }
@@ -68,8 +64,8 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         }
         Err(failure) => checks.push(without_status(has_operator_key, failure)),
     }
-    print(&checks.iter().map(Check::line).collect::<String>())?;
-    match checks.iter().filter(|check| check.remedy.is_some()).count() {
+    print(&checks.iter().map(|check| check.line.as_str()).collect::<String>())?;
+    match checks.iter().filter(|check| check.is_fault).count() {
         0 => Ok(()),
         faults => Err(Failure::new(Exit::Negative, format!("faults: {faults}"))),
     }
@@ -81,7 +77,9 @@ fn without_status(has_operator_key: bool, failure: Failure) -> Check {
     if has_operator_key {
         return Check::new(what, "cannot be checked", Some(failure.message));
     }
-    Check { is_skipped: true, ..Check::new(what, "not checked: this needs an operator key", None) }
+    // A check that could not be made is neither a success nor a fault.
+    let line = format!("skip   {what}: not checked: this needs an operator key\n");
+    Check { line, is_fault: false }
 }
 
 fn connection(client: &Client) -> Check {
@@ -89,7 +87,7 @@ fn connection(client: &Client) -> Check {
         .is_ok_and(|url| matches!(url.host_str(), Some("127.0.0.1" | "localhost" | "[::1]")));
     let is_safe = client.url.starts_with("https://") || is_local;
     let remedy = "Keys travel in plain text. Set tls.certificate_file, or use a proxy with https.";
-    Check::new("connection", client.url.clone(), (!is_safe).then(|| remedy.into()))
+    Check::new("connection", &client.url, (!is_safe).then(|| remedy.into()))
 }
 
 async fn version(client: &Client) -> Result<Check, Failure> {
@@ -172,7 +170,7 @@ fn members(cluster: &Value) -> Vec<Check> {
     let voters = members.iter().filter(|member| member["voter"] == true).count();
     let remedy = (voters == 2)
         .then(|| "Two voters tolerate no failure. Add a third: authrai cluster join".to_owned());
-    let mut checks = vec![Check::new("voters", voters.to_string(), remedy)];
+    let mut checks = vec![Check::new("voters", voters, remedy)];
     checks.extend(members.iter().map(|member| {
         let what = format!("node {}", text(&member["id"]));
         if member["role"].is_null() {

@@ -151,10 +151,6 @@ impl<M: Machine> Driver<M> {
             Event::Ack { appended_by, index, done } => {
                 self.revokes.entry(index).or_default().push((appended_by, done));
             }
-            Event::Leases(done) => {
-                // An error means that the caller no longer waits.
-                let _ = done.send(self.granter.leases(now));
-            }
             // Handled by `run`.
             Event::ShutDown => {}
         }

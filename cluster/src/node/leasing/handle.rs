@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use crate::base::environment::tasks::Task;
 use crate::base::ids::NodeId;
 use crate::base::limits::{LEASE_EVENTS_MAX, LEASE_EVENTS_PER_NODE_MAX};
-use crate::lease::{Answer, EntryLeader, Gate, LeaseStatus, Reason, Report, Request, Round};
+use crate::lease::{Answer, EntryLeader, Gate, Reason, Report, Request, Round};
 
 /// The outcome of waiting for a revoke.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,14 +47,14 @@ pub(crate) enum Event {
         index: u64,
         done: oneshot::Sender<Acked>,
     },
-    Leases(oneshot::Sender<Vec<LeaseStatus>>),
     ShutDown,
 }
 
 /// A handle of the lease task.
 pub(crate) struct Leasing {
     pub(super) events: mpsc::Sender<Event>,
-    gate: Arc<Gate>,
+    /// The gate that every verification must pass.
+    pub gate: Arc<Gate>,
     /// The tag of the refusal of this node's last lease request; 0 after a grant.
     pub(super) refused: AtomicU8,
     /// Whether the last lease request got no answer.
@@ -68,11 +68,6 @@ impl Leasing {
         let (events, inbox) = mpsc::channel(LEASE_EVENTS_MAX);
         let (refused, unanswered, permits) = Default::default();
         (Leasing { events, gate, refused, unanswered, permits }, inbox)
-    }
-
-    /// Returns the gate that every verification must pass.
-    pub(crate) fn gate(&self) -> &Gate {
-        &self.gate
     }
 
     /// Returns the reason why the last lease request was refused, or `None` if it was granted.
@@ -119,15 +114,6 @@ impl Leasing {
             return Acked::EpochEnded;
         }
         acked.await.unwrap_or(Acked::EpochEnded)
-    }
-
-    /// Returns every holder with an unexpired lease from this node.
-    pub(crate) async fn leases(&self) -> Vec<LeaseStatus> {
-        let (done, leases) = oneshot::channel();
-        if self.events.send(Event::Leases(done)).await.is_err() {
-            return Vec::new();
-        }
-        leases.await.unwrap_or_default()
     }
 
     /// Releases this node's lease, and reports that to the leader.

@@ -3,18 +3,22 @@
 //! Only the leader changes the membership, one change at a time. A node repeats its join request
 //! until an operator admits it. It joins as a learner, and repeats the request until it has caught
 //! up and gets the vote that the operator granted. An admission is an entry of the log, so a new
-//! leader continues where its predecessor stopped. This file retries nothing: each answer states
+//! leader continues where its predecessor stopped. No request is retried here: each answer states
 //! whether the sender should retry. This module must not know how requests arrive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::sync::Arc;
 
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, ServerState};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::base::ids::Fingerprint;
-use crate::base::limits::{ADMITTED_MAX_NODES, CHANGE_MAX, MEMBER_ADDRESS_MAX_BYTES};
+use crate::base::limits::{
+    ADMITTED_MAX_NODES, CHANGE_MAX, MEMBER_ADDRESS_MAX_BYTES, RETRY_PAUSE_MAX,
+};
 use crate::base::machine::Machine;
 use crate::base::types::{Admit, Admitted, Member, Metrics, Proposed};
 use crate::node::core::Core;
@@ -23,10 +27,8 @@ use crate::peer::wire::members::{
     Admission, AskAdmit, Change, ChangeAnswer, Join, JoinAnswer, Refusal, WaitingNode,
 };
 
-pub(crate) type Changes = ChangeMembers<u64, Member>;
-
 /// The change did not complete, and the membership has not changed permanently.
-pub(crate) struct ChangeFailed;
+struct ChangeFailed;
 
 impl<M: Machine> Core<M> {
     /// Processes the request of a node to join, or to get a vote. `fingerprint` identifies the
@@ -175,31 +177,26 @@ impl<M: Machine> Core<M> {
     }
 
     /// Commits one change, and waits until it is applied here.
-    pub(crate) async fn commit(&self, change: Changes) -> Result<(), ChangeFailed> {
+    async fn commit(&self, change: ChangeMembers<u64, Member>) -> Result<(), ChangeFailed> {
         let description = format!("{change}");
         // `false` removes a node completely, instead of keeping it as a learner: its id is never
         // used again.
-        let changing = timeout(CHANGE_MAX, self.raft.change_membership(change, false)).await;
-        match changing {
+        match timeout(CHANGE_MAX, self.raft.change_membership(change, false)).await {
             Ok(Ok(_)) => {
                 tracing::info!(change = description, "the membership has changed");
-                Ok(())
+                return Ok(());
             }
             Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
                 error @ ChangeMembershipError::InProgress(_),
             )))) => {
                 tracing::debug!(%error, change = description, "another change is in progress");
-                Err(ChangeFailed)
             }
             Ok(Err(error)) => {
                 tracing::warn!(%error, change = description, "the membership change failed");
-                Err(ChangeFailed)
             }
-            Err(_) => {
-                tracing::warn!(change = description, "the membership change timed out");
-                Err(ChangeFailed)
-            }
+            Err(_) => tracing::warn!(change = description, "the membership change timed out"),
         }
+        Err(ChangeFailed)
     }
 
     /// Executes a change that an operator requested.
@@ -268,6 +265,32 @@ impl<M: Machine> Core<M> {
             return ChangeAnswer::Refused(Refusal::CannotLead);
         }
         if self.transfer_to(node).await { ChangeAnswer::Done } else { ChangeAnswer::Retry }
+    }
+}
+
+/// While this node leads, finishes changes of the voters that an earlier leader started or that were
+/// cancelled.
+///
+/// Such a change consists of two log entries. Between them, a decision needs a majority of the old
+/// voters and a majority of the new ones (joint consensus, Raft paper, section 6). Normally the
+/// leader that starts a change writes both entries. If that leader fails in between, or the change
+/// is cancelled, the second entry is missing, and the cluster tolerates fewer failures. So the
+/// current leader writes the missing entry.
+pub(crate) async fn finish_changes<M: Machine>(core: Arc<Core<M>>) {
+    let mut metrics = core.raft.server_metrics();
+    loop {
+        let now = metrics.borrow_and_update().membership_config.clone();
+        let is_unfinished = now.membership().get_joint_config().len() > 1;
+        if is_unfinished && core.is_leader() {
+            // If the lock is taken, another task is changing the membership.
+            if let Ok(_turn) = core.changes.try_lock() {
+                // Adding no voters makes the engine commit the new configuration on its own.
+                let _ = core.commit(ChangeMembers::AddVoterIds(BTreeSet::new())).await;
+            }
+            sleep(RETRY_PAUSE_MAX).await;
+        } else if metrics.changed().await.is_err() {
+            return;
+        }
     }
 }
 

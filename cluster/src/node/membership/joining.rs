@@ -52,7 +52,7 @@ pub(crate) async fn wait_until_member<M: Machine>(
             Some(JoinAnswer::Waiting) => {
                 last_answer = Instant::now();
                 if let Some(on_waiting) = on_waiting.take() {
-                    on_waiting(&core.as_waiting());
+                    on_waiting(&core.desired);
                 }
             }
             Some(JoinAnswer::NotLeader(_) | JoinAnswer::Busy) | None => {
@@ -62,19 +62,6 @@ pub(crate) async fn wait_until_member<M: Machine>(
             }
         }
         sleep(JOIN_PAUSE).await;
-    }
-}
-
-impl<M: Machine> Core<M> {
-    /// Returns the values by which an operator admits this node.
-    pub(crate) fn as_waiting(&self) -> WaitingNode {
-        WaitingNode {
-            id: self.identity.node,
-            address: self.desired.address.clone(),
-            directory: self.identity.directory,
-            fingerprint: self.fingerprint,
-            voter: self.desired.voter,
-        }
     }
 }
 
@@ -132,15 +119,10 @@ fn request_targets<M: Machine>(core: &Core<M>, join_targets: &[JoinTarget]) -> V
 
 /// Sends the join request to the leader, or to nodes that can name the leader.
 async fn send_join<M: Machine>(core: &Core<M>, join_targets: &[JoinTarget]) -> Option<JoinAnswer> {
-    let join = Join {
-        node: core.identity.node,
-        directory: core.identity.directory,
-        address: core.desired.address.clone(),
-        voter: core.desired.voter,
-        version: core.newest_version,
-    };
+    let WaitingNode { id: node, directory, address, fingerprint, voter } = core.desired.clone();
+    let join = Join { node, directory, address, voter, version: core.newest_version };
     if core.is_leader() {
-        return Some(core.handle_join(&join, core.fingerprint).await);
+        return Some(core.handle_join(&join, fingerprint).await);
     }
     let mut last = None;
     for target in request_targets(core, join_targets) {

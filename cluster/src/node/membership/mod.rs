@@ -10,6 +10,4 @@ pub(crate) mod joining;
 pub(crate) mod members;
 pub(crate) mod peer_roles;
 pub(crate) mod rolled_back;
-pub(crate) mod unfinished;
-pub(crate) mod voters_file;
 pub(crate) mod waiting;

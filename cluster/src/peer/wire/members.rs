@@ -207,7 +207,7 @@ pub(crate) struct AskStatus {}
 
 /// The status of a node, as reported by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StatusAnswer {
+pub struct StatusAnswer {
     pub role: Role,
     pub term: u64,
     pub last_log_index: u64,

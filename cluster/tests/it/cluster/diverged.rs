@@ -36,7 +36,8 @@ async fn a_diverged_node_gets_no_lease_and_the_others_continue() {
         .await;
     until_async("the other nodes report the reason", async || {
         let members = cluster.handle(2).members().await;
-        let refused = members.iter().find(|m| m.id == 3).and_then(|m| m.lease_refused);
+        let refused =
+            members.iter().find(|m| m.id == 3).and_then(|m| m.status.as_ref()?.lease_refused);
         refused == Some(Reason::Diverged)
     })
     .await;

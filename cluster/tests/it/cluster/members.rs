@@ -19,17 +19,18 @@ async fn a_new_node_joins_as_a_learner_and_becomes_a_voter_only_on_request() {
         assert_eq!(cluster.handle(id).journal().head(b"\x01"), 50, "node {id}");
     }
     let members = cluster.handle(2).members().await;
-    let seen = members.iter().map(|m| (m.id, m.voter, m.role)).collect::<Vec<_>>();
+    let seen = members.iter().map(|m| (m.id, m.voter, m.status.as_ref().map(|s| s.role)));
     let expected = [
         (1, true, Some(Role::Leader)),
         (2, false, Some(Role::Learner)),
         (3, true, Some(Role::Follower)),
     ];
-    assert_eq!(seen, expected);
+    assert_eq!(seen.collect::<Vec<_>>(), expected);
     for member in &members {
         assert_eq!(member.address, cluster.places[&member.id].address.to_string());
-        assert!(member.applied_index <= member.last_log_index);
-        assert!(member.lease_left_ms > Some(0), "{member:?}");
+        let status = member.status.as_ref().expect("the member answers");
+        assert!(status.applied_index <= status.last_log_index);
+        assert!(status.lease_left_ms > 0, "{member:?}");
     }
     // A learner cannot write.
     let got = cluster.handle(2).propose(crate::toy::add(1, 51), DEADLINE / 60).await;

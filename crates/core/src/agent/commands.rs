@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use authrai_token::{NamedKey, scope};
 use serde::{Deserialize, Serialize};
 
-use super::{Agent, AgentEvent, AgentStatus, ClientChanges, ClientSettings, client};
+use super::{Agent, AgentEvent, AgentStatus, ClientSettings};
 use crate::{
     Decide, Decided, Decision, Fact, Hash, Millis, Permission, Refusal, ResourceKind, State,
     api_key::check_retired_secrets,
@@ -12,7 +13,7 @@ use crate::{
     billing::{self, Quota},
     caller::Caller,
     id::AgentId,
-    limits,
+    jwk, limits,
     reply::AgentTokensRevoked,
     text,
 };
@@ -76,7 +77,7 @@ impl Decide for CreateAgent {
         };
         check_texts(&agent)?;
         check_metadata(&agent.metadata)?;
-        client::check(&agent.client)?;
+        check_client(&agent.client)?;
         if let Some(known) = known {
             let changed_since = known.updated_at != created_at;
             let is_same = known.tenant == tenant && (changed_since || **known == agent);
@@ -85,8 +86,7 @@ impl Decide for CreateAgent {
         let most = limits::AGENTS_PER_TENANT_MAX;
         Refusal::check_room(state.agents.count_of(tenant), most, "agents in this environment")?;
         billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)?;
-        let agent = Arc::new(agent);
-        Ok(Decision::one(tenant, AgentEvent::Created(Arc::clone(&agent)), agent))
+        Ok(Decision::storing(tenant, agent, AgentEvent::Created))
     }
 }
 
@@ -108,6 +108,24 @@ fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
     metadata.iter().try_for_each(|(key, value)| text::metadata_entry(key, value))
 }
 
+fn check_client(settings: &ClientSettings) -> Result<(), Refusal> {
+    jwk::check(&settings.keys, limits::AGENT_KEYS_MAX)?;
+    for (field, scopes) in
+        [("allowed_scope", &settings.allowed_scope), ("default_scope", &settings.default_scope)]
+    {
+        let Some(scopes) = scopes else { continue };
+        let most = limits::SCOPES_MAX;
+        if !(1..=most).contains(&scopes.len()) || !scopes.iter().all(|one| scope::is_valid(one)) {
+            return Err(text::invalid(field, format!("must have 1 to {most} scopes")));
+        }
+    }
+    let most = limits::DELEGATION_DEPTH_MAX;
+    if settings.max_delegation_depth > most {
+        return Err(text::invalid("max_delegation_depth", format!("must be at most {most}")));
+    }
+    Ok(())
+}
+
 /// Returns the agent if the caller's tenant has it.
 pub(crate) fn find<'a>(
     state: &'a State,
@@ -118,7 +136,7 @@ pub(crate) fn find<'a>(
     state.agents.get(&id).filter(|agent| agent.tenant == tenant).ok_or(Refusal::NotFound(KIND))
 }
 
-fn find_unrevoked<'a>(
+pub(crate) fn find_unrevoked<'a>(
     state: &'a State,
     caller: Caller<'_>,
     id: AgentId,
@@ -131,7 +149,7 @@ fn find_unrevoked<'a>(
 }
 
 /// Changes, pauses or activates an agent. `None` leaves a field as it is, `Some(None)` clears it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateAgent {
     pub id: AgentId,
     pub name: Option<String>,
@@ -153,19 +171,7 @@ pub struct UpdateAgent {
 impl UpdateAgent {
     /// Returns a command that changes nothing.
     pub fn nothing(id: AgentId) -> Self {
-        Self {
-            id,
-            name: None,
-            owner: None,
-            description: None,
-            model_provider: None,
-            model_name: None,
-            framework: None,
-            metadata: None,
-            require_signature: None,
-            paused: None,
-            client: ClientChanges::default(),
-        }
+        Self { id, ..Self::default() }
     }
 
     /// Returns whether the command can give the agent a right: it activates the agent, lifts the
@@ -188,6 +194,22 @@ impl UpdateAgent {
         let client = self.client.clone();
         *self == Self { paused, require_signature, client, ..Self::nothing(self.id) }
     }
+
+    /// Changes all fields but the status, and returns the names of those that are different now.
+    fn change_fields(&self, agent: &mut Agent) -> Vec<&'static str> {
+        let mut names = Vec::new();
+        set(&mut agent.name, &self.name, "name", &mut names);
+        set(&mut agent.owner, &self.owner, "owner", &mut names);
+        set(&mut agent.description, &self.description, "description", &mut names);
+        set(&mut agent.model_provider, &self.model_provider, "model_provider", &mut names);
+        set(&mut agent.model_name, &self.model_name, "model_name", &mut names);
+        set(&mut agent.framework, &self.framework, "framework", &mut names);
+        let merged = self.metadata.as_ref().map(|patch| merge_metadata(&agent.metadata, patch));
+        set(&mut agent.metadata, &merged, "metadata", &mut names);
+        set(&mut agent.require_signature, &self.require_signature, "require_signature", &mut names);
+        names.extend(self.client.apply(&mut agent.client));
+        names
+    }
 }
 
 impl Decide for UpdateAgent {
@@ -207,7 +229,7 @@ impl Decide for UpdateAgent {
             check_metadata(&agent.metadata)?;
         }
         if !self.client.is_empty() {
-            client::check(&agent.client)?;
+            check_client(&agent.client)?;
         }
         if changed.contains(&"jwks") {
             check_credentials(caller, &agent)?;
@@ -228,21 +250,34 @@ impl Decide for UpdateAgent {
     }
 }
 
-impl UpdateAgent {
-    /// Changes all fields but the status, and returns the names of those that are different now.
-    fn change_fields(&self, agent: &mut Agent) -> Vec<&'static str> {
-        let mut names = Vec::new();
-        set(&mut agent.name, &self.name, "name", &mut names);
-        set(&mut agent.owner, &self.owner, "owner", &mut names);
-        set(&mut agent.description, &self.description, "description", &mut names);
-        set(&mut agent.model_provider, &self.model_provider, "model_provider", &mut names);
-        set(&mut agent.model_name, &self.model_name, "model_name", &mut names);
-        set(&mut agent.framework, &self.framework, "framework", &mut names);
-        let merged = self.metadata.as_ref().map(|patch| merge_metadata(&agent.metadata, patch));
-        set(&mut agent.metadata, &merged, "metadata", &mut names);
-        set(&mut agent.require_signature, &self.require_signature, "require_signature", &mut names);
-        names.extend(self.client.apply(&mut agent.client));
-        names
+/// Changes to the settings for OAuth. `None` leaves a field as it is, `Some(None)` clears it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientChanges {
+    /// Further keys with which the agent can sign assertions.
+    pub keys: Option<Vec<NamedKey>>,
+    /// The scopes that the agent's tokens can have.
+    pub allowed_scope: Option<Option<Vec<String>>>,
+    /// The scopes of a request that names none.
+    pub default_scope: Option<Option<Vec<String>>>,
+    /// The changes of holder below a token of the agent.
+    pub max_delegation_depth: Option<u8>,
+}
+
+impl ClientChanges {
+    /// Returns whether there is no change.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Changes the settings, and returns the names of the fields that are different now.
+    pub fn apply(&self, settings: &mut ClientSettings) -> Vec<&'static str> {
+        let mut changed = Vec::new();
+        set(&mut settings.keys, &self.keys, "jwks", &mut changed);
+        set(&mut settings.allowed_scope, &self.allowed_scope, "allowed_scope", &mut changed);
+        set(&mut settings.default_scope, &self.default_scope, "default_scope", &mut changed);
+        let depth = &mut settings.max_delegation_depth;
+        set(depth, &self.max_delegation_depth, "max_delegation_depth", &mut changed);
+        changed
     }
 }
 
@@ -300,15 +335,14 @@ impl Decide for RotateAgentKey {
             return Err(text::invalid("public_key", "was replaced a short while ago"));
         }
         check_retired_secrets(state, old.tenant.org)?;
-        let agent = Arc::new(Agent {
+        let agent = Agent {
             public_key: self.public_key,
             secret_hash: Some(self.secret_hash),
             key_epoch: next_epoch(old.key_epoch)?,
             updated_at: at,
             ..Agent::clone(old)
-        });
-        let event = AgentEvent::KeyRotated(Arc::clone(&agent), old.public_key);
-        Ok(Decision::one(agent.tenant, event, agent))
+        };
+        Ok(Decision::storing(agent.tenant, agent, |it| AgentEvent::KeyRotated(it, old.public_key)))
     }
 }
 

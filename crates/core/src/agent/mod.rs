@@ -5,7 +5,6 @@
 //! many tokens or signatures at once: `token_epoch` advances when all the agent's tokens are
 //! revoked, `key_epoch` when its key is replaced.
 
-mod client;
 mod commands;
 mod events;
 mod records;
@@ -13,8 +12,9 @@ mod revoked;
 #[cfg(test)]
 mod tests;
 
-pub use client::ClientChanges;
-pub(crate) use commands::find;
-pub use commands::{CreateAgent, RevokeAgent, RevokeAgentTokens, RotateAgentKey, UpdateAgent};
+pub use commands::{
+    ClientChanges, CreateAgent, RevokeAgent, RevokeAgentTokens, RotateAgentKey, UpdateAgent,
+};
+pub(crate) use commands::{find, find_unrevoked};
 pub use events::AgentEvent;
 pub use records::{Agent, AgentConditions, AgentStatus, Agents, ClientSettings};

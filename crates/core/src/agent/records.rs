@@ -1,6 +1,6 @@
 //! Agents as the state keeps them.
 
-use std::{collections::BTreeMap, ops::Deref, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_token::NamedKey;
 use imbl::{OrdMap, OrdSet};
@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     Hash, Millis,
     codec::{self, stored_tags},
-    collections::{Counts, Found, Record, Span, Table},
+    collections::{Counts, Found, Record, Span, Table, deref_to_table},
     id::{AgentId, OrgId, Tenant},
     limits,
 };
@@ -88,12 +88,8 @@ impl Record for Agent {
     type Id = AgentId;
     type List = (Tenant, AgentStatus);
 
-    fn id(&self) -> AgentId {
-        self.id
-    }
-
-    fn list(&self) -> (Tenant, AgentStatus) {
-        (self.tenant, self.status)
+    fn place(&self) -> (Self::List, Self::Id) {
+        ((self.tenant, self.status), self.id)
     }
 
     fn due_at(&self) -> Option<Millis> {
@@ -173,13 +169,7 @@ pub struct Agents {
     pub(crate) revoked: RevokedBytes,
 }
 
-impl Deref for Agents {
-    type Target = Table<Agent>;
-
-    fn deref(&self) -> &Table<Agent> {
-        &self.table
-    }
-}
+deref_to_table!(Agents, Agent);
 
 impl Agents {
     pub fn tenant_of(&self, id: AgentId) -> Option<Tenant> {
@@ -211,13 +201,6 @@ impl Agents {
     /// Returns [`Agent::policy_digest`] of an agent of this state.
     pub(crate) fn policy_digest_of(&self, agent: &Agent) -> Hash {
         self.digests.get(&agent.id).copied().unwrap_or_else(|| agent.policy_digest())
-    }
-
-    /// Returns a digest of everything that an approver sees of an agent of this state. An approval
-    /// stays valid while the digest stays the same.
-    pub(crate) fn approver_digest_of(&self, agent: &Agent) -> Hash {
-        let credentials = (agent.public_key, agent.require_signature, &agent.client.keys);
-        Sha256::digest(codec::encode(&(self.policy_digest_of(agent), credentials))).into()
     }
 
     pub(crate) fn remove(&mut self, id: AgentId) {

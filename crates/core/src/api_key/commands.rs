@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Event, Hash, Millis, Permissions, Refusal, ResourceKind, State,
+    Decide, Decided, Decision, Hash, Millis, Permissions, Refusal, ResourceKind, State,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::set,
     caller::Caller,
@@ -68,7 +68,7 @@ impl Decide for CreateApiKey {
         let most = limits::API_KEYS_PER_ORGANIZATION_MAX;
         let used = state.api_keys.count_of(self.org);
         Refusal::check_room(used, most, "API keys of this organization")?;
-        let key = Arc::new(ApiKey {
+        let key = ApiKey {
             id: self.id,
             tenant: Tenant { org: self.org, environment: self.environment },
             name: self.name.clone(),
@@ -81,9 +81,8 @@ impl Decide for CreateApiKey {
             expires_at,
             last_used_at: None,
             created_by: creator.map(|creator| creator.id),
-        });
-        let event = ApiKeyEvent::Created(Arc::clone(&key));
-        Ok(Decision::one(Tenant::live(self.org), event, key))
+        };
+        Ok(Decision::storing(Tenant::live(self.org), key, ApiKeyEvent::Created))
     }
 }
 
@@ -195,9 +194,8 @@ impl Decide for UpdateApiKey {
         if new.enabled && !old.enabled {
             check_grant(caller, new.permissions)?;
         }
-        let key = Arc::new(new);
-        let event = ApiKeyEvent::Updated(Arc::clone(&key), changed);
-        Ok(Decision::one(Tenant::live(key.tenant.org), event, key))
+        let event = |it| ApiKeyEvent::Updated(it, changed);
+        Ok(Decision::storing(Tenant::live(new.tenant.org), new, event))
     }
 }
 
@@ -229,14 +227,14 @@ impl Decide for RotateApiKey {
             hash: old.secret_hash,
             works_until: at.saturating_add(self.grace_s * 1000),
         });
-        let key = Arc::new(ApiKey {
+        let key = ApiKey {
             secret_hash: self.secret_hash,
             last_four: self.last_four.clone(),
             previous,
             ..ApiKey::clone(old)
-        });
-        let event = ApiKeyEvent::Rotated(Arc::clone(&key), old.secret_hash, at);
-        Ok(Decision::one(Tenant::live(key.tenant.org), event, key))
+        };
+        let event = |it| ApiKeyEvent::Rotated(it, old.secret_hash, at);
+        Ok(Decision::storing(Tenant::live(key.tenant.org), key, event))
     }
 }
 
@@ -279,11 +277,8 @@ impl Decide for TouchApiKeys {
             state.api_keys.get(id).is_some_and(|key| key.last_used_at < Some(*used_at))
         };
         let used = self.0.iter().map(|(id, used_at)| (*id, (*used_at).min(at)));
-        let events = used.filter(is_news).map(|(id, used_at)| Event {
-            chain: Tenant::SYSTEM,
-            fact: ApiKeyEvent::Used(id, used_at).into(),
-        });
-        Ok(Decision::of(events.collect(), ()))
+        let facts = used.filter(is_news).map(|(id, at)| ApiKeyEvent::Used(id, at).into());
+        Ok(Decision::all(Tenant::SYSTEM, facts, ()))
     }
 }
 

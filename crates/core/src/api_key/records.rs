@@ -4,14 +4,14 @@
 //! operator or the setup created. Disabling or deleting a creator changes no other record: each use
 //! of a key checks its ancestors, of which [`limits::API_KEY_GENERATIONS_MAX`] allows few.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Hash, Millis, Permissions,
-    collections::{Found, Record, Span, Table},
+    collections::{Found, Record, Span, Table, deref_to_table},
     id::{ApiKeyId, OrgId, Tenant},
     limits,
 };
@@ -75,12 +75,8 @@ impl Record for ApiKey {
     type Id = ApiKeyId;
     type List = Tenant;
 
-    fn id(&self) -> ApiKeyId {
-        self.id
-    }
-
-    fn list(&self) -> Tenant {
-        self.tenant
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.tenant, self.id)
     }
 
     fn due_at(&self) -> Option<Millis> {
@@ -103,13 +99,7 @@ pub struct ApiKeys {
     pub suspended: OrdSet<ApiKeyId>,
 }
 
-impl Deref for ApiKeys {
-    type Target = Table<ApiKey>;
-
-    fn deref(&self) -> &Table<ApiKey> {
-        &self.table
-    }
-}
+deref_to_table!(ApiKeys, ApiKey);
 
 impl ApiKeys {
     /// Returns the key that the secret with this hash authenticates at `at`.

@@ -75,12 +75,12 @@ fn answer(
         ApprovalStatus::Approved if status == ApprovalStatus::Denied => {}
         other => return Err(Refusal::ApprovalNot(other)),
     }
-    let approval = Arc::new(Approval {
+    let approval = Approval {
         status,
         answered_by: caller.api_key().map(|key| key.id),
         answered_at: Some(at),
         reason,
         ..Approval::clone(old)
-    });
-    Ok(Decision::one(approval.tenant, event(Arc::clone(&approval)), approval))
+    };
+    Ok(Decision::storing(approval.tenant, approval, event))
 }

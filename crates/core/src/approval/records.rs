@@ -1,10 +1,6 @@
 //! Approvals as the state keeps them.
 
-use std::{
-    collections::BTreeSet,
-    ops::{Deref, RangeInclusive},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
@@ -13,7 +9,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     Hash, Millis, Seconds,
     codec::{self, stored_tags},
-    collections::{Found, Record, Span, Table},
+    collections::{Found, Record, Span, Table, deref_to_table},
     id::{AgentId, ApiKeyId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
     policy::RuleRef,
@@ -131,12 +127,8 @@ impl Record for Approval {
     type Id = ApprovalId;
     type List = (Tenant, ApprovalStatus);
 
-    fn id(&self) -> ApprovalId {
-        self.id
-    }
-
-    fn list(&self) -> (Tenant, ApprovalStatus) {
-        (self.tenant, self.status)
+    fn place(&self) -> (Self::List, Self::Id) {
+        ((self.tenant, self.status), self.id)
     }
 
     fn due_at(&self) -> Option<Millis> {
@@ -151,22 +143,14 @@ impl Record for Approval {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Approvals {
     pub(crate) table: Table<Approval>,
-    /// Open approvals by [`Approval::digest`].
-    open: OrdSet<(Tenant, Hash, ApprovalId)>,
-    /// Denied and expired approvals in the same way.
-    refused: OrdSet<(Tenant, Hash, ApprovalId)>,
+    /// All but the consumed approvals, by whether they are open, and by [`Approval::digest`].
+    by_digest: OrdSet<(bool, Tenant, Hash, ApprovalId)>,
     /// Approvals that are no longer open, in the order in which the state forgets them: those of
     /// each tenant, and all under `None`.
     pub(crate) ended: OrdSet<(Option<Tenant>, Millis, ApprovalId)>,
 }
 
-impl Deref for Approvals {
-    type Target = Table<Approval>;
-
-    fn deref(&self) -> &Table<Approval> {
-        &self.table
-    }
-}
+deref_to_table!(Approvals, Approval);
 
 impl Approvals {
     /// Returns the approval if `tenant` has it.
@@ -199,35 +183,22 @@ impl Approvals {
         self.get(id)
     }
 
-    /// Returns the open approvals with the digest of `new`: at most one of each status, unless an expired
-    /// one waits for a tick.
-    pub(super) fn open_like(
+    /// Returns the approvals with the digest of `new`, the oldest first: the open ones, or else the
+    /// denied and expired ones. At most one of each status is open, unless an expired one waits for a tick.
+    pub(super) fn like(
         &self,
         new: &Approval,
-    ) -> impl Iterator<Item = &Arc<Approval>> + use<'_> {
-        let equal = self.open.range(like(new));
-        equal.filter_map(|(_, _, id)| self.get(id))
-    }
-
-    /// Returns the newest denied or expired approval with the digest of `new`.
-    pub(super) fn refused_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
-        let (_, _, id) = self.refused.range(like(new)).next_back()?;
-        self.get(id)
-    }
-
-    /// Returns the index that has approvals of this status.
-    fn index(&mut self, status: ApprovalStatus) -> Option<&mut OrdSet<(Tenant, Hash, ApprovalId)>> {
-        match status {
-            ApprovalStatus::Pending | ApprovalStatus::Approved => Some(&mut self.open),
-            ApprovalStatus::Denied | ApprovalStatus::Expired => Some(&mut self.refused),
-            ApprovalStatus::Consumed => None,
-        }
+        are_open: bool,
+    ) -> impl DoubleEndedIterator<Item = &Arc<Approval>> + use<'_> {
+        let digest = new.digest();
+        let bound = |byte| (are_open, new.tenant, digest, ApprovalId([byte; 16]));
+        self.by_digest.range(bound(0)..=bound(u8::MAX)).filter_map(|(.., id)| self.get(id))
     }
 
     pub(crate) fn insert(&mut self, approval: Arc<Approval>) {
-        self.unlist(approval.id);
-        if let Some(index) = self.index(approval.status) {
-            index.insert(entry(&approval));
+        self.remove(approval.id);
+        if approval.status != ApprovalStatus::Consumed {
+            self.by_digest.insert(entry(&approval));
         }
         if !approval.status.is_open() {
             self.ended.insert((None, approval.due(), approval.id));
@@ -237,26 +208,13 @@ impl Approvals {
     }
 
     pub(super) fn remove(&mut self, id: ApprovalId) {
-        self.unlist(id);
-        self.table.remove(&id);
-    }
-
-    fn unlist(&mut self, id: ApprovalId) {
-        let Some(old) = self.get(&id).cloned() else { return };
-        if let Some(index) = self.index(old.status) {
-            index.remove(&entry(&old));
-        }
+        let Some(old) = self.table.remove(&id) else { return };
+        self.by_digest.remove(&entry(&old));
         self.ended.remove(&(None, old.due(), id));
         self.ended.remove(&(Some(old.tenant), old.due(), id));
     }
 }
 
-/// Returns the range of an index with the digest of `new`.
-fn like(new: &Approval) -> RangeInclusive<(Tenant, Hash, ApprovalId)> {
-    let (tenant, digest, _) = entry(new);
-    (tenant, digest, ApprovalId([0; 16]))..=(tenant, digest, ApprovalId([u8::MAX; 16]))
-}
-
-fn entry(approval: &Approval) -> (Tenant, Hash, ApprovalId) {
-    (approval.tenant, approval.digest(), approval.id)
+fn entry(approval: &Approval) -> (bool, Tenant, Hash, ApprovalId) {
+    (approval.status.is_open(), approval.tenant, approval.digest(), approval.id)
 }

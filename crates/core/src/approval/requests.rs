@@ -30,7 +30,7 @@ pub(crate) fn request(
     if let Some(known) = state.approvals.get(&new.id) {
         return Decision::repeated(&pending(known), known.has_request_of(&new), KIND);
     }
-    let mut equal = state.approvals.open_like(&new);
+    let mut equal = state.approvals.like(&new, true);
     if let Some(known) = equal.find(|known| known.status_at(at) == ApprovalStatus::Pending) {
         let Some(requester) = requester.filter(|key| !known.asked_by.contains(key)) else {
             return Ok(Decision::unchanged(pending(known)));
@@ -45,9 +45,8 @@ pub(crate) fn request(
     }
     let forgotten = make_room(state, new.tenant)?;
     let new = Arc::new(new);
-    let event = |chain, event: ApprovalEvent| Event { chain, fact: event.into() };
-    let forgotten = forgotten.map(|old| event(old.tenant, ApprovalEvent::Forgotten(old.id)));
-    let requested = event(new.tenant, ApprovalEvent::Requested(Arc::clone(&new)));
+    let forgotten = forgotten.map(|old| Event::new(old.tenant, ApprovalEvent::Forgotten(old.id)));
+    let requested = Event::new(new.tenant, ApprovalEvent::Requested(Arc::clone(&new)));
     Ok(Decision::of(forgotten.into_iter().chain([requested]).collect(), pending(&new)))
 }
 
@@ -98,7 +97,7 @@ pub(crate) fn check_collector(
 /// and whose token was not collected, or one that was denied or has expired a short time ago. So a client
 /// that repeats its request learns of the refusal, and a person is not asked again at once.
 pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
-    let open = || state.approvals.open_like(new);
+    let open = || state.approvals.like(new, true);
     let with = |status| open().find(|known| known.status_at(at) == status);
     if let Some(approved) = with(ApprovalStatus::Approved) {
         return Some(approved.id);
@@ -106,7 +105,7 @@ pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<Appr
     if with(ApprovalStatus::Pending).is_some() {
         return None;
     }
-    let refused = state.approvals.refused_like(new);
+    let refused = state.approvals.like(new, false).next_back();
     // One that has expired is open until the next tick.
     let refused = with(ApprovalStatus::Expired).or(refused);
     let stands = |known: &&Arc<Approval>| {
@@ -149,10 +148,12 @@ pub(crate) fn collect(
 }
 
 impl State {
-    /// Returns the digest of an agent, and of all its credentials: the holder of a new one must not collect a
-    /// token that a person has approved for somebody else.
+    /// Returns the digest of all that an approver sees of an agent, and of all its credentials: the holder
+    /// of a new one must not collect a token that a person has approved for somebody else.
     pub(crate) fn approval_digest(&self, agent: &Agent) -> Hash {
-        let digest = self.agents.approver_digest_of(agent);
+        let own = (agent.public_key, agent.require_signature, &agent.client.keys);
+        let digest: Hash =
+            Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), own))).into();
         // The epoch of an issuer advances with its keys.
         let epoch = |issuer| self.trusted_issuers.get(&issuer).map(|issuer| issuer.epoch);
         let identities = self.identities.list(&agent.id);

@@ -32,7 +32,7 @@ impl Decide for SetPlans {
             }
         }
         for (name, old) in &state.plans.by_name {
-            if !plans.contains_key(name) && state.organizations.are_on_plan(name) {
+            if !plans.contains_key(name) && state.organizations.on_plan.get(name) > 0 {
                 let kept = Plan { is_offered: false, ..Plan::clone(old) };
                 plans.insert(name.clone(), Arc::new(kept));
             }
@@ -121,8 +121,7 @@ pub(crate) fn change_plan(
     });
     let is_upgrade = state.plans.get(&from).is_none_or(|from| to.rank >= from.rank);
     let event = if is_upgrade { BillingEvent::PlanUpgraded } else { BillingEvent::PlanDowngraded };
-    let fact = event(Arc::clone(org), from, Arc::clone(to)).into();
-    Ok(Some(Event { chain: Tenant::live(org.id), fact }))
+    Ok(Some(Event::new(Tenant::live(org.id), event(Arc::clone(org), from, Arc::clone(to)))))
 }
 
 fn check_usage(state: &State, at: Millis, org: OrgId, to: &Plan) -> Result<(), Refusal> {

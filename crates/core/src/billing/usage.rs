@@ -66,28 +66,28 @@ impl State {
     /// of their own, as large as the quota, and count only beyond it.
     pub fn state_bytes(&self, org: OrgId) -> u64 {
         let of_tenant = |tenant| {
+            let windows = self.policies.windows.of_tenant.get(&tenant);
             [
-                (self.tokens.lists.bytes_of_tenant(tenant), 1),
-                (self.tokens.counts.get(&tenant), limits::TOKEN_RECORD_BYTES),
-                (self.nonces.of_tenant.get(&tenant), limits::NONCE_BYTES),
-                (self.policies.windows.of_tenant.get(&tenant), limits::THROTTLE_WINDOW_BYTES),
+                self.tokens.lists.bytes_of_tenant(tenant),
+                self.tokens.counts.get(&tenant).saturating_mul(limits::TOKEN_RECORD_BYTES),
+                self.nonces.of_tenant.get(&tenant).saturating_mul(limits::NONCE_BYTES),
+                windows.saturating_mul(limits::THROTTLE_WINDOW_BYTES),
             ]
         };
         let of_org = [
-            (self.api_keys.bytes_of(org), 1),
-            (self.agents.bytes_of(org), 1),
-            (self.policies.bytes_of(org), 1),
-            (self.approvals.bytes_of(org), 1),
-            (self.webhooks.bytes_of(org), 1),
-            (self.domains.bytes_of(org), 1),
-            (self.resources.bytes_of(org), 1),
-            (self.trusted_issuers.bytes_of(org), 1),
-            (self.identities.bytes_of(org), 1),
-            (self.replies.bytes_of(org), 1),
+            self.api_keys.bytes_of(org),
+            self.agents.bytes_of(org),
+            self.policies.bytes_of(org),
+            self.approvals.bytes_of(org),
+            self.webhooks.bytes_of(org),
+            self.domains.bytes_of(org),
+            self.resources.bytes_of(org),
+            self.trusted_issuers.bytes_of(org),
+            self.identities.bytes_of(org),
+            self.replies.bytes_of(org),
         ];
         let all = org.tenants().into_iter().flat_map(of_tenant).chain(of_org);
-        let all =
-            all.fold(0, |sum: u64, (number, each)| sum.saturating_add(number.saturating_mul(each)));
+        let all = all.fold(0, u64::saturating_add);
         let allowance = self.plan_of(org).map_or(0, |plan| plan.limits.state_bytes());
         all.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
     }

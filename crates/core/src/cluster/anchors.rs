@@ -59,7 +59,7 @@ impl State {
 
     /// Returns whether `agent` is that of any service of `tenant`.
     pub fn is_service(&self, tenant: Tenant, agent: AgentId) -> bool {
-        self.resources.names_agent(agent)
+        self.resources.of_agent.get(&agent) > 0
             && (self.suspended_anchors.is_empty()
                 || self.resources.list(&tenant).any(|it| self.serves(agent, it)))
     }

@@ -61,10 +61,8 @@ impl Decide for Restore {
         facts.push(OperatorKeyEvent::Created(self.operator_key.key(at)).into());
         let system = facts.into_iter().map(|fact| Event { chain: Tenant::SYSTEM, fact });
         let others = state.chains.keys().filter(|chain| **chain != Tenant::SYSTEM);
-        let others = others.map(|chain| Event {
-            chain: *chain,
-            fact: ClusterEvent::ChainRestored(Arc::clone(&restoration)).into(),
-        });
+        let lost = ClusterEvent::ChainRestored(Arc::clone(&restoration));
+        let others = others.map(|chain| Event::new(*chain, lost.clone()));
         Ok(Decision::of(system.chain(others).collect(), restoration))
     }
 }
@@ -93,49 +91,42 @@ impl Decide for LiftSuspension {
     fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
         let (api_keys, agents) = state.suspended();
         let anchors = state.suspended_anchors.len() as u64;
-        let lifted =
-            |lifted_keys: u64, lifted_agents: u64, lifted_anchors: u64| SuspensionsLifted {
-                api_keys: lifted_keys,
-                agents: lifted_agents,
-                trust_anchors: lifted_anchors,
-                api_keys_left: api_keys.saturating_sub(lifted_keys),
-                agents_left: agents.saturating_sub(lifted_agents),
-                trust_anchors_left: anchors.saturating_sub(lifted_anchors),
-            };
-        match self.0 {
-            Suspension::All(()) if api_keys + agents + anchors == 0 => {
-                Ok(Decision::unchanged(lifted(0, 0, 0)))
-            }
+        // The event, and the numbers of API keys, agents and anchors whose suspension it lifts.
+        let (chain, fact, lifted): (_, Fact, _) = match self.0 {
             Suspension::All(()) => {
                 let event = ClusterEvent::SuspensionsLifted(api_keys, agents, anchors);
-                Ok(Decision::one(Tenant::SYSTEM, event, lifted(api_keys, agents, anchors)))
+                (Tenant::SYSTEM, event.into(), [api_keys, agents, anchors])
             }
             Suspension::Anchor(anchor) => {
                 let (tenant, _) = state.find_anchor(anchor)?;
-                if !state.is_suspended(anchor) {
-                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
-                }
-                Ok(Decision::one(tenant, ClusterEvent::AnchorReinstated(anchor), lifted(0, 0, 1)))
+                let count = u64::from(state.is_suspended(anchor));
+                (tenant, ClusterEvent::AnchorReinstated(anchor).into(), [0, 0, count])
             }
             Suspension::ApiKey(id) => {
                 let key =
                     state.api_keys.get(&id).ok_or(Refusal::NotFound(ResourceKind::ApiKey(())))?;
-                if !state.api_keys.suspended.contains(&id) {
-                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
-                }
+                let count = u64::from(state.api_keys.suspended.contains(&id));
                 let event = ApiKeyEvent::SuspensionLifted(Arc::clone(key));
-                Ok(Decision::one(Tenant::live(key.tenant.org), event, lifted(1, 0, 0)))
+                (Tenant::live(key.tenant.org), event.into(), [count, 0, 0])
             }
             Suspension::Agent(id) => {
                 let agent =
                     state.agents.get(&id).ok_or(Refusal::NotFound(ResourceKind::Agent(())))?;
-                if !state.agents.suspended.contains(&id) {
-                    return Ok(Decision::unchanged(lifted(0, 0, 0)));
-                }
+                let count = u64::from(state.agents.suspended.contains(&id));
                 let event = AgentEvent::SuspensionLifted(Arc::clone(agent));
-                Ok(Decision::one(agent.tenant, event, lifted(0, 1, 0)))
+                (agent.tenant, event.into(), [0, count, 0])
             }
-        }
+        };
+        let [lifted_keys, lifted_agents, lifted_anchors] = lifted;
+        let reply = SuspensionsLifted {
+            api_keys: lifted_keys,
+            agents: lifted_agents,
+            trust_anchors: lifted_anchors,
+            api_keys_left: api_keys.saturating_sub(lifted_keys),
+            agents_left: agents.saturating_sub(lifted_agents),
+            trust_anchors_left: anchors.saturating_sub(lifted_anchors),
+        };
+        Ok(Decision::all(chain, (lifted != [0; 3]).then_some(fact), reply))
     }
 }
 
@@ -206,34 +197,28 @@ impl State {
     }
 
     fn expire_approvals(&mut self) {
-        let open = self.approvals.values().filter(|approval| approval.status.is_open());
-        let expired: Vec<_> = open
-            .map(|known| Approval { status: ApprovalStatus::Expired, ..Approval::clone(known) })
-            .collect();
-        expired.into_iter().for_each(|approval| self.approvals.insert(Arc::new(approval)));
+        for open in self.approvals.clone().values().filter(|it| it.status.is_open()) {
+            let expired = Approval { status: ApprovalStatus::Expired, ..Approval::clone(open) };
+            self.approvals.insert(Arc::new(expired));
+        }
     }
 
     /// Disables all webhooks: one that was deleted after the backup was made must receive nothing.
     fn disable_webhooks(&mut self, at: Millis) {
-        let enabled = self.webhooks.values().filter(|webhook| webhook.disabled.is_none());
-        let disabled = enabled.map(|known| {
-            let outbox = self.webhooks.outbox(&known.id);
-            let position = outbox.map_or(0, |outbox| outbox.progress.position);
+        for known in self.webhooks.clone().values().filter(|it| it.disabled.is_none()) {
+            let position = self.webhooks.outbox(&known.id).map_or(0, |it| it.progress.position);
             let mut webhook = Webhook::clone(known);
             webhook.disable(DisabledReason::Restored, at, self.chain_end(known.tenant), position);
-            Arc::new(webhook)
-        });
-        let disabled: Vec<_> = disabled.collect();
-        disabled.into_iter().for_each(|webhook| self.webhooks.insert(webhook));
+            self.webhooks.insert(Arc::new(webhook));
+        }
     }
 
     /// Makes all domains due for a lookup, which finds those that were lost after the backup was
     /// made.
     fn recheck_domains(&mut self) {
-        let checked = self.domains.values().filter(|domain| domain.last_checked_at.is_some());
-        let due: Vec<_> = checked
-            .map(|domain| Arc::new(DnsDomain { last_checked_at: None, ..DnsDomain::clone(domain) }))
-            .collect();
-        due.into_iter().for_each(|domain| self.domains.insert(domain));
+        for checked in self.domains.clone().values().filter(|it| it.last_checked_at.is_some()) {
+            let due = DnsDomain { last_checked_at: None, ..DnsDomain::clone(checked) };
+            self.domains.insert(Arc::new(due));
+        }
     }
 }

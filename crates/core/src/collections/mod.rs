@@ -12,5 +12,6 @@ pub use counts::Counts;
 pub use expiring::{Expires, Expiring};
 pub(crate) use merge::merge;
 pub use span::{Found, Span};
+pub(crate) use table::deref_to_table;
 pub use table::{Record, Table};
 pub use tree::Tree;

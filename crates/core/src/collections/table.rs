@@ -19,10 +19,8 @@ pub trait Record {
     /// status.
     type List: Ord + Copy + Debug;
 
-    fn id(&self) -> Self::Id;
-
-    /// Returns the list that contains the record.
-    fn list(&self) -> Self::List;
+    /// Returns the list that contains the record, and its id.
+    fn place(&self) -> (Self::List, Self::Id);
 
     /// Returns the time at which the record is due for a tick or a lookup, if there is one.
     fn due_at(&self) -> Option<Millis> {
@@ -50,6 +48,22 @@ pub struct Table<R: Record> {
     bytes: Counts<OrgId>,
 }
 
+/// Lets a part of the state be read like its field `table`. Changes must go through the part, which
+/// has further indexes.
+macro_rules! deref_to_table {
+    ($part:ty, $record:ty) => {
+        impl std::ops::Deref for $part {
+            type Target = Table<$record>;
+
+            fn deref(&self) -> &Table<$record> {
+                &self.table
+            }
+        }
+    };
+}
+
+pub(crate) use deref_to_table;
+
 impl<R: Record> Default for Table<R> {
     fn default() -> Self {
         Self {
@@ -70,7 +84,7 @@ impl<R: Record> Table<R> {
 
     /// Returns the record of `list` with this id.
     pub fn find(&self, list: R::List, id: R::Id) -> Option<&Arc<R>> {
-        self.get(&id).filter(|record| record.list() == list)
+        self.get(&id).filter(|record| record.place().0 == list)
     }
 
     /// Returns the record to which a secret with this hash belongs.
@@ -151,9 +165,9 @@ impl<R: Record> Table<R> {
 
     /// Inserts a record and returns the one that it replaces.
     pub(crate) fn insert(&mut self, record: Arc<R>) -> Option<Arc<R>> {
-        let id = record.id();
+        let (list, id) = record.place();
         let old = self.remove(&id);
-        self.lists.entry(record.list()).or_default().insert(id);
+        self.lists.entry(list).or_default().insert(id);
         self.due.extend(record.due_at().map(|due_at| (due_at, id)));
         self.by_secret.extend(record.secrets().into_iter().flatten().map(|secret| (secret, id)));
         let (org, bytes) = record.quota();
@@ -175,7 +189,7 @@ impl<R: Record> Table<R> {
     /// Removes and returns the record with this id.
     pub(crate) fn remove(&mut self, id: &R::Id) -> Option<Arc<R>> {
         let old = self.records.remove(id)?;
-        let list = old.list();
+        let (list, _) = old.place();
         if let Some(ids) = self.lists.get_mut(&list) {
             ids.remove(id);
             if ids.is_empty() {

@@ -60,7 +60,7 @@ impl Decide for CreateDomain {
         }
         let most = limits::DOMAINS_PER_ORGANIZATION_MAX;
         Refusal::check_room(state.domains.count(&org), most, "domains of one organization")?;
-        let domain = Arc::new(DnsDomain {
+        let domain = DnsDomain {
             id: self.id,
             org,
             name: self.name.as_str().into(),
@@ -73,8 +73,8 @@ impl Decide for CreateDomain {
             created_at: at,
             verified_at: None,
             lost_at: None,
-        });
-        Ok(Decision::one(domain.chain(), DomainEvent::Created(Arc::clone(&domain)), domain))
+        };
+        Ok(Decision::storing(domain.chain(), domain, DomainEvent::Created))
     }
 }
 
@@ -157,7 +157,6 @@ impl Decide for RecordDomainCheck {
                 DomainEvent::Failed
             }
         };
-        let new = Arc::new(new);
-        Ok(Decision::one(new.chain(), event(Arc::clone(&new)), new))
+        Ok(Decision::storing(new.chain(), new, event))
     }
 }

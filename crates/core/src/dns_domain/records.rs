@@ -1,6 +1,6 @@
 //! Domains as the state keeps them.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use imbl::OrdMap;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Millis,
     codec::{self, stored_enum, stored_tags},
-    collections::{Record, Table},
+    collections::{Record, Table, deref_to_table},
     id::{DomainId, OrgId, Tenant},
     limits,
 };
@@ -120,12 +120,8 @@ impl Record for DnsDomain {
     type Id = DomainId;
     type List = OrgId;
 
-    fn id(&self) -> DomainId {
-        self.id
-    }
-
-    fn list(&self) -> OrgId {
-        self.org
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.org, self.id)
     }
 
     /// Nodes look up again only domains that were verified once.
@@ -148,13 +144,7 @@ pub struct Domains {
     verified: OrdMap<OrgId, Arc<[Arc<str>]>>,
 }
 
-impl Deref for Domains {
-    type Target = Table<DnsDomain>;
-
-    fn deref(&self) -> &Table<DnsDomain> {
-        &self.table
-    }
-}
+deref_to_table!(Domains, DnsDomain);
 
 impl Domains {
     /// Returns the sorted names of an organisation's verified domains; `None` if there are none.

@@ -47,7 +47,7 @@ pub(crate) fn decide_once(
         expires_at: at.saturating_add(limits::IDEMPOTENCY_MEMORY_S * 1000),
     };
     let event = IdempotencyEvent::ReplyKept(claim.record, Arc::new(record));
-    decision.events.push(Event { chain: Tenant::live(org), fact: event.into() });
+    decision.events.push(Event::new(Tenant::live(org), event));
     Ok(decision)
 }
 

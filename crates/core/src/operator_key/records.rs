@@ -25,11 +25,9 @@ impl Record for OperatorKey {
     type Id = OperatorKeyId;
     type List = ();
 
-    fn id(&self) -> OperatorKeyId {
-        self.id
+    fn place(&self) -> (Self::List, Self::Id) {
+        ((), self.id)
     }
-
-    fn list(&self) {}
 
     fn secrets(&self) -> [Option<Hash>; 2] {
         [Some(self.secret_hash), None]

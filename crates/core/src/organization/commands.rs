@@ -44,15 +44,15 @@ impl Decide for CreateOrganization {
         }
         Refusal::check_room(state.organizations.len(), limits::ORGANIZATIONS_MAX, "organizations")?;
         let plan = state.plans.offered(&self.plan).ok_or_else(|| billing::unknown_plan(state))?;
-        let org = Arc::new(Organization {
+        let org = Organization {
             id: self.id,
             name: self.name.clone(),
             plan: plan.name.clone(),
             status: OrganizationStatus::Active,
             created_at: at,
             updated_at: at,
-        });
-        Ok(Decision::one(Tenant::SYSTEM, OrganizationEvent::Created(Arc::clone(&org)), org))
+        };
+        Ok(Decision::storing(Tenant::SYSTEM, org, OrganizationEvent::Created))
     }
 }
 
@@ -73,7 +73,7 @@ impl Decide for UpdateOrganization {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let mut org = Arc::clone(state.organizations.open(self.id)?);
         let mut events = Vec::new();
-        let system = |event: OrganizationEvent| Event { chain: Tenant::SYSTEM, fact: event.into() };
+        let system = |event: OrganizationEvent| Event::new(Tenant::SYSTEM, event);
         let changed = |org: &Organization| Organization { updated_at: at, ..org.clone() };
         if let Some(name) = self.name.clone().filter(|name| *name != org.name) {
             text::name("name", &name)?;
@@ -148,20 +148,14 @@ impl Decide for DeleteOrganization {
             Err(Refusal::OrganizationDeleted(())) => return Ok(Decision::unchanged(Deleted)),
             org => org?,
         };
-        let event = |chain, fact| Event { chain, fact };
         let tenants = org.id.tenants();
-        let webhooks = tenants.iter().flat_map(|tenant| state.webhooks.list(tenant));
-        let webhooks = webhooks.map(|webhook| {
-            event(webhook.tenant, WebhookEvent::Deleted(Arc::clone(webhook), at).into())
-        });
-        let domains = state
-            .domains
-            .list(&org.id)
-            .map(|domain| event(domain.chain(), DomainEvent::Deleted(Arc::clone(domain)).into()));
+        let webhooks = tenants.iter().flat_map(|tenant| state.webhooks.list(tenant)).cloned();
+        let webhooks = webhooks.map(|it| Event::new(it.tenant, WebhookEvent::Deleted(it, at)));
+        let domains = state.domains.list(&org.id).cloned();
+        let domains = domains.map(|it| Event::new(it.chain(), DomainEvent::Deleted(it)));
         let status = OrganizationStatus::Deleted;
         let deleted = Organization { status, updated_at: at, ..Organization::clone(org) };
-        let deleted = OrganizationEvent::Deleted(Arc::new(deleted));
-        let deleted = event(Tenant::SYSTEM, deleted.into());
+        let deleted = Event::new(Tenant::SYSTEM, OrganizationEvent::Deleted(Arc::new(deleted)));
         Ok(Decision::of(webhooks.chain(domains).chain([deleted]).collect(), Deleted))
     }
 }

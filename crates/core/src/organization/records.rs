@@ -1,6 +1,6 @@
 //! Organisations as the state keeps them.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Millis, Refusal, ResourceKind,
     codec::stored_tags,
-    collections::{Counts, Record, Table},
+    collections::{Counts, Record, Table, deref_to_table},
     id::{OrgId, Tenant},
 };
 
@@ -75,37 +75,25 @@ impl Record for Organization {
     type Id = OrgId;
     type List = ();
 
-    fn id(&self) -> OrgId {
-        self.id
+    fn place(&self) -> (Self::List, Self::Id) {
+        ((), self.id)
     }
-
-    fn list(&self) {}
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Organizations {
     table: Table<Organization>,
-    on_plan: Counts<String>,
+    /// The number of organisations on each plan.
+    pub(crate) on_plan: Counts<String>,
     /// The status of the few organisations that are not active. Every verification looks here.
     inactive: OrdMap<OrgId, OrganizationStatus>,
     /// The environments whose settings differ from the default.
     pub(crate) configured: OrdMap<Tenant, Settings>,
 }
 
-impl Deref for Organizations {
-    type Target = Table<Organization>;
-
-    fn deref(&self) -> &Table<Organization> {
-        &self.table
-    }
-}
+deref_to_table!(Organizations, Organization);
 
 impl Organizations {
-    /// Returns whether an organisation is on the plan of this name.
-    pub(crate) fn are_on_plan(&self, name: &String) -> bool {
-        self.on_plan.get(name) > 0
-    }
-
     /// Returns an organisation that was not deleted.
     ///
     /// # Errors

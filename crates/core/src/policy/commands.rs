@@ -79,8 +79,7 @@ impl CreatePolicy {
             return Decision::repeated(known, is_same, KIND);
         }
         check_size(&policy)?;
-        let policy = Arc::new(policy);
-        Ok(Decision::one(tenant, PolicyEvent::Created(Arc::clone(&policy)), policy))
+        Ok(Decision::storing(tenant, policy, PolicyEvent::Created))
     }
 }
 
@@ -135,17 +134,15 @@ fn is_bounded(rule: &Rule) -> bool {
 
 /// Limits the stored form of the whole policy.
 fn check_size(policy: &Policy) -> Result<(), Refusal> {
-    match policy.stored_bytes() {
-        0..=limits::POLICY_MAX_BYTES => Ok(()),
-        bytes => {
-            let most = limits::POLICY_MAX_BYTES;
-            let message = format!(
-                "would make the policy {bytes} bytes large in its stored form, its name and \
-                 description included; at most {most} fit"
-            );
-            Err(invalid("rules", message))
-        }
+    let (bytes, most) = (policy.stored_bytes(), limits::POLICY_MAX_BYTES);
+    if bytes <= most {
+        return Ok(());
     }
+    let message = format!(
+        "would make the policy {bytes} bytes large in its stored form, its name and description \
+         included; at most {most} fit"
+    );
+    Err(invalid("rules", message))
 }
 
 /// Limits the cost of evaluating all active policies of a tenant.
@@ -206,21 +203,7 @@ impl UpdatePolicy {
         }
         names
     }
-}
 
-impl Decide for UpdatePolicy {
-    type Reply = Arc<Policy>;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let decision = self.decide_alone(state, at, caller.tenant()?)?;
-        if let Ok(policy) = &decision.reply {
-            check_steps(state, policy)?;
-        }
-        Ok(decision)
-    }
-}
-
-impl UpdatePolicy {
     /// Decides the command without the limits on all policies of `tenant` together.
     pub(super) fn decide_alone(
         &self,
@@ -250,6 +233,18 @@ impl UpdatePolicy {
             check_rules(&policy.rules)?;
         }
         Ok(Decision::all(policy.tenant, facts, Arc::new(policy)))
+    }
+}
+
+impl Decide for UpdatePolicy {
+    type Reply = Arc<Policy>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let decision = self.decide_alone(state, at, caller.tenant()?)?;
+        if let Ok(policy) = &decision.reply {
+            check_steps(state, policy)?;
+        }
+        Ok(decision)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Policies as the state keeps them.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Effect, Rule, RuleRef, Rules, ThrottleKey, Window, windows::Windows};
 use crate::{
     Hash, Millis, codec,
-    collections::{Counts, Record, Table},
+    collections::{Counts, Record, Table, deref_to_table},
     id::{OrgId, PolicyId, Tenant},
     limits,
 };
@@ -69,12 +69,8 @@ impl Record for Policy {
     type Id = PolicyId;
     type List = Tenant;
 
-    fn id(&self) -> PolicyId {
-        self.id
-    }
-
-    fn list(&self) -> Tenant {
-        self.tenant
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.tenant, self.id)
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -96,13 +92,7 @@ pub struct Policies {
     pub(crate) windows: Windows,
 }
 
-impl Deref for Policies {
-    type Target = Table<Policy>;
-
-    fn deref(&self) -> &Table<Policy> {
-        &self.table
-    }
-}
+deref_to_table!(Policies, Policy);
 
 impl Policies {
     /// Returns the epoch of a tenant's policies.

@@ -79,9 +79,7 @@ impl Decide for CreateResource {
         }
         let most = limits::RESOURCES_PER_TENANT_MAX;
         Refusal::check_room(state.resources.count(&tenant), most, "resources in this environment")?;
-        let resource = Arc::new(resource);
-        let event = ProtectedResourceEvent::Created(Arc::clone(&resource));
-        Ok(Decision::one(tenant, event, resource))
+        Ok(Decision::storing(tenant, resource, ProtectedResourceEvent::Created))
     }
 }
 
@@ -172,9 +170,7 @@ impl Decide for UpdateResource {
         }
         check(state, caller, &new)?;
         new.updated_at = at;
-        let new = Arc::new(new);
-        let event = ProtectedResourceEvent::Updated(Arc::clone(&new), changed);
-        Ok(Decision::one(new.tenant, event, new))
+        Ok(Decision::storing(new.tenant, new, |it| ProtectedResourceEvent::Updated(it, changed)))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Protected resources as the state keeps them.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Millis,
     codec::{self, stored_tags},
-    collections::{Counts, Record, Table},
+    collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, OrgId, ResourceId, Tenant},
     limits,
 };
@@ -61,12 +61,8 @@ impl Record for ProtectedResource {
     type Id = ResourceId;
     type List = Tenant;
 
-    fn id(&self) -> ResourceId {
-        self.id
-    }
-
-    fn list(&self) -> Tenant {
-        self.tenant
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.tenant, self.id)
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -79,16 +75,11 @@ pub struct ProtectedResources {
     table: Table<ProtectedResource>,
     /// By [`ProtectedResource::key`] and [`ProtectedResource::identifier`].
     by_name: OrdMap<(Arc<str>, Tenant), ResourceId>,
-    of_agent: Counts<AgentId>,
+    /// The number of resources that name each agent.
+    pub(crate) of_agent: Counts<AgentId>,
 }
 
-impl Deref for ProtectedResources {
-    type Target = Table<ProtectedResource>;
-
-    fn deref(&self) -> &Table<ProtectedResource> {
-        &self.table
-    }
-}
+deref_to_table!(ProtectedResources, ProtectedResource);
 
 impl ProtectedResources {
     /// Returns the resource of `tenant` with this identifier or key.
@@ -98,11 +89,6 @@ impl ProtectedResources {
             return None;
         }
         self.get(self.by_name.get(&(name.into(), tenant))?)
-    }
-
-    /// Returns whether `agent` is that of any resource.
-    pub fn names_agent(&self, agent: AgentId) -> bool {
-        self.of_agent.get(&agent) > 0
     }
 
     pub(crate) fn insert(&mut self, resource: Arc<ProtectedResource>) {

@@ -35,13 +35,13 @@ impl Decide for RegisterSigningKey {
             let is_same = key.node == node && key.public_key == self.public_key;
             return Decision::repeated(key, is_same, KIND);
         }
-        if keys.has_public_key(&self.public_key) {
+        if keys.by_public_key.contains_key(&self.public_key) {
             return Err(Refusal::IdTaken(KIND));
         }
         if keys.len() >= limits::SIGNING_KEYS_MAX || keys.next_number == u32::MAX {
             return Err(Refusal::too_many("signing keys", limits::SIGNING_KEYS_MAX as u64));
         }
-        let key = Arc::new(SigningKey {
+        let key = SigningKey {
             id: self.id,
             number: keys.next_number,
             node,
@@ -50,8 +50,8 @@ impl Decide for RegisterSigningKey {
             retired_at: None,
             revoked_at: None,
             last_expiry: 0,
-        });
-        Ok(Decision::one(Tenant::SYSTEM, SigningKeyEvent::Registered(Arc::clone(&key)), key))
+        };
+        Ok(Decision::storing(Tenant::SYSTEM, key, SigningKeyEvent::Registered))
     }
 }
 
@@ -70,8 +70,8 @@ impl Decide for RetireSigningKey {
         if !old.can_sign() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        let key = Arc::new(SigningKey { retired_at: Some(at), ..SigningKey::clone(old) });
-        Ok(Decision::one(Tenant::SYSTEM, SigningKeyEvent::Retired(Arc::clone(&key)), key))
+        let key = SigningKey { retired_at: Some(at), ..SigningKey::clone(old) };
+        Ok(Decision::storing(Tenant::SYSTEM, key, SigningKeyEvent::Retired))
     }
 }
 
@@ -87,7 +87,7 @@ impl Decide for RevokeSigningKey {
         if old.revoked_at.is_some() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        let key = Arc::new(SigningKey { revoked_at: Some(at), ..SigningKey::clone(old) });
-        Ok(Decision::one(Tenant::SYSTEM, SigningKeyEvent::Revoked(Arc::clone(&key)), key))
+        let key = SigningKey { revoked_at: Some(at), ..SigningKey::clone(old) };
+        Ok(Decision::storing(Tenant::SYSTEM, key, SigningKeyEvent::Revoked))
     }
 }

@@ -1,14 +1,14 @@
 //! Signing keys as the state keeps them. Token records name a key by a small number, which is never
 //! reused.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Millis, Seconds,
-    collections::{Record, Table},
+    collections::{Record, Table, deref_to_table},
     id::SigningKeyId,
     limits,
 };
@@ -55,12 +55,8 @@ impl Record for SigningKey {
     /// Whether the key is retired and not revoked.
     type List = bool;
 
-    fn id(&self) -> u32 {
-        self.number
-    }
-
-    fn list(&self) -> bool {
-        self.retired_at.is_some() && self.revoked_at.is_none()
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.retired_at.is_some() && self.revoked_at.is_none(), self.number)
     }
 }
 
@@ -69,18 +65,12 @@ impl Record for SigningKey {
 pub struct SigningKeys {
     table: Table<SigningKey>,
     numbers: OrdMap<SigningKeyId, u32>,
-    by_public_key: OrdMap<[u8; 32], u32>,
+    pub(super) by_public_key: OrdMap<[u8; 32], u32>,
     /// The number of the next key.
     pub(crate) next_number: u32,
 }
 
-impl Deref for SigningKeys {
-    type Target = Table<SigningKey>;
-
-    fn deref(&self) -> &Table<SigningKey> {
-        &self.table
-    }
-}
+deref_to_table!(SigningKeys, SigningKey);
 
 impl SigningKeys {
     /// Returns the key with this id, retired and revoked keys included.
@@ -100,10 +90,6 @@ impl SigningKeys {
     /// Returns the retired keys that the state no longer needs at `at`.
     pub(crate) fn forgettable(&self, at: Millis) -> impl Iterator<Item = SigningKeyId> {
         self.list(&true).filter(move |key| key.is_forgettable(at)).map(|key| key.id)
-    }
-
-    pub(crate) fn has_public_key(&self, key: &[u8; 32]) -> bool {
-        self.by_public_key.contains_key(key)
     }
 
     /// Records that the key signed a token that expires at `expires_at`.

@@ -33,7 +33,7 @@ impl Granting<'_> {
     /// Checks the agent's signature, and returns the event that uses up its nonce.
     pub(super) fn admit(&self, state: &State, at: Millis) -> Result<Option<Event>, Refusal> {
         let used = signatures::admit(state, at, self.agent, self.request.signed.as_ref())?;
-        Ok(used.map(|event| Event { chain: self.agent.tenant, fact: event.into() }))
+        Ok(used.map(|event| Event::new(self.agent.tenant, event)))
     }
 
     /// Refuses an evaluation of policies that is old, or whose input has changed.

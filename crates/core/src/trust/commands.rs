@@ -1,22 +1,23 @@
-//! Commands on trusted issuers.
+//! Commands on trusted issuers, and on the identities of agents there.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_token::{Algorithm, NamedKey, SkippedKey};
 use serde::{Deserialize, Serialize};
 
-use super::{IssuerKind, TrustEvent, TrustedIssuer};
+use super::{ClaimValue, Identity, IssuerKind, TrustEvent, TrustedIssuer};
 use crate::{
-    Decide, Decided, Decision, Millis, Refusal, ResourceKind, Seconds, State,
+    Decide, Decided, Decision, Millis, Refusal, ResourceKind, Seconds, State, agent,
     audited::set,
     caller::Caller,
-    id::TrustedIssuerId,
+    id::{AgentId, IdentityId, TrustedIssuerId},
     jwk, limits,
     reply::Deleted,
     text::{self, invalid},
 };
 
 const KIND: ResourceKind = ResourceKind::TrustedIssuer(());
+const IDENTITY: ResourceKind = ResourceKind::Identity(());
 
 /// Trusts an issuer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,8 +91,7 @@ impl Decide for CreateTrustedIssuer {
         let most = limits::TRUSTED_ISSUERS_PER_TENANT_MAX;
         let used = state.trusted_issuers.count(&tenant);
         Refusal::check_room(used, most, "trusted issuers in this environment")?;
-        let issuer = Arc::new(issuer);
-        Ok(Decision::one(tenant, TrustEvent::Created(Arc::clone(&issuer)), issuer))
+        Ok(Decision::storing(tenant, issuer, TrustEvent::Created))
     }
 }
 
@@ -111,17 +111,15 @@ fn check(issuer: &TrustedIssuer) -> Result<(), Refusal> {
     if issuer.algorithms.is_empty() || issuer.algorithms.len() > Algorithm::ALL.len() {
         return Err(invalid("algorithms", "must have at least one, each once"));
     }
+    let most = limits::FOREIGN_TOKEN_AGE_MAX_S;
     match issuer.max_age_s {
         1..=limits::FOREIGN_TOKEN_AGE_MAX_S => Ok(()),
-        _ => {
-            let most = limits::FOREIGN_TOKEN_AGE_MAX_S;
-            Err(invalid("max_age_seconds", format!("must be between 1 and {most}")))
-        }
+        _ => Err(invalid("max_age_seconds", format!("must be between 1 and {most}"))),
     }
 }
 
 /// Changes a trusted issuer. `None` leaves a field as it is, `Some(None)` clears it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTrustedIssuer {
     pub id: TrustedIssuerId,
     pub name: Option<String>,
@@ -153,20 +151,7 @@ impl UpdateTrustedIssuer {
 
     /// Returns whether the command does nothing but disable the issuer.
     pub(crate) fn only_disables(&self) -> bool {
-        *self
-            == Self {
-                id: self.id,
-                name: None,
-                audiences: None,
-                keys: None,
-                jwks_uri: None,
-                algorithms: None,
-                max_age_s: None,
-                single_use: None,
-                enabled: Some(false),
-                dedicated: None,
-                skipped_keys: None,
-            }
+        *self == Self { id: self.id, enabled: Some(false), ..Self::default() }
     }
 }
 
@@ -200,8 +185,7 @@ impl Decide for UpdateTrustedIssuer {
             .epoch
             .checked_add(1)
             .ok_or_else(|| Refusal::too_many("changes of this trusted issuer", u32::MAX.into()))?;
-        let new = Arc::new(new);
-        Ok(Decision::one(new.tenant, TrustEvent::Updated(Arc::clone(&new), changed), new))
+        Ok(Decision::storing(new.tenant, new, |it| TrustEvent::Updated(it, changed)))
     }
 }
 
@@ -216,5 +200,83 @@ impl Decide for DeleteTrustedIssuer {
         let issuer =
             state.trusted_issuers.find(caller.tenant()?, self.0).ok_or(Refusal::NotFound(KIND))?;
         Ok(Decision::one(issuer.tenant, TrustEvent::Deleted(Arc::clone(issuer)), Deleted))
+    }
+}
+
+/// Adds an identity to an agent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddIdentity {
+    pub id: IdentityId,
+    pub agent: AgentId,
+    pub issuer: TrustedIssuerId,
+    /// 1 to 10 claims that a token must have.
+    pub claims: BTreeMap<String, ClaimValue>,
+}
+
+impl Decide for AddIdentity {
+    type Reply = Arc<Identity>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let tenant = caller.tenant()?;
+        let known = state.identities.get(&self.id);
+        let identity = Identity {
+            id: self.id,
+            tenant,
+            agent: self.agent,
+            issuer: self.issuer,
+            claims: self.claims.clone(),
+            created_at: known.map_or(at, |known| known.created_at),
+        };
+        if let Some(known) = known {
+            return Decision::repeated(known, **known == identity, IDENTITY);
+        }
+        agent::find_unrevoked(state, caller, self.agent)?;
+        if state.trusted_issuers.find(tenant, self.issuer).is_none() {
+            return Err(Refusal::NotFound(KIND));
+        }
+        check_claims(&self.claims)?;
+        let most = limits::IDENTITIES_PER_AGENT_MAX;
+        Refusal::check_room(state.identities.count(&self.agent), most, "identities of this agent")?;
+        let most = limits::IDENTITIES_PER_ISSUER_MAX;
+        if state.identities.at_issuer.get(&self.issuer) >= most {
+            return Err(Refusal::too_many("identities at this trusted issuer", most));
+        }
+        Ok(Decision::storing(tenant, identity, TrustEvent::IdentityAdded))
+    }
+}
+
+fn check_claims(claims: &BTreeMap<String, ClaimValue>) -> Result<(), Refusal> {
+    if !(1..=limits::IDENTITY_CLAIMS_MAX).contains(&claims.len()) {
+        return Err(invalid("claims", format!("must have 1 to {}", limits::IDENTITY_CLAIMS_MAX)));
+    }
+    for (name, value) in claims {
+        text::filled("claims", name, limits::CLAIM_MAX_CHARS)?;
+        if let ClaimValue::Text(value) = value {
+            text::filled("claims", value, limits::CLAIM_MAX_CHARS)?;
+            if value.matches('*').count() > limits::CLAIM_STARS_MAX {
+                let most = limits::CLAIM_STARS_MAX;
+                return Err(invalid("claims", format!("can have at most {most} * in each value")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Removes an identity of an agent. Tokens that the agent got with it remain valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoveIdentity {
+    pub agent: AgentId,
+    pub id: IdentityId,
+}
+
+impl Decide for RemoveIdentity {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let tenant = caller.tenant()?;
+        let identity = state.identities.find(self.agent, self.id);
+        let identity = identity.filter(|identity| identity.tenant == tenant);
+        let identity = identity.ok_or(Refusal::NotFound(IDENTITY))?;
+        Ok(Decision::one(tenant, TrustEvent::IdentityRemoved(Arc::clone(identity)), Deleted))
     }
 }

@@ -7,14 +7,14 @@
 
 mod commands;
 mod events;
-mod identity;
 mod proof;
 mod records;
 #[cfg(test)]
 mod tests;
 
-pub use commands::{CreateTrustedIssuer, DeleteTrustedIssuer, UpdateTrustedIssuer};
+pub use commands::{
+    AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
+};
 pub use events::TrustEvent;
-pub use identity::{AddIdentity, RemoveIdentity};
 pub use proof::ForeignProof;
 pub use records::{ClaimValue, Identities, Identity, IssuerKind, TrustedIssuer, TrustedIssuers};

@@ -1,6 +1,6 @@
 //! Trusted issuers, and the identities of agents there, as the state keeps them.
 
-use std::{collections::BTreeMap, ops::Deref, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_token::{Algorithm, NamedKey, SkippedKey};
 use imbl::OrdSet;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::{
     Millis, Seconds,
     codec::{self, stored_enum, stored_tags},
-    collections::{Counts, Record, Table},
+    collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, IdentityId, OrgId, Tenant, TrustedIssuerId},
     limits,
 };
@@ -96,12 +96,8 @@ impl Record for TrustedIssuer {
     type Id = TrustedIssuerId;
     type List = Tenant;
 
-    fn id(&self) -> TrustedIssuerId {
-        self.id
-    }
-
-    fn list(&self) -> Tenant {
-        self.tenant
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.tenant, self.id)
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -153,12 +149,8 @@ impl Record for Identity {
     type Id = IdentityId;
     type List = AgentId;
 
-    fn id(&self) -> IdentityId {
-        self.id
-    }
-
-    fn list(&self) -> AgentId {
-        self.agent
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.agent, self.id)
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -170,16 +162,11 @@ impl Record for Identity {
 pub struct Identities {
     table: Table<Identity>,
     by_issuer: OrdSet<(TrustedIssuerId, IdentityId)>,
-    at_issuer: Counts<TrustedIssuerId>,
+    /// The number of identities at each issuer.
+    pub(super) at_issuer: Counts<TrustedIssuerId>,
 }
 
-impl Deref for Identities {
-    type Target = Table<Identity>;
-
-    fn deref(&self) -> &Table<Identity> {
-        &self.table
-    }
-}
+deref_to_table!(Identities, Identity);
 
 impl Identities {
     /// Returns the identities at an issuer, the oldest first.
@@ -187,11 +174,6 @@ impl Identities {
         let first = (issuer, IdentityId([0; 16]));
         let last = (issuer, IdentityId([u8::MAX; 16]));
         self.by_issuer.range(first..=last).filter_map(|(_, id)| self.get(id))
-    }
-
-    /// Returns the number of identities at an issuer.
-    pub(super) fn count_at(&self, issuer: TrustedIssuerId) -> u64 {
-        self.at_issuer.get(&issuer)
     }
 
     pub(crate) fn insert(&mut self, identity: Arc<Identity>) {

@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// A token and the conditions that it must meet.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct VerifyRequest<'a> {
     /// The token, including the prefix.
     pub token: &'a str,
@@ -49,13 +49,7 @@ pub struct VerifyRequest<'a> {
 impl<'a> VerifyRequest<'a> {
     /// Returns a request without conditions.
     pub fn of(token: &'a str) -> Self {
-        Self {
-            token,
-            required_scope: &[],
-            target_service: None,
-            environment: None,
-            organization: None,
-        }
+        Self { token, ..Self::default() }
     }
 }
 

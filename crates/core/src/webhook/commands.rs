@@ -149,15 +149,6 @@ impl UpdateWebhook {
         let Self { id: _, url, events, description, enabled } = self;
         *enabled == Some(false) && url.is_none() && events.is_none() && description.is_none()
     }
-
-    /// Changes the fields, and returns the names of those that are different now.
-    fn change_fields(&self, webhook: &mut Webhook) -> Vec<&'static str> {
-        let mut names = Vec::new();
-        set(&mut webhook.url, &self.url, "url", &mut names);
-        set(&mut webhook.events, &self.events.clone().map(Arc::new), "events", &mut names);
-        set(&mut webhook.description, &self.description, "description", &mut names);
-        names
-    }
 }
 
 impl Decide for UpdateWebhook {
@@ -171,7 +162,10 @@ impl Decide for UpdateWebhook {
         if self.events.as_ref().is_some_and(|events| *events != *old.events) {
             webhook.keep_choice(end, position);
         }
-        let changed = self.change_fields(&mut webhook);
+        let mut changed = Vec::new();
+        set(&mut webhook.url, &self.url, "url", &mut changed);
+        set(&mut webhook.events, &self.events.clone().map(Arc::new), "events", &mut changed);
+        set(&mut webhook.description, &self.description, "description", &mut changed);
         check(&webhook)?;
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
@@ -228,14 +222,13 @@ impl Decide for RotateWebhookSecret {
             secret: old.secret.clone(),
             works_until: at.saturating_add(self.grace_s * 1000),
         });
-        let webhook = Arc::new(Webhook {
+        let webhook = Webhook {
             secret: self.secret.clone(),
             previous,
             updated_at: at,
             ..Webhook::clone(old)
-        });
-        let event = WebhookEvent::SecretRotated(Arc::clone(&webhook));
-        Ok(Decision::one(webhook.tenant, event, webhook))
+        };
+        Ok(Decision::storing(webhook.tenant, webhook, WebhookEvent::SecretRotated))
     }
 }
 

@@ -96,7 +96,7 @@ impl Decide for RecordDeliveries {
             let recorded = (outbox != **old)
                 .then(|| WebhookEvent::DeliveriesRecorded(webhook.id, Arc::new(outbox)));
             let facts = recorded.into_iter().chain(disabled);
-            events.extend(facts.map(|fact| Event { chain, fact: fact.into() }));
+            events.extend(facts.map(|fact| Event::new(chain, fact)));
         }
         Ok(Decision::of(events, ()))
     }

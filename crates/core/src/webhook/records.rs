@@ -1,6 +1,6 @@
 //! Webhook endpoints as the state keeps them.
 
-use std::{collections::BTreeSet, ops::Deref, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use super::Outbox;
 use crate::{
     Millis,
     codec::{self, stored_tags},
-    collections::{Record, Table},
+    collections::{Record, Table, deref_to_table},
     id::{OrgId, Tenant, WebhookId},
     limits,
 };
@@ -136,12 +136,8 @@ impl Record for Webhook {
     type Id = WebhookId;
     type List = Tenant;
 
-    fn id(&self) -> WebhookId {
-        self.id
-    }
-
-    fn list(&self) -> Tenant {
-        self.tenant
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.tenant, self.id)
     }
 
     fn due_at(&self) -> Option<Millis> {
@@ -161,13 +157,7 @@ pub struct Webhooks {
     pub outboxes: OrdMap<WebhookId, Arc<Outbox>>,
 }
 
-impl Deref for Webhooks {
-    type Target = Table<Webhook>;
-
-    fn deref(&self) -> &Table<Webhook> {
-        &self.table
-    }
-}
+deref_to_table!(Webhooks, Webhook);
 
 impl Webhooks {
     /// Returns the outbox of an endpoint.

@@ -103,7 +103,7 @@ fn error<T>(at: u64, message: impl Into<String>) -> Result<T, PartError> {
 }
 
 /// Checks one syntax tree.
-pub struct Checker {
+struct Checker {
     /// Variables of the surrounding loops, the innermost last.
     variables: Vec<(String, Shape)>,
     in_loop: bool,
@@ -112,35 +112,25 @@ pub struct Checker {
     steps_max: u64,
 }
 
+/// Checks a whole tree, and refuses parts that cost more than `steps_max`. Returns the regular expressions
+/// of the tree, and its highest cost in steps.
+pub fn check(tree: &IdedExpr, steps_max: u64) -> Result<(Patterns, u64), PartError> {
+    let mut checker =
+        Checker { variables: Vec::new(), in_loop: false, patterns: Patterns::new(), steps_max };
+    let Part { shape, steps } = checker.part(tree, 1)?;
+    if shape != Shape::Bool {
+        return error(tree.id, format!("has the type {shape}; a condition must be a bool"));
+    }
+    // The compiled form of each expression is kept once, however often it occurs.
+    let kept = limits::REGEX_STEPS.saturating_mul(checker.patterns.len() as u64);
+    let steps = steps.saturating_add(kept);
+    if steps > steps_max {
+        return error(tree.id, too_expensive(steps));
+    }
+    Ok((checker.patterns, steps))
+}
+
 impl Checker {
-    /// Creates a checker that refuses parts that cost more than `steps_max`.
-    pub fn new(steps_max: u64) -> Self {
-        Self { variables: Vec::new(), in_loop: false, patterns: Patterns::new(), steps_max }
-    }
-
-    /// Returns the regular expressions of the condition.
-    pub fn into_patterns(self) -> Patterns {
-        self.patterns
-    }
-
-    /// Checks a whole tree and returns its highest cost in steps.
-    pub fn root(&mut self, tree: &IdedExpr) -> Result<u64, PartError> {
-        let known = self.part(tree, 1)?;
-        if known.shape != Shape::Bool {
-            return error(
-                tree.id,
-                format!("has the type {}; a condition must be a bool", known.shape),
-            );
-        }
-        // The compiled form of each expression is kept once, however often it occurs.
-        let kept = limits::REGEX_STEPS.saturating_mul(self.patterns.len() as u64);
-        let steps = known.steps.saturating_add(kept);
-        if steps > self.steps_max {
-            return error(tree.id, too_expensive(steps));
-        }
-        Ok(steps)
-    }
-
     fn part(&mut self, part: &IdedExpr, depth: usize) -> CheckResult {
         if depth > limits::CONDITION_DEPTH_MAX {
             return error(part.id, too_deep());
@@ -242,18 +232,12 @@ impl Checker {
         for element in &list.elements {
             let known = self.part(element, depth + 1)?;
             steps += known.steps + call::scan_cost(known.shape.bytes());
-            item = Some(match item {
-                None => known.shape,
-                Some(so_far) => match so_far.join(&known.shape) {
-                    Some(joined) => joined,
-                    None => {
-                        return error(
-                            element.id,
-                            format!("a list of {so_far} cannot contain a {}", known.shape),
-                        );
-                    }
-                },
-            });
+            let so_far = item.as_ref().unwrap_or(&known.shape);
+            let Some(joined) = so_far.join(&known.shape) else {
+                let message = format!("a list of {so_far} cannot contain a {}", known.shape);
+                return error(element.id, message);
+            };
+            item = Some(joined);
         }
         let shape = Shape::List(list.elements.len() as u64, item.map(Box::new));
         Ok(Part { shape, steps })

@@ -12,7 +12,6 @@
 
 mod call;
 mod check;
-mod error;
 mod functions;
 mod parse;
 mod re2;
@@ -24,18 +23,18 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cel::{IdedExpr, Value};
 
-pub use self::parse::on_parser_stack;
-pub use self::{call::Patterns, error::ConditionError, variables::Variables};
+pub use self::parse::{ConditionError, on_parser_stack};
+pub use self::{call::Patterns, variables::Variables};
 use authrai_core::limits;
-
-use self::{check::Checker, parse::Source};
 
 /// A compiled expression.
 #[derive(Debug)]
 pub struct Condition {
     expression: IdedExpr,
-    patterns: Patterns,
-    steps: u64,
+    /// The regular expressions of the condition. The [`Variables`] of an evaluation need them.
+    pub patterns: Patterns,
+    /// The highest cost of an evaluation, in steps.
+    pub steps: u64,
 }
 
 impl Condition {
@@ -61,29 +60,17 @@ impl Condition {
                 ),
             });
         }
-        let (mut expression, source) = Source::parse(text)?;
-        let mut checker = Checker::new(steps_max);
-        let checked = checker.root(&expression).map_err(|error| source.locate(error))?;
+        let (mut expression, places) = parse::parse(text)?;
+        let checked = check::check(&expression, steps_max);
+        let (patterns, steps) = checked.map_err(|error| parse::locate(text, &places, error))?;
         rewrite::rewrite(&mut expression);
-        Ok(Self { expression, patterns: checker.into_patterns(), steps: checked })
-    }
-
-    /// Returns the highest cost of an evaluation, in steps.
-    pub fn steps(&self) -> u64 {
-        self.steps
-    }
-
-    /// Returns the regular expressions of the condition. The [`Variables`] of an evaluation need
-    /// them.
-    pub fn patterns(&self) -> &Patterns {
-        &self.patterns
+        Ok(Self { expression, patterns, steps })
     }
 
     /// Evaluates the condition. The error says why it has no value.
     pub fn evaluate(&self, variables: &Variables) -> Result<bool, String> {
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
-            Value::resolve(&self.expression, variables.context())
-        }));
+        let outcome =
+            catch_unwind(AssertUnwindSafe(|| Value::resolve(&self.expression, &variables.0)));
         match outcome {
             Ok(Ok(Value::Bool(value))) => Ok(value),
             Ok(Ok(other)) => Err(format!("returned a {} instead of a bool", other.type_of())),

@@ -5,6 +5,7 @@
 //! This module does not know types.
 
 use std::{
+    fmt,
     panic::{AssertUnwindSafe, catch_unwind},
     thread,
 };
@@ -12,11 +13,29 @@ use std::{
 use authrai_core::limits;
 use cel::{IdedExpr, common::ast::SourceInfo, parser::Parser};
 
-use super::{ConditionError, check};
+use super::check;
 
 /// Nesting levels that the parser accepts: a few more than a condition can have, so that the
 /// checker reports the error.
 const PARSER_DEPTH_MAX: u16 = limits::CONDITION_DEPTH_MAX as u16 + 4;
+
+/// Why an expression was refused.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConditionError {
+    /// Line and column, from 1, in characters; `None` if the error concerns the whole expression.
+    pub position: Option<(usize, usize)>,
+    /// The problem and its solution.
+    pub message: String,
+}
+
+impl fmt::Display for ConditionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.position {
+            Some((line, column)) => write!(f, "line {line}, column {column}: {}", self.message),
+            None => f.write_str(&self.message),
+        }
+    }
+}
 
 /// Runs `work` on a thread with enough stack for the parser. Returns `None` if it panicked or if no
 /// thread could be started.
@@ -38,32 +57,22 @@ pub fn on_parser_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     })
 }
 
-/// The text of a condition, with the positions of its parts.
-pub struct Source<'a> {
-    text: &'a str,
-    places: SourceInfo,
+/// Returns the syntax tree of a condition, and the positions of its parts.
+pub fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), ConditionError> {
+    let parser = Parser::new().max_recursion_depth(PARSER_DEPTH_MAX);
+    parser.parse_with_source_info(text).map_err(|errors| syntax_error(&errors))
 }
 
-impl<'a> Source<'a> {
-    pub fn parse(text: &'a str) -> Result<(IdedExpr, Self), ConditionError> {
-        Parser::new()
-            .max_recursion_depth(PARSER_DEPTH_MAX)
-            .parse_with_source_info(text)
-            .map(|(tree, places)| (tree, Self { text, places }))
-            .map_err(|errors| syntax_error(&errors))
-    }
-
-    /// Converts the part of an error to a position in the text.
-    pub fn locate(&self, error: check::PartError) -> ConditionError {
-        let position = self.places.offset_for(error.at).map(|(start, _)| {
-            // Offsets are in bytes.
-            let before = self.text.get(..start as usize).unwrap_or_default();
-            let line = before.matches('\n').count() + 1;
-            let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-            (line, column)
-        });
-        ConditionError { position, message: error.message }
-    }
+/// Converts the part of an error to a position in the text.
+pub fn locate(text: &str, places: &SourceInfo, error: check::PartError) -> ConditionError {
+    let position = places.offset_for(error.at).map(|(start, _)| {
+        // Offsets are in bytes.
+        let before = text.get(..start as usize).unwrap_or_default();
+        let line = before.matches('\n').count() + 1;
+        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+        (line, column)
+    });
+    ConditionError { position, message: error.message }
 }
 
 /// Converts the first error of the parser.

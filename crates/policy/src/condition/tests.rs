@@ -33,7 +33,7 @@ pub(super) fn evaluate(condition: &Condition) -> Result<bool, String> {
         now_ms: NOW_MS,
         ..request(&agent, &scope)
     };
-    condition.evaluate(&Variables::new(&input, &Arc::new(condition.patterns().clone())))
+    condition.evaluate(&Variables::new(&input, &Arc::new(condition.patterns.clone())))
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn length_depth_size_and_cost_are_limited() {
 fn the_cost_of_a_regular_expression_grows_with_its_automaton() {
     let steps = |pattern: &str| {
         let text = format!("request.target_service.matches('{pattern}')");
-        compile(&text).map(|condition| condition.steps())
+        compile(&text).map(|condition| condition.steps)
     };
     let small = steps("^prod-[a-z0-9]+$").expect("a small one");
     let large = steps("^prod-([a-z0-9]{1,8}-){4}$").expect("a larger one");
@@ -227,12 +227,12 @@ fn the_cost_of_a_regular_expression_covers_its_memory_and_its_classes() {
     let many_states = "(a)02468:<>@BDFHJLNPRTVXZbdfhjlnprtvxza{950}";
     let bytes = call::regex(many_states).expect("compiles").memory_usage();
     assert!(bytes < 3 * limits::CONDITION_REGEX_MAX_BYTES, "{bytes} bytes");
-    let steps = compile(&format!("''.matches('{many_states}')")).expect("accepted").steps();
+    let steps = compile(&format!("''.matches('{many_states}')")).expect("accepted").steps;
     assert!(steps > 950, "{steps}");
     for small in ["x", "[acegikmoqsuwyACEGIKMOQSUWY02468]x", "(abc|def|ghi|jkl)+", "^[^a]{25}$"] {
         let regex = call::regex(small).expect("compiles");
         let bytes = regex.memory_usage() + regex.create_cache().memory_usage();
-        let steps = compile(&format!("''.matches('{small}')")).expect("accepted").steps();
+        let steps = compile(&format!("''.matches('{small}')")).expect("accepted").steps;
         println!("{small}: {bytes} bytes, {steps} steps");
         assert!(bytes as u64 <= 64 * steps, "{small}: {bytes} bytes for {steps} steps");
     }
@@ -258,7 +258,7 @@ fn a_stored_condition_compiles_whatever_its_cost_is_now() {
     let expensive = "agent.description.matches('([a-z]{1,20}-){20}')";
     assert!(compile(expensive).expect_err("expensive").message.contains("steps"));
     let stored = on_parser_stack(|| Condition::compile_known(expensive)).expect("no panic");
-    assert!(stored.expect("compiles").steps() > limits::CONDITION_STEPS_MAX);
+    assert!(stored.expect("compiles").steps > limits::CONDITION_STEPS_MAX);
 }
 
 /// The most expensive regular expressions take as long per step as the most expensive loops, so an
@@ -271,14 +271,14 @@ fn a_step_of_matching_takes_no_longer_than_a_step_of_a_loop() {
     let input = request(&agent, &scope);
     let per_step = |text: &str| {
         let condition = compile(text).expect(text);
-        let patterns = Arc::new(condition.patterns().clone());
+        let patterns = Arc::new(condition.patterns.clone());
         let best = (0..20).map(|_| {
             let variables = Variables::new(&input, &patterns);
             let started = Instant::now();
             assert!(condition.evaluate(&variables).is_ok(), "{text}");
             started.elapsed().as_nanos()
         });
-        best.min().unwrap_or_default() as f64 / condition.steps() as f64
+        best.min().unwrap_or_default() as f64 / condition.steps as f64
     };
     let of_a_loop = per_step("request.scope.all(s, s != 'ab' && s != 'cd' && s != 'ef')");
     for pattern in ["(a?){8}a{8}b", "(a|aa)+$", "a.*a.*a.*b"] {
@@ -291,7 +291,7 @@ fn a_step_of_matching_takes_no_longer_than_a_step_of_a_loop() {
 fn the_most_expensive_condition_is_evaluated_quickly() {
     let terms = "s.contains('ab') || ".repeat(13);
     let condition = compile(&format!("request.scope.all(s, {terms} true)")).expect("accepted");
-    assert!(condition.steps() > limits::CONDITION_STEPS_MAX / 10, "{}", condition.steps());
+    assert!(condition.steps > limits::CONDITION_STEPS_MAX / 10, "{}", condition.steps);
     let agent = agent();
     let scope = vec!["x".repeat(limits::SCOPE_MAX_BYTES); limits::SCOPES_MAX];
     let input = request(&agent, &scope);
@@ -326,7 +326,7 @@ proptest! {
         pieces in prop::collection::vec(fragment(), 0..24),
     ) {
         if let Ok(condition) = compile(&pieces.concat()) {
-            prop_assert!(condition.steps() <= limits::CONDITION_STEPS_MAX);
+            prop_assert!(condition.steps <= limits::CONDITION_STEPS_MAX);
             if let Err(why) = evaluate(&condition) {
                 prop_assert!(!why.starts_with("returned a"), "{}: {}", pieces.concat(), why);
                 prop_assert!(why != "could not be evaluated", "{}", pieces.concat());

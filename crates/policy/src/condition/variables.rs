@@ -23,7 +23,7 @@ pub fn bare_context() -> Context<'static, 'static> {
 }
 
 /// The variables `agent`, `request` and `now` for one token request.
-pub struct Variables(Context<'static, 'static>);
+pub struct Variables(pub(super) Context<'static, 'static>);
 
 impl Variables {
     /// Creates the variables. `patterns` must contain all regular expressions of the conditions.
@@ -43,10 +43,6 @@ impl Variables {
         // the function, the conditions that call it would fail.
         let _ = context.add_function(call::MATCHES, matches);
         Self(context)
-    }
-
-    pub(super) fn context(&self) -> &Context<'static, 'static> {
-        &self.0
     }
 }
 

@@ -241,7 +241,7 @@ fn an_inactive_policy_is_ignored() {
     let input = request(&agent, &scope);
     let active = policy(1, 1, vec![rule(DENY)]);
     let inactive =
-        CompiledPolicy::new(&Arc::new(Policy { is_active: false, ..(**active.source()).clone() }));
+        CompiledPolicy::new(&Arc::new(Policy { is_active: false, ..(*active.source).clone() }));
     let decision = |policy| PolicySet::new([policy]).decide(&input, DefaultEffect::Allow).decision;
     assert!(matches!(decision(&active), PolicyDecision::Deny(Some(_))));
     assert_eq!(decision(&inactive), PolicyDecision::Allow(None));

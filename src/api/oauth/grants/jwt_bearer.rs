@@ -9,11 +9,10 @@ use crate::{
         extract::Answer,
         oauth::{
             client_auth::AgentClient,
-            error::{as_error, invalid_request},
+            error::{invalid_grant, invalid_request},
             request::Request,
             workload,
         },
-        problem::Code,
     },
     limits,
     oauth::{Form, ID_JAG, Jws},
@@ -29,17 +28,15 @@ pub(super) async fn read(
     if jws.typ.as_deref() != Some(ID_JAG) {
         return parameters::read(request, client, source, None);
     }
-    let (assertion, proof) = workload::identify_person(request, jws, &client.agent).await?;
-    let has_asserted_scope = assertion.bounds.scope.is_some();
+    let (bounds, proof) = workload::identify_person(request, jws, &client.agent).await?;
+    let has_asserted_scope = bounds.scope.is_some();
     let source = TokenSource { person: Some(proof), has_asserted_scope, ..source };
-    parameters::read(request, client, source, Some(&assertion.bounds))
+    parameters::read(request, client, source, Some(&bounds))
 }
 
 /// Reads the assertion that is the grant, without checking it.
 pub(super) fn read_assertion(form: &Form) -> Answer<Jws<'_>> {
     let text = form.get("assertion").ok_or_else(|| invalid_request("assertion is missing."))?;
-    Jws::read(text, limits::oauth::ASSERTION_MAX_BYTES).ok_or_else(|| {
-        let problem = Code::ASSERTION_REFUSED.problem("The assertion is no signed JWT.");
-        as_error(problem, 400, "invalid_grant")
-    })
+    let jws = Jws::read(text, limits::oauth::ASSERTION_MAX_BYTES);
+    jws.ok_or_else(|| invalid_grant("The assertion is no signed JWT."))
 }

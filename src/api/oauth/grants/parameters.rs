@@ -10,7 +10,7 @@ use crate::{
     api::{
         extract::{Answer, fields::Faults, rules},
         freshness::serving::serve,
-        oauth::{access::Access, client_auth::AgentClient, request::Request},
+        oauth::{access::read_access, client_auth::AgentClient, request::Request},
         problem::Problem,
     },
     oauth::{Bounds, Form},
@@ -35,8 +35,8 @@ pub(super) fn read(
     let exchange = source.parent.map(|id| state.exchange(now_s, agent, &id)).transpose()?;
     let of_workload = client.workload.as_ref().map(|workload| &workload.bounds);
     let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
-    let Access { target, scope } =
-        Access::read(state, request.server, form, agent, &bounds, exchange.as_ref())?;
+    let (target, scope) =
+        read_access(state, request.server, form, agent, &bounds, exchange.as_ref())?;
     let token = TokenRequest {
         agent: agent.id,
         scope,

@@ -19,6 +19,7 @@ const METADATA: &str = "metadata.";
 /// The filter of the list of agents.
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
+#[allow(dead_code, reason = "describes the fields of AgentConditions")]
 pub struct AgentFilter {
     /// Only return agents with this status.
     #[param(value_type = Option<schema::AgentStatus>, nullable = false)]
@@ -34,7 +35,7 @@ pub struct AgentFilter {
     pub metadata: BTreeMap<String, String>,
 }
 
-impl FromQuery for AgentFilter {
+impl FromQuery for AgentConditions {
     fn read(parameters: &mut Parameters) -> Self {
         let name_chars = || 1..=limits::NAME_MAX_CHARS;
         Self {
@@ -57,11 +58,4 @@ fn read_metadata(parameters: &mut Parameters) -> BTreeMap<String, String> {
         metadata.extend(value.map(|value| (key, value)));
     }
     metadata
-}
-
-impl From<AgentFilter> for AgentConditions {
-    fn from(filter: AgentFilter) -> Self {
-        let AgentFilter { status, owner, name, metadata } = filter;
-        Self { status, owner, name, metadata }
-    }
 }

@@ -2,7 +2,7 @@
 
 pub mod filter;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_core::{
     agent::{AgentStatus, ClientChanges, ClientSettings, UpdateAgent},
@@ -59,7 +59,7 @@ request_body! {
         optional default_scope: Vec<String> as schema::Scopes = scopes(1),
         /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0
         /// means that no other agent can exchange it.
-        optional max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
+        optional max_delegation_depth: u8 as schema::DelegationDepth = delegation_depth,
     }
 }
 
@@ -83,19 +83,16 @@ impl CreateAgent {
                 default_scope: self.default_scope,
                 max_delegation_depth: self
                     .max_delegation_depth
-                    .map_or(limits::DELEGATION_DEPTH_DEFAULT, depth),
+                    .unwrap_or(limits::DELEGATION_DEPTH_DEFAULT),
             },
         }
     }
 }
 
 /// The rule for the number of times that a token can change hands.
-fn delegation_depth(value: Value) -> Checked<u64> {
-    rules::integer(0..=limits::DELEGATION_DEPTH_MAX.into(), "")(value)
-}
-
-fn depth(number: u64) -> u8 {
-    u8::try_from(number).unwrap_or(u8::MAX)
+fn delegation_depth(value: Value) -> Checked<u8> {
+    let whole = rules::integer(0..=limits::DELEGATION_DEPTH_MAX.into(), "")(value)?;
+    u8::try_from(whole).map_err(|_| "is too large".into())
 }
 
 request_body! {
@@ -129,7 +126,7 @@ request_body! {
         /// The scopes of the agent's OAuth requests that name none.
         clearable default_scope: Vec<String> as schema::Scopes = scopes(1),
         /// How many times a token of the agent can change hands by token exchange.
-        changeable max_delegation_depth: u64 as schema::DelegationDepth = delegation_depth,
+        changeable max_delegation_depth: u8 as schema::DelegationDepth = delegation_depth,
         /// Set `paused` to suspend the agent and all its tokens, and `active` to resume.
         changeable status: AgentStatus as schema::SettableStatus =
             rules::one_of(schema::SETTABLE_STATUSES, AgentStatus::as_str),
@@ -143,7 +140,7 @@ impl PatchAgent {
             keys: self.jwks.map(Option::unwrap_or_default),
             allowed_scope: self.allowed_scope,
             default_scope: self.default_scope,
-            max_delegation_depth: self.max_delegation_depth.map(depth),
+            max_delegation_depth: self.max_delegation_depth,
         };
         UpdateAgent {
             id,
@@ -235,9 +232,8 @@ pub struct Agent {
     pub revoked_at: Option<schema::Timestamp>,
 }
 
-impl Agent {
-    /// Returns the agent as the API shows it.
-    pub fn new(agent: &authrai_core::agent::Agent) -> Self {
+impl From<&authrai_core::agent::Agent> for Agent {
+    fn from(agent: &authrai_core::agent::Agent) -> Self {
         let settings = agent.client.clone();
         Self {
             id: schema::AgentId(agent.id.to_string()),
@@ -276,10 +272,9 @@ pub struct AgentWithSecret {
     pub secret_key: Option<String>,
 }
 
-impl AgentWithSecret {
-    /// Returns the agent with its secret key, if the request created one.
-    pub fn new(agent: Agent, secret: Option<&Secret>) -> Self {
-        Self { agent, secret_key: secret.map(|secret| secret.expose().to_owned()) }
+impl From<(Arc<authrai_core::agent::Agent>, Option<Secret>)> for AgentWithSecret {
+    fn from((agent, secret): (Arc<authrai_core::agent::Agent>, Option<Secret>)) -> Self {
+        Self { agent: agent.as_ref().into(), secret_key: secret.map(|it| it.expose().to_owned()) }
     }
 }
 

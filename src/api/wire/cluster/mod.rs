@@ -6,7 +6,7 @@ use authrai_cluster::{Admission, Handle, MemberStatus, WaitingNode};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{name, public_key, round_trip::RoundTrip, schema, time, time_s};
+use super::{name, public_key, schema, time, time_s};
 use crate::{
     api::extract::{Checked, request_body, rules},
     limits,
@@ -100,26 +100,38 @@ pub struct ClusterMember {
     pub round_trips: Vec<RoundTrip>,
 }
 
+/// The shortest of the last five round trips from a member to a voter.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RoundTrip {
+    /// The id of the voter.
+    pub to: u64,
+    /// The time from a request to its answer.
+    #[schema(examples(1250))]
+    pub microseconds: u64,
+}
+
 impl ClusterMember {
     /// Converts the status of a member. `longest` is the last index of the longest log.
     fn new(member: MemberStatus, longest: u64) -> Self {
-        let round_trips = member.round_trips_us.into_iter();
+        let status = member.status.as_ref();
+        let round_trips = status.into_iter().flat_map(|status| &status.round_trips_us);
+        let lease_refused = status.and_then(|status| status.lease_refused);
         Self {
+            not_ready: member.not_ready().map(schema::NotReady),
             id: member.id,
             address: member.address,
             voter: member.voter,
-            role: member.role.map(|role| schema::NodeRole(role.as_str())),
-            term: member.term,
-            last_log_index: member.last_log_index,
-            applied_index: member.applied_index,
-            lag: member.applied_index.map(|applied| longest.saturating_sub(applied)),
-            lease_left_ms: member.lease_left_ms,
-            lease_refused: member.lease_refused.map(|why| schema::LeaseRefusal(why.as_str())),
-            newest_version: member.newest_version,
-            not_ready: member.not_ready.map(schema::NotReady),
-            round_trip_max_ms: member.round_trip_max_ms,
+            role: status.map(|status| schema::NodeRole(status.role.as_str())),
+            term: status.map(|status| status.term),
+            last_log_index: status.map(|status| status.last_log_index),
+            applied_index: status.map(|status| status.applied_index),
+            lag: status.map(|status| longest.saturating_sub(status.applied_index)),
+            lease_left_ms: status.map(|status| status.lease_left_ms),
+            lease_refused: lease_refused.map(|why| schema::LeaseRefusal(why.as_str())),
+            newest_version: status.map(|status| status.newest_version),
+            round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
             round_trips: round_trips
-                .map(|(to, microseconds)| RoundTrip { to, microseconds })
+                .map(|(&to, &microseconds)| RoundTrip { to, microseconds })
                 .collect(),
         }
     }
@@ -172,7 +184,6 @@ impl From<Admission> for ClusterAdmitted {
 
 request_body! {
     /// The admission of a node.
-    #[derive(PartialEq, Eq)]
     pub struct AdmitNode {
         /// The id of the node. Optional while the node waits to be admitted.
         optional node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
@@ -198,7 +209,6 @@ fn hex_digits<const BYTES: usize>(value: serde_json::Value) -> Checked<[u8; BYTE
 
 request_body! {
     /// The choice of a new leader.
-    #[derive(PartialEq, Eq)]
     pub struct TransferLeader {
         /// The voter that is to become the leader.
         required node_id: u64 as schema::NodeId = rules::integer(1..=limits::NODE_ID_MAX, ""),
@@ -304,8 +314,9 @@ impl Cluster {
         state: &authrai_core::State,
     ) -> Self {
         let (status, unready) = (handle.status(), handle.not_ready());
-        let supported = members.iter().map(|member| member.newest_version);
-        let longest = members.iter().filter_map(|member| member.last_log_index).max().unwrap_or(0);
+        let reported = || members.iter().map(|member| member.status.as_ref());
+        let supported = reported().map(|member| Some(member?.newest_version));
+        let longest = reported().flatten().map(|member| member.last_log_index).max().unwrap_or(0);
         Self {
             version_available: version_available(status.version, supported),
             cluster_id: status.cluster_id_hex(),
@@ -402,7 +413,6 @@ impl From<&authrai_core::signing_key::SigningKey> for SigningKey {
 
 request_body! {
     /// The fields with which an operator key is created.
-    #[derive(PartialEq, Eq)]
     pub struct CreateOperatorKey {
         /// A name that describes the purpose of the key.
         required name: String as schema::Name = name,
@@ -424,21 +434,19 @@ pub struct OperatorKey {
     pub created_at: schema::Timestamp,
 }
 
-impl OperatorKey {
-    /// Returns the key without its secret.
-    pub fn masked(key: &authrai_core::operator_key::OperatorKey) -> Self {
-        Self::new(key, format!("{}…{}", KeyKind::Operator.prefix(), key.last_four))
+impl From<WithSecret<authrai_core::operator_key::OperatorKey>> for OperatorKey {
+    fn from(new: WithSecret<authrai_core::operator_key::OperatorKey>) -> Self {
+        Self { key: new.secret.expose().to_owned(), ..new.value.as_ref().into() }
     }
+}
 
-    pub fn with_secret(key: &WithSecret<authrai_core::operator_key::OperatorKey>) -> Self {
-        Self::new(&key.value, key.secret.expose().to_owned())
-    }
-
-    fn new(key: &authrai_core::operator_key::OperatorKey, text: String) -> Self {
+/// Masks the secret.
+impl From<&authrai_core::operator_key::OperatorKey> for OperatorKey {
+    fn from(key: &authrai_core::operator_key::OperatorKey) -> Self {
         Self {
             id: schema::OperatorKeyId(key.id.to_string()),
             name: key.name.clone(),
-            key: text,
+            key: format!("{}…{}", KeyKind::Operator.prefix(), key.last_four),
             created_at: time(key.created_at),
         }
     }

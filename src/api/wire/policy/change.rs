@@ -1,23 +1,25 @@
 //! DTOs of several changes of policies in one request.
 
-use authrai_core::{limits, reply::PoliciesApplied};
+use authrai_core::{
+    id::PolicyId,
+    limits,
+    policy::{self, ChangeOfPolicy, DeletePolicy},
+    reply::PoliciesApplied,
+};
+use authrai_policy::{FieldFault, RuleDraft};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{CreatePolicy, PatchPolicy};
-use crate::{
-    api::{
-        extract::{Checked, Fields, FromFields, fields, request_body, rules},
-        wire::schema,
-    },
-    requests::ChangeDraft,
+use crate::api::{
+    extract::{Checked, Fields, FromFields, fields, request_body, rules},
+    wire::schema,
 };
 
 /// A change of one policy.
-#[derive(ToSchema)]
+#[derive(Debug, ToSchema)]
 #[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
-#[expect(dead_code, reason = "describes the object that ChangeDraft reads")]
 pub enum PolicyChange {
     /// Adds a policy, whose id is in the answer.
     Create {
@@ -27,7 +29,8 @@ pub enum PolicyChange {
     /// Changes the fields of a policy.
     Update {
         /// The existing policy to which the action applies.
-        id: schema::PolicyId,
+        #[schema(value_type = schema::PolicyId)]
+        id: PolicyId,
         /// The `revision` of the policy when you read it. If it has another one now, the request
         /// fails.
         revision: Option<schema::Revision>,
@@ -37,23 +40,24 @@ pub enum PolicyChange {
     /// Removes a policy with all its rules.
     Delete {
         /// The existing policy to which the action applies.
-        id: schema::PolicyId,
+        #[schema(value_type = schema::PolicyId)]
+        id: PolicyId,
         /// The `revision` of the policy when you read it. If it has another one now, the request
         /// fails.
         revision: Option<schema::Revision>,
     },
 }
 
-impl FromFields for ChangeDraft {
+impl FromFields for PolicyChange {
     fn read(fields: &mut Fields) -> Option<Self> {
         let actions = rules::one_of(["create", "update", "delete"], |word| word);
         let action = fields.required("action", actions);
         if action == Some("create") {
             let policy = fields.required("policy", fields::object::<CreatePolicy>)?;
-            return Some(Self::Create(policy.into()));
+            return Some(Self::Create { policy });
         }
-        let revision =
-            fields.optional("revision", rules::integer(1..=limits::JSON_INTEGER_MAX, ""));
+        let revisions = rules::integer(1..=limits::JSON_INTEGER_MAX, "");
+        let revision = fields.optional("revision", revisions).map(schema::Revision);
         let Some(action) = action else {
             // The other fields depend on the action, so they are neither missing nor unknown.
             fields.optional("id", Ok);
@@ -62,15 +66,47 @@ impl FromFields for ChangeDraft {
         };
         let id = fields.required("id", rules::parsed("a policy's id, pol_ and 26 characters"));
         if action == "delete" {
-            return Some(Self::Delete(id?, revision));
+            return Some(Self::Delete { id: id?, revision });
         }
-        let patch = fields.required("policy", fields::object::<PatchPolicy>)?;
-        Some(Self::Update(id?, revision, patch.into()))
+        let policy = fields.required("policy", fields::object::<PatchPolicy>)?;
+        Some(Self::Update { id: id?, revision, policy })
+    }
+}
+
+impl PolicyChange {
+    /// Returns the new rules.
+    pub fn rules(&self) -> &[RuleDraft] {
+        match self {
+            Self::Create { policy } => &policy.rules,
+            Self::Update { policy, .. } => policy.rules.as_deref().unwrap_or_default(),
+            Self::Delete { .. } => &[],
+        }
+    }
+
+    /// Checks the change at this place of its request. A fault is named like
+    /// `changes[2].policy.rules[0].effect`.
+    pub fn check(self, place: usize) -> Result<policy::PolicyChange, Vec<FieldFault>> {
+        let (command, revision) = match self {
+            Self::Create { policy } => (policy.check().map(ChangeOfPolicy::Create), None),
+            Self::Update { id, revision, policy } => {
+                (policy.check(id).map(ChangeOfPolicy::Update), revision)
+            }
+            Self::Delete { id, revision } => {
+                (Ok(ChangeOfPolicy::Delete(DeletePolicy(id))), revision)
+            }
+        };
+        let with_place = |FieldFault { field, message }| FieldFault {
+            field: format!("changes[{place}].policy.{field}"),
+            message,
+        };
+        let command =
+            command.map_err(|faults| faults.into_iter().map(with_place).collect::<Vec<_>>())?;
+        Ok(policy::PolicyChange { command, revision: revision.map(|revision| revision.0) })
     }
 }
 
 /// The rule for a list of changes.
-pub(crate) fn changes(value: Value) -> Checked<Vec<ChangeDraft>> {
+pub(crate) fn changes(value: Value) -> Checked<Vec<PolicyChange>> {
     rules::array(0..=limits::POLICY_CHANGES_MAX, fields::object)(value)
 }
 
@@ -79,7 +115,7 @@ request_body! {
     pub struct ApplyPolicies {
         /// The changes, each of another policy. Their order does not matter.
         #[schema(max_items = 1000)]
-        required changes: Vec<ChangeDraft> as Vec<PolicyChange> = changes,
+        required changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,
         /// Whether to check the changes without making them. Defaults to false.
         optional dry_run: bool,
     }

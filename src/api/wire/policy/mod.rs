@@ -3,8 +3,12 @@
 pub mod change;
 pub mod simulation;
 
-use authrai_core::{limits, policy::Effect};
-use authrai_policy::RuleDraft;
+use authrai_core::{
+    id::PolicyId,
+    limits,
+    policy::{self, Effect},
+};
+use authrai_policy::{FieldFault, RuleDraft};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
@@ -14,7 +18,7 @@ use crate::{
     api::extract::{
         Checked, Fields, FromFields, FromQuery, Parameters, fields, request_body, rules,
     },
-    requests::{PolicyDraft, PolicyPatch},
+    sys::mint,
 };
 
 /// A rule of a policy. It matches a token request if each of its fields matches; an omitted field
@@ -105,8 +109,8 @@ impl FromFields for RuleDraft {
     }
 }
 
-impl From<&authrai_core::policy::Rule> for Rule {
-    fn from(rule: &authrai_core::policy::Rule) -> Self {
+impl From<&policy::Rule> for Rule {
+    fn from(rule: &policy::Rule) -> Self {
         let patterns = |list: &Option<Vec<String>>| list.clone().map(schema::Patterns);
         let (max_ttl, throttle, approval_ttl) = match rule.effect {
             Effect::Allow(allow) => (allow.max_ttl_s, None, None),
@@ -145,7 +149,6 @@ fn priority(value: Value) -> Checked<u16> {
 
 request_body! {
     /// The fields with which a policy is created.
-    #[derive(PartialEq, Eq)]
     pub struct CreatePolicy {
         /// A label that identifies the policy to people.
         required name: String as schema::Name = name,
@@ -162,18 +165,23 @@ request_body! {
     }
 }
 
-impl From<CreatePolicy> for PolicyDraft {
-    fn from(body: CreatePolicy) -> Self {
-        let CreatePolicy { name, description, priority, rules, is_active } = body;
-        let priority = priority.unwrap_or(limits::PRIORITY_DEFAULT);
-        Self { name, description, priority, rules, is_active: is_active.unwrap_or(true) }
+impl CreatePolicy {
+    /// Returns the command with a new id and checked rules, or every fault in them.
+    pub fn check(self) -> Result<policy::CreatePolicy, Vec<FieldFault>> {
+        Ok(policy::CreatePolicy {
+            id: PolicyId::from_ulid(mint::ulid()),
+            name: self.name,
+            description: self.description,
+            priority: self.priority.unwrap_or(limits::PRIORITY_DEFAULT),
+            rules: authrai_policy::check(&self.rules)?,
+            is_active: self.is_active.unwrap_or(true),
+        })
     }
 }
 
 request_body! {
     /// Changes to a policy, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
     /// null removes a value.
-    #[derive(PartialEq, Eq)]
     pub struct PatchPolicy {
         /// A label that identifies the policy to people.
         changeable name: String as schema::Name = name,
@@ -189,10 +197,12 @@ request_body! {
     }
 }
 
-impl From<PatchPolicy> for PolicyPatch {
-    fn from(body: PatchPolicy) -> Self {
-        let PatchPolicy { name, description, priority, rules, is_active } = body;
-        Self { name, description, priority, rules, is_active }
+impl PatchPolicy {
+    /// Returns the command for the policy with this id, or every fault in the new rules.
+    pub fn check(self, id: PolicyId) -> Result<policy::UpdatePolicy, Vec<FieldFault>> {
+        let Self { name, description, priority, rules, is_active } = self;
+        let rules = rules.as_deref().map(authrai_policy::check).transpose()?;
+        Ok(policy::UpdatePolicy { id, name, description, priority, rules, is_active })
     }
 }
 
@@ -223,8 +233,8 @@ pub struct Policy {
     pub revision: schema::Revision,
 }
 
-impl From<&authrai_core::policy::Policy> for Policy {
-    fn from(policy: &authrai_core::policy::Policy) -> Self {
+impl From<&policy::Policy> for Policy {
+    fn from(policy: &policy::Policy) -> Self {
         Self {
             id: schema::PolicyId(policy.id.to_string()),
             name: policy.name.clone(),

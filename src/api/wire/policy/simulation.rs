@@ -17,7 +17,6 @@ use crate::{
         wire::{schema, token::IssueToken},
     },
     limits,
-    requests::ChangeDraft,
 };
 
 /// A token request to simulate.
@@ -44,7 +43,7 @@ pub struct Simulate {
 }
 
 /// The token request in a body, whether the agent would sign it, and the changes to assume.
-pub struct SimulatedRequest(IssueToken, bool, Vec<ChangeDraft>);
+pub struct SimulatedRequest(IssueToken, bool, Vec<PolicyChange>);
 
 impl FromFields for SimulatedRequest {
     fn read(fields: &mut Fields) -> Option<Self> {
@@ -63,7 +62,7 @@ impl FromFields for SimulatedRequest {
 
 impl SimulatedRequest {
     /// Returns the request for a token with this issuer, and the changes.
-    pub fn into_request(self, issuer: String) -> (TokenRequest, Vec<ChangeDraft>) {
+    pub fn into_request(self, issuer: String) -> (TokenRequest, Vec<PolicyChange>) {
         let Self(request, is_signed, changes) = self;
         // Policies see only whether there is a signature.
         let any = SignedRequest { key_epoch: 0, created_s: 0, expires_s: None, nonce: [0; 32] };

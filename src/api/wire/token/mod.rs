@@ -27,7 +27,6 @@ use crate::{
 
 request_body! {
     /// A token request.
-    #[derive(PartialEq, Eq)]
     pub struct IssueToken {
         /// The id of the agent that gets the token.
         required agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),

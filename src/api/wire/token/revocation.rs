@@ -120,7 +120,6 @@ impl RevokedToken {
 
 request_body! {
     /// A person, as an identity provider names them.
-    #[derive(PartialEq, Eq)]
     pub struct RevokeSubject {
         /// The URL of the identity provider: the `iss` of its assertions.
         required issuer: String as schema::IssuerUrl = rules::text(1..=limits::ISSUER_MAX_CHARS),

@@ -211,36 +211,20 @@ pub struct InvalidToken {
 }
 
 impl VerdictBody {
-    /// Sets the seconds since the last lease of the node ended.
-    #[must_use]
-    pub fn with_staleness(mut self, stale_s: Option<u64>) -> Self {
-        match &mut self {
-            Self::Valid(valid) => valid.stale_seconds = stale_s,
-            Self::Invalid(invalid) => invalid.stale_seconds = stale_s,
-        }
-        self
-    }
-}
-
-impl From<Verdict> for VerdictBody {
-    fn from(verdict: Verdict) -> Self {
-        match verdict {
-            Verdict::Valid(valid) => Self::Valid(valid.into()),
-            Verdict::Invalid(reason) => Self::Invalid(reason.into()),
+    /// Returns the body for a verdict. `stale_seconds` is the time since the last lease of the node ended.
+    pub fn new(verdict: Verdict, stale_seconds: Option<u64>) -> Self {
+        let reason = match verdict {
+            Verdict::Valid(valid) => return Self::Valid(ValidToken::new(&valid, stale_seconds)),
+            Verdict::Invalid(reason) => schema::Reason(reason.as_str()),
             // The node has caught up before it answers, so an unseen token was never issued.
-            Verdict::Unseen => Self::Invalid(Reason::NotIssued.into()),
-        }
+            Verdict::Unseen => schema::Reason(Reason::NotIssued.as_str()),
+        };
+        Self::Invalid(InvalidToken { valid: false, reason, stale_seconds })
     }
 }
 
-impl From<Reason> for InvalidToken {
-    fn from(reason: Reason) -> Self {
-        Self { valid: false, reason: schema::Reason(reason.as_str()), stale_seconds: None }
-    }
-}
-
-impl From<Valid> for ValidToken {
-    fn from(valid: Valid) -> Self {
+impl ValidToken {
+    fn new(valid: &Valid, stale_seconds: Option<u64>) -> Self {
         let domains = valid.verified_domains.iter().flat_map(|names| names.iter());
         let lineage = valid.lineage.as_deref();
         let act = lineage.and_then(|lineage| Actor::chain(lineage.actors()));
@@ -260,7 +244,7 @@ impl From<Valid> for ValidToken {
             subject: lineage.filter(|_| act.is_some()).map(Lineage::subject),
             act,
             delegation: lineage.and_then(Delegation::of),
-            stale_seconds: None,
+            stale_seconds,
         }
     }
 }
@@ -306,7 +290,7 @@ mod tests {
 
     #[test]
     fn an_invalid_token_has_a_reason_and_no_other_data() {
-        let body = VerdictBody::from(Verdict::Invalid(Reason::WrongTarget));
+        let body = VerdictBody::new(Verdict::Invalid(Reason::WrongTarget), None);
         let body = serde_json::to_value(body).unwrap();
         assert_eq!(body, json!({"valid": false, "reason": "wrong_target"}));
     }

@@ -94,7 +94,7 @@ fn state_with_token(claims: &Claims<'_>) -> (State, String) {
         agent: agent.id,
         hash,
         signing_key: KID.parse().expect("a signing key's id"),
-        scope: authrai_token::split_scopes(&claims.scope).map(str::to_owned).collect(),
+        scope: claims.scope.split_ascii_whitespace().map(str::to_owned).collect(),
         target_service: claims.aud.as_ref().into(),
         intent: claims.intent.as_deref().map(Into::into),
         issued_at: claims.iat,
