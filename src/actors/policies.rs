@@ -134,7 +134,7 @@ impl Policies {
         let evaluation = Evaluation {
             result: PolicyResult { throttles: Vec::new(), decision },
             policy_epoch: state.policies.epoch(tenant),
-            agent: resolved.parties.agent.policy_digest(),
+            agent: state.agents.policy_digest_of(&resolved.parties.agent),
             at: now_ms(),
         };
         if !state.policies.list(&tenant).any(|policy| policy.is_active) {

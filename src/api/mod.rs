@@ -90,7 +90,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         )),
         None => verifying,
     };
-    let nouns = OpenApiRouter::new()
+    openapi::described()
         .merge(routes::agents::router())
         .merge(routes::tokens::router())
         .merge(verify)
@@ -108,6 +108,6 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::backup::router())
         .merge(routes::webhooks::router())
         .merge(routes::billing::router())
-        .merge(routes::session::router());
-    openapi::described().nest("/v1", nouns).merge(routes::health::router())
+        .merge(routes::session::router())
+        .merge(routes::health::router())
 }

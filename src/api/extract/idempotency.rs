@@ -8,10 +8,7 @@
 use std::sync::Arc;
 
 use authrai_core::{Hash, limits};
-use axum::{
-    extract::OriginalUri,
-    http::{HeaderMap, HeaderName, Method, request::Parts},
-};
+use axum::http::{HeaderMap, HeaderName, Method, request::Parts};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -46,12 +43,7 @@ impl IdempotencyKey {
             return Ok(None);
         }
         let Some(name) = header(&parts.headers)? else { return Ok(None) };
-        // A nested router sees a shortened path.
-        let path = parts
-            .extensions
-            .get::<OriginalUri>()
-            .map_or_else(|| parts.uri.path(), |OriginalUri(uri)| uri.path());
-        let key = ReplayKey::derive(secret, record(id, path, name));
+        let key = ReplayKey::derive(secret, record(id, parts.uri.path(), name));
         Ok(Some(Self { key, notes: Notes::of(&parts.extensions) }))
     }
 

@@ -6,7 +6,7 @@
 use authrai_core::{Refusal, Seconds, agent::Agent, limits, token::SignedRequest};
 use authrai_token::signature::{self, Message, RequestSignature};
 use axum::{
-    extract::{FromRequest, OriginalUri, Request},
+    extract::{FromRequest, Request},
     http::{HeaderMap, HeaderName, Method, Uri, header},
 };
 use sha2::{Digest, Sha256};
@@ -32,11 +32,8 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for SignedBody<T> {
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
         let (parts, body) = request.into_parts();
         check_content_type(&parts.headers)?;
-        // A nested router removes a prefix from the path, but the signature covers the whole path.
-        let original = parts.extensions.get::<OriginalUri>();
-        let uri = original.map_or(&parts.uri, |OriginalUri(uri)| uri).clone();
         let bytes = receive(&parts, body).await?;
-        let signature = read_signature(&parts.method, &uri, &parts.headers, &bytes)?;
+        let signature = read_signature(&parts.method, &parts.uri, &parts.headers, &bytes)?;
         Ok(Self { body: read(&parts, bytes, signature.is_some()).await?, signature })
     }
 }

@@ -320,7 +320,7 @@ schemas! {
     ActorType = words(authrai_core::Actor::TYPES);
     /// The id of the actor that caused an event.
     ActorId = string()
-        .pattern(Some("^((key|op)_[0-7][0-9a-hjkmnp-tv-z]{25}|0|[1-9][0-9]{0,18}|setup)$"))
+        .pattern(Some("^((key|op|agent)_[0-7][0-9a-hjkmnp-tv-z]{25}|0|[1-9][0-9]{0,18}|setup)$"))
         .examples([json!("key_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
     /// A SHA-256 in lowercase hex.
     HashHex(String) = limited(64, "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")

@@ -30,7 +30,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// Fails with 402 `plan_limit_reached` if the organisation's plan allows no more agents.
 #[utoipa::path(
-    post, path = "/agents", tag = "Agents", operation_id = "createAgent",
+    post, path = "/v1/agents", tag = "Agents", operation_id = "createAgent",
     responses(
         (status = 201, description = "The new agent and its secret key.", body = AgentWithSecret),
     ),
@@ -52,7 +52,7 @@ async fn create(
 /// the list includes revoked agents. The other filters examine 100,000 agents for each page; if there
 /// are more, `searched` says so, and a page can be short or empty although more follow.
 #[utoipa::path(
-    get, path = "/agents", tag = "Agents", operation_id = "listAgents",
+    get, path = "/v1/agents", tag = "Agents", operation_id = "listAgents",
     params(Page, AgentFilter),
     responses((status = 200, description = "A page of agents.", body = List<Agent>)),
     security(("api_key" = ["agents:read"])),
@@ -70,7 +70,7 @@ async fn list(
 /// Returns the agent with this id, even if it is revoked. Fails with 404 `not_found` if the
 /// environment has no such agent.
 #[utoipa::path(
-    get, path = "/agents/{id}", tag = "Agents", operation_id = "getAgent",
+    get, path = "/v1/agents/{id}", tag = "Agents", operation_id = "getAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
     responses((status = 200, description = "The agent.", body = Agent)),
     security(("api_key" = ["agents:read"])),
@@ -89,7 +89,7 @@ async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Js
 /// change the `jwks` of an agent that must sign, the API key also needs the permission
 /// `api_keys:write`.
 #[utoipa::path(
-    patch, path = "/agents/{id}", tag = "Agents", operation_id = "updateAgent",
+    patch, path = "/v1/agents/{id}", tag = "Agents", operation_id = "updateAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
     responses((status = 200, description = "The updated agent.", body = Agent)),
     security(("api_key" = ["agents:write"])),
@@ -113,7 +113,7 @@ async fn update(
 /// Fails with 409 `agent_revoked` if the agent is revoked. If `require_signature` is true, the API
 /// key also needs the permission `api_keys:write`.
 #[utoipa::path(
-    post, path = "/agents/{id}/rotate-key", tag = "Agents", operation_id = "rotateAgentKey",
+    post, path = "/v1/agents/{id}/rotate-key", tag = "Agents", operation_id = "rotateAgentKey",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
     responses(
         (status = 200, description = "The agent and its new secret key.", body = AgentWithSecret),
@@ -134,7 +134,8 @@ async fn rotate_key(
 /// Revokes all active tokens of the agent. Once this request has succeeded, every node rejects
 /// these tokens. The agent itself does not change and can get new tokens.
 #[utoipa::path(
-    post, path = "/agents/{id}/revoke-tokens", tag = "Agents", operation_id = "revokeAgentTokens",
+    post, path = "/v1/agents/{id}/revoke-tokens", tag = "Agents",
+    operation_id = "revokeAgentTokens",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
     responses((status = 200, description = "The number of revoked tokens.", body = TokensRevoked)),
     security(("api_key" = ["agents:write"])),
@@ -154,7 +155,7 @@ async fn revoke_tokens(
 /// node rejects these tokens. A revoked agent cannot be updated or reactivated, but remains in the
 /// list of agents for 40 days. Revoking an agent twice succeeds.
 #[utoipa::path(
-    delete, path = "/agents/{id}", tag = "Agents", operation_id = "revokeAgent",
+    delete, path = "/v1/agents/{id}", tag = "Agents", operation_id = "revokeAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
     responses((status = 200, description = "The agent is revoked.", body = AgentRevoked)),
     security(("api_key" = ["agents:write"])),

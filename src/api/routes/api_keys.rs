@@ -35,7 +35,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// for a permission that your key does not have, and for a live key if yours is a test key. It
 /// fails with 422 `validation_failed` for a later expiry.
 #[utoipa::path(
-    post, path = "/api-keys", tag = "API Keys", operation_id = "createApiKey",
+    post, path = "/v1/api-keys", tag = "API Keys", operation_id = "createApiKey",
     responses((status = 201, description = "The new API key.", body = ApiKey)),
     security(("api_key" = ["api_keys:write"])),
 )]
@@ -53,7 +53,7 @@ async fn create(
 /// Returns the API keys with masked values, newest first. A live key lists all keys of the
 /// organisation, a test key only those of the test environment.
 #[utoipa::path(
-    get, path = "/api-keys", tag = "API Keys", operation_id = "listApiKeys",
+    get, path = "/v1/api-keys", tag = "API Keys", operation_id = "listApiKeys",
     params(Page),
     responses((status = 200, description = "A page of API keys.", body = List<ApiKey>)),
     security(("api_key" = ["api_keys:read"])),
@@ -73,7 +73,7 @@ async fn list(
 /// Returns the API key with its value masked. Fails with 404 `not_found` if there is no such key,
 /// or if a test key requests a live key.
 #[utoipa::path(
-    get, path = "/api-keys/{id}", tag = "API Keys", operation_id = "getApiKey",
+    get, path = "/v1/api-keys/{id}", tag = "API Keys", operation_id = "getApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),
     responses((status = 200, description = "The API key.", body = ApiKey)),
     security(("api_key" = ["api_keys:read"])),
@@ -96,7 +96,7 @@ async fn find_key<P>(caller: &Caller<P>, id: ApiKeyId) -> Answer<Arc<api_key::Ap
 ///
 /// Fails with 403 `forbidden` unless your key has all permissions of the key that it changes.
 #[utoipa::path(
-    patch, path = "/api-keys/{id}", tag = "API Keys", operation_id = "updateApiKey",
+    patch, path = "/v1/api-keys/{id}", tag = "API Keys", operation_id = "updateApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),
     responses((status = 200, description = "The updated API key.", body = ApiKey)),
     security(("api_key" = ["api_keys:write"])),
@@ -117,7 +117,7 @@ async fn update(
 ///
 /// Fails with 403 `forbidden` unless your key has all permissions of the key that it deletes.
 #[utoipa::path(
-    delete, path = "/api-keys/{id}", tag = "API Keys", operation_id = "deleteApiKey",
+    delete, path = "/v1/api-keys/{id}", tag = "API Keys", operation_id = "deleteApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),
     responses((status = 200, description = "The API key is deleted.", body = Deleted)),
     security(("api_key" = ["api_keys:write"])),
@@ -138,7 +138,7 @@ async fn delete(caller: Caller<perm::ApiKeysWrite>, Id(id): Id<ApiKeyId>) -> Wri
 /// Fails with 403 `forbidden` unless the key is your own key or one of its descendants: the keys
 /// that it created, and the keys that those created.
 #[utoipa::path(
-    post, path = "/api-keys/{id}/rotate", tag = "API Keys", operation_id = "rotateApiKey",
+    post, path = "/v1/api-keys/{id}/rotate", tag = "API Keys", operation_id = "rotateApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),
     request_body = Option<RotateKey>,
     responses((status = 200, description = "The API key with its new value.", body = ApiKey)),

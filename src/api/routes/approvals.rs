@@ -38,7 +38,7 @@ fn now(state: &State) -> Millis {
 /// Returns the approvals of the environment, newest first. An approval is deleted 7 days after its
 /// `expires_at`.
 #[utoipa::path(
-    get, path = "/approvals", tag = "Approvals", operation_id = "listApprovals",
+    get, path = "/v1/approvals", tag = "Approvals", operation_id = "listApprovals",
     params(Page, ApprovalFilter),
     responses((status = 200, description = "A page of approvals.", body = List<Approval>)),
     security(("api_key" = ["approvals:read"])),
@@ -63,7 +63,7 @@ async fn list(
 /// Returns the approval with the complete token request and the current data of the agent. Fails
 /// with 404 `not_found` if the environment has no such approval.
 #[utoipa::path(
-    get, path = "/approvals/{id}", tag = "Approvals", operation_id = "getApproval",
+    get, path = "/v1/approvals/{id}", tag = "Approvals", operation_id = "getApproval",
     params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
     responses((status = 200, description = "The approval.", body = Approval)),
     security(("api_key" = ["approvals:read"])),
@@ -88,7 +88,7 @@ async fn get(
 /// cannot collect the token either. Fails with 409 `approval_stale` if the agent has changed since
 /// the request, and with another 409 if the approval is no longer pending.
 #[utoipa::path(
-    post, path = "/approvals/{id}/approve", tag = "Approvals", operation_id = "approve",
+    post, path = "/v1/approvals/{id}/approve", tag = "Approvals", operation_id = "approve",
     params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
     responses((status = 200, description = "The approval with its new status.", body = Approval)),
     security(("api_key" = ["approvals:write"])),
@@ -106,7 +106,7 @@ async fn approve(
 /// A repeated denial succeeds, and keeps the first `reason`.
 /// Fails with 409 if the approval has expired or the token has been issued.
 #[utoipa::path(
-    post, path = "/approvals/{id}/deny", tag = "Approvals", operation_id = "deny",
+    post, path = "/v1/approvals/{id}/deny", tag = "Approvals", operation_id = "deny",
     request_body = Option<DenyApproval>,
     params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
     responses((status = 200, description = "The approval with its new status.", body = Approval)),

@@ -120,7 +120,7 @@ type PageQuery = (Span<u64>, (Order, Filter));
 /// follow: a page ends at 1 MiB, and the filters `token_id` and `actor` examine a limited number of
 /// events for each page.
 #[utoipa::path(
-    get, path = "/audit", tag = "Audit Log", operation_id = "queryAuditLog",
+    get, path = "/v1/audit", tag = "Audit Log", operation_id = "queryAuditLog",
     params(Page, AuditOrder, AuditFilter, ChainQuery),
     responses((status = 200, description = "A page of events.", body = AuditPage)),
     security(("api_key" = ["audit:read"]), ("operator_key" = [])),
@@ -155,7 +155,7 @@ async fn query(
 /// such as `\u003d` instead, and other columns have an apostrophe. So parse `event_json`, and hash its
 /// JCS form.
 #[utoipa::path(
-    get, path = "/audit/export", tag = "Audit Log", operation_id = "exportAuditLog",
+    get, path = "/v1/audit/export", tag = "Audit Log", operation_id = "exportAuditLog",
     params(ExportFormat, AuditFilter, ChainQuery),
     responses(
         (status = 200, description = "The events. If the response ends early, some are missing.",
@@ -234,7 +234,7 @@ fn pieces(
 /// Recomputes every hash of the chain, and compares the last one with the hash that the node stores
 /// separately. For a long chain, the response takes a while to end.
 #[utoipa::path(
-    get, path = "/audit/verify", tag = "Audit Log", operation_id = "verifyAuditLog",
+    get, path = "/v1/audit/verify", tag = "Audit Log", operation_id = "verifyAuditLog",
     params(ChainQuery),
     responses(
         (status = 200, description = "The result of the check.", body = AuditVerified),
@@ -275,7 +275,7 @@ async fn verify(auditor: Auditor, Query(chain): Query<ChainQuery>) -> Answer<Res
 /// The stream ends when the key is no longer valid or the node stops. If an event is damaged, the
 /// stream ends after a message with the name `problem`.
 #[utoipa::path(
-    get, path = "/audit/stream", tag = "Audit Log", operation_id = "followAuditLog",
+    get, path = "/v1/audit/stream", tag = "Audit Log", operation_id = "followAuditLog",
     params(
         StreamQuery, ChainQuery,
         ("Last-Event-ID" = Option<u64>, Header, description = "The `seq` of the last event \

@@ -43,7 +43,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Fails with 409 `conflict` on a node without a vote, which cannot record the backup in the audit
 /// log.
 #[utoipa::path(
-    get, path = "/cluster/backup", tag = "Cluster", operation_id = "backUpCluster",
+    get, path = "/v1/cluster/backup", tag = "Cluster", operation_id = "backUpCluster",
     responses(
         (status = 200, description = "The backup. It is incomplete if the response ends early.",
          body = Vec<u8>, content_type = "application/octet-stream",
@@ -119,7 +119,7 @@ fn pieces(
 /// webhooks. A restored cluster does not know which of them were revoked or deleted after the backup.
 /// Therefore each remains suspended until an operator lifts its suspension.
 #[utoipa::path(
-    get, path = "/cluster/suspensions", tag = "Cluster", operation_id = "listSuspensions",
+    get, path = "/v1/cluster/suspensions", tag = "Cluster", operation_id = "listSuspensions",
     params(Page),
     responses(
         (status = 200, description = "A page of suspended API keys, agents and trust anchors.",
@@ -145,7 +145,7 @@ async fn list(operator: Operator, Query(span): Query<Span<SuspendedId>>) -> Answ
 ///
 /// Fails with 404 `not_found` if there is no such API key, agent or trust anchor.
 #[utoipa::path(
-    post, path = "/cluster/suspensions/lift", tag = "Cluster", operation_id = "liftSuspensions",
+    post, path = "/v1/cluster/suspensions/lift", tag = "Cluster", operation_id = "liftSuspensions",
     request_body = LiftSuspension,
     responses(
         (status = 200, description = "The numbers of lifted and of remaining suspensions.",

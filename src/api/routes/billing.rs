@@ -32,7 +32,7 @@ async fn billing<P>(caller: &Caller<P>) -> Answer<Billing> {
 /// Returns the organisation's plan, its limits, and the current usage of both environments
 /// together.
 #[utoipa::path(
-    get, path = "/billing", tag = "Billing", operation_id = "getBilling",
+    get, path = "/v1/billing", tag = "Billing", operation_id = "getBilling",
     responses((status = 200, description = "Plan, limits and usage.", body = Billing)),
     security(("api_key" = ["billing:read"])),
 )]
@@ -45,7 +45,7 @@ async fn get(caller: Caller<perm::BillingRead>) -> Answer<Json<Billing>> {
 /// Returns the available plans, the lowest first. `starting_after` takes the name of a plan. If that
 /// plan is not offered, the list begins again, so that none is missed.
 #[utoipa::path(
-    get, path = "/billing/plans", tag = "Billing", operation_id = "listPlans",
+    get, path = "/v1/billing/plans", tag = "Billing", operation_id = "listPlans",
     params(Page),
     responses((status = 200, description = "A page of plans.", body = List<Plan>)),
     security(("api_key" = ["billing:read"])),
@@ -72,7 +72,7 @@ async fn list_plans(
 /// Fails with 409 `plan_too_small` if the current usage exceeds the new plan; `errors` then names
 /// each excess. Fails with 403 `plan_not_self_service` if only an operator can assign the plan.
 #[utoipa::path(
-    put, path = "/billing/plan", tag = "Billing", operation_id = "changePlan",
+    put, path = "/v1/billing/plan", tag = "Billing", operation_id = "changePlan",
     responses((status = 200, description = "Plan, limits and usage.", body = Billing)),
     security(("api_key" = ["billing:write"])),
 )]

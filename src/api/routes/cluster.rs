@@ -58,7 +58,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// A node without a quorum answers too, from its last state, if that state has the operator key. Then
 /// `node.may_serve` is false, and the response has the header `AuthRAI-Stale: true`.
 #[utoipa::path(
-    get, path = "/cluster", tag = "Cluster", operation_id = "getCluster",
+    get, path = "/v1/cluster", tag = "Cluster", operation_id = "getCluster",
     responses((status = 200, description = "The status of the cluster.", body = Cluster)),
     security(("operator_key" = [])),
 )]
@@ -81,7 +81,7 @@ async fn status(Observer { app, stale }: Observer) -> (Stale, Json<Cluster>) {
 /// Fails with 409 `conflict` if the cluster cannot admit the node in this role; `detail` gives the
 /// reason.
 #[utoipa::path(
-    post, path = "/cluster/nodes", tag = "Cluster", operation_id = "admitNode",
+    post, path = "/v1/cluster/nodes", tag = "Cluster", operation_id = "admitNode",
     responses((status = 200, description = "The node is admitted.", body = ChangedMember)),
     security(("operator_key" = [])),
 )]
@@ -121,7 +121,7 @@ async fn admit_node(
 ///
 /// Fails with 409 `conflict` if too few responsive voters would remain.
 #[utoipa::path(
-    delete, path = "/cluster/nodes/{id}", tag = "Cluster", operation_id = "removeNode",
+    delete, path = "/v1/cluster/nodes/{id}", tag = "Cluster", operation_id = "removeNode",
     params(("id" = schema::NodeId, Path, description = "The node's id.")),
     responses((status = 200, description = "The node is removed.", body = ChangedMember)),
     security(("operator_key" = [])),
@@ -141,7 +141,7 @@ async fn remove_node(operator: Operator, Path(id): Path<String>) -> Written<Chan
 ///
 /// Fails with 409 `conflict` if the node has no vote or has not caught up.
 #[utoipa::path(
-    post, path = "/cluster/leader", tag = "Cluster", operation_id = "transferLeader",
+    post, path = "/v1/cluster/leader", tag = "Cluster", operation_id = "transferLeader",
     responses((status = 200, description = "The node is the leader.", body = ChangedMember)),
     security(("operator_key" = [])),
 )]
@@ -166,7 +166,7 @@ async fn transfer_leader(
 ///
 /// Fails with 409 `conflict` if a member does not respond.
 #[utoipa::path(
-    post, path = "/cluster/version", tag = "Cluster", operation_id = "raiseVersion",
+    post, path = "/v1/cluster/version", tag = "Cluster", operation_id = "raiseVersion",
     responses((status = 200, description = "The active version.", body = ClusterVersion)),
     security(("operator_key" = [])),
 )]
@@ -190,7 +190,7 @@ async fn activate_newest_version(operator: Operator) -> Written<ClusterVersion> 
 ///
 /// If the node has a vote, the audit log records the confirmation.
 #[utoipa::path(
-    post, path = "/cluster/clock", tag = "Cluster", operation_id = "confirmClock",
+    post, path = "/v1/cluster/clock", tag = "Cluster", operation_id = "confirmClock",
     responses((status = 200, description = "The clock is confirmed.", body = ConfirmedClock)),
     security(("operator_key" = [])),
 )]
@@ -252,7 +252,7 @@ fn change_failed(error: &MemberError, refused: impl Fn(MemberRefusal) -> Problem
 /// Returns the keys with which the nodes sign tokens, newest first. A retired key remains in the
 /// list until its last token has expired, and a revoked key permanently.
 #[utoipa::path(
-    get, path = "/cluster/keys", tag = "Cluster", operation_id = "listSigningKeys",
+    get, path = "/v1/cluster/keys", tag = "Cluster", operation_id = "listSigningKeys",
     params(Page),
     responses((status = 200, description = "A page of signing keys.", body = List<SigningKey>)),
     security(("operator_key" = [])),
@@ -270,7 +270,7 @@ async fn list_keys(operator: Operator, Query(span): Query<Span<SigningKeyId>>) -
 /// Creates a new signing key on the node that receives this request. The old key signs no more
 /// tokens, but its tokens remain valid until they expire.
 #[utoipa::path(
-    post, path = "/cluster/keys/rotate", tag = "Cluster", operation_id = "rotateSigningKey",
+    post, path = "/v1/cluster/keys/rotate", tag = "Cluster", operation_id = "rotateSigningKey",
     responses((status = 200, description = "The new signing key.", body = SigningKey)),
     security(("operator_key" = [])),
 )]
@@ -284,7 +284,8 @@ async fn rotate_key(operator: Operator) -> Written<SigningKey> {
 /// Revokes a compromised signing key and every token that it has signed. Once this request has
 /// succeeded, every node rejects these tokens. The node that owned the key creates a new one.
 #[utoipa::path(
-    post, path = "/cluster/keys/{kid}/revoke", tag = "Cluster", operation_id = "revokeSigningKey",
+    post, path = "/v1/cluster/keys/{kid}/revoke", tag = "Cluster",
+    operation_id = "revokeSigningKey",
     params(("kid" = schema::SigningKeyId, Path, description = "The signing key's id.")),
     responses((status = 200, description = "The revoked signing key.", body = SigningKey)),
     security(("operator_key" = [])),
@@ -298,7 +299,7 @@ async fn revoke_key(operator: Operator, Id(kid): Id<SigningKeyId>) -> Written<Si
 ///
 /// Creates an operator key. The key itself appears only in this response.
 #[utoipa::path(
-    post, path = "/cluster/operator-keys", tag = "Cluster", operation_id = "createOperatorKey",
+    post, path = "/v1/cluster/operator-keys", tag = "Cluster", operation_id = "createOperatorKey",
     responses((status = 201, description = "The new operator key.", body = OperatorKey)),
     security(("operator_key" = [])),
 )]
@@ -315,7 +316,7 @@ async fn create_operator_key(
 ///
 /// Returns the operator keys with masked values, newest first.
 #[utoipa::path(
-    get, path = "/cluster/operator-keys", tag = "Cluster", operation_id = "listOperatorKeys",
+    get, path = "/v1/cluster/operator-keys", tag = "Cluster", operation_id = "listOperatorKeys",
     params(Page),
     responses((status = 200, description = "A page of operator keys.", body = List<OperatorKey>)),
     security(("operator_key" = [])),
@@ -336,7 +337,7 @@ async fn list_operator_keys(
 ///
 /// Fails with 409 `last_one` if no other operator key exists.
 #[utoipa::path(
-    delete, path = "/cluster/operator-keys/{id}", tag = "Cluster",
+    delete, path = "/v1/cluster/operator-keys/{id}", tag = "Cluster",
     operation_id = "deleteOperatorKey",
     params(("id" = schema::OperatorKeyId, Path, description = "The operator key's id.")),
     responses((status = 200, description = "The operator key is deleted.", body = Deleted)),

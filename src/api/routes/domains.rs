@@ -36,7 +36,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Fails with 409 `domain_exists` if the organisation already has the domain, and with 422
 /// `validation_failed` for a public suffix such as `co.uk`.
 #[utoipa::path(
-    post, path = "/domains", tag = "Verified Domains", operation_id = "createDomain",
+    post, path = "/v1/domains", tag = "Verified Domains", operation_id = "createDomain",
     responses((status = 201, description = "The new domain with its TXT record.", body = Domain)),
     security(("api_key" = ["domains:write"])),
 )]
@@ -52,7 +52,7 @@ async fn create(
 ///
 /// Returns the domains of the organisation, newest first.
 #[utoipa::path(
-    get, path = "/domains", tag = "Verified Domains", operation_id = "listDomains",
+    get, path = "/v1/domains", tag = "Verified Domains", operation_id = "listDomains",
     params(Page),
     responses((status = 200, description = "A page of domains.", body = List<Domain>)),
     security(("api_key" = ["domains:read"])),
@@ -70,7 +70,7 @@ async fn list(
 /// Returns the domain with the result of the latest check. Fails with 404 `not_found` if the
 /// organisation has no such domain.
 #[utoipa::path(
-    get, path = "/domains/{id}", tag = "Verified Domains", operation_id = "getDomain",
+    get, path = "/v1/domains/{id}", tag = "Verified Domains", operation_id = "getDomain",
     params(("id" = schema::DomainId, Path, description = "The domain's id.")),
     responses((status = 200, description = "The domain.", body = Domain)),
     security(("api_key" = ["domains:read"])),
@@ -89,7 +89,7 @@ async fn find_domain<P>(caller: &Caller<P>, id: DomainId) -> Answer<Arc<dns_doma
 /// Deletes a domain from the organisation. Token verifications no longer list the domain, and
 /// another organisation can verify it.
 #[utoipa::path(
-    delete, path = "/domains/{id}", tag = "Verified Domains", operation_id = "deleteDomain",
+    delete, path = "/v1/domains/{id}", tag = "Verified Domains", operation_id = "deleteDomain",
     params(("id" = schema::DomainId, Path, description = "The domain's id.")),
     responses((status = 200, description = "The domain is deleted.", body = Deleted)),
     security(("api_key" = ["domains:write"])),
@@ -107,7 +107,7 @@ async fn delete(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Wri
 /// Fails with 409 `domain_taken` if another organisation has verified the domain, and with 502
 /// `dns_failed` if the DNS query fails. Neither changes the status.
 #[utoipa::path(
-    post, path = "/domains/{id}/verify", tag = "Verified Domains", operation_id = "verifyDomain",
+    post, path = "/v1/domains/{id}/verify", tag = "Verified Domains", operation_id = "verifyDomain",
     params(("id" = schema::DomainId, Path, description = "The domain's id.")),
     responses((status = 200, description = "The domain with its new status.", body = Domain)),
     security(("api_key" = ["domains:write"])),

@@ -39,9 +39,9 @@ use crate::{
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(forward_auth))
-        .route("/forward-auth", any(forward_auth))
-        .route("/forward-auth/", any(forward_auth_below))
-        .route("/forward-auth/{*path}", any(forward_auth_below))
+        .route("/v1/forward-auth", any(forward_auth))
+        .route("/v1/forward-auth/", any(forward_auth_below))
+        .route("/v1/forward-auth/{*path}", any(forward_auth_below))
 }
 
 /// The header with the seconds since the last lease of the node ended.
@@ -118,7 +118,7 @@ impl FromQuery for Conditions {
 /// `-Delegation` and `-Expires`, which the proxy can pass on. Needs no API key, and does not read the
 /// body. docs/proxies.md contains a configuration for each proxy.
 #[utoipa::path(
-    get, path = "/forward-auth", tag = "Tokens", operation_id = "forwardAuth",
+    get, path = "/v1/forward-auth", tag = "Tokens", operation_id = "forwardAuth",
     params(Conditions),
     responses(
         (status = 200, description = "The request can pass."),

@@ -36,7 +36,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Fails with 422 `identity_too_wide` if the workloads of other owners could match, and with 409
 /// `agent_revoked` if the agent is revoked.
 #[utoipa::path(
-    post, path = "/agents/{id}/identities", tag = "Agents", operation_id = "addAgentIdentity",
+    post, path = "/v1/agents/{id}/identities", tag = "Agents", operation_id = "addAgentIdentity",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
     responses((status = 201, description = "The new identity.", body = AgentIdentity)),
     security(("api_key" = ["agents:write"])),
@@ -67,7 +67,7 @@ async fn add(
 ///
 /// Returns the identities of the agent, newest first.
 #[utoipa::path(
-    get, path = "/agents/{id}/identities", tag = "Agents", operation_id = "listAgentIdentities",
+    get, path = "/v1/agents/{id}/identities", tag = "Agents", operation_id = "listAgentIdentities",
     params(("id" = schema::AgentId, Path, description = "The agent's id."), Page),
     responses((status = 200, description = "A page of identities.", body = List<AgentIdentity>)),
     security(("api_key" = ["agents:read"])),
@@ -87,7 +87,7 @@ async fn list(
 ///
 /// The workloads can no longer get tokens as the agent. Tokens that they already have remain valid.
 #[utoipa::path(
-    delete, path = "/agents/{id}/identities/{identity_id}", tag = "Agents",
+    delete, path = "/v1/agents/{id}/identities/{identity_id}", tag = "Agents",
     operation_id = "removeAgentIdentity",
     params(
         ("id" = schema::AgentId, Path, description = "The agent's id."),

@@ -30,7 +30,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// Creates an organisation. To give it access, create its first API key.
 #[utoipa::path(
-    post, path = "/organizations", tag = "Organizations", operation_id = "createOrganization",
+    post, path = "/v1/organizations", tag = "Organizations", operation_id = "createOrganization",
     responses((status = 201, description = "The new organisation.", body = Organization)),
     security(("operator_key" = [])),
 )]
@@ -47,7 +47,7 @@ async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Wri
 ///
 /// Returns the organisations of the cluster, newest first.
 #[utoipa::path(
-    get, path = "/organizations", tag = "Organizations", operation_id = "listOrganizations",
+    get, path = "/v1/organizations", tag = "Organizations", operation_id = "listOrganizations",
     params(Page),
     responses((status = 200, description = "A page of organisations.", body = List<Organization>)),
     security(("operator_key" = [])),
@@ -62,7 +62,7 @@ async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> Answer<Res
 ///
 /// Returns the organisation with this id. Fails with 404 `not_found` if there is none.
 #[utoipa::path(
-    get, path = "/organizations/{id}", tag = "Organizations", operation_id = "getOrganization",
+    get, path = "/v1/organizations/{id}", tag = "Organizations", operation_id = "getOrganization",
     params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
     responses((status = 200, description = "The organisation.", body = Organization)),
     security(("operator_key" = [])),
@@ -82,7 +82,8 @@ async fn get(operator: Operator, Id(id): Id<OrgId>) -> Answer<Json<Organization>
 ///
 /// Fails with 409 `plan_too_small` if the current usage exceeds the new plan.
 #[utoipa::path(
-    patch, path = "/organizations/{id}", tag = "Organizations", operation_id = "updateOrganization",
+    patch, path = "/v1/organizations/{id}", tag = "Organizations",
+    operation_id = "updateOrganization",
     params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
     responses((status = 200, description = "The updated organisation.", body = Organization)),
     security(("operator_key" = [])),
@@ -107,7 +108,7 @@ async fn update(
 /// The organisation remains in lists, with the status `deleted`. To read its audit log, send its
 /// `organization_id` with the requests of the section Audit Log.
 #[utoipa::path(
-    delete, path = "/organizations/{id}", tag = "Organizations",
+    delete, path = "/v1/organizations/{id}", tag = "Organizations",
     operation_id = "deleteOrganization",
     params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
     responses((status = 200, description = "The organisation is deleted.", body = Deleted)),
@@ -125,7 +126,7 @@ async fn delete(operator: Operator, Id(id): Id<OrgId>) -> Written<Deleted> {
 /// Without `permissions`, the key has all permissions except `billing:write`, so the organisation
 /// cannot change its plan. To let it do so, name all permissions of the key.
 #[utoipa::path(
-    post, path = "/organizations/{id}/api-keys", tag = "Organizations",
+    post, path = "/v1/organizations/{id}/api-keys", tag = "Organizations",
     operation_id = "createOrganizationApiKey",
     params(("id" = schema::OrganizationId, Path, description = "The organisation's id.")),
     responses((status = 201, description = "The new API key.", body = ApiKey)),

@@ -61,7 +61,7 @@ impl From<CheckError> for Problem {
 ///
 /// Fails with 422 `validation_failed` if a rule is invalid; `errors` names each invalid field.
 #[utoipa::path(
-    post, path = "/policies", tag = "Policies", operation_id = "createPolicy",
+    post, path = "/v1/policies", tag = "Policies", operation_id = "createPolicy",
     responses((status = 201, description = "The new policy.", body = Policy)),
     security(("api_key" = ["policies:write"])),
 )]
@@ -80,7 +80,7 @@ async fn create(
 /// Returns the policies of the environment, newest first. Without `is_active`, the list includes
 /// inactive ones.
 #[utoipa::path(
-    get, path = "/policies", tag = "Policies", operation_id = "listPolicies",
+    get, path = "/v1/policies", tag = "Policies", operation_id = "listPolicies",
     params(Page, PolicyFilter),
     responses((status = 200, description = "A page of policies.", body = List<Policy>)),
     security(("api_key" = ["policies:read"])),
@@ -101,7 +101,7 @@ async fn list(
 /// Returns the policy with its rules. Fails with 404 `not_found` if the environment has no such
 /// policy.
 #[utoipa::path(
-    get, path = "/policies/{id}", tag = "Policies", operation_id = "getPolicy",
+    get, path = "/v1/policies/{id}", tag = "Policies", operation_id = "getPolicy",
     params(("id" = schema::PolicyId, Path, description = "The policy's id.")),
     responses((status = 200, description = "The policy.", body = Policy)),
     security(("api_key" = ["policies:read"])),
@@ -116,7 +116,7 @@ async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> Answer
 /// Changes the fields that the request contains, and returns the updated policy. To switch the
 /// policy on or off, set `is_active`. A new list of `rules` replaces all old rules.
 #[utoipa::path(
-    patch, path = "/policies/{id}", tag = "Policies", operation_id = "updatePolicy",
+    patch, path = "/v1/policies/{id}", tag = "Policies", operation_id = "updatePolicy",
     params(("id" = schema::PolicyId, Path, description = "The policy's id.")),
     responses((status = 200, description = "The updated policy.", body = Policy)),
     security(("api_key" = ["policies:write"])),
@@ -137,7 +137,7 @@ async fn update(
 /// Permanently deletes a policy, and first deactivates it if it is active. Once this request has
 /// succeeded, its rules apply to no new token.
 #[utoipa::path(
-    delete, path = "/policies/{id}", tag = "Policies", operation_id = "deletePolicy",
+    delete, path = "/v1/policies/{id}", tag = "Policies", operation_id = "deletePolicy",
     params(("id" = schema::PolicyId, Path, description = "The policy's id.")),
     responses((status = 200, description = "The policy is deleted.", body = Deleted)),
     security(("api_key" = ["policies:write"])),
@@ -156,7 +156,7 @@ async fn delete(caller: Caller<perm::PoliciesWrite>, Id(id): Id<PolicyId>) -> Wr
 /// with 404 `not_found` if a change without a revision names an unknown policy, and with 422
 /// `validation_failed` if a change is invalid.
 #[utoipa::path(
-    post, path = "/policies/apply", tag = "Policies", operation_id = "applyPolicies",
+    post, path = "/v1/policies/apply", tag = "Policies", operation_id = "applyPolicies",
     responses((status = 200, description = "The changes are made, or possible.", body = AppliedChanges)),
     security(("api_key" = ["policies:write"])),
 )]
@@ -219,7 +219,7 @@ fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
 /// Fails with 404 `not_found` if the environment has no such agent, and with 422
 /// `validation_failed` if the scopes would make the token longer than 8 KiB.
 #[utoipa::path(
-    post, path = "/policies/simulate", tag = "Policies", operation_id = "simulatePolicies",
+    post, path = "/v1/policies/simulate", tag = "Policies", operation_id = "simulatePolicies",
     request_body = Simulate,
     responses((status = 200, description = "The simulated decision.", body = Simulation)),
     security(("api_key" = ["policies:read"])),

@@ -45,7 +45,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Fails with 409 `already_exists` if the environment has a resource with this URL. An `agent_id` also
 /// needs the permission `agents:write`, because that agent can exchange the tokens for the service.
 #[utoipa::path(
-    post, path = "/resources", tag = "Resources", operation_id = "createResource",
+    post, path = "/v1/resources", tag = "Resources", operation_id = "createResource",
     responses((status = 201, description = "The new resource.", body = Resource)),
     security(("api_key" = ["resources:write"])),
 )]
@@ -79,7 +79,7 @@ async fn create(
 ///
 /// Returns the resources of the environment, newest first.
 #[utoipa::path(
-    get, path = "/resources", tag = "Resources", operation_id = "listResources",
+    get, path = "/v1/resources", tag = "Resources", operation_id = "listResources",
     params(Page),
     responses((status = 200, description = "A page of resources.", body = List<Resource>)),
     security(("api_key" = ["resources:read"])),
@@ -96,7 +96,7 @@ async fn list(
 ///
 /// Returns the resource. Fails with 404 `not_found` if the environment has no such resource.
 #[utoipa::path(
-    get, path = "/resources/{id}", tag = "Resources", operation_id = "getResource",
+    get, path = "/v1/resources/{id}", tag = "Resources", operation_id = "getResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
     responses((status = 200, description = "The resource.", body = Resource)),
     security(("api_key" = ["resources:read"])),
@@ -114,7 +114,7 @@ async fn get(
 /// Changes the fields that the request contains, and returns the updated resource. The changes apply to
 /// new tokens. Another `agent_id` also needs the permission `agents:write`.
 #[utoipa::path(
-    patch, path = "/resources/{id}", tag = "Resources", operation_id = "updateResource",
+    patch, path = "/v1/resources/{id}", tag = "Resources", operation_id = "updateResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
     responses((status = 200, description = "The updated resource.", body = Resource)),
     security(("api_key" = ["resources:write"])),
@@ -133,7 +133,7 @@ async fn update(
 ///
 /// Deletes the registration of a service. Its tokens remain valid until they expire.
 #[utoipa::path(
-    delete, path = "/resources/{id}", tag = "Resources", operation_id = "deleteResource",
+    delete, path = "/v1/resources/{id}", tag = "Resources", operation_id = "deleteResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
     responses((status = 200, description = "The resource is deleted.", body = Deleted)),
     security(("api_key" = ["resources:write"])),
@@ -148,7 +148,8 @@ async fn delete(caller: Caller<perm::ResourcesWrite>, Id(id): Id<ResourceId>) ->
 /// The service must serve it itself, at `/.well-known/oauth-protected-resource` and the path of its URL;
 /// a reverse proxy can pass that path on to this route. Needs no API key.
 #[utoipa::path(
-    get, path = "/resources/{id}/metadata", tag = "Resources", operation_id = "getResourceMetadata",
+    get, path = "/v1/resources/{id}/metadata", tag = "Resources",
+    operation_id = "getResourceMetadata",
     params(("id" = schema::ResourceId, Path, description = "The resource's id.")),
     responses((status = 200, description = "The metadata.", body = ResourceMetadata)),
     security(()),

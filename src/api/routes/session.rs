@@ -50,7 +50,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// With the cookie, requests other than GET need the header `AuthRAI-Session: 1`.
 #[utoipa::path(
-    post, path = "/session", tag = "Sessions", operation_id = "createSession",
+    post, path = "/v1/session", tag = "Sessions", operation_id = "createSession",
     responses((status = 200, description = "The session has started.", body = Identity,
                headers(("Set-Cookie" = String, description = "The session cookie.")))),
     security(("api_key" = []), ("operator_key" = [])),
@@ -68,7 +68,7 @@ async fn create(
 ///
 /// Returns the key of the request, which is an API key or an operator key, with its permissions.
 #[utoipa::path(
-    get, path = "/session", tag = "Sessions", operation_id = "getSession",
+    get, path = "/v1/session", tag = "Sessions", operation_id = "getSession",
     responses((status = 200, description = "The key.", body = Identity)),
     security(("api_key" = []), ("operator_key" = [])),
 )]
@@ -81,7 +81,7 @@ async fn get(Known { identity, .. }: Known) -> Json<Identity> {
 /// Deletes the cookie. The key stays valid. Needs no key, so it also works without a quorum, and after the
 /// key has ended.
 #[utoipa::path(
-    delete, path = "/session", tag = "Sessions", operation_id = "deleteSession",
+    delete, path = "/v1/session", tag = "Sessions", operation_id = "deleteSession",
     responses((status = 200, description = "The session has ended.", body = Deleted)),
     security(()),
 )]

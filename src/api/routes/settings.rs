@@ -18,7 +18,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// Returns the settings of the API key's environment, and the issuer of its tokens.
 #[utoipa::path(
-    get, path = "/settings", tag = "Policies", operation_id = "getSettings",
+    get, path = "/v1/settings", tag = "Policies", operation_id = "getSettings",
     responses((status = 200, description = "The settings.", body = Settings)),
     security(("api_key" = ["policies:read"])),
 )]
@@ -32,7 +32,7 @@ async fn get(caller: Caller<perm::PoliciesRead>) -> Json<Settings> {
 /// Changes the fields that the request contains, for the API key's environment only, and returns
 /// the settings. The response arrives once they apply on every node.
 #[utoipa::path(
-    patch, path = "/settings", tag = "Policies", operation_id = "updateSettings",
+    patch, path = "/v1/settings", tag = "Policies", operation_id = "updateSettings",
     responses((status = 200, description = "The updated settings.", body = Settings)),
     security(("api_key" = ["policies:write"])),
 )]

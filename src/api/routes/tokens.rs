@@ -85,7 +85,7 @@ impl FromRequestParts<App> for Admitted {
 /// `plan_limit_reached` if the plan allows no more tokens this month, and with 422
 /// `validation_failed` if the scopes would make the token longer than 8 KiB.
 #[utoipa::path(
-    post, path = "/tokens", tag = "Tokens", operation_id = "issueToken",
+    post, path = "/v1/tokens", tag = "Tokens", operation_id = "issueToken",
     request_body = IssueToken,
     params(
         ("Content-Digest" = Option<String>, Header, nullable = false,
@@ -155,7 +155,7 @@ async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> Answer<
 /// nor counted. If the tokens derive from more than 100,000 parent tokens and grants, `total` can include
 /// such tokens, and the answer has `searched`.
 #[utoipa::path(
-    get, path = "/tokens", tag = "Tokens", operation_id = "listTokens",
+    get, path = "/v1/tokens", tag = "Tokens", operation_id = "listTokens",
     params(Page, TokenFilter),
     responses((status = 200, description = "A page of active tokens.", body = List<Token>)),
     security(("api_key" = ["tokens:read"])),
@@ -179,7 +179,7 @@ async fn list(
 /// Returns the description of a token, but not the token itself. Fails with 404 `not_found` if the
 /// environment has no such token, or if the token has expired or was revoked.
 #[utoipa::path(
-    get, path = "/tokens/{token_id}", tag = "Tokens", operation_id = "getToken",
+    get, path = "/v1/tokens/{token_id}", tag = "Tokens", operation_id = "getToken",
     params(("token_id" = schema::TokenId, Path, description = "The token's id.")),
     responses((status = 200, description = "The description of the token.", body = Token)),
     security(("api_key" = ["tokens:read"])),
@@ -201,7 +201,7 @@ async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> Answer<Js
 ///
 /// Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
 #[utoipa::path(
-    post, path = "/tokens/revoke", tag = "Tokens", operation_id = "revokeToken",
+    post, path = "/v1/tokens/revoke", tag = "Tokens", operation_id = "revokeToken",
     request_body = RevokeToken,
     responses((status = 200, description = "The token is revoked.", body = RevokedToken)),
     security(("api_key" = ["tokens:revoke"])),
@@ -228,7 +228,7 @@ async fn revoke(
 /// Revokes all tokens that agents hold on behalf of the person, and all tokens that derive from them.
 /// Once this request has succeeded, every node rejects these tokens. Agents can get new ones.
 #[utoipa::path(
-    post, path = "/subjects/revoke", tag = "Tokens", operation_id = "revokeSubject",
+    post, path = "/v1/subjects/revoke", tag = "Tokens", operation_id = "revokeSubject",
     responses((status = 200, description = "The tokens are revoked.", body = RevokedSubject)),
     security(("api_key" = ["tokens:revoke"])),
 )]

@@ -45,7 +45,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// Fails with 409 `already_exists` if the environment already trusts this issuer.
 #[utoipa::path(
-    post, path = "/trusted-issuers", tag = "Trusted Issuers", operation_id = "createTrustedIssuer",
+    post, path = "/v1/trusted-issuers", tag = "Trusted Issuers",
+    operation_id = "createTrustedIssuer",
     responses((status = 201, description = "The new trusted issuer.", body = TrustedIssuer)),
     security(("api_key" = ["trusted_issuers:write", "agents:write"])),
 )]
@@ -114,7 +115,7 @@ fn check_source_of_keys(
 ///
 /// Returns the trusted issuers of the environment, newest first.
 #[utoipa::path(
-    get, path = "/trusted-issuers", tag = "Trusted Issuers", operation_id = "listTrustedIssuers",
+    get, path = "/v1/trusted-issuers", tag = "Trusted Issuers", operation_id = "listTrustedIssuers",
     params(Page),
     responses((status = 200, description = "A page of trusted issuers.", body = List<TrustedIssuer>)),
     security(("api_key" = ["trusted_issuers:read"])),
@@ -132,7 +133,8 @@ async fn list(
 ///
 /// Returns the trusted issuer. Fails with 404 `not_found` if the environment has no such issuer.
 #[utoipa::path(
-    get, path = "/trusted-issuers/{id}", tag = "Trusted Issuers", operation_id = "getTrustedIssuer",
+    get, path = "/v1/trusted-issuers/{id}", tag = "Trusted Issuers",
+    operation_id = "getTrustedIssuer",
     params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's id.")),
     responses((status = 200, description = "The trusted issuer.", body = TrustedIssuer)),
     security(("api_key" = ["trusted_issuers:read"])),
@@ -153,7 +155,7 @@ async fn get(
 /// A change with which the issuer accepts more tokens, such as a new key, also needs the permission
 /// `agents:write`, and fails with 403 `forbidden` without it.
 #[utoipa::path(
-    patch, path = "/trusted-issuers/{id}", tag = "Trusted Issuers",
+    patch, path = "/v1/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "updateTrustedIssuer",
     params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's id.")),
     responses((status = 200, description = "The updated trusted issuer.", body = TrustedIssuer)),
@@ -185,7 +187,7 @@ async fn update(
 /// Agents can no longer use the tokens of the issuer. Tokens that they got with them remain valid until
 /// they expire. The identities at the issuer no longer work, and stay listed until you remove them.
 #[utoipa::path(
-    delete, path = "/trusted-issuers/{id}", tag = "Trusted Issuers",
+    delete, path = "/v1/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "deleteTrustedIssuer",
     params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's id.")),
     responses((status = 200, description = "The issuer is no longer trusted.", body = Deleted)),
@@ -203,7 +205,7 @@ async fn delete(
 /// Checks the token as a token request would, and names everything that is wrong with it. Issues and
 /// stores nothing.
 #[utoipa::path(
-    post, path = "/trusted-issuers/{id}/check", tag = "Trusted Issuers",
+    post, path = "/v1/trusted-issuers/{id}/check", tag = "Trusted Issuers",
     operation_id = "checkTrustedIssuer",
     params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's id.")),
     responses((status = 200, description = "The result.", body = CheckedToken)),

@@ -48,7 +48,7 @@ type Verdicts<T> = (Extension<ChangesNothing>, Json<T>);
 /// revocations. Try again or use another node, and until then treat the token as not valid. A
 /// service that prefers an outdated answer to none can send `max_staleness`.
 #[utoipa::path(
-    post, path = "/tokens/verify", tag = "Tokens", operation_id = "verifyToken",
+    post, path = "/v1/tokens/verify", tag = "Tokens", operation_id = "verifyToken",
     responses((status = 200, description = "The result of the verification.", body = VerdictBody)),
     security(()),
 )]
@@ -66,7 +66,7 @@ async fn verify(
 /// Verifies up to 100 tokens in one request. The response contains one result for each token, in
 /// the same order. Fails in the same cases as the verification of a single token.
 #[utoipa::path(
-    post, path = "/tokens/verify/batch", tag = "Tokens", operation_id = "verifyTokens",
+    post, path = "/v1/tokens/verify/batch", tag = "Tokens", operation_id = "verifyTokens",
     responses((status = 200, description = "The results, in order.", body = BatchVerdicts)),
     security(()),
 )]

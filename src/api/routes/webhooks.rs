@@ -53,7 +53,7 @@ fn check_url(app: &App, url: &str) -> Answer<()> {
 ///
 /// Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
 #[utoipa::path(
-    post, path = "/webhooks", tag = "Webhooks", operation_id = "createWebhook",
+    post, path = "/v1/webhooks", tag = "Webhooks", operation_id = "createWebhook",
     responses((status = 201, description = "The new webhook and its secret.", body = Webhook)),
     security(("api_key" = ["webhooks:write", "audit:read"])),
 )]
@@ -71,7 +71,7 @@ async fn create(
 ///
 /// Returns the webhooks of the environment, newest first.
 #[utoipa::path(
-    get, path = "/webhooks", tag = "Webhooks", operation_id = "listWebhooks",
+    get, path = "/v1/webhooks", tag = "Webhooks", operation_id = "listWebhooks",
     params(Page),
     responses((status = 200, description = "A page of webhooks.", body = List<Webhook>)),
     security(("api_key" = ["webhooks:read"])),
@@ -89,7 +89,7 @@ async fn list(
 /// Returns the webhook without its signing secret. Fails with 404 `not_found` if the environment
 /// has no such webhook.
 #[utoipa::path(
-    get, path = "/webhooks/{id}", tag = "Webhooks", operation_id = "getWebhook",
+    get, path = "/v1/webhooks/{id}", tag = "Webhooks", operation_id = "getWebhook",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
     responses((status = 200, description = "The webhook.", body = Webhook)),
     security(("api_key" = ["webhooks:read"])),
@@ -112,7 +112,7 @@ async fn find_webhook<P>(
 /// enable the webhook, set `enabled`. Events that happen while a webhook is disabled are never sent
 /// to it.
 #[utoipa::path(
-    patch, path = "/webhooks/{id}", tag = "Webhooks", operation_id = "updateWebhook",
+    patch, path = "/v1/webhooks/{id}", tag = "Webhooks", operation_id = "updateWebhook",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
     responses((status = 200, description = "The updated webhook.", body = Webhook)),
     security(("api_key" = ["webhooks:write", "audit:read"])),
@@ -133,7 +133,7 @@ async fn update(
 ///
 /// Permanently deletes a webhook. Events that are still waiting for delivery are not sent.
 #[utoipa::path(
-    delete, path = "/webhooks/{id}", tag = "Webhooks", operation_id = "deleteWebhook",
+    delete, path = "/v1/webhooks/{id}", tag = "Webhooks", operation_id = "deleteWebhook",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
     responses((status = 200, description = "The webhook is deleted.", body = Deleted)),
     security(("api_key" = ["webhooks:write"])),
@@ -151,7 +151,7 @@ async fn delete(caller: Caller<perm::WebhooksWrite>, Id(id): Id<WebhookId>) -> W
 /// Fails with 502 `webhook_test_failed` if the endpoint does not accept the message; `target` then
 /// contains its response.
 #[utoipa::path(
-    post, path = "/webhooks/{id}/test", tag = "Webhooks", operation_id = "testWebhook",
+    post, path = "/v1/webhooks/{id}/test", tag = "Webhooks", operation_id = "testWebhook",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
     responses((status = 200, description = "The response of the endpoint.", body = TestResult)),
     security(("api_key" = ["webhooks:write"])),
@@ -182,7 +182,7 @@ async fn test(
 /// each message has two signatures, one with each secret. The body is optional; without it, the
 /// grace period is one day.
 #[utoipa::path(
-    post, path = "/webhooks/{id}/rotate-secret", tag = "Webhooks",
+    post, path = "/v1/webhooks/{id}/rotate-secret", tag = "Webhooks",
     operation_id = "rotateWebhookSecret",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id.")),
     request_body = Option<RotateSecret>,
@@ -205,7 +205,7 @@ async fn rotate_secret(
 /// Returns the deliveries to a webhook, that of the newest event first. The list contains the 100
 /// deliveries with the latest attempts.
 #[utoipa::path(
-    get, path = "/webhooks/{id}/deliveries", tag = "Webhooks", operation_id = "listDeliveries",
+    get, path = "/v1/webhooks/{id}/deliveries", tag = "Webhooks", operation_id = "listDeliveries",
     params(("id" = schema::WebhookId, Path, description = "The webhook's id."), Page),
     responses((status = 200, description = "A page of deliveries.", body = List<Delivery>)),
     security(("api_key" = ["webhooks:write"])),
@@ -233,7 +233,7 @@ async fn deliveries(
 ///
 /// Fails with 409 `webhook_disabled` if the webhook is disabled.
 #[utoipa::path(
-    post, path = "/webhooks/{id}/deliveries/{dlv}/retry", tag = "Webhooks",
+    post, path = "/v1/webhooks/{id}/deliveries/{dlv}/retry", tag = "Webhooks",
     operation_id = "retryDelivery",
     params(
         ("id" = schema::WebhookId, Path, description = "The webhook's id."),

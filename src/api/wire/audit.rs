@@ -178,8 +178,8 @@ pub struct AuditFilter {
     /// Only return events that concern this token.
     #[param(value_type = Option<schema::TokenId>)]
     pub token_id: Option<TokenId>,
-    /// Only return events that this actor caused: the id of an API key or operator key, the id of a
-    /// node, or `setup`.
+    /// Only return events that this actor caused: the id of an API key, an operator key, an agent
+    /// or a node, or `setup`.
     #[param(value_type = Option<schema::ActorId>)]
     pub actor: Option<String>,
     /// Only return events from this time on.

@@ -199,7 +199,7 @@ impl Agents {
     }
 
     /// Returns [`Agent::policy_digest`] of an agent of this state.
-    pub(crate) fn policy_digest_of(&self, agent: &Agent) -> Hash {
+    pub fn policy_digest_of(&self, agent: &Agent) -> Hash {
         self.digests.get(&agent.id).copied().unwrap_or_else(|| agent.policy_digest())
     }
 
