@@ -8,13 +8,14 @@
 
 use crate::base::codec::Message;
 use crate::lease::{Answer, Report, Request};
-use crate::peer::wire::{Propose, ProposeAnswer, ReadIndex, ReadIndexAnswer};
-use crate::peer::wire::{journal, members, questions, raft};
+use crate::peer::wire::{
+    Propose, ProposeAnswer, ReadIndex, ReadIndexAnswer, journal, members, questions, raft,
+};
 use crate::store::frame::expand;
-use crate::store::journal_rows::{decode_record, encode_record};
-use crate::store::log_rows;
+use crate::store::journal::rows::{decode_record, encode_record};
+use crate::store::log::rows;
+use crate::store::snapshot::file::{Header, Reader};
 use crate::store::snapshot::meta_of;
-use crate::store::snapshot_file::{Header, Reader};
 use crate::store::stored::{StoredLogId, StoredVote, decode, decode_entry, encode_entry};
 
 /// Decodes a message, and checks that it can be encoded and decoded again. Returns `false` if
@@ -93,7 +94,7 @@ const STORED: [Decoder; 9] = [
     |bytes| decode::<Option<StoredLogId>>(bytes).is_ok(),
     |bytes| {
         let Some((first, row)) = bytes.split_first_chunk() else { return false };
-        log_rows::decode(u64::from_be_bytes(*first), row).is_ok()
+        rows::decode(u64::from_be_bytes(*first), row).is_ok()
     },
     |bytes| Reader::new(bytes).is_ok_and(|reader| reader.finish().is_ok()),
     |bytes| Header::decode(bytes).is_ok_and(|header| meta_of(header).is_ok()),

@@ -14,7 +14,7 @@ use crate::base::limits::{RETRY_PAUSE, RETRY_PAUSE_MAX};
 use crate::base::machine::Machine;
 use crate::lease::{Staleness, TimeBounds};
 use crate::node::core::Core;
-use crate::node::not_ready::NotReady;
+use crate::node::health::not_ready::NotReady;
 use crate::node::run::Node;
 use crate::peer::wire::ReadIndexAnswer::{Confirmed, NoQuorum, NotLeader};
 use crate::store::journal::Journal;

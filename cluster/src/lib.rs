@@ -54,6 +54,8 @@ mod sim;
 #[path = "../tests/it/toy.rs"]
 mod toy;
 
+pub use crate::node::health::not_ready::NotReady;
+pub use crate::store::journal::scrub::ScrubReport;
 pub use base::clock::{ClockFault, WallClock};
 pub use base::error::{DamagedPart, Fatal, JournalError, ProposeError, Unavailable};
 pub use base::ids::ClusterId;
@@ -69,7 +71,6 @@ pub use handle::Handle;
 pub use node::config::Config;
 pub use node::core::{Answerer, Answering};
 pub use node::membership::joining::JoinTarget;
-pub use node::not_ready::NotReady;
 pub use node::run::Node;
 pub use node::timing::Timing;
 pub use operator::MemberError;
@@ -83,4 +84,3 @@ pub use questions::AskError;
 pub use status::{MemberStatus, Status};
 pub use store::damage::{Damage, Remedy};
 pub use store::journal::Journal;
-pub use store::scrub::ScrubReport;

@@ -8,11 +8,11 @@ use crate::base::ids::ClusterId;
 use crate::base::machine::Machine;
 use crate::handle::Handle;
 use crate::lease::Reason;
-use crate::node::not_ready::NotReady;
+use crate::node::health::not_ready::NotReady;
 use crate::peer::link::{Links, Target};
 use crate::peer::wire::members::{Role, StatusAnswer};
 use crate::store::damage::Damage;
-use crate::store::scrub::ScrubReport;
+use crate::store::journal::scrub::ScrubReport;
 
 /// The state of a node at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]

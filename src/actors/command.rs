@@ -61,7 +61,6 @@ pub struct IdempotentRequest {
 pub struct Completed<T> {
     /// Log index of the command.
     pub index: u64,
-    /// The reply.
     pub value: T,
     /// Whether an earlier request had the same `Idempotency-Key`, and `value` is its reply.
     pub replayed: bool,

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::{Exit, Failure, flag::CA_FILE, http, operator::Target, print, remote::text};
+use super::{Exit, Failure, cluster::operator::Target, flag::CA_FILE, http, print, remote::text};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);

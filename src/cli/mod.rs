@@ -6,11 +6,9 @@
 mod agent;
 mod audit;
 mod backup;
-mod certs;
 mod cluster;
 mod completions;
 mod config;
-mod dev;
 mod exit;
 mod explain;
 mod flag;
@@ -18,19 +16,14 @@ mod health;
 mod http;
 mod invocation;
 mod key;
-mod logging;
-mod node;
-mod operator;
-mod operator_key;
 mod output;
 mod overrides;
 mod progress;
 mod remote;
-mod serve;
+mod run;
 mod stopped;
 mod stopped_export;
 mod suggestions;
-mod traces;
 mod untrusted;
 
 pub use exit::{Exit, Failure};
@@ -97,13 +90,13 @@ Examples:
   authrai dev
   authrai dev --listen 127.0.0.1:9000 --data-dir /tmp/authrai
   authrai dev --api-key \"$(authrai key generate)\"     with a fixed key, for CI")]
-    Dev(dev::Dev),
+    Dev(run::dev::Dev),
     /// Start a node in production
     #[command(after_help = "\
 Examples:
   authrai serve --config authrai.toml
   AUTHRAI__LISTEN=0.0.0.0:8080 authrai serve --set log.format=json")]
-    Serve(serve::Serve),
+    Serve(run::serve::Serve),
     /// Create a cluster and administer it
     #[command(subcommand)]
     Cluster(cluster::Command),
@@ -182,8 +175,8 @@ pub fn run() -> ExitCode {
     }
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     report(match cli.command {
-        Command::Dev(args) => block_on(dev::run(args)),
-        Command::Serve(args) => block_on(serve::run(args)),
+        Command::Dev(args) => block_on(run::dev::run(args)),
+        Command::Serve(args) => block_on(run::serve::run(args)),
         Command::Cluster(command) => block_on(cluster::run(command)),
         Command::Audit(command) => audit::run(command),
         Command::Backup(command) => backup::run(command),

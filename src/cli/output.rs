@@ -1,9 +1,11 @@
-//! Opens the files of a command, and writes to outputs whose reader can close early or never read.
+//! Reads and writes the files of a command, and writes to outputs whose reader can close early or
+//! never read.
 
 use std::{
     fmt::Display,
-    fs::File,
+    fs::{File, Permissions},
     io::{self, BufReader, Write},
+    os::unix::fs::PermissionsExt,
     path::Path,
     sync::mpsc,
     thread,
@@ -11,6 +13,7 @@ use std::{
 };
 
 use indicatif::ProgressBarIter;
+use tempfile::NamedTempFile;
 
 use super::{Exit, Failure, progress, untrusted};
 use crate::limits::OUTPUT_PATIENCE_MS;
@@ -30,6 +33,22 @@ pub fn open(file: &Path) -> Result<BufReader<ProgressBarIter<File>>, Failure> {
         Ok(buffered(bar.wrap_read(opened)))
     };
     open().map_err(|error: io::Error| unreadable(&file.display(), &error))
+}
+
+/// Creates or replaces the file atomically.
+pub fn replace(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
+    let written = draft(path, mode, bytes).and_then(|file| Ok(file.persist(path)?));
+    written.map(drop).map_err(|error| unwritable(path, &error))
+}
+
+/// Writes a temporary file beside `path`.
+pub fn draft(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<NamedTempFile> {
+    let dir = path.parent().unwrap_or(path);
+    let permissions = Permissions::from_mode(mode);
+    let mut file = tempfile::Builder::new().permissions(permissions).tempfile_in(dir)?;
+    file.write_all(bytes)?;
+    file.as_file().sync_all()?;
+    Ok(file)
 }
 
 /// Returns the failure for a file that cannot be read.

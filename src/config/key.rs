@@ -12,7 +12,7 @@ pub struct Key {
     pub name: &'static str,
     /// The lines of the documentation.
     pub doc: &'static [&'static str],
-    /// The default.
+    /// The value of a key that no layer sets.
     pub initial: Initial,
     /// A description of valid values that completes "it must be …".
     pub expected: &'static str,

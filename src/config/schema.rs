@@ -205,7 +205,7 @@ settings! {
             cache_mib: u64, in (16..=1_048_576) = "16";
         }
 
-        /// The server.
+        /// The connections of clients, and how a node ends them when it stops.
         section server: Server {
             /// The number of milliseconds for which a stopping node still accepts requests. In this
             /// time `/readyz` and `/readyz/verify` answer 503 and every answer closes its connection, so

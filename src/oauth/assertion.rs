@@ -43,7 +43,6 @@ pub struct Assertion<'a> {
     pub nonce: [u8; 32],
     /// Its `iat`, or else the start of the longest lifetime that ends with its `exp`.
     issued_s: u64,
-    /// The JWT.
     pub jws: Jws<'a>,
 }
 

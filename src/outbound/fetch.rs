@@ -77,7 +77,7 @@ fn shown(headers: &HeaderMap, name: &header::HeaderName) -> Option<String> {
     Some(value.chars().take(limits::oauth::FETCHED_QUOTE_MAX_CHARS).collect())
 }
 
-/// A document.
+/// The answer to a successful fetch.
 #[derive(Debug)]
 pub struct Fetched {
     pub document: Value,

@@ -38,7 +38,7 @@ impl Requests {
     }
 
     /// Looks up the TXT record of a domain, and records the result. Repeats the lookup if another
-    /// one has finished in the meantime.
+    /// one has finished in the meantime. The caller must hold a permit of [`Requests::domain_checks`].
     ///
     /// # Errors
     ///

@@ -40,7 +40,6 @@ pub struct Requests {
 /// A resource with its new secret.
 #[derive(Debug)]
 pub struct WithSecret<T, S = Secret> {
-    /// The resource.
     pub value: Arc<T>,
     /// The secret, which only this reply contains.
     pub secret: S,
@@ -79,21 +78,22 @@ impl Requests {
         &self.actors.agents
     }
 
-    /// Records an operation on the cluster in its audit chain. Without `context`, it is an operation of
-    /// this node.
+    /// Returns the context of a command that this node gives on its own authority.
+    pub fn node_context(&self) -> RequestContext {
+        let request_id = format!("node-{:032x}", mint::ulid());
+        RequestContext::new(Actor::Node(self.actors.node.id), OrgId::SYSTEM, request_id)
+    }
+
+    /// Records an operation on the cluster in its audit chain.
     ///
     /// # Errors
     ///
     /// As [`Requests::propose`]. The caller must then not start the operation.
     pub async fn record_operation(
         &self,
-        context: Option<RequestContext>,
+        context: RequestContext,
         operation: ClusterOperation,
     ) -> Result<(), CommandError> {
-        let context = context.unwrap_or_else(|| {
-            let request_id = format!("node-{:032x}", mint::ulid());
-            RequestContext::new(Actor::Node(self.actors.node.id), OrgId::SYSTEM, request_id)
-        });
         let record = RecordClusterOperation { id: mint::ulid().to_be_bytes(), operation };
         self.propose(context, record).await.map(drop)
     }

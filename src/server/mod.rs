@@ -275,7 +275,8 @@ impl Server {
                 let requests = requests.clone();
                 Box::pin(async move {
                     let operation = ClusterOperation::KeyFileGiven(node);
-                    let recorded = requests.record_operation(None, operation).await;
+                    let recorded =
+                        requests.record_operation(requests.node_context(), operation).await;
                     if let Err(error) = &recorded {
                         warn!(
                             node, %error,

@@ -24,8 +24,8 @@ use crate::base::machine::{Machine, Record};
 use crate::handle::Handle;
 use crate::store::apply::StateAtIndex;
 use crate::store::journal::JournalShared;
-use crate::store::journal_rows::StoredRecord;
-use crate::store::record_limits::within;
+use crate::store::journal::record_limits::within;
+use crate::store::journal::rows::StoredRecord;
 
 /// Why a backup ended early. The received part has no end frame, so it cannot be mistaken for a
 /// complete backup.

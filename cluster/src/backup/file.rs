@@ -19,11 +19,12 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{BackupError, Origin};
-use crate::base::codec::{self, CodecError};
+use crate::base::codec;
+use crate::base::codec::CodecError;
 use crate::base::limits::{BACKUP_FRAME_BYTES, CODEC_MAX_BYTES};
 use crate::store::checked;
 use crate::store::identity::FORMAT;
-use crate::store::journal_rows::StoredRecord;
+use crate::store::journal::rows::StoredRecord;
 
 const MAGIC: &[u8; 8] = b"ARAIBACK";
 /// The version of the data in header and record frames.

@@ -28,12 +28,13 @@ use crate::node::config::Config;
 use crate::peer::tls::Credentials;
 use crate::store::data_dir::{DataDir, RESTORING};
 use crate::store::database::Store;
-use crate::store::identity::{self, Identity, NewIdentity};
+use crate::store::identity::{Identity, NewIdentity};
 use crate::store::journal::JournalShared;
-use crate::store::segments::Segments;
+use crate::store::journal::segments::Segments;
+use crate::store::log::vote_file;
 use crate::store::snapshot::Snapshots;
 use crate::store::stored::StoredLogId;
-use crate::store::{rebuild, removed, skips, vote_file};
+use crate::store::{identity, rebuild, removed, skips};
 
 /// The files of a node in its data directory: see [`crate::store`].
 const NODE_FILES: [&str; 13] = [

@@ -35,17 +35,17 @@ use crate::node::membership::members::Members;
 use crate::store::apply::{Apply, Stores};
 use crate::store::data_dir::{DataDir, Lock};
 use crate::store::database::Store;
-use crate::store::identity::{self, Identity};
+use crate::store::identity::Identity;
+use crate::store::journal::rows::damaged;
+use crate::store::journal::segments::Segments;
 use crate::store::journal::{Journal, JournalShared};
-use crate::store::journal_rows::damaged;
-use crate::store::log_tree::LogTree;
-use crate::store::rebuild;
-use crate::store::segments::Segments;
-use crate::store::skips::{self, Skips};
+use crate::store::log::sync_mark::SyncMark;
+use crate::store::log::tree::LogTree;
+use crate::store::skips::Skips;
 use crate::store::sled_damage::Flaws;
 use crate::store::snapshot::Snapshots;
-use crate::store::sync_mark::SyncMark;
 use crate::store::writer::WriterHandle;
+use crate::store::{identity, rebuild, skips};
 
 /// Why the data of a stopped node cannot be read.
 #[derive(Debug, thiserror::Error)]

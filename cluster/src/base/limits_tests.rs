@@ -16,11 +16,10 @@ use crate::peer::wire::journal::Records;
 use crate::peer::wire::questions::{Question, QuestionAnswer};
 use crate::peer::wire::raft::Append;
 use crate::peer::wire::{Propose, ProposeAnswer};
-use crate::store::journal_rows::{StoredRecord, decode_record, encode_record};
-use crate::store::record_limits::within;
+use crate::store::journal::record_limits::within;
+use crate::store::journal::rows::{StoredRecord, decode_record, encode_record};
 use crate::store::stored::{decode_entry, encode_entry};
-use crate::toy::Command as ToyCommand;
-use crate::toy::Counter;
+use crate::toy::{Command as ToyCommand, Counter};
 
 /// Returns sizes on both sides of `limit`.
 fn around(limit: usize) -> std::ops::RangeInclusive<usize> {

@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::messages::{Answer, Grant, Reason, Report, Request};
+use super::messages::{Answer, LeaseGrant, Reason, Report, Request};
 use super::params::{Params, WAITING_REQUESTS_MAX, WALL_SKEW_MAX_MS};
 use super::penalties::Penalties;
 use super::rules::{Rule, Rules};
@@ -284,7 +284,7 @@ impl Granter {
                 return refusal(holder, nonce, Reason::TooMany);
             };
             epoch.table.set_commit(holder, id, commit);
-            let grant = Grant { boot: holder.1, nonce, commit, wall_ms };
+            let grant = LeaseGrant { boot: holder.1, nonce, commit, wall_ms };
             Action::Answer { to: holder.0, answer: Answer::Granted(grant) }
         };
         let mut actions: Vec<_> = served.into_iter().map(answer).collect();

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::gate::{Gate, Offsets};
-use super::messages::{Grant, Reason, Report, Request};
+use super::messages::{LeaseGrant, Reason, Report, Request};
 use super::params::{HOLDER_PENDING_MAX, Params};
 use super::rules::{Rule, Rules};
 use crate::base::clock::Reading;
@@ -118,7 +118,7 @@ impl Holder {
     }
 
     /// Processes a grant from the leader.
-    pub fn granted(&mut self, now: Reading, grant: &Grant) -> GrantResult {
+    pub fn granted(&mut self, now: Reading, grant: &LeaseGrant) -> GrantResult {
         if self.closed {
             return GrantResult::Closed;
         }
@@ -202,7 +202,7 @@ impl Holder {
     /// Returns the difference between the cluster's time and this node's boot time. The leader read
     /// its clock between `requested` and `now`. A clock with a wrong rate deviates by at most half
     /// of the time that the granter waits beyond the lease, for as long as the lease lasts.
-    fn offsets(&self, requested: Reading, now: Reading, grant: &Grant) -> Offsets {
+    fn offsets(&self, requested: Reading, now: Reading, grant: &LeaseGrant) -> Offsets {
         let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
         let error_ms = signed(self.params.drift_ns().div_ceil(1_000_000)) + 1;
         let difference =

@@ -29,7 +29,7 @@ pub struct Request {
 
 /// A granted lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Grant {
+pub struct LeaseGrant {
     /// The process that requested the lease.
     pub boot: Boot,
     /// The number of the request.
@@ -79,7 +79,7 @@ stored_tags! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     /// Stored with tag 1.
-    Granted(Grant),
+    Granted(LeaseGrant),
     /// Stored with tag 2.
     Refused {
         /// The process that requested the lease.
@@ -128,7 +128,7 @@ struct StoredAnswer {
 impl Serialize for Answer {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let stored = match *self {
-            Answer::Granted(Grant { boot, nonce, commit, wall_ms }) => {
+            Answer::Granted(LeaseGrant { boot, nonce, commit, wall_ms }) => {
                 StoredAnswer { tag: 1, boot, nonce, detail: commit, wall_ms }
             }
             Answer::Refused { boot, nonce, reason } => {
@@ -144,7 +144,7 @@ impl<'de> Deserialize<'de> for Answer {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Answer, D::Error> {
         let StoredAnswer { tag, boot, nonce, detail, wall_ms } = Deserialize::deserialize(from)?;
         match tag {
-            1 => Ok(Answer::Granted(Grant { boot, nonce, commit: detail, wall_ms })),
+            1 => Ok(Answer::Granted(LeaseGrant { boot, nonce, commit: detail, wall_ms })),
             2 => {
                 let reason = u8::try_from(detail).map_err(D::Error::custom)?;
                 let reason = Reason::try_from(reason).map_err(D::Error::custom)?;
@@ -187,7 +187,7 @@ mod tests {
         let wall = [253, 0, 104, 229, 207, 139, 1, 0, 0];
         encodes_as(&REQUEST, &[&[1, 3, 251, 44, 1, 7, 250, 5][..], &wall].concat());
         encodes_as(
-            &Answer::Granted(Grant {
+            &Answer::Granted(LeaseGrant {
                 boot: Boot(300),
                 nonce: 7,
                 commit: 9,

@@ -57,7 +57,7 @@ pub use crate::base::ids::{Boot, NodeId};
 pub use gate::{Gate, Staleness, TimeBounds};
 pub use granter::{Action, EntryLeader, Granter, RevokeDecision, Round};
 pub use holder::{GrantResult, Holder};
-pub use messages::{Answer, Grant, Reason, Report, Request};
+pub use messages::{Answer, LeaseGrant, Reason, Report, Request};
 pub use params::{InvalidParams, Params, WALL_SKEW_MAX_MS};
 #[cfg(test)]
 pub use rules::{Rule, Rules};

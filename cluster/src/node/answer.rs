@@ -87,7 +87,7 @@ impl<M: Machine> Service for Arc<Core<M>> {
     ) -> Result<Vec<u8>, Rejected> {
         let raft = &self.raft;
         match rpc {
-            // This node can have lost entries that it had acknowledged: see `node::rebuild`.
+            // This node can have lost entries that it had acknowledged: see `recovery::rebuild`.
             Rpc::Vote | Rpc::PreVote | Rpc::TransferLeader if self.is_rebuilding() => Err(Rejected),
             Rpc::Append => {
                 let append: Append = decode(from, &message)?;

@@ -99,7 +99,7 @@ impl Config {
             // again.
             enable_leader_restore: Some(false),
             // A member that lost its store returns with a shorter log, and does not vote until it
-            // has caught up: see `node::rebuild`. With this setting, the leader keeps running when
+            // has caught up: see `recovery::rebuild`. With this setting, the leader keeps running when
             // that happens.
             allow_log_reversion: Some(true),
             ..openraft::Config::default()

@@ -8,13 +8,13 @@ use std::sync::{Arc, Mutex};
 use openraft::Raft;
 use tokio::sync::watch;
 
+use super::health::round_trips::RoundTrips;
+use super::health::stalls::Stalls;
 use super::in_flight::InFlightLimit;
 use super::leasing::handle::Leasing;
 use super::membership::members::Members;
 use super::membership::peer_roles::PeerRoles;
 use super::membership::waiting::WaitingNodes;
-use super::round_trips::RoundTrips;
-use super::stalls::Stalls;
 use super::timestamps::Timestamps;
 use super::timing::Timing;
 use crate::base::clock::{LeaseClock, Reading, WallClock};
@@ -32,9 +32,9 @@ use crate::store::data_dir::DataDir;
 use crate::store::database::Store;
 use crate::store::identity::Identity;
 use crate::store::journal::JournalShared;
-use crate::store::log_state::LogShared;
+use crate::store::journal::scrub::Scrub;
+use crate::store::log::state::LogShared;
 use crate::store::progress::Progress;
-use crate::store::scrub::Scrub;
 use crate::store::snapshot::Snapshots;
 
 /// The future of an answer. It returns `None` if the question was not processed, so that the sender

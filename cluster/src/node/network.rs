@@ -36,7 +36,7 @@ use crate::peer::wire::raft::{
     Append, AppendAnswer, AskVote, SnapshotAnswer, SnapshotHead, Transfer, TransferAnswer,
     VoteAnswer,
 };
-use crate::store::log_state::LogShared;
+use crate::store::log::state::LogShared;
 use crate::store::progress::Progress;
 
 type RpcResult<T> = Result<T, RPCError<TypeConfig>>;

@@ -22,17 +22,17 @@ use crate::store::apply::{Apply, Stores};
 use crate::store::clock_record::{ClockFile, ClockRecord};
 use crate::store::data_dir::{DataDir, Lock};
 use crate::store::database::{Store, read_value};
-use crate::store::identity::{self, Identity, NewIdentity};
+use crate::store::identity::{Identity, NewIdentity};
 use crate::store::journal::JournalShared;
+use crate::store::journal::segments::Segments;
 use crate::store::log::Log;
-use crate::store::log_state::{LogMetadata, LogShared};
+use crate::store::log::state::{LogMetadata, LogShared};
 use crate::store::progress::Progress;
-use crate::store::segments::Segments;
 use crate::store::skips::Skips;
 use crate::store::snapshot::Snapshots;
-use crate::store::tail::Tail;
-use crate::store::writer::{self, Job, WriterHandle};
-use crate::store::{keys, rebuild, sled_damage};
+use crate::store::snapshot::tail::Tail;
+use crate::store::writer::{Job, WriterHandle};
+use crate::store::{identity, keys, rebuild, sled_damage, writer};
 
 /// The open store and the thread that writes to it.
 pub(crate) struct Opened {

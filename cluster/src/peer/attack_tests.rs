@@ -26,10 +26,10 @@ use crate::base::types::{Command as Logged, Entry, LogId, Member, Proposed, Vote
 use crate::certs::Ca;
 use crate::handle::Handle;
 use crate::node::config::Config;
+use crate::node::health::not_ready::NotReady;
 use crate::node::membership::joining::JoinTarget;
 use crate::node::membership::members::Members;
 use crate::node::membership::peer_roles::PeerRoles;
-use crate::node::not_ready::NotReady;
 use crate::node::run::Node;
 use crate::peer::budget::RequestPermit;
 use crate::peer::config::PeerConfig;

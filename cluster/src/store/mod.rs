@@ -19,39 +19,25 @@
 //! must not know the meaning of commands and records.
 
 pub(crate) mod apply;
-pub(crate) mod archiver;
 pub(crate) mod checked;
 pub(crate) mod clock_record;
 pub(crate) mod damage;
 pub(crate) mod data_dir;
 pub(crate) mod database;
-pub(crate) mod digest;
 pub(crate) mod frame;
 pub(crate) mod identity;
 pub(crate) mod journal;
-pub(crate) mod journal_rows;
 pub(crate) mod keys;
 pub(crate) mod log;
-pub(crate) mod log_rows;
-pub(crate) mod log_state;
-pub(crate) mod log_tree;
-pub(crate) mod postings;
 pub(crate) mod progress;
 pub(crate) mod rebuild;
-pub(crate) mod record_limits;
 pub(crate) mod removed;
 pub(crate) mod row_parts;
-pub(crate) mod scrub;
-pub(crate) mod segments;
 pub(crate) mod skips;
 pub(crate) mod sled_damage;
 pub(crate) mod sled_format;
 pub(crate) mod snapshot;
-pub(crate) mod snapshot_file;
 pub(crate) mod stored;
-pub(crate) mod sync_mark;
-pub(crate) mod tail;
-pub(crate) mod vote_file;
 pub(crate) mod writer;
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::watch;
 
-use super::digest::{Digest, RecentDigests};
-use super::tail::Tail;
+use super::journal::digest::{Digest, RecentDigests};
+use super::snapshot::tail::Tail;
 use crate::base::cluster_state::ClusterState;
 use crate::base::ids::Boot;
 

@@ -4,7 +4,7 @@
 //! The damaged files are moved aside, and the node starts as an empty follower that receives all
 //! data from the leader. The node keeps its identity and its vote, which are in files of their own,
 //! and so follows no leader of a term that it had already left. The node votes for no candidate
-//! until it has all data that it can have acknowledged; [`crate::node::rebuild`] checks this. Until
+//! until it has all data that it can have acknowledged; [`crate::node::recovery::rebuild`] checks this. Until
 //! then the damaged files are kept.
 //!
 //! ```text
@@ -17,7 +17,8 @@
 use std::{fs, io};
 
 use super::data_dir::DataDir;
-use super::{identity, vote_file};
+use super::identity;
+use super::log::vote_file;
 use crate::base::environment::files::if_exists;
 use crate::base::environment::sled_files;
 use crate::base::error::Fatal;
@@ -142,7 +143,7 @@ mod tests {
     use super::*;
     use crate::base::error::DamagedPart;
     use crate::store::identity::Identity;
-    use crate::store::vote_file::VoteFile;
+    use crate::store::log::vote_file::VoteFile;
 
     fn damage() -> Fatal {
         Fatal::damaged(DamagedPart::Store, "here", "a flipped bit")

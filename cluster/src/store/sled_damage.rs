@@ -1,7 +1,7 @@
 //! Keeps sled from destroying the data behind a damaged place in its file.
 //!
 //! sled takes a wrong checksum near the end of its file for an interrupted write, and overwrites
-//! everything after it with zeros. The [sync mark](super::sync_mark) reveals the loss, but this
+//! everything after it with zeros. The [sync mark](super::log::sync_mark) reveals the loss, but this
 //! node can have had the last copy of the data. So a start examines the file first. If there is a
 //! flaw, it copies the file, and keeps that original until all checks have passed. A backup of a
 //! stopped node reads the original, and repairs a working copy. This module must not know the rows.

@@ -23,11 +23,11 @@ use tokio::sync::oneshot;
 use tracing::Span;
 
 use super::database::Trees;
-use super::keys;
-use super::log_rows::Position;
-use super::log_state::{LogMetadata, LogShared, entry_bytes, next_index};
-use super::log_tree::LogTree;
-use super::stored::{self, StoredLogId, StoredVote};
+use super::log::rows::Position;
+use super::log::state::{LogMetadata, LogShared, entry_bytes, next_index};
+use super::log::tree::LogTree;
+use super::stored::{StoredLogId, StoredVote};
+use super::{keys, stored};
 use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal, panic_message};
 use crate::base::limits::{

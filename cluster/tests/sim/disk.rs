@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use super::dice::Dice;
 use super::executor::current;
 use crate::base::environment::rows::Batch;
-use crate::store::log_tree::HEAD;
+use crate::store::log::tree::HEAD;
 use crate::store::{keys, stored};
 
 /// The parent directory of all simulated disks.

@@ -11,10 +11,12 @@ use super::{
     agent::{CreateAgent, RevokeAgent, RevokeAgentTokens, RotateAgentKey, UpdateAgent},
     api_key::{CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey},
     approval::{Approve, DenyApproval},
+    authority::{
+        caller::{Actor, Allowed, Caller, Callers},
+        credential::Credential,
+    },
     billing::{ChangePlan, SetPlans},
-    caller::{Actor, Allowed, Caller, Callers},
     cluster::{LiftSuspension, RecordClusterOperation, Restore},
-    credential::Credential,
     dns_domain::{CreateDomain, DeleteDomain, RecordDomainCheck},
     id::{
         ApiKeyId, DomainId, IdentityId, OperatorKeyId, PolicyId, ResourceId, TrustedIssuerId,
@@ -42,7 +44,6 @@ use crate::codec::stored_enum;
 /// A command in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// The caller.
     pub actor: Actor,
     /// The `X-Request-Id` of the request, for the audit log.
     pub request_id: String,

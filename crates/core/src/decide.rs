@@ -3,13 +3,14 @@
 
 use super::{
     Action, Actor, Command, Decided, EventsSpent, Millis, Refusal, State,
+    authority::caller,
     billing::{self, Allowance, Quota},
-    caller,
+    capacity::sizes,
     commands::Limited,
     id::Environment,
     idempotency,
     reply::Outcome,
-    sizes, text,
+    text,
 };
 use crate::limits;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{
     Event, Fact, Millis, Refusal, ResourceKind, State,
-    caller::Caller,
+    authority::caller::Caller,
     id::Tenant,
     reply::{Outcome, Reply},
 };

@@ -7,18 +7,17 @@ use serde_json::value::RawValue;
 
 use super::{
     State, Subject, agent::AgentEvent, api_key::ApiKeyEvent, approval::ApprovalEvent,
-    billing::BillingEvent, cluster::ClusterEvent, dns_domain::DomainEvent, id::Tenant,
-    idempotency::IdempotencyEvent, operator_key::OperatorKeyEvent, organization::OrganizationEvent,
-    person::PersonEvent, policy::PolicyEvent, protected_resource::ProtectedResourceEvent,
-    signing_key::SigningKeyEvent, stored::Size, token::TokenEvent, trust::TrustEvent,
-    webhook::WebhookEvent,
+    billing::BillingEvent, capacity::stored::Size, cluster::ClusterEvent, dns_domain::DomainEvent,
+    id::Tenant, idempotency::IdempotencyEvent, operator_key::OperatorKeyEvent,
+    organization::OrganizationEvent, person::PersonEvent, policy::PolicyEvent,
+    protected_resource::ProtectedResourceEvent, signing_key::SigningKeyEvent, token::TokenEvent,
+    trust::TrustEvent, webhook::WebhookEvent,
 };
 
 /// An event, and the audit chain to which it belongs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     pub chain: Tenant,
-    /// The change.
     pub fact: Fact,
 }
 

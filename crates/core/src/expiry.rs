@@ -13,7 +13,7 @@ use super::{
     agent::AgentEvent,
     api_key::ApiKeyEvent,
     approval::{Approval, ApprovalEvent, ApprovalStatus},
-    caller::Caller,
+    authority::caller::Caller,
     id::Tenant,
     idempotency::IdempotencyEvent,
     person::PersonEvent,

@@ -171,7 +171,6 @@ pub struct PoliciesApplied(pub Vec<(PolicyId, Option<u64>)>);
 /// A throttle that denied a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Throttled {
-    /// The throttle.
     pub rule: RuleRef,
     /// The end of its window.
     pub until: Millis,

@@ -5,7 +5,7 @@
 //! scope if both match a common scope, and *covers* it if the pattern matches all its scopes. This
 //! module does not know rules.
 
-/// A pattern.
+/// A pattern in which `*` matches any sequence of characters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Glob {
     /// The text before the first `*`, or the whole text.

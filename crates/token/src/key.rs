@@ -81,9 +81,9 @@ pub struct Point<C = [u8; 32]> {
 /// The numbers of an RSA key, big-endian, without leading zeros.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RsaKey {
-    /// The modulus.
+    /// The modulus, in big-endian bytes.
     pub n: Vec<u8>,
-    /// The exponent.
+    /// The public exponent, in big-endian bytes.
     pub e: Vec<u8>,
 }
 

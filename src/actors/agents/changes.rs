@@ -36,7 +36,7 @@ pub struct NewAgent {
     pub name: String,
     /// The person or team that is responsible for the agent.
     pub owner: String,
-    /// The purpose.
+    /// What the agent is for, in words.
     pub description: Option<String>,
     /// The provider of the model, such as `openai`.
     pub model_provider: Option<String>,

@@ -214,7 +214,7 @@ fn waiter(context: &RequestContext) -> Client {
 impl Operator {
     /// Records an operation on the cluster, which must not start if this fails.
     pub async fn record(&self, operation: ClusterOperation) -> Answer<()> {
-        Ok(self.app.requests.record_operation(Some(self.context()), operation).await?)
+        Ok(self.app.requests.record_operation(self.context(), operation).await?)
     }
 }
 

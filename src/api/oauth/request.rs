@@ -18,14 +18,12 @@ use crate::{
 /// A request to an authorization server.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
-    /// The node.
     pub app: &'a App,
     /// The authorization server.
     pub server: &'a Server,
     pub headers: &'a HeaderMap,
     /// The extensions, from which the address of the client follows.
     pub extensions: &'a Extensions,
-    /// The parameters.
     pub form: &'a Form,
 }
 

@@ -293,24 +293,24 @@ schemas! {
     /// The effect of a rule.
     Effect(Word) = words(authrai_core::policy::Effect::NAMES);
     /// The group whose tokens a throttle counts together.
-    Per(Word) = words(authrai_core::policy::Per::ALL.map(authrai_core::policy::Per::as_str));
+    Per = words(authrai_core::policy::Per::ALL.map(authrai_core::policy::Per::as_str));
     /// The priority of a rule. The highest decides.
     Priority(u16) = integer(0, limits::PRIORITY_MAX.into());
     /// The revision of a policy.
     Revision(u64) = integer(1, limits::JSON_INTEGER_MAX);
     /// The number of tokens that a throttle allows in a window.
-    ThrottleLimit(u64) = integer(1, limits::THROTTLE_LIMIT_MAX);
+    ThrottleLimit = integer(1, limits::THROTTLE_LIMIT_MAX);
     /// The length of a window, in seconds.
-    WindowSeconds(u64) = integer(1, limits::THROTTLE_WINDOW_MAX_S);
+    WindowSeconds = integer(1, limits::THROTTLE_WINDOW_MAX_S);
     /// The time after which an approval expires, in seconds.
-    ApprovalTtlSeconds(u64) = integer(1, limits::APPROVAL_TTL_MAX_S);
+    ApprovalTtlSeconds = integer(1, limits::APPROVAL_TTL_MAX_S);
     /// A CEL expression.
-    Condition(String) =
+    Condition =
         limited(limits::CONDITION_MAX_BYTES, "request.ttl <= 300 && agent.owner == 'engineering'");
     /// Texts in which `*` matches any sequence of characters.
-    Patterns(Vec<String>) = patterns(TEXT, limits::PATTERN_MAX_BYTES, "engineering*");
+    Patterns = patterns(TEXT, limits::PATTERN_MAX_BYTES, "engineering*");
     /// Scopes in which `*` matches any sequence of characters.
-    ScopePatterns(Vec<String>) = patterns("^[!#-+\\--\\[\\]-~]+$", limits::SCOPE_MAX_BYTES, "db.*");
+    ScopePatterns = patterns("^[!#-+\\--\\[\\]-~]+$", limits::SCOPE_MAX_BYTES, "db.*");
     /// An audit event's id.
     EventId(String) = id("evt");
     /// The name of an audit event.

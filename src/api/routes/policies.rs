@@ -26,7 +26,7 @@ use crate::{
             policy::{
                 CreatePolicy, PatchPolicy, Policy, PolicyFilter,
                 change::{AppliedChanges, ApplyPolicies, PolicyChange},
-                simulation::{Simulate, SimulatedRequest, Simulation},
+                simulation::{Simulate, Simulation},
             },
         },
     },
@@ -226,7 +226,7 @@ fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
 )]
 async fn simulate(
     caller: Caller<perm::PoliciesRead>,
-    Json(body): Json<SimulatedRequest>,
+    Json(body): Json<Simulate>,
 ) -> Answer<Response> {
     let app = &caller.app;
     let (request, changes) = body.into_request(issuer_of(app, caller.tenant()));

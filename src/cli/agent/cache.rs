@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::identity::Identity;
-use crate::{cli::certs, sys::clock};
+use crate::{cli::output, sys::clock};
 
 /// The file for the token of one request.
 pub struct Cache {
@@ -55,7 +55,7 @@ impl Cache {
         let expires_at = (clock::now_ms() / 1000).saturating_add(lifetime_s);
         let kept =
             json!({"expires_at": expires_at, "fingerprint": self.fingerprint, "answer": answer});
-        if let Err(failure) = certs::replace(&self.path, 0o600, kept.to_string().as_bytes()) {
+        if let Err(failure) = output::replace(&self.path, 0o600, kept.to_string().as_bytes()) {
             eprintln!("The token is not kept: {}", failure.message);
         }
     }

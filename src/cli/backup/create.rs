@@ -13,11 +13,11 @@ use tempfile::NamedTempFile;
 use crate::{
     cli::{
         Exit, Failure,
-        operator::{Target, connect},
+        cluster::operator::{Target, connect},
         output::{buffered, unwritable},
         print, progress,
         remote::{Client, Request},
-        serve::SkipEntries,
+        run::serve::SkipEntries,
         stopped::{Stopped, folder_of},
     },
     outbound::fault,

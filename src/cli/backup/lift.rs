@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cli::{
     Failure,
-    operator::{Target, connect, suspensions, texts},
+    cluster::operator::{Target, connect, suspensions, texts},
     print,
     remote::Request,
 };

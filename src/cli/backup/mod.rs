@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use super::{Failure, NodeFlags, block_on, operator::Target};
+use super::{Failure, NodeFlags, block_on, cluster::operator::Target};
 
 /// `authrai backup`
 #[derive(Debug, Subcommand)]

@@ -11,9 +11,10 @@ use authrai_core::{State, rfc3339};
 use super::lift::effects;
 use crate::{
     cli::{
-        Exit, Failure, NodeFlags, invocation, logging,
+        Exit, Failure, NodeFlags, invocation,
         output::{open, print_once},
         print,
+        run::logging,
     },
     config::Config,
     machine::AuthMachine,

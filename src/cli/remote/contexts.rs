@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use clap::{Arg, ArgMatches, Command};
 use serde::{Deserialize, Serialize};
 
-use crate::cli::{Exit, Failure, certs, output, print};
+use crate::cli::{Exit, Failure, output, print};
 
 /// The URL and the keys of a cluster.
 #[derive(Serialize, Deserialize, Default)]
@@ -109,7 +109,7 @@ impl Contexts {
         let dir = path.parent().unwrap_or(&path);
         std::fs::create_dir_all(dir).map_err(|error| output::unwritable(dir, &error))?;
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
-        certs::replace(&path, 0o600, text.as_bytes())
+        output::replace(&path, 0o600, text.as_bytes())
     }
 }
 

@@ -39,7 +39,7 @@ fn ask(granter: &mut Granter, ms: u64, node: NodeId, nonce: u64) -> Vec<Action> 
 }
 
 fn granted(node: NodeId, nonce: u64, commit: u64) -> Action {
-    let grant = Grant { boot: Boot(node * 10), nonce, commit, wall_ms: 0 };
+    let grant = LeaseGrant { boot: Boot(node * 10), nonce, commit, wall_ms: 0 };
     Action::Answer { to: node, answer: Answer::Granted(grant) }
 }
 

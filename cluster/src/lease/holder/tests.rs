@@ -15,8 +15,8 @@ fn holder() -> Holder {
     Holder::new(params, 3, BOOT)
 }
 
-fn grant(nonce: u64, commit: u64) -> Grant {
-    Grant { boot: BOOT, nonce, commit, wall_ms: 0 }
+fn grant(nonce: u64, commit: u64) -> LeaseGrant {
+    LeaseGrant { boot: BOOT, nonce, commit, wall_ms: 0 }
 }
 
 fn ask(holder: &mut Holder, ms: u64) -> u64 {
@@ -122,7 +122,7 @@ fn grants_that_arrive_out_of_order_do_not_shorten_the_lease() {
 fn an_answer_counts_once_and_for_its_own_request_and_boot() {
     let mut holder = holder();
     let (first, second) = (ask(&mut holder, 0), ask(&mut holder, 10));
-    let foreign = Grant { boot: Boot(8), ..grant(first, 0) };
+    let foreign = LeaseGrant { boot: Boot(8), ..grant(first, 0) };
     assert_eq!(holder.granted(at(20), &foreign), GrantResult::Unmatched);
     assert_eq!(holder.granted(at(20), &grant(99, 0)), GrantResult::Unmatched);
     assert!(!holder.gate().usable(at(20)));

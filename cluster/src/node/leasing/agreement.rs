@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use crate::base::ids::NodeId;
 use crate::base::log_limit::should_log;
-use crate::store::digest::{Digest, RecentDigests};
+use crate::store::journal::digest::{Digest, RecentDigests};
 
 /// The nodes whose state differs from this leader's.
 #[derive(Debug, Default)]

@@ -28,7 +28,7 @@ use crate::lease::{
 };
 use crate::node::core::Core;
 use crate::peer::wire::Rpc;
-use crate::store::digest::Digest;
+use crate::store::journal::digest::Digest;
 use crate::store::progress::{Barrier, PublishedPositions};
 
 /// Runs the lease task until the node shuts down.

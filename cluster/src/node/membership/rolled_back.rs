@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 
 use crate::base::machine::Machine;
 use crate::node::core::Core;
-use crate::node::not_ready::NotReady;
+use crate::node::health::not_ready::NotReady;
 use crate::peer::link::Target;
 
 /// While this node leads, detects members that have lost acknowledged entries.

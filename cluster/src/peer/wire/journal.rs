@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::codec::{self, messages};
-use crate::store::journal_rows::StoredRecord;
+use crate::base::codec;
+use crate::base::codec::messages;
+use crate::store::journal::rows::StoredRecord;
 
 /// Requests the chains of a node, page by page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

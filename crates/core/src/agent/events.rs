@@ -9,9 +9,9 @@ use crate::{
     Data, State,
     agent::{Agent, AgentStatus},
     audited::{events, object, only},
+    capacity::stored::Size,
     id::AgentId,
     jwk,
-    stored::Size,
 };
 
 events! {

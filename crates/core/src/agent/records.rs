@@ -36,7 +36,7 @@ pub struct Agent {
     pub name: String,
     /// The team or service that owns the agent.
     pub owner: String,
-    /// The purpose.
+    /// What the agent is for, in words.
     pub description: Option<String>,
     /// For example `openai`.
     pub model_provider: Option<String>,

@@ -8,13 +8,12 @@ use crate::{
     Decide, Decided, Decision, Hash, Millis, Permissions, Refusal, ResourceKind, State,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::set,
-    caller::Caller,
+    authority::caller::Caller,
+    capacity::shares::{self, Bound},
     id::{ApiKeyId, Environment, OrgId, Tenant},
     limits,
     reply::Deleted,
-    rfc3339,
-    shares::{self, Bound},
-    text,
+    rfc3339, text,
 };
 
 const KIND: ResourceKind = ResourceKind::ApiKey(());

@@ -8,9 +8,9 @@ use crate::{
     Data, Hash, Millis, Permission, State,
     api_key::ApiKey,
     audited::{events, object, only, time},
+    capacity::stored::Size,
     id::{ApiKeyId, OrgId},
     limits,
-    stored::Size,
 };
 
 events! {

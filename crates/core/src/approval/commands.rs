@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Decide, Decided, Decision, Millis, Refusal, ResourceKind, State,
     approval::{Approval, ApprovalEvent, ApprovalStatus},
-    caller::Caller,
+    authority::caller::Caller,
     id::ApprovalId,
     text,
 };

@@ -8,8 +8,8 @@ use crate::{
     Data, State, Subject,
     approval::Approval,
     audited::{events, object, time, without_secrets},
+    capacity::stored::Size,
     id::ApprovalId,
-    stored::Size,
 };
 
 events! {

@@ -183,9 +183,21 @@ impl Approvals {
         self.get(id)
     }
 
-    /// Returns the approvals with the digest of `new`, the oldest first: the open ones, or else the
-    /// denied and expired ones. At most one of each status is open, unless an expired one waits for a tick.
-    pub(super) fn like(
+    /// Returns the open approvals with the digest of `new`, the oldest first. At most one of each status
+    /// is open, unless an expired one waits for a tick.
+    pub(super) fn open_like(
+        &self,
+        new: &Approval,
+    ) -> impl Iterator<Item = &Arc<Approval>> + use<'_> {
+        self.like(new, true)
+    }
+
+    /// Returns the newest denied or expired approval with the digest of `new`.
+    pub(super) fn refused_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
+        self.like(new, false).next_back()
+    }
+
+    fn like(
         &self,
         new: &Approval,
         are_open: bool,

@@ -8,12 +8,12 @@ use super::{Approval, ApprovalEvent, ApprovalStatus};
 use crate::{
     Decided, Decision, Event, Hash, Millis, Refusal, ResourceKind, State,
     agent::Agent,
-    caller::Caller,
+    authority::caller::Caller,
+    capacity::shares::{self, Bound},
     codec,
     id::{ApiKeyId, ApprovalId, Tenant, TokenId},
     limits,
     reply::TokenReply,
-    shares::{self, Bound},
 };
 
 const KIND: ResourceKind = ResourceKind::Approval(());
@@ -30,7 +30,7 @@ pub(crate) fn request(
     if let Some(known) = state.approvals.get(&new.id) {
         return Decision::repeated(&pending(known), known.has_request_of(&new), KIND);
     }
-    let mut equal = state.approvals.like(&new, true);
+    let mut equal = state.approvals.open_like(&new);
     if let Some(known) = equal.find(|known| known.status_at(at) == ApprovalStatus::Pending) {
         let Some(requester) = requester.filter(|key| !known.asked_by.contains(key)) else {
             return Ok(Decision::unchanged(pending(known)));
@@ -97,7 +97,7 @@ pub(crate) fn check_collector(
 /// and whose token was not collected, or one that was denied or has expired a short time ago. So a client
 /// that repeats its request learns of the refusal, and a person is not asked again at once.
 pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
-    let open = || state.approvals.like(new, true);
+    let open = || state.approvals.open_like(new);
     let with = |status| open().find(|known| known.status_at(at) == status);
     if let Some(approved) = with(ApprovalStatus::Approved) {
         return Some(approved.id);
@@ -105,7 +105,7 @@ pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<Appr
     if with(ApprovalStatus::Pending).is_some() {
         return None;
     }
-    let refused = state.approvals.like(new, false).next_back();
+    let refused = state.approvals.refused_like(new);
     // One that has expired is open until the next tick.
     let refused = with(ApprovalStatus::Expired).or(refused);
     let stands = |known: &&Arc<Approval>| {

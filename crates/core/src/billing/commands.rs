@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{BillingEvent, Excess, Period, Plan, PlanTooSmall, Quota};
 use crate::{
     Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
-    caller::Caller,
+    authority::caller::Caller,
     id::{OrgId, Tenant},
     limits,
     organization::Organization,

@@ -11,7 +11,7 @@ const DAY_MS: u64 = 86_400_000;
 /// Tokens that an organisation was issued in a month.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenCount {
-    /// The month.
+    /// The month in which the tokens were issued.
     pub period: Period,
     /// The number of tokens.
     pub tokens: u64,

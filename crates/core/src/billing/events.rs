@@ -9,8 +9,8 @@ use super::{Plan, PlanLimits};
 use crate::{
     Data, State,
     audited::{events, object},
+    capacity::stored::Size,
     organization::Organization,
-    stored::Size,
 };
 
 events! {

@@ -116,7 +116,6 @@ impl Plans {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanLimitReached {
-    /// The quantity.
     pub quota: Quota,
     pub limit: u64,
     pub usage: u64,
@@ -140,7 +139,6 @@ pub struct PlanTooSmall {
 /// A quantity that exceeds a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Excess {
-    /// The quantity.
     pub quota: Quota,
     pub limit: u64,
     pub usage: u64,

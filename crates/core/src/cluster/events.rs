@@ -8,8 +8,8 @@ use super::{Restoration, RestoreSummary, TrustAnchor};
 use crate::{
     Data, Hash, State,
     audited::{events, object, time},
+    capacity::stored::Size,
     limits,
-    stored::Size,
 };
 
 /// The id of an operation on the cluster.

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Millis, State, caller::Caller, cluster::ClusterEvent,
+    Decide, Decided, Decision, Millis, State, authority::caller::Caller, cluster::ClusterEvent,
     codec::stored_enum, id::Tenant,
 };
 

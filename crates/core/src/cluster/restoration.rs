@@ -14,7 +14,7 @@ use crate::{
     agent::{AgentEvent, AgentStatus},
     api_key::ApiKeyEvent,
     approval::{Approval, ApprovalStatus},
-    caller::Caller,
+    authority::caller::Caller,
     codec::stored_enum,
     dns_domain::DnsDomain,
     id::{AgentId, ApiKeyId, Tenant},

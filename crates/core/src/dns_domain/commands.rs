@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Decide, Decided, Decision, Millis, Refusal, ResourceKind, State,
-    caller::Caller,
+    authority::caller::Caller,
     dns_domain::{DnsDomain, DomainEvent, DomainStatus, TxtLookup},
     id::DomainId,
     limits,
@@ -110,7 +110,7 @@ pub struct RecordDomainCheck {
     pub challenge: [u8; 32],
     /// The domain's epoch when the lookup began.
     pub epoch: u64,
-    /// The result.
+    /// What the lookup has found.
     pub seen: TxtLookup,
 }
 

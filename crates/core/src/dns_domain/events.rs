@@ -8,8 +8,8 @@ use super::{DnsDomain, TxtLookup};
 use crate::{
     Data, State,
     audited::{events, object},
+    capacity::stored::Size,
     cluster::TrustAnchor,
-    stored::Size,
 };
 
 events! {

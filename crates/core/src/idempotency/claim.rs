@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, StoredReply};
 use crate::{
     Decided, Decision, Event, Millis, Refusal, State,
-    caller::Caller,
+    authority::caller::Caller,
+    capacity::shares::{self, Bound},
     codec,
     id::{OrgId, Tenant},
     limits,
     reply::Outcome,
-    shares::{self, Bound},
     text::invalid,
 };
 

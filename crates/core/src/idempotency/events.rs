@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::IdempotencyRecord;
-use crate::{Hash, State, audited::events, stored::Size};
+use crate::{Hash, State, audited::events, capacity::stored::Size};
 
 events! {
     /// An event of an idempotency record.

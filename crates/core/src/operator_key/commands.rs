@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Decide, Decided, Decision, Hash, Millis, Refusal, ResourceKind, State,
-    caller::Caller,
+    authority::caller::Caller,
     id::{OperatorKeyId, Tenant},
     limits,
     operator_key::{OperatorKey, OperatorKeyEvent},

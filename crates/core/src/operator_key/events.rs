@@ -7,9 +7,9 @@ use serde_json::json;
 use crate::{
     Data, Millis, State,
     audited::{events, object},
+    capacity::stored::Size,
     id::OrgId,
     operator_key::OperatorKey,
-    stored::Size,
 };
 
 events! {

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
     audited::set,
+    authority::caller::Caller,
     billing,
-    caller::Caller,
     dns_domain::DomainEvent,
     id::{OrgId, Tenant},
     limits,

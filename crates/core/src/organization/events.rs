@@ -7,9 +7,9 @@ use serde_json::json;
 use crate::{
     Data, State,
     audited::{events, object, only},
+    capacity::stored::Size,
     id::Tenant,
     organization::{Organization, Settings},
-    stored::Size,
 };
 
 events! {

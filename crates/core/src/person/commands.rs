@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::{KnownPerson, PersonEvent, PersonId};
-use crate::{Decide, Decided, Decision, Millis, State, caller::Caller, reply::PersonRevoked};
+use crate::{
+    Decide, Decided, Decision, Millis, State, authority::caller::Caller, reply::PersonRevoked,
+};
 
 /// Revokes every token on behalf of a person. Tokens that are granted later are valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,8 +6,8 @@ use super::{KnownPerson, PersonId};
 use crate::{
     State,
     audited::{events, object, time},
+    capacity::stored::Size,
     id::Tenant,
-    stored::Size,
 };
 
 events! {

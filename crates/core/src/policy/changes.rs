@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::commands::{CreatePolicy, DeletePolicy, UpdatePolicy, check_all_steps, check_count};
 use crate::{
     Decide, Decided, Decision, Event, Millis, Refusal, State,
-    caller::Caller,
+    authority::caller::Caller,
     codec::stored_enum,
     id::{PolicyId, Tenant},
     limits,

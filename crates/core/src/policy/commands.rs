@@ -11,7 +11,7 @@ use super::{CheckedRules, Policy, PolicyEvent, Rule};
 use crate::{
     Decide, Decided, Decision, Fact, Millis, Refusal, ResourceKind, State,
     audited::set,
-    caller::Caller,
+    authority::caller::Caller,
     id::{PolicyId, Tenant},
     limits,
     reply::Deleted,

@@ -8,7 +8,7 @@ use super::{Effect, Policy, Rule, ThrottleKey, Window};
 use crate::{
     Data, State,
     audited::{events, object, only},
-    stored::Size,
+    capacity::stored::Size,
 };
 
 events! {

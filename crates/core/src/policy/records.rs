@@ -20,7 +20,7 @@ pub struct Policy {
     pub tenant: Tenant,
     /// A name for people.
     pub name: String,
-    /// The purpose.
+    /// What the policy is for, in words.
     pub description: Option<String>,
     /// Of two matching rules, the one whose policy has the higher priority decides.
     pub priority: u16,

@@ -8,10 +8,10 @@ use super::{Counted, Effect, Per, PolicyResult, RuleRef, ThrottleKey, Window};
 use crate::{
     Hash, Millis, Refusal, State,
     agent::Agent,
+    capacity::shares::{self, Bound},
     id::Tenant,
     limits,
     reply::Throttled,
-    shares::{self, Bound},
     text::invalid,
 };
 

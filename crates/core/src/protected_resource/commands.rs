@@ -9,7 +9,7 @@ use super::{ProtectedResource, ProtectedResourceEvent, ResourceScope, TokenForma
 use crate::{
     Decide, Decided, Decision, Millis, Refusal, ResourceKind, State, agent,
     audited::set,
-    caller::Caller,
+    authority::caller::Caller,
     id::{AgentId, ResourceId},
     limits,
     reply::Deleted,

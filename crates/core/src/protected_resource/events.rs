@@ -8,8 +8,8 @@ use super::ProtectedResource;
 use crate::{
     Data, State,
     audited::{events, object, only, without_secrets},
+    capacity::stored::Size,
     cluster::TrustAnchor,
-    stored::Size,
 };
 
 events! {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Decide, Decided, Decision, Millis, Refusal, ResourceKind, State,
-    caller::Caller,
+    authority::caller::Caller,
     id::{SigningKeyId, Tenant},
     limits,
     signing_key::{SigningKey, SigningKeyEvent},

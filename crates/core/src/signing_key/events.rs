@@ -7,9 +7,9 @@ use serde_json::json;
 use crate::{
     Data, State,
     audited::{events, object, time},
+    capacity::stored::Size,
     id::SigningKeyId,
     signing_key::SigningKey,
-    stored::Size,
 };
 
 events! {

@@ -14,14 +14,14 @@ use crate::{
     Decide, Decided, Decision, Event, Hash, Millis, Refusal, ResourceKind, Seconds, State,
     agent::{self, Agent},
     approval,
+    authority::caller::Caller,
     billing::{self, Quota},
-    caller::Caller,
+    capacity::shares::{self, Bound},
     codec::stored_enum,
     id::{ApprovalId, SigningKeyId, Tenant, TokenId},
     limits,
     policy::{Evaluation, PolicyDecision},
     reply::{TokenReply, TokenRevoked},
-    shares::{self, Bound},
     text::invalid,
 };
 

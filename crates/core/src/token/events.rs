@@ -14,9 +14,9 @@ use crate::{
     Data, Hash, Millis, Seconds, State, Subject,
     audited::{SortedFields, Text, events, object, time, without_secrets},
     billing::TokenCount,
+    capacity::stored::Size,
     id::{AgentId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
     rfc3339,
-    stored::Size,
 };
 
 events! {
@@ -60,6 +60,7 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
 /// that do not apply are null.
 #[derive(Serialize)]
 struct IssuedData<'a> {
+    /// A `Value` sorts the nested fields. For most tokens it is null, and allocates nothing.
     act: Value,
     client_auth: &'static str,
     expires_at: String,

@@ -18,7 +18,6 @@ const SUBJECT_TOKEN: &str = "subject_token";
 pub struct Exchange<'a> {
     /// The old token.
     pub token: &'a TokenRecord,
-    /// Its access.
     pub access: &'a TokenAccess,
     /// The parties of the old token.
     pub lineage: Lineage,

@@ -9,13 +9,13 @@ use crate::{
     Decided, Decision, Event, Fact, Millis, Refusal, Seconds, State,
     agent::{Agent, AgentStatus},
     approval::{self, Approval, ApprovalSource, ApprovalStatus},
+    capacity::shares::{self, Bound},
     id::{ApiKeyId, ApprovalId, Tenant, TokenId},
     limits,
     policy::{
         Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck, check_throttles,
     },
     reply::TokenReply,
-    shares::{self, Bound},
     text::{self, invalid},
 };
 

@@ -7,8 +7,8 @@ use super::{SignedRequest, TokenEvent};
 use crate::{
     Millis, Refusal, State,
     agent::Agent,
+    capacity::shares::{self, Bound},
     limits,
-    shares::{self, Bound},
 };
 
 /// Checks an agent's signature on a request, and returns the event that uses up its nonce.

@@ -9,7 +9,7 @@ use super::{ClaimValue, Identity, IssuerKind, TrustEvent, TrustedIssuer};
 use crate::{
     Decide, Decided, Decision, Millis, Refusal, ResourceKind, Seconds, State, agent,
     audited::set,
-    caller::Caller,
+    authority::caller::Caller,
     id::{AgentId, IdentityId, TrustedIssuerId},
     jwk, limits,
     reply::Deleted,

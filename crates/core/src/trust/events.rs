@@ -8,9 +8,9 @@ use super::{Identity, TrustedIssuer};
 use crate::{
     Data, State,
     audited::{events, object, only, without_secrets},
+    capacity::stored::Size,
     cluster::TrustAnchor,
     jwk,
-    stored::Size,
 };
 
 events! {

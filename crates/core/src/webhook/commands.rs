@@ -11,13 +11,13 @@ use crate::{
     Decide, Decided, Decision, Fact, Millis, Refusal, ResourceKind, State,
     api_key::check_retired_secrets,
     audited::set,
+    authority::caller::Caller,
     billing::{self, Quota},
-    caller::Caller,
+    capacity::shares::{self, Bound},
     cluster::TrustAnchor,
     id::{OrgId, WebhookId},
     is_event_name, limits,
     reply::Deleted,
-    shares::{self, Bound},
     text::{self, invalid},
     webhook::{Webhook, WebhookEvent},
 };
@@ -133,7 +133,6 @@ pub(super) fn find<'a>(
 /// it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateWebhook {
-    /// The endpoint.
     pub id: WebhookId,
     pub url: Option<String>,
     /// Names of events, or only [`EVERY_EVENT`].
@@ -197,7 +196,6 @@ impl Decide for UpdateWebhook {
 /// Gives an endpoint a new signing secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RotateWebhookSecret {
-    /// The endpoint.
     pub id: WebhookId,
     /// The new secret, sealed for this tenant, this id and the next version.
     pub secret: SealedSecret,

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Decide, Decided, Decision, Event, Millis, Refusal, ResourceKind, State,
-    caller::Caller,
+    authority::caller::Caller,
     codec::stored_enum,
     id::{DeliveryId, EventId, WebhookId},
     limits,
@@ -47,7 +47,6 @@ pub struct DeliveryAttempt {
     pub number: u32,
     /// The start of the attempt by the node's clock.
     pub at: Millis,
-    /// The duration.
     pub latency_ms: u32,
     pub result: AttemptResult,
     /// The time of the next attempt, if this one failed.
@@ -63,10 +62,9 @@ stored_enum! {
     }
 }
 
-/// A failure.
+/// Why an attempt to deliver an event failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedAttempt {
-    /// The reason.
     pub fault: DeliveryFault,
     /// The HTTP status, if there was a response.
     pub status: Option<u16>,
@@ -205,7 +203,6 @@ fn disable(webhook: &Webhook, outbox: &Outbox, at: Millis, chain_end: u64) -> Op
 /// Retries a delivery at once. Its status does not matter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetryDelivery {
-    /// The endpoint.
     pub webhook: WebhookId,
     pub delivery: DeliveryId,
 }

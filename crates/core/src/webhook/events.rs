@@ -9,9 +9,9 @@ use super::{Outbox, SealedSecret, Webhook};
 use crate::{
     Data, Hash, Millis, State,
     audited::{events, object, only, time, without_secrets},
+    capacity::stored::Size,
     cluster::TrustAnchor,
     id::WebhookId,
-    stored::Size,
 };
 
 events! {

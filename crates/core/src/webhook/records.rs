@@ -55,7 +55,7 @@ pub struct PastChoice {
     pub through: u64,
 }
 
-/// An endpoint.
+/// A URL of a tenant that receives its events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Webhook {
     pub id: WebhookId,
@@ -66,7 +66,7 @@ pub struct Webhook {
     pub events: Arc<BTreeSet<String>>,
     /// The earlier choices that apply to events not yet sent, the oldest first.
     pub past: Vec<PastChoice>,
-    /// The purpose.
+    /// What the endpoint is for, in words.
     pub description: Option<String>,
     /// The secret that signs messages.
     pub secret: SealedSecret,

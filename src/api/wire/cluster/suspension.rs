@@ -152,7 +152,7 @@ impl Suspended {
 /// The suspensions to lift. Send exactly one of the fields.
 #[derive(ToSchema)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "describes the body that domain::LiftSuspension reads")]
+#[expect(dead_code, reason = "describes the body that the command of the core reads")]
 pub struct LiftSuspension {
     /// Lifts all suspensions.
     #[schema(required = false)]

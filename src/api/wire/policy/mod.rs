@@ -15,66 +15,68 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::{description, name, schema, time};
 use crate::{
-    api::extract::{
-        Checked, Fields, FromFields, FromQuery, Parameters, fields, request_body, rules,
-    },
+    api::extract::{Checked, FromQuery, Parameters, fields, request_body, rules},
     sys::mint,
 };
 
-/// A rule of a policy. It matches a token request if each of its fields matches; an omitted field
-/// matches every request. In lists, `*` matches any sequence of characters.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Rule {
-    /// The effect of the rule on matching requests.
-    pub effect: schema::Effect,
-    /// Scopes. An `allow` rule must cover every requested scope. Any other rule matches if it
-    /// overlaps with a requested scope.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub scopes: Option<schema::ScopePatterns>,
-    /// Ids or names of agents.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agents: Option<schema::Patterns>,
-    /// Owners of agents.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub owners: Option<schema::Patterns>,
-    /// Target services. A request for `any` overlaps with every service, but only `any` or `*`
-    /// covers it. URLs are compared in their normal form.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub target_services: Option<schema::Patterns>,
-    /// Model providers of agents.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub model_providers: Option<schema::Patterns>,
-    /// Model names of agents.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub model_names: Option<schema::Patterns>,
-    /// Frameworks of agents.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub frameworks: Option<schema::Patterns>,
-    /// Only for `allow`: the longest lifetime of a token that the rule allows, in seconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_ttl: Option<schema::TtlSeconds>,
-    /// True matches only requests that the agent has signed, and false only those that it has not.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub signed: Option<bool>,
-    /// A CEL expression over `agent`, `request` and `now` that returns a boolean.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub condition: Option<schema::Condition>,
-    /// Only for `throttle`: the maximum number of tokens in a window.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub limit: Option<schema::ThrottleLimit>,
-    /// Only for `throttle`: the length of a window, in seconds. A window begins with its first
-    /// token.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub window_seconds: Option<schema::WindowSeconds>,
-    /// Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
-    /// agents together. Defaults to `agent`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub per: Option<schema::Per>,
-    /// Only for `require_approval`: the time after which an approval expires, in seconds. Defaults
-    /// to 3600.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub approval_ttl: Option<schema::ApprovalTtlSeconds>,
+request_body! {
+    /// A rule of a policy. It matches a token request if each of its fields matches; an omitted field
+    /// matches every request. In lists, `*` matches any sequence of characters.
+    #[derive(Serialize)]
+    pub struct Rule {
+        /// The effect of the rule on matching requests.
+        required effect: String as schema::Effect = rules::string,
+        /// Scopes. An `allow` rule must cover every requested scope. Any other rule matches if it
+        /// overlaps with a requested scope.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional scopes: Vec<String> as schema::ScopePatterns = patterns,
+        /// Ids or names of agents.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional agents: Vec<String> as schema::Patterns = patterns,
+        /// Owners of agents.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional owners: Vec<String> as schema::Patterns = patterns,
+        /// Target services. A request for `any` overlaps with every service, but only `any` or `*`
+        /// covers it. URLs are compared in their normal form.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional target_services: Vec<String> as schema::Patterns = patterns,
+        /// Model providers of agents.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional model_providers: Vec<String> as schema::Patterns = patterns,
+        /// Model names of agents.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional model_names: Vec<String> as schema::Patterns = patterns,
+        /// Frameworks of agents.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional frameworks: Vec<String> as schema::Patterns = patterns,
+        /// Only for `allow`: the longest lifetime of a token that the rule allows, in seconds.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional max_ttl: u64 as schema::TtlSeconds = seconds(limits::TTL_MAX_S),
+        /// True matches only requests that the agent has signed, and false only those that it has not.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional signed: bool,
+        /// A CEL expression over `agent`, `request` and `now` that returns a boolean.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional condition: String as schema::Condition = rules::string,
+        /// Only for `throttle`: the maximum number of tokens in a window.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional limit: u64 as schema::ThrottleLimit =
+            rules::integer(1..=limits::THROTTLE_LIMIT_MAX, ""),
+        /// Only for `throttle`: the length of a window, in seconds. A window begins with its first
+        /// token.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional window_seconds: u64 as schema::WindowSeconds =
+            seconds(limits::THROTTLE_WINDOW_MAX_S),
+        /// Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
+        /// agents together. Defaults to `agent`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional per: String as schema::Per = rules::string,
+        /// Only for `require_approval`: the time after which an approval expires, in seconds. Defaults
+        /// to 3600.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional approval_ttl: u64 as schema::ApprovalTtlSeconds =
+            seconds(limits::APPROVAL_TTL_MAX_S),
+    }
 }
 
 fn patterns(value: Value) -> Checked<Vec<String>> {
@@ -85,33 +87,30 @@ fn seconds(most: u64) -> impl Fn(Value) -> Checked<u64> {
     rules::integer(1..=most, "seconds")
 }
 
-impl FromFields for RuleDraft {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let effect = fields.required("effect", rules::string);
-        Some(Self {
-            scopes: fields.optional("scopes", patterns),
-            agents: fields.optional("agents", patterns),
-            owners: fields.optional("owners", patterns),
-            target_services: fields.optional("target_services", patterns),
-            model_providers: fields.optional("model_providers", patterns),
-            model_names: fields.optional("model_names", patterns),
-            frameworks: fields.optional("frameworks", patterns),
-            max_ttl: fields.optional("max_ttl", seconds(limits::TTL_MAX_S)),
-            signed: fields.optional("signed", rules::boolean),
-            condition: fields.optional("condition", rules::string),
-            limit: fields.optional("limit", rules::integer(1..=limits::THROTTLE_LIMIT_MAX, "")),
-            window_seconds: fields
-                .optional("window_seconds", seconds(limits::THROTTLE_WINDOW_MAX_S)),
-            per: fields.optional("per", rules::string),
-            approval_ttl: fields.optional("approval_ttl", seconds(limits::APPROVAL_TTL_MAX_S)),
-            effect: effect?,
-        })
+impl From<Rule> for RuleDraft {
+    fn from(rule: Rule) -> Self {
+        Self {
+            effect: rule.effect,
+            scopes: rule.scopes,
+            agents: rule.agents,
+            owners: rule.owners,
+            target_services: rule.target_services,
+            model_providers: rule.model_providers,
+            model_names: rule.model_names,
+            frameworks: rule.frameworks,
+            max_ttl: rule.max_ttl,
+            signed: rule.signed,
+            condition: rule.condition,
+            limit: rule.limit,
+            window_seconds: rule.window_seconds,
+            per: rule.per,
+            approval_ttl: rule.approval_ttl,
+        }
     }
 }
 
 impl From<&policy::Rule> for Rule {
     fn from(rule: &policy::Rule) -> Self {
-        let patterns = |list: &Option<Vec<String>>| list.clone().map(schema::Patterns);
         let (max_ttl, throttle, approval_ttl) = match rule.effect {
             Effect::Allow(allow) => (allow.max_ttl_s, None, None),
             Effect::Deny(()) => (None, None, None),
@@ -119,27 +118,27 @@ impl From<&policy::Rule> for Rule {
             Effect::RequireApproval(approval) => (None, None, Some(approval.approval_ttl_s)),
         };
         Self {
-            effect: schema::Effect(rule.effect.as_str()),
-            scopes: rule.scopes.clone().map(schema::ScopePatterns),
-            agents: patterns(&rule.agents),
-            owners: patterns(&rule.owners),
-            target_services: patterns(&rule.target_services),
-            model_providers: patterns(&rule.model_providers),
-            model_names: patterns(&rule.model_names),
-            frameworks: patterns(&rule.frameworks),
-            max_ttl: max_ttl.map(schema::TtlSeconds),
+            effect: rule.effect.as_str().to_owned(),
+            scopes: rule.scopes.clone(),
+            agents: rule.agents.clone(),
+            owners: rule.owners.clone(),
+            target_services: rule.target_services.clone(),
+            model_providers: rule.model_providers.clone(),
+            model_names: rule.model_names.clone(),
+            frameworks: rule.frameworks.clone(),
+            max_ttl,
             signed: rule.signed,
-            condition: rule.condition.clone().map(schema::Condition),
-            limit: throttle.map(|throttle| schema::ThrottleLimit(throttle.limit)),
-            window_seconds: throttle.map(|throttle| schema::WindowSeconds(throttle.window_s)),
-            per: throttle.map(|throttle| schema::Per(throttle.per.as_str())),
-            approval_ttl: approval_ttl.map(schema::ApprovalTtlSeconds),
+            condition: rule.condition.clone(),
+            limit: throttle.map(|throttle| throttle.limit),
+            window_seconds: throttle.map(|throttle| throttle.window_s),
+            per: throttle.map(|throttle| throttle.per.as_str().to_owned()),
+            approval_ttl,
         }
     }
 }
 
 fn rule_list(value: Value) -> Checked<Vec<RuleDraft>> {
-    rules::array(1..=limits::RULES_MAX, fields::object)(value)
+    rules::array(1..=limits::RULES_MAX, |rule| fields::object::<Rule>(rule).map(Into::into))(value)
 }
 
 fn priority(value: Value) -> Checked<u16> {

@@ -2,6 +2,7 @@
 
 use authrai_core::{
     Millis, State,
+    id::AgentId,
     policy::{Effect, PolicyDecision},
     token::{SignedRequest, TokenRequest},
 };
@@ -13,60 +14,48 @@ use super::change::{PolicyChange, changes};
 use crate::{
     actors::Explained,
     api::{
-        extract::{Fields, FromFields, pagination::written_bytes, rules},
-        wire::{schema, token::IssueToken},
+        extract::{pagination::written_bytes, request_body, rules},
+        wire::{
+            AN_AGENT_ID, schema,
+            token::{self, IssueToken},
+        },
     },
     limits,
 };
 
-/// A token request to simulate.
-#[derive(ToSchema)]
-#[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "describes the body that SimulatedRequest reads")]
-pub struct Simulate {
-    /// The id of the agent that would request the token.
-    agent_id: schema::AgentId,
-    /// The scopes of the token.
-    scope: schema::Scopes,
-    /// The lifetime of the token, in seconds. Defaults to 300.
-    ttl: Option<schema::TtlSeconds>,
-    /// The service for which the token is intended. Defaults to `any`, which means every service.
-    target_service: Option<schema::TargetService>,
-    /// The purpose of the token, in words.
-    intent: Option<schema::Intent>,
-    /// Whether the agent would sign the request. Defaults to false.
-    signed: Option<bool>,
-    /// Changes of policies, as for `POST /v1/policies/apply`. The simulation decides as if they had
-    /// been made. The id that it shows for a new policy is never used.
-    #[schema(max_items = 1000)]
-    changes: Option<Vec<PolicyChange>>,
-}
-
-/// The token request in a body, whether the agent would sign it, and the changes to assume.
-pub struct SimulatedRequest(IssueToken, bool, Vec<PolicyChange>);
-
-impl FromFields for SimulatedRequest {
-    fn read(fields: &mut Fields) -> Option<Self> {
-        let signed = fields.optional("signed", rules::boolean);
-        let changes = fields.optional("changes", changes);
-        let request = IssueToken::read(fields)?;
-        let (approval, may_act) = (request.approval_id.is_some(), request.may_act.is_some());
-        for (name, is_sent) in [("approval_id", approval), ("may_act", may_act)] {
-            if is_sent {
-                fields.fault(name, "is not allowed in a simulation: leave it out");
-            }
-        }
-        Some(Self(request, signed.unwrap_or(false), changes.unwrap_or_default()))
+request_body! {
+    /// A token request to simulate.
+    pub struct Simulate {
+        /// The id of the agent that would request the token.
+        required agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
+        /// The scopes of the token.
+        required scope: Vec<String> as schema::Scopes = token::scopes(1),
+        /// The lifetime of the token, in seconds. Defaults to 300.
+        optional ttl: u64 as schema::TtlSeconds = token::ttl,
+        /// The service for which the token is intended. Defaults to `any`, which means every service.
+        optional target_service: String as schema::TargetService = token::target_service,
+        /// The purpose of the token, in words.
+        optional intent: String as schema::Intent = token::intent,
+        /// Whether the agent would sign the request. Defaults to false.
+        optional signed: bool,
+        /// Changes of policies, as for `POST /v1/policies/apply`. The simulation decides as if they had
+        /// been made. The id that it shows for a new policy is never used.
+        #[schema(max_items = 1000)]
+        optional changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,
     }
 }
 
-impl SimulatedRequest {
+impl Simulate {
     /// Returns the request for a token with this issuer, and the changes.
     pub fn into_request(self, issuer: String) -> (TokenRequest, Vec<PolicyChange>) {
-        let Self(request, is_signed, changes) = self;
+        let Self { agent_id, scope, ttl, target_service, intent, signed, changes } = self;
+        let (may_act, approval_id) = (None, None);
+        let body =
+            IssueToken { agent_id, scope, ttl, target_service, intent, may_act, approval_id };
         // Policies see only whether there is a signature.
         let any = SignedRequest { key_epoch: 0, created_s: 0, expires_s: None, nonce: [0; 32] };
-        (request.into_request(issuer, is_signed.then_some(any)), changes)
+        let signed = (signed == Some(true)).then_some(any);
+        (body.into_request(issuer, signed), changes.unwrap_or_default())
     }
 }
 

@@ -35,12 +35,12 @@ request_body! {
         /// `repo/read`. A final `*` covers all scopes that begin with the names before it.
         required scope: Vec<String> as schema::Scopes = scopes(1),
         /// The lifetime of the token, in seconds. Defaults to 300.
-        optional ttl: u64 as schema::TtlSeconds = rules::integer(1..=limits::TTL_MAX_S, "seconds"),
+        optional ttl: u64 as schema::TtlSeconds = ttl,
         /// The service for which the token is intended. Defaults to `any`, which means every
         /// service.
         optional target_service: String as schema::TargetService = target_service,
         /// The purpose of the token, in words.
-        optional intent: String as schema::Intent = rules::lines(0..=limits::INTENT_MAX_CHARS),
+        optional intent: String as schema::Intent = intent,
         /// The id of an agent that can exchange the token for one of its own. Without it, only the
         /// agent itself and the service can.
         optional may_act: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
@@ -96,6 +96,16 @@ pub fn check_scope(text: &str) -> Result<(), String> {
                 .into())
         }
     }
+}
+
+/// The rule for the lifetime of a token.
+pub(super) fn ttl(value: Value) -> Checked<u64> {
+    rules::integer(1..=limits::TTL_MAX_S, "seconds")(value)
+}
+
+/// The rule for the purpose of a token.
+pub(super) fn intent(value: Value) -> Checked<String> {
+    rules::lines(0..=limits::INTENT_MAX_CHARS)(value)
 }
 
 /// The rule for target services.

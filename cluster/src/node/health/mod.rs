@@ -1,0 +1,7 @@
+//! What a node observes about itself and the voters, and whether it is therefore ready.
+
+pub(crate) mod not_ready;
+pub(crate) mod readiness;
+pub(crate) mod round_trips;
+pub(crate) mod stalls;
+pub(crate) mod survey;

@@ -1,0 +1,77 @@
+//! Keeps the records current that the next start reads: the last committed entry, the other voters
+//! and the removed nodes, and the clock.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::base::limits::{
+    CLOCK_RECORD_INTERVAL, COMMIT_RECORD_DELAY_MAX, COMMIT_RECORD_PAUSE, QUIET_MAX_ENTRIES,
+};
+use crate::base::machine::Machine;
+use crate::node::core::Core;
+use crate::store::writer::{Job, WriterHandle};
+
+/// Has the writer record the last committed entry whenever writes pause, and regularly while they are few.
+///
+/// A start applies the log up to that record, and only a leader can tell the node more. So a node that
+/// is restarted after a crash, and finds no quorum, knows only what the record covers. Under load, the
+/// writer keeps the record close by itself, without a sync.
+pub(crate) async fn keep_commit<M: Machine>(core: Arc<Core<M>>, writer: WriterHandle) {
+    let mut applied = core.progress.subscribe();
+    while applied.changed().await.is_ok() {
+        let (first, until) = (core.progress.published(), Instant::now() + COMMIT_RECORD_DELAY_MAX);
+        let mut has_paused = false;
+        while !has_paused && Instant::now() < until {
+            has_paused =
+                !matches!(timeout(COMMIT_RECORD_PAUSE, applied.changed()).await, Ok(Ok(())));
+        }
+        if !has_paused && core.progress.published().saturating_sub(first) > QUIET_MAX_ENTRIES {
+            applied.mark_changed();
+        } else if writer.execute(Job::Barrier).await.is_err() {
+            // The writer has reported its error, which stops the node.
+            return;
+        }
+    }
+}
+
+/// Writes the other voters and the removed nodes to files outside the store whenever the membership
+/// changes. If the store of this node is damaged, the node is rebuilt from these voters, and must not
+/// follow a removed node meanwhile.
+pub(crate) async fn keep_voters<M: Machine>(core: Arc<Core<M>>, writer: WriterHandle) {
+    let (mut members, mut rebuilding) = (core.members.subscribe(), core.rebuilding.subscribe());
+    let (mut written, mut removed) = (None, BTreeSet::new());
+    loop {
+        let cluster = members.borrow_and_update().clone();
+        rebuilding.mark_unchanged();
+        // While this node is being rebuilt, its applied membership can be older than the files.
+        let complete = !core.is_rebuilding() && cluster.member(core.identity.node).is_some();
+        let others = cluster.membership.membership().nodes();
+        let others = others.filter(|(id, _)| cluster.is_voter(**id) && **id != core.identity.node);
+        let others = others.map(|(id, member)| (*id, member.address.clone())).collect::<Vec<_>>();
+        if complete && written.as_ref() != Some(&others) {
+            written = Some(others.clone());
+            writer.send(Job::Others(others));
+        }
+        if complete && removed != cluster.removed {
+            removed.clone_from(&cluster.removed);
+            writer.send(Job::Removed(removed.clone()));
+        }
+        let changed = tokio::select! {
+            changed = members.changed() => changed,
+            changed = rebuilding.changed() => changed,
+        };
+        if changed.is_err() {
+            return;
+        }
+    }
+}
+
+/// Writes the clock record regularly.
+pub(crate) async fn keep_clock<M: Machine>(core: Arc<Core<M>>) {
+    loop {
+        sleep(CLOCK_RECORD_INTERVAL).await;
+        core.write_clock_record().await;
+    }
+}

@@ -1,0 +1,53 @@
+//! Decides when a node that the other members are rebuilding can vote again.
+//!
+//! The node has kept its stored vote. So every leader that it follows is of a term in which the
+//! node has promised nothing else, and has every committed entry that the node ever acknowledged
+//! (Raft, leader completeness). The node itself has lost its copies of these entries. If it voted
+//! now, a candidate without such an entry could win. Therefore it rejects every vote request and
+//! starts no election until a leader that a quorum has confirmed returns the last index of its log,
+//! and this node has applied the log up to that index.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep};
+
+use crate::base::limits::{REBUILD_ATTEMPT_MAX, RETRY_PAUSE_MAX};
+use crate::base::machine::Machine;
+use crate::node::core::Core;
+use crate::peer::wire::ReadIndexAnswer::Confirmed;
+use crate::store::rebuild;
+
+/// Waits until this node has applied every entry that it can have acknowledged, then enables its
+/// vote.
+pub(crate) async fn finish<M: Machine>(core: Arc<Core<M>>) {
+    if !core.is_rebuilding() {
+        return;
+    }
+    while !is_complete(&core).await {
+        sleep(RETRY_PAUSE_MAX).await;
+    }
+    while let Err(error) = remove_marker(&core).await {
+        tracing::error!(error, "the rebuild is complete, but its marker cannot be removed");
+        sleep(REBUILD_ATTEMPT_MAX).await;
+    }
+    core.rebuilding.send_replace(false);
+    core.raft.runtime_config().elect(true);
+    tracing::warn!("this node has been rebuilt, and votes again");
+}
+
+async fn is_complete<M: Machine>(core: &Core<M>) -> bool {
+    let until = Instant::now() + REBUILD_ATTEMPT_MAX;
+    if core.leader_elsewhere().is_none() {
+        return false;
+    }
+    let Ok(Confirmed { last, .. }) = core.read_index(until).await else { return false };
+    let mut published = core.progress.subscribe();
+    let reached = published.wait_for(|published| *published >= last);
+    tokio::time::timeout(REBUILD_ATTEMPT_MAX, reached).await.is_ok_and(|reached| reached.is_ok())
+}
+
+async fn remove_marker<M: Machine>(core: &Core<M>) -> Result<(), String> {
+    let dir = core.data_dir.clone();
+    let ended = core.environment.tasks.spawn_blocking(move || rebuild::end(&dir)).await;
+    ended.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
+}

@@ -1,0 +1,153 @@
+//! The rows of the log: encoding, decoding and checking consecutive entries.
+//!
+//! ```text
+//! row = fingerprint u32 of the entry before it, and a row as in `frame`
+//! ```
+//!
+//! The fingerprint links each row to the one before. After damage, sled can lose the writes of one
+//! period and keep later ones. Truncated entries then return, and only the link shows that they do
+//! not belong there. This module must not know where rows are stored.
+
+use crate::base::codec::CodecError;
+use crate::base::error::{DamagedPart, Fatal};
+use crate::base::limits::{LOG_ROW_MAX_BYTES, LOG_ROW_MAX_ENTRIES};
+use crate::base::types::{Entry, LogId};
+use crate::store::checked::checksum;
+use crate::store::frame::RowBuilder;
+use crate::store::stored::StoredLogId;
+use crate::store::{frame, stored};
+
+const FINGERPRINT_BYTES: usize = 4;
+
+/// A place between two entries of a log. Logs with the same position have the same entries before
+/// it (Raft, log matching).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Position {
+    /// The index of the entry after this place.
+    pub next: u64,
+    /// The checksum of the leader that wrote the entry before this place.
+    pub fingerprint: u32,
+}
+
+impl Position {
+    /// Returns the position after the entry `id`, or the start of the log.
+    pub(crate) fn after(id: Option<&LogId>) -> Position {
+        let Some(StoredLogId { term, node, index }) = id.map(StoredLogId::from) else {
+            return Position::default();
+        };
+        let fingerprint = checksum(&[&term.to_le_bytes(), &node.to_le_bytes()]);
+        Position { next: index.saturating_add(1), fingerprint }
+    }
+}
+
+/// A row that was read and checked.
+pub(crate) struct Row {
+    /// The position before the first entry.
+    pub start: Position,
+    pub entries: Vec<Entry>,
+}
+
+/// Returns consecutive `entries` in as few rows as the limits allow, each with the index of its
+/// first entry. `fingerprint` belongs to the entry before them.
+pub(crate) fn encode(fingerprint: u32, entries: &[&Entry]) -> Result<Vec<(u64, Vec<u8>)>, Fatal> {
+    let mut rows: Vec<([u8; FINGERPRINT_BYTES], RowBuilder)> = Vec::new();
+    let mut link = fingerprint.to_le_bytes();
+    for entry in entries {
+        let index = entry.log_id.index();
+        let payload = stored::encode_entry(entry).map_err(|e| entry_error(index, e))?;
+        match rows.last_mut() {
+            Some((_, row))
+                if row.count() < LOG_ROW_MAX_ENTRIES && row.fits(&payload, LOG_ROW_MAX_BYTES) =>
+            {
+                row.push(&payload);
+            }
+            _ => {
+                // The checksum of each entry also covers the link.
+                let mut row = RowBuilder::new(&link, index);
+                row.push(&payload);
+                rows.push((link, row));
+            }
+        }
+        link = Position::after(Some(&entry.log_id)).fingerprint.to_le_bytes();
+    }
+    let rows = rows.into_iter();
+    Ok(rows.map(|(link, row)| (row.first, [link.as_slice(), &row.finish()].concat())).collect())
+}
+
+/// Returns the number of entries in the row that begins with `bytes`, if its header is valid.
+pub(crate) fn count(bytes: &[u8]) -> Option<u64> {
+    frame::count(bytes.get(FINGERPRINT_BYTES..)?).ok()
+}
+
+/// Decodes and checks the row that begins with entry `first`.
+pub(crate) fn decode(first: u64, row: &[u8]) -> Result<Row, Fatal> {
+    let (link, frames) = row.split_first_chunk().ok_or_else(|| damaged(first, "a short row"))?;
+    let mut entries = Vec::new();
+    for record in frame::records(link, first, frames) {
+        let (index, payload) = record.map_err(|(index, e)| entry_error(index, e))?;
+        let entry = stored::decode_entry(payload).map_err(|e| entry_error(index, e))?;
+        if entry.log_id.index() != index {
+            return Err(damaged(index, "the entry has another index"));
+        }
+        entries.push(entry);
+    }
+    Ok(Row { start: Position { next: first, fingerprint: u32::from_le_bytes(*link) }, entries })
+}
+
+fn entry_error(index: u64, error: CodecError) -> Fatal {
+    Fatal::codec(DamagedPart::Log, format!("index {index}"), error)
+}
+
+/// Returns the error for damage at the entry `index`.
+pub(crate) fn damaged(index: u64, detail: &str) -> Fatal {
+    Fatal::damaged(DamagedPart::Log, format!("index {index}"), detail)
+}
+
+/// Returns the error for an entry that the log lacks.
+pub(crate) fn missing(index: u64) -> Fatal {
+    damaged(index, "an entry is missing")
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::EntryPayload;
+    use openraft::vote::RaftLeaderId;
+
+    use super::*;
+
+    fn row() -> Vec<u8> {
+        let entry = |index| Entry {
+            log_id: LogId::new(RaftLeaderId::new(2, 3), index),
+            payload: EntryPayload::Blank,
+        };
+        let before = Position::after(Some(&entry(6).log_id)).fingerprint;
+        encode(before, &[&entry(7), &entry(8)]).expect("encodes").remove(0).1
+    }
+
+    #[test]
+    fn the_stored_form_of_a_row_does_not_change() {
+        let row = row();
+        assert_eq!(
+            row[..4],
+            crc32fast::hash(b"\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0").to_le_bytes()
+        );
+        assert_eq!(row[4..13], [1, 2, 0, 0, 0, 7, 0, 0, 0]);
+        assert_eq!(row[17..24], [1, 2, 3, 7, 0, 0, 0]);
+        assert_eq!(row.len(), 4 + 5 + 2 * (8 + 7));
+    }
+
+    #[test]
+    fn flipped_bits_cuts_and_wrong_places_are_detected() {
+        let good = row();
+        assert_eq!(decode(7, &good).map(|row| row.entries.len()), Ok(2));
+        assert!(decode(8, &good).is_err());
+        for bit in 0..good.len() * 8 {
+            let mut bad = good.clone();
+            bad[bit / 8] ^= 1 << (bit % 8);
+            assert!(decode(7, &bad).is_err(), "bit {bit}");
+        }
+        for cut in 0..good.len() {
+            assert!(decode(7, &good[..cut]).is_err(), "cut {cut}");
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! The state that the log, its readers and its writer share: positions, and the newest entries.
+//!
+//! The newest entries stay in memory; older ones are read from the store.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use openraft::EntryPayload;
+
+use super::rows::{Position, missing};
+use super::sync_mark::SyncMark;
+use super::tree::LogTree;
+use super::vote_file::VoteFile;
+use crate::base::environment::rows::Tree;
+use crate::base::error::Fatal;
+use crate::base::fatal::FatalCell;
+use crate::base::limits::{DISK_ANSWERS_WITHIN, LOG_CACHE_MAX_BYTES};
+use crate::base::start_error::StartError;
+use crate::base::types::{Entry, LogId, Proposed, Vote};
+use crate::store::data_dir::DataDir;
+use crate::store::database::{Store, Trees, read_value};
+use crate::store::keys;
+use crate::store::removed::Removed;
+use crate::store::stored::{StoredLogId, StoredVote};
+
+/// Approximate memory of an entry without its command.
+const ENTRY_OVERHEAD_BYTES: usize = 64;
+
+/// The state that the log, its readers and its writer share.
+pub(crate) struct LogShared {
+    pub store: Arc<Store>,
+    pub fatal: FatalCell,
+    /// Whether the writer is waiting for the disk.
+    pub writing: WriterActivity,
+    state: Mutex<State>,
+    last_index: AtomicU64,
+}
+
+/// The parts of the log that only its writer changes.
+pub(crate) struct LogMetadata {
+    pub mark: SyncMark,
+    pub vote_file: VoteFile,
+    pub removed: Removed,
+    /// The lower bound of the sync mark, as recorded in the store.
+    pub mark_min: u64,
+    /// The error if the sync mark is below that bound.
+    pub mark_error: Option<Fatal>,
+}
+
+pub(crate) struct State {
+    pub vote: Option<Vote>,
+    pub committed: Option<LogId>,
+    pub purged: Option<LogId>,
+    pub last: Option<LogId>,
+    /// The number of truncations and purges, each of which removes rows.
+    removals: u64,
+    /// The newest entries, without gaps, up to `last`.
+    cache: VecDeque<Entry>,
+    cache_bytes: usize,
+    /// The store contains all entries below this index.
+    persisted: u64,
+}
+
+impl State {
+    /// Returns the index of the first entry in memory, or the next index if there is none.
+    pub(crate) fn cache_first(&self) -> u64 {
+        match self.cache.front() {
+            Some(entry) => entry.log_id.index(),
+            None => next_index(self.last.as_ref()),
+        }
+    }
+
+    pub(crate) fn push(&mut self, entry: Entry) {
+        self.cache_bytes += entry_bytes(&entry);
+        self.last = Some(entry.log_id);
+        self.cache.push_back(entry);
+    }
+
+    fn pop_front(&mut self) {
+        if let Some(entry) = self.cache.pop_front() {
+            self.cache_bytes -= entry_bytes(&entry);
+        }
+    }
+
+    /// Drops the entries from index `from` on.
+    pub(crate) fn truncate(&mut self, from: u64) {
+        while let Some(entry) = self.cache.pop_back_if(|entry| entry.log_id.index() >= from) {
+            self.cache_bytes -= entry_bytes(&entry);
+        }
+        self.persisted = self.persisted.min(from);
+        self.removals += 1;
+    }
+
+    /// Drops the entries up to index `upto`.
+    pub(crate) fn purge(&mut self, upto: u64) {
+        self.removals += 1;
+        while self.cache_first() <= upto && !self.cache.is_empty() {
+            self.pop_front();
+        }
+    }
+
+    /// Drops the oldest entries that are in the store, until the cache is within its limit.
+    fn evict(&mut self) {
+        while self.cache_bytes > LOG_CACHE_MAX_BYTES && self.cache_first() < self.persisted {
+            self.pop_front();
+        }
+    }
+}
+
+impl LogShared {
+    /// Reads the log and checks every row.
+    pub(crate) fn open(
+        data_dir: &DataDir,
+        store: Arc<Store>,
+        fatal: FatalCell,
+    ) -> Result<(LogShared, LogMetadata), StartError> {
+        let start_error = |e| StartError::fatal(data_dir, e);
+        let mut mark = SyncMark::open(data_dir)?;
+        let state = store.with(|trees| read_state(trees, mark.position()));
+        let mut state = state.map_err(start_error)?;
+        let (vote_file, vote) = VoteFile::open(data_dir, state.vote)?;
+        // If the store is empty and there is no rebuild, a vote in the file comes from a first
+        // start that was interrupted between the two copies. The node never sent that vote, so the
+        // vote does not count.
+        if state.vote.is_some()
+            || state.last.is_some()
+            || crate::store::rebuild::under_way(data_dir)
+        {
+            state.vote = vote;
+        }
+        let (place, doing) = ("the store", "reading the sync mark");
+        let mark_min =
+            store.with(|trees| read_value(&trees.meta, keys::SYNC_MARK_MIN, place, doing));
+        let mark_min = mark_min.map_err(start_error)?.unwrap_or(0);
+        let mark_error = match mark.check(mark_min) {
+            // A single voter cannot fetch the log from another node, and the log can still be
+            // intact.
+            Err(fatal) if vote_file.others().is_empty() => Some(fatal),
+            checked => checked.map(|()| None).map_err(start_error)?,
+        };
+        let last_index = AtomicU64::new(state.last.map_or(0, |id| id.index()));
+        let (writing, state) = (WriterActivity::default(), Mutex::new(state));
+        let removed = Removed::open(data_dir);
+        Ok((
+            LogShared { store, fatal, writing, state, last_index },
+            LogMetadata { mark, vote_file, removed, mark_min, mark_error },
+        ))
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records that the store contains all entries below `next`.
+    pub(crate) fn set_persisted(&self, next: u64) {
+        let mut state = self.state();
+        state.persisted = next;
+        state.evict();
+    }
+
+    pub(crate) fn last_index(&self) -> u64 {
+        self.last_index.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn committed(&self) -> Option<LogId> {
+        self.state().committed
+    }
+
+    pub(crate) fn purged(&self) -> Option<LogId> {
+        self.state().purged
+    }
+
+    pub(crate) fn set_last(&self, state: &mut State, last: Option<LogId>) {
+        state.last = last;
+        self.last_index.store(last.map_or(0, |id| id.index()), Ordering::Release);
+    }
+
+    /// Returns the entries of `start..end` that the log contains.
+    pub(crate) fn read(&self, start: u64, end: u64) -> Result<Vec<Entry>, Fatal> {
+        self.read_limited(start..end, usize::MAX)
+    }
+
+    /// Returns the first entries of `range` that have at most `max_bytes` together, or the first
+    /// one if it is larger.
+    pub(crate) fn read_limited(
+        &self,
+        range: Range<u64>,
+        max_bytes: usize,
+    ) -> Result<Vec<Entry>, Fatal> {
+        loop {
+            let (stored, newest, removals) = {
+                let state = self.state();
+                let start = range.start.max(next_index(state.purged.as_ref()));
+                let end = range.end.min(next_index(state.last.as_ref()));
+                let first = state.cache_first();
+                let newest = state.cache.iter().skip(start.saturating_sub(first) as usize);
+                let newest = newest.take_while(|e| e.log_id.index() < end).cloned();
+                (start..end.min(first), limit(newest, max_bytes), state.removals)
+            };
+            if stored.is_empty() {
+                return Ok(newest);
+            }
+            let read =
+                self.store.with(|trees| read_stored(LogTree(&trees.log), &stored, max_bytes));
+            let state = self.state();
+            // Otherwise the writer can have removed rows while they were read.
+            if state.removals == removals {
+                let entries = read?;
+                // A log without purged entries can begin at any index.
+                let first = entries.first().map_or(stored.end, |entry| entry.log_id.index());
+                if first > stored.start && state.purged.is_some() {
+                    return Err(missing(stored.start));
+                }
+                drop(state);
+                return Ok(limit(entries.into_iter().chain(newest), max_bytes));
+            }
+        }
+    }
+}
+
+/// Returns the first entries that have at most `max_bytes` together, and at least one.
+fn limit(entries: impl Iterator<Item = Entry>, max_bytes: usize) -> Vec<Entry> {
+    let mut bytes = 0;
+    let fits = |entry: &Entry| {
+        let is_first = bytes == 0;
+        bytes += entry_bytes(entry);
+        is_first || bytes <= max_bytes
+    };
+    entries.take_while(fits).collect()
+}
+
+/// Returns the entries of `range` from the first that `tree` has, until they exceed `max_bytes`.
+fn read_stored(
+    tree: LogTree<'_>,
+    range: &Range<u64>,
+    max_bytes: usize,
+) -> Result<Vec<Entry>, Fatal> {
+    let (mut entries, mut bytes, mut next) = (Vec::new(), 0, None);
+    for row in tree.rows(range.start)? {
+        for entry in row?.entries.into_iter().filter(|e| e.log_id.index() >= range.start) {
+            let index = entry.log_id.index();
+            if let Some(next) = next.filter(|next| *next != index) {
+                return Err(missing(next));
+            }
+            if index >= range.end {
+                return Ok(entries);
+            }
+            (bytes, next) = (bytes + entry_bytes(&entry), Some(index + 1));
+            entries.push(entry);
+            if next == Some(range.end) || bytes > max_bytes {
+                return Ok(entries);
+            }
+        }
+    }
+    next.map_or(Ok(entries), |next| Err(missing(next)))
+}
+
+/// Returns the index after `id`.
+pub(crate) fn next_index(id: Option<&LogId>) -> u64 {
+    id.map_or(0, |id| id.index() + 1)
+}
+
+/// Returns the approximate memory of an entry.
+pub(crate) fn entry_bytes(entry: &Entry) -> usize {
+    let command_bytes = match &entry.payload {
+        EntryPayload::Normal(Proposed::Command(command)) => command.bytes.len(),
+        _ => 0,
+    };
+    ENTRY_OVERHEAD_BYTES + command_bytes
+}
+
+/// Reads the state of the log, and checks all its entries. It must reach the position `synced`.
+fn read_state(trees: &Trees, synced: Position) -> Result<State, Fatal> {
+    let doing = "reading the vote or a log id";
+    let log_id = |tree: &Tree, key: &[u8]| {
+        let id = read_value::<Option<StoredLogId>>(tree, key, "the store", doing);
+        id.map(|id| id.flatten().map(LogId::from))
+    };
+    let purged = log_id(&trees.log, keys::PURGED)?;
+    let mut state = State {
+        vote: read_value(&trees.meta, keys::VOTE, "the store", doing)?.map(StoredVote::vote),
+        committed: log_id(&trees.meta, keys::COMMITTED)?,
+        purged,
+        last: purged,
+        removals: 0,
+        cache: VecDeque::new(),
+        cache_bytes: 0,
+        // Every entry that is read at the start comes from the store.
+        persisted: u64::MAX,
+    };
+    LogTree(&trees.log).check(next_index(purged.as_ref()), synced, |entries| {
+        entries.into_iter().for_each(|entry| state.push(entry));
+        state.evict();
+    })?;
+    state.persisted = next_index(state.last.as_ref());
+    Ok(state)
+}
+
+/// The start of the current write to the disk, if there is one.
+#[derive(Default)]
+pub(crate) struct WriterActivity(Mutex<Option<Instant>>);
+
+impl WriterActivity {
+    pub(crate) fn begin(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    pub(crate) fn end(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+
+    /// Returns the duration of the current write in seconds, if the disk takes too long.
+    pub(crate) fn hanging_secs(&self) -> Option<u64> {
+        let since = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lasts = since?.elapsed();
+        (lasts >= DISK_ANSWERS_WITHIN).then_some(lasts.as_secs())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_write_that_takes_too_long_counts_as_hanging() {
+        let activity = WriterActivity::default();
+        assert_eq!(activity.hanging_secs(), None);
+        activity.begin();
+        assert_eq!(activity.hanging_secs(), None);
+        *activity.0.lock().expect("not poisoned") = Instant::now().checked_sub(DISK_ANSWERS_WITHIN);
+        assert_eq!(activity.hanging_secs(), Some(DISK_ANSWERS_WITHIN.as_secs()));
+        activity.end();
+        assert_eq!(activity.hanging_secs(), None);
+    }
+}

@@ -1,0 +1,427 @@
+//! Snapshots: complete states of the state machine, one file each. Only the newest is kept.
+//!
+//! A snapshot is written under a temporary name, synced, and read back by the state machine. The
+//! file gets its name only when every journal row that belongs to the state is durable. Then the
+//! previous snapshot is deleted. So every file with the name of a snapshot is complete and can be
+//! restored. If a snapshot cannot be restored, the previous one and the log stay as they are. This
+//! module must not know the content of a state.
+
+pub(crate) mod file;
+pub(crate) mod tail;
+
+use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use openraft::RaftSnapshotBuilder;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::data_dir::DataDir;
+use super::journal::digest::Digest;
+use super::stored::StoredLogId;
+use super::writer::{Job, WriterHandle};
+use crate::base::cluster_state::ClusterState;
+use crate::base::codec::CodecError;
+use crate::base::environment::files::{File, Files};
+use crate::base::environment::tasks::Tasks;
+use crate::base::error::{DamagedPart, Fatal, is_unreadable, panic_message};
+use crate::base::fatal::FatalCell;
+use crate::base::ids::ClusterId;
+use crate::base::limits::SNAPSHOT_RETRY_PAUSE;
+use crate::base::machine::{Machine, Undecodable};
+use crate::base::metrics;
+use crate::base::start_error::StartError;
+use crate::base::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
+use file::{Header, Reader, UnknownVersion, Writer};
+
+const EXTENSION: &str = "snap";
+/// The extension of a snapshot that is not complete.
+const WRITING: &str = "writing";
+
+pub(crate) struct Snapshots {
+    dir: PathBuf,
+    pub(super) files: Files,
+    cluster: ClusterId,
+    current: Mutex<Option<Current>>,
+    /// The reason why the last written snapshot was refused, and the time of the refusal.
+    refused: watch::Sender<Option<(String, Instant)>>,
+    /// The reason why the last snapshot from a peer was refused.
+    received_refused: watch::Sender<Option<String>>,
+}
+
+#[derive(Clone)]
+struct Current {
+    meta: SnapshotMeta,
+    path: PathBuf,
+    bytes: u64,
+}
+
+/// Returns the error for a failed operation on the file at `path`.
+pub(crate) fn file_error(path: &Path, doing: &str, error: &io::Error) -> Fatal {
+    let place = path.display().to_string();
+    let what = DamagedPart::Snapshot;
+    let inner = error.get_ref().and_then(|e| e.downcast_ref());
+    if let Some(&UnknownVersion { found, supported }) = inner {
+        return Fatal::Version { what, place, found, supported };
+    }
+    match error.kind() {
+        io::ErrorKind::InvalidData => Fatal::damaged(what, place, error.to_string()),
+        _ if is_unreadable(error) => Fatal::reading(what, place, error),
+        _ => Fatal::disk(format!("{doing} {place}"), error),
+    }
+}
+
+impl Snapshots {
+    /// Finds the newest snapshot, and deletes the older and incomplete files that a crash left.
+    pub(crate) fn open(data_dir: &DataDir, cluster: ClusterId) -> Result<Snapshots, StartError> {
+        let (dir, files) = (data_dir.join("snapshots"), data_dir.files.clone());
+        let io = |doing: &str, e: io::Error| StartError::io(data_dir, &dir, doing, &e);
+        files.create_dir_all(&dir).map_err(|e| io("creating", e))?;
+        files.sync_dir(data_dir).map_err(|e| io("syncing", e))?;
+        let mut complete = Vec::new();
+        for path in files.files_in(&dir).map_err(|e| io("reading", e))? {
+            match path.extension() {
+                Some(extension) if extension == EXTENSION => complete.push(path),
+                _ => files.remove_file(&path).map_err(|e| io("deleting old files in", e))?,
+            }
+        }
+        complete.sort();
+        let newest = complete.pop();
+        let (current, refused, received_refused) = Default::default();
+        let this =
+            Snapshots { dir: dir.clone(), files, cluster, current, refused, received_refused };
+        if let Some(path) = newest {
+            let meta = this.read_meta(&path, data_dir)?;
+            let bytes = this.files.open(&path).and_then(|file| file.size()).unwrap_or(0);
+            *this.current() = Some(Current { meta, path, bytes });
+        }
+        for superseded in complete {
+            data_dir.files.remove_file(&superseded).map_err(|e| io("deleting old files in", e))?;
+        }
+        Ok(this)
+    }
+
+    fn read_meta(&self, path: &Path, data_dir: &DataDir) -> Result<SnapshotMeta, StartError> {
+        let fatal = |e| StartError::fatal(data_dir, file_error(path, "reading", &e));
+        let reader =
+            self.files.open(path).and_then(|f| Reader::new(BufReader::new(f))).map_err(fatal)?;
+        let found = reader.header.cluster;
+        if found != self.cluster {
+            return Err(StartError::foreign_cluster(path, found, self.cluster));
+        }
+        meta_of(reader.header).map_err(fatal)
+    }
+
+    fn current(&self) -> MutexGuard<'_, Option<Current>> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the last entry that the newest snapshot includes.
+    pub(crate) fn last_log_id(&self) -> Option<LogId> {
+        self.current().as_ref()?.meta.last_log_id
+    }
+
+    /// Returns the size of the newest snapshot, or 0 if there is none.
+    pub(crate) fn newest_bytes(&self) -> u64 {
+        self.current().as_ref().map_or(0, |c| c.bytes)
+    }
+
+    pub(crate) fn last_index(&self) -> Option<u64> {
+        self.last_log_id().map(|id| id.index())
+    }
+
+    pub(crate) fn read(&self) -> Result<Option<(SnapshotMeta, PathBuf, File)>, Fatal> {
+        // The lock is held because a newer snapshot can replace the file at any time.
+        let current = self.current();
+        let Some(Current { meta, path, .. }) = current.as_ref() else {
+            return Ok(None);
+        };
+        let file = self.files.open(path).map_err(|e| file_error(path, "opening", &e))?;
+        Ok(Some((meta.clone(), path.clone(), file)))
+    }
+
+    /// Reads the whole newest snapshot and checks its checksums.
+    pub(crate) fn check_newest(&self) -> Result<(), Fatal> {
+        let Some((_, path, file)) = self.read()? else { return Ok(()) };
+        read_through(file, |_| Ok(())).map_err(|e| file_error(&path, "checking", &e))
+    }
+
+    /// Writes a snapshot under a temporary name. `digest` is the digest of all records so far.
+    fn write<M: Machine>(
+        &self,
+        frozen: &M::Frozen,
+        meta: &SnapshotMeta,
+        state: &ClusterState,
+        digest: Digest,
+    ) -> io::Result<PathBuf> {
+        let temp = self.path(meta, WRITING);
+        let header = Header {
+            cluster: self.cluster,
+            last: meta.last_log_id.as_ref().map(Into::into),
+            membership_at: meta.last_membership.log_id().as_ref().map(Into::into),
+            membership: meta.last_membership.membership().into(),
+            removed: state.removed.clone(),
+            version: state.version,
+            digest,
+            admitted: state.admitted.clone(),
+        };
+        let mut out = Writer::new(BufWriter::new(self.files.create(&temp)?), &header)?;
+        M::write_snapshot(frozen, &mut out)?;
+        let file = out.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
+        file.sync_all()?;
+        Ok(temp)
+    }
+
+    /// Writes a snapshot under a temporary name, and reads the file back: the state machine must
+    /// be able to restore it to `frozen`. Returns the file, or the reason why it cannot be used.
+    fn write_checked<M: Machine>(
+        &self,
+        frozen: &M::Frozen,
+        meta: &SnapshotMeta,
+        state: &ClusterState,
+        digest: Digest,
+    ) -> Result<Result<PathBuf, String>, Fatal> {
+        let checked = self.write::<M>(frozen, meta, state, digest).and_then(|temp| {
+            read_through(self.files.open(&temp)?, |file| M::check_snapshot(frozen, file))?;
+            Ok(temp)
+        });
+        match checked {
+            Ok(temp) => Ok(Ok(temp)),
+            // An error without a code from the system concerns the written data, not the disk.
+            Err(error) if error.raw_os_error().is_none() => Ok(Err(error.to_string())),
+            Err(error) => Err(Fatal::disk("writing a snapshot", &error)),
+        }
+    }
+
+    /// Logs and counts a snapshot that cannot be read back, and deletes its file.
+    fn refuse(&self, meta: &SnapshotMeta, detail: String) {
+        let temp = self.path(meta, WRITING);
+        if let Err(error) = self.files.remove_file(&temp) {
+            tracing::warn!(
+                path = %temp.display(), %error,
+                "cannot delete a refused snapshot; the next start deletes it"
+            );
+        }
+        tracing::error!(
+            %detail,
+            "the new snapshot cannot be read back and is deleted; the previous one and the log \
+             remain. Report this error: the log grows until you run a version that can write one"
+        );
+        metrics::snapshot_refused();
+        self.refused.send_replace(Some((detail, Instant::now())));
+    }
+
+    /// Reads a snapshot that `sender` sent, before any of it is used. Returns whether all checksums
+    /// are correct and the state machine would restore the snapshot. Logs and counts a refusal.
+    pub(crate) fn is_restorable<M: Machine>(&self, sender: u64, file: &mut File) -> bool {
+        let reading = AssertUnwindSafe(|| {
+            file.rewind()?;
+            read_through(file, M::check_received)
+        });
+        let read = catch_unwind(reading)
+            .unwrap_or_else(|panic| Err(io::Error::other(panic_message(&*panic))));
+        let Err(error) = read else { return true };
+        let detail = format!("the snapshot from node {sender}: {error}");
+        tracing::error!(%detail, "a received snapshot is refused; the node keeps its own data");
+        metrics::snapshot_refused();
+        self.received_refused.send_replace(Some(detail));
+        false
+    }
+
+    /// Clears the refusal of a received snapshot, because another one was installed.
+    pub(crate) fn installed(&self) {
+        self.received_refused.send_replace(None);
+    }
+
+    pub(crate) fn refused_received(&self) -> Option<String> {
+        self.received_refused.borrow().clone()
+    }
+
+    /// Returns the reason why the last written snapshot, or the last one from a peer, was refused.
+    pub(crate) fn refused(&self) -> Option<String> {
+        let written = self.refused.borrow().as_ref().map(|(detail, _)| detail.clone());
+        written.or_else(|| self.refused_received())
+    }
+
+    /// Returns the reason why the last written snapshot was refused, until a new attempt is
+    /// allowed.
+    pub(crate) fn recently_refused(&self) -> Option<String> {
+        let is_recent = |(_, at): &&(String, Instant)| at.elapsed() < SNAPSHOT_RETRY_PAUSE;
+        self.refused.borrow().as_ref().filter(is_recent).map(|(detail, _)| detail.clone())
+    }
+
+    /// Returns a receiver that changes when a written snapshot is refused.
+    pub(crate) fn refusals(&self) -> watch::Receiver<Option<(String, Instant)>> {
+        self.refused.subscribe()
+    }
+
+    /// Creates an empty file, for a result without a snapshot.
+    fn empty_file(&self) -> Result<File, Fatal> {
+        let path = self.dir.join("nothing.writing");
+        let error = |e: io::Error| Fatal::disk(format!("creating {}", path.display()), &e);
+        let file = self.files.create(&path).map_err(error)?;
+        self.files.remove_file(&path).map_err(error)?;
+        Ok(file)
+    }
+
+    fn path(&self, meta: &SnapshotMeta, extension: &str) -> PathBuf {
+        let last = meta.last_log_id.as_ref().map(StoredLogId::from);
+        let (index, term, node) = last.map_or((0, 0, 0), |id| (id.index, id.term, id.node));
+        self.dir.join(format!("{index:020}-{term}-{node}.{extension}"))
+    }
+
+    /// Writes the first snapshot of a cluster that is founded from a backup.
+    pub(crate) fn write_first<M: Machine>(
+        &self,
+        frozen: &M::Frozen,
+        meta: &SnapshotMeta,
+        version: u32,
+    ) -> Result<(), Fatal> {
+        let state = ClusterState { version, ..ClusterState::default() };
+        let written = self.write_checked::<M>(frozen, meta, &state, Digest::default())?;
+        let temp = written.map_err(|detail| {
+            Fatal::damaged(DamagedPart::Snapshot, "the state in the backup", detail)
+        })?;
+        self.finalise(&temp, meta)
+    }
+
+    /// Copies a received snapshot to a temporary file and checks all of it.
+    pub(crate) fn receive(&self, meta: &SnapshotMeta, mut from: File) -> Result<PathBuf, Fatal> {
+        let temp = self.path(meta, "received");
+        let copy = |from: &mut File| -> io::Result<()> {
+            from.rewind()?;
+            let mut file = self.files.create(&temp)?;
+            io::copy(from, &mut file)?;
+            file.flush()?;
+            file.sync_all()
+        };
+        copy(&mut from).map_err(|e| Fatal::disk("receiving a snapshot", &e))?;
+        let reader = self.files.open(&temp).and_then(|f| Reader::new(BufReader::new(f)));
+        let reader = reader.map_err(|e| file_error(&temp, "checking", &e))?;
+        let cluster = reader.header.cluster;
+        reader.finish().map_err(|e| file_error(&temp, "checking", &e))?;
+        if cluster != self.cluster {
+            let detail = format!("the snapshot belongs to cluster {}", hex::encode(cluster));
+            return Err(Fatal::damaged(DamagedPart::Snapshot, temp.display().to_string(), detail));
+        }
+        Ok(temp)
+    }
+
+    /// Gives the finished file `temp` its name and deletes the previous snapshot, unless there is a
+    /// newer one by now. Every journal row that belongs to the state must be durable.
+    pub(crate) fn finalise(&self, temp: &Path, meta: &SnapshotMeta) -> Result<(), Fatal> {
+        let error = |e: io::Error| Fatal::disk(format!("renaming {}", temp.display()), &e);
+        let mut current = self.current();
+        if current.as_ref().is_some_and(|c| c.meta.last_log_id > meta.last_log_id) {
+            return self.files.remove_file(temp).map_err(error);
+        }
+        let path = self.path(meta, EXTENSION);
+        let bytes = self.files.open(temp).and_then(|file| file.size()).map_err(error)?;
+        self.files.rename(temp, &path).map_err(error)?;
+        self.files.sync_dir(&self.dir).map_err(error)?;
+        let before = current.replace(Current { meta: meta.clone(), path: path.clone(), bytes });
+        if let Some(before) = before.filter(|b| b.path != path)
+            && let Err(e) = self.files.remove_file(&before.path)
+        {
+            // The file only takes space, and the next start deletes it.
+            tracing::warn!(
+                path = %before.path.display(), error = %e,
+                "cannot delete an old snapshot; the next start deletes it"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Reads a whole snapshot and checks its checksums. `check` reads the state.
+fn read_through(
+    file: impl Read,
+    check: impl FnOnce(&mut dyn Read) -> Result<(), Undecodable>,
+) -> io::Result<()> {
+    let mut reader = Reader::new(BufReader::new(file))?;
+    let checked = check(&mut reader);
+    // A damaged file is reported as damage, whatever error the state machine returned.
+    reader.finish()?;
+    checked.map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
+}
+
+/// Returns the metadata for the engine from the header of a snapshot.
+pub(crate) fn meta_of(header: Header) -> io::Result<SnapshotMeta> {
+    let membership = header
+        .membership
+        .try_into()
+        .map_err(|e: CodecError| io::Error::new(io::ErrorKind::InvalidData, e))?;
+    Ok(SnapshotMeta {
+        last_log_id: header.last.map(Into::into),
+        last_membership: StoredMembership::new(header.membership_at.map(Into::into), membership),
+    })
+}
+
+/// Writes one snapshot while the state machine continues.
+pub(crate) struct Builder<M: Machine> {
+    pub frozen: Arc<M::Frozen>,
+    pub meta: SnapshotMeta,
+    pub state: Arc<ClusterState>,
+    pub digest: Digest,
+    pub snapshots: Arc<Snapshots>,
+    pub writer: WriterHandle,
+    pub fatal: FatalCell,
+    pub tasks: Tasks,
+}
+
+impl<M: Machine> Builder<M> {
+    /// Returns whether the new snapshot has replaced the previous one.
+    async fn build(&self) -> Result<bool, Fatal> {
+        let (snapshots, frozen, meta) =
+            (self.snapshots.clone(), self.frozen.clone(), self.meta.clone());
+        let (state, digest) = (self.state.clone(), self.digest);
+        let written = self.tasks.spawn_blocking(move || {
+            let checking = || snapshots.write_checked::<M>(&frozen, &meta, &state, digest);
+            // If writing or reading a state panics, the state cannot be restored.
+            catch_unwind(AssertUnwindSafe(checking)).unwrap_or_else(|panic| {
+                Ok(Err(format!("the machine panicked: {}", panic_message(&*panic))))
+            })
+        });
+        let written = written.await.map_err(|e| Fatal::Consensus {
+            detail: format!("the task that writes a snapshot failed: {e}"),
+        })??;
+        let temp = match written {
+            Ok(temp) => temp,
+            Err(detail) => {
+                self.snapshots.refuse(&self.meta, detail);
+                return Ok(false);
+            }
+        };
+        // The barrier also covers the rows of the journal, which were in the store before the state
+        // was frozen.
+        self.writer.execute(Job::Barrier).await?;
+        let (snapshots, meta) = (self.snapshots.clone(), self.meta.clone());
+        let finalised = self.tasks.spawn_blocking(move || snapshots.finalise(&temp, &meta));
+        finalised.await.unwrap_or(Err(Fatal::Closed))?;
+        self.snapshots.refused.send_replace(None);
+        Ok(true)
+    }
+}
+
+impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for Builder<M> {
+    type SnapshotData = File;
+
+    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
+        let built = self.fatal.check(self.build().await)?;
+        let read = self.fatal.check(self.snapshots.read())?;
+        let (meta, file) = match read {
+            Some((_, _, file)) if built => (self.meta.clone(), file),
+            // The engine ignores a snapshot that is not newer than the last one, and purges
+            // nothing.
+            Some((meta, _, file)) => (meta, file),
+            None if built => return Err(io::Error::other("the new snapshot is missing")),
+            None => (SnapshotMeta::default(), self.fatal.check(self.snapshots.empty_file())?),
+        };
+        Ok(Snapshot { meta, snapshot: file })
+    }
+}
+
+#[cfg(test)]
+mod tests;

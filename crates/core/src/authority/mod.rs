@@ -1,0 +1,5 @@
+//! Who can give a command: its caller, with a credential and permissions.
+
+pub(crate) mod caller;
+pub(crate) mod credential;
+pub(crate) mod permission;

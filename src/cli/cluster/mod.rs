@@ -1,0 +1,204 @@
+//! `authrai cluster`: creates a cluster, adds nodes to it, and administers it.
+
+pub(super) mod certs;
+pub(super) mod operator;
+mod operator_key;
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use authrai_cluster::JoinTarget;
+use authrai_core::id::OperatorKeyId;
+use clap::Subcommand;
+use tracing::info;
+
+use super::{
+    Exit, Failure, NodeFlags, invocation,
+    output::print_once,
+    run::{
+        logging,
+        node::{self, StopSignals},
+        serve::{Serve, has_no_node},
+    },
+};
+use crate::{
+    config::Config,
+    requests::setup,
+    secrets::Secret,
+    server::{Founding, Server},
+};
+use certs::Certs;
+
+/// `authrai cluster`
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Create a cluster: its data directory, key file and first operator key
+    Init(NodeFlags),
+    /// Create a CA and node certificates, to try a cluster out
+    Certs(Certs),
+    /// Join a cluster as a new node, then serve requests
+    #[command(after_help = "\
+The node needs its own id and certificate. It prints the command with which an operator admits it, and \
+waits until that has happened. A voter then receives the key file from another member. Once the node has \
+joined, you can also start it with `authrai serve`.
+
+Example:
+  authrai cluster join --config node-2.toml 1@10.0.0.1:7600")]
+    Join {
+        /// A voter, as node id and peer address; the node tries several in turn
+        #[arg(value_name = "ID@HOST:PORT", required = true, value_parser = seed)]
+        members: Vec<JoinTarget>,
+        #[command(flatten)]
+        serve: Serve,
+    },
+    #[command(flatten)]
+    Operator(operator::Command),
+    /// Replace a lost operator key; needs access to the data directory of a stopped node
+    #[command(after_help = "\
+Stop the node first, and start it again afterwards. The other nodes of the cluster must run. The command \
+prints a new operator key and deletes the lost one; the audit log records both.
+
+Example:
+  authrai cluster replace-operator-key --config authrai.toml")]
+    ReplaceOperatorKey {
+        /// Id of the lost key; optional if the cluster has only one operator key
+        #[arg(long, value_name = "ID")]
+        lost: Option<OperatorKeyId>,
+        #[command(flatten)]
+        node: NodeFlags,
+    },
+}
+
+fn seed(text: &str) -> Result<JoinTarget, String> {
+    let wrong = || "write ID@HOST:PORT, as in 1@10.0.0.1:7600".to_owned();
+    let (node, address) = text.split_once('@').ok_or_else(wrong)?;
+    let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
+    match (node.parse(), port.parse::<u16>()) {
+        (Ok(node), Ok(_)) if !host.is_empty() => {
+            Ok(JoinTarget { node, address: address.to_owned() })
+        }
+        _ => Err(wrong()),
+    }
+}
+
+/// Runs `authrai cluster`.
+///
+/// # Errors
+/// If the command fails.
+pub async fn run(command: Command) -> Result<(), Failure> {
+    match command {
+        Command::Init(args) => Box::pin(init(args)).await,
+        Command::Certs(args) => certs::run(&args),
+        Command::Join { members, serve } => Box::pin(join(members, serve)).await,
+        Command::Operator(command) => operator::run(command).await,
+        Command::ReplaceOperatorKey { lost, node } => Box::pin(operator_key::run(lost, node)).await,
+    }
+}
+
+async fn join(members: Vec<JoinTarget>, serve: Serve) -> Result<(), Failure> {
+    let mut signals = StopSignals::catch()?;
+    let (config, skip) = serve.resolve()?;
+    let _log = logging::start(&config)?;
+    // An operator can admit the node at any time, so there is no timeout.
+    let founding = Founding::Joining(members);
+    let server = tokio::select! {
+        server = Server::start_skipping(&config, founding, skip) => server?,
+        () = signals.next() => {
+            return Err(Failure::new(Exit::Interrupted, "stopped before the node joined the cluster"));
+        }
+    };
+    info!(address = %server.address(), node = config.node_id, "joined, and serving");
+    node::run(server, signals).await
+}
+
+async fn init(node: NodeFlags) -> Result<(), Failure> {
+    let mut config = node.config()?;
+    let _log = logging::start(&config)?;
+    if !has_no_node(&config.data_dir) && !config.secrets.key_file.exists() {
+        return Err(Failure::new(
+            Exit::Config,
+            format!(
+                "the data directory {} is not empty, but its key file {} is missing. Restore the key \
+                 file, or choose an empty data directory",
+                config.data_dir.display(),
+                config.secrets.key_file.display(),
+            ),
+        ));
+    }
+    // The public URL answers only once DNS and the proxy are ready.
+    let url = config.local_url(config.listen);
+    // No client is served yet, so the configured addresses need not be free.
+    config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    config.metrics.listen = None;
+
+    let server = Server::start(&config, Founding::Allowed).await?;
+    let app = server.app();
+    let operator_key = async {
+        setup::plans(&app.requests, &config.plans.offered.0).await?;
+        let show = |key: &Secret| print_once(&next_steps(&config, &url, key));
+        setup::first_operator_key(&app.requests, show).await
+    };
+    let operator_key = operator_key.await;
+    server.stop().await?;
+    if operator_key?.is_some() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Exit::Config,
+        format!(
+            "the data directory {} already holds a cluster with an operator key. Nothing was \
+             changed. If that key is lost, run `{}`",
+            config.data_dir.display(),
+            invocation::with_command(2, "cluster replace-operator-key"),
+        ),
+    ))
+}
+
+fn next_steps(config: &Config, url: &str, key: &Secret) -> String {
+    format!(
+        "\
+A cluster was created in {data_dir}.
+
+  Key file      {key_file}
+                Keep a copy outside the data directory.
+  Operator key  {key}
+                Save it now: it is not shown again.
+
+Start the node:
+
+  {serve}
+
+Create the first organisation and its API key:
+
+  curl -s {url}/v1/organizations \\
+    -H 'Authorization: Bearer {key}' \\
+    -H 'Content-Type: application/json' \\
+    -d '{{\"name\":\"Acme\"}}'
+
+  curl -s {url}/v1/organizations/ID-FROM-ABOVE/api-keys \\
+    -H 'Authorization: Bearer {key}' \\
+    -H 'Content-Type: application/json' \\
+    -d '{{\"name\":\"first\",\"environment\":\"live\"}}'
+",
+        data_dir = config.data_dir.display(),
+        serve = invocation::with_command(2, "serve"),
+        key_file = config.secrets.key_file.display(),
+        key = key.expose(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_written_as_id_and_address() {
+        for (text, node, address) in
+            [("1@10.0.0.1:7600", 1, "10.0.0.1:7600"), ("12@[::1]:1", 12, "[::1]:1")]
+        {
+            assert_eq!(seed(text), Ok(JoinTarget { node, address: address.into() }));
+        }
+        for text in ["", "1", "10.0.0.1:7600", "1@host", "1@:7600", "x@h:1", "1@h:99999"] {
+            assert!(seed(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! `authrai dev`: a node for evaluation and tests, without a configuration file.
+
+use std::path::Path;
+
+use authrai_core::Refusal;
+use clap::Args;
+use secrecy::{ExposeSecret, SecretString};
+
+use super::{
+    logging,
+    node::{self, StopSignals},
+};
+use crate::{
+    actors::CommandError,
+    cli::{Exit, Failure, Overrides, cluster::certs, invocation, output::within_timeout, print},
+    config::{Config, Profile},
+    requests::setup::{self, DevKeys, DevSetup},
+    secrets::{self, KeyKind, Secret},
+    server::{Founding, Server},
+};
+
+/// `authrai dev`
+#[derive(Debug, Args)]
+pub struct Dev {
+    /// Use this API key instead of a generated one, for CI [key: dev.api_key]
+    #[arg(long, value_name = "KEY")]
+    api_key: Option<String>,
+    /// Plan of the organisation, such as free; a new organisation gets unlimited [key: dev.plan]
+    #[arg(long, value_name = "NAME")]
+    plan: Option<String>,
+    /// Use TLS with a certificate that the node creates and signs itself [key: dev.tls]
+    #[arg(long)]
+    tls: bool,
+    #[command(flatten)]
+    overrides: Overrides,
+}
+
+/// Runs `authrai dev`.
+///
+/// # Errors
+/// If the node does not start, or stops because of an error.
+pub async fn run(dev: Dev) -> Result<(), Failure> {
+    let mut signals = StopSignals::catch()?;
+    let flags = [
+        ("--api-key", "dev.api_key", dev.api_key),
+        ("--plan", "dev.plan", dev.plan),
+        ("--tls", "dev.tls", dev.tls.then(|| "true".to_owned())),
+    ];
+    let config = dev.overrides.resolve(Profile::Dev, None, &flags)?.config;
+    let _log = logging::start(&config)?;
+    let fixed = config.dev.api_key.as_ref().map(fixed_key).transpose()?;
+
+    if config.dev.tls == Some(true) {
+        certs::create_for_dev(&config)?;
+    }
+    let server = Server::start(&config, Founding::Allowed).await?;
+    keep_out_of_git(&config.data_dir);
+    let app = server.app();
+    let wishes = DevSetup {
+        api_key: fixed,
+        plans: &config.plans.offered.0,
+        plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
+        default_plan: config.plans.default.0.as_str(),
+    };
+    let keys = tokio::select! {
+        keys = setup::development(&app.requests, wishes) => {
+            keys.map_err(setup_failure)?
+        }
+        fatal = server.fatal() => return Err(fatal.into()),
+        () = signals.next() => return Ok(server.stop().await?),
+    };
+    let welcome = welcome(&config.local_url(server.address()), &config, &keys);
+    match within_timeout(move || print(&welcome)) {
+        Some(Ok(())) => {}
+        Some(Err(failure)) => {
+            tracing::warn!(error = %failure.message, "the keys cannot be shown");
+        }
+        None => tracing::warn!("the keys are not shown yet: nothing reads standard output"),
+    }
+    node::run(server, signals).await
+}
+
+/// Explains the errors that the developer can correct.
+fn setup_failure(error: CommandError) -> Failure {
+    match error {
+        CommandError::Refused(Refusal::PlanTooSmall(too_small)) => Failure::new(
+            Exit::Config,
+            format!(
+                "the development organisation uses more than the plan {} allows, so its plan was not \
+                 changed. Start without --plan, or choose another data directory",
+                too_small.plan
+            ),
+        ),
+        error => error.into(),
+    }
+}
+
+fn fixed_key(text: &SecretString) -> Result<Secret, Failure> {
+    let fault = match secrets::parse(text.expose_secret()) {
+        Ok((KeyKind::ApiLive, bytes)) => return Ok(Secret::from_bytes(KeyKind::ApiLive, &bytes)),
+        Ok(_) => "it is a key of another kind".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(Failure::new(
+        Exit::Usage,
+        format!(
+            "the fixed API key is not a live API key (rai_pk_live_ and 49 characters): {fault}. \
+             `authrai key generate` prints a valid one"
+        ),
+    ))
+}
+
+/// Keeps the data directory, which lies in a project's directory, out of commits. The node starts
+/// even if the file cannot be written.
+fn keep_out_of_git(data_dir: &Path) {
+    let ignore = data_dir.join(".gitignore");
+    if !ignore.exists() {
+        let _ = std::fs::write(ignore, "*\n");
+    }
+}
+
+fn welcome(url: &str, config: &Config, keys: &DevKeys) -> String {
+    let absolute = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let data_dir = absolute(&config.data_dir);
+    let certificate =
+        config.tls.certificate_file.as_deref().filter(|_| config.dev.tls == Some(true));
+    let certificate = certificate.map(absolute);
+    format!(
+        "\
+AuthRAI {version}, development node. Press Ctrl-C to stop it.
+
+  API           {url}/v1
+  Dashboard     {url}/dashboard
+  Swagger UI    {url}/docs
+  Data          {data_dir}
+
+{keys}
+{try_it}
+",
+        version = env!("CARGO_PKG_VERSION"),
+        data_dir = data_dir.display(),
+        keys = show_keys(keys),
+        try_it = try_it(url, certificate.as_deref(), keys.api_key.as_ref()),
+    )
+}
+
+fn show_keys(keys: &DevKeys) -> String {
+    let line = |name: &str, key: &Option<Secret>| match key {
+        Some(key) => format!("  {name:<14}{}\n", key.expose()),
+        None => format!("  {name:<14}shown only at the first start\n"),
+    };
+    let mut text = line("API key", &keys.api_key) + &line("Operator key", &keys.operator_key);
+    if keys.operator_key.is_some() {
+        text.push_str("                Save them now: they are not shown again.\n");
+    }
+    if keys.api_key.is_none() {
+        let (dev, program) = (invocation::with_command(1, "dev"), invocation::program());
+        text.push_str("\nLost the API key? Stop the node and start it with a new key:\n\n");
+        text.push_str(&format!("  {dev} --api-key \"$({program} key generate)\"\n"));
+    }
+    text
+}
+
+/// Returns the first commands. curl has to know a certificate that the node has signed itself.
+fn try_it(url: &str, certificate: Option<&Path>, key: Option<&Secret>) -> String {
+    let trust = certificate.map(|path| format!("CURL_CA_BUNDLE={}", invocation::quoted(path)));
+    let trust = trust.unwrap_or_default();
+    let Some(key) = key else {
+        let trust = if trust.is_empty() { trust } else { trust + " " };
+        return format!("Try it:\n\n  {trust}curl -s {url}/readyz\n");
+    };
+    let trust = if trust.is_empty() { trust } else { format!(" {trust}") };
+    let key = key.expose();
+    format!(
+        "\
+To run the examples of the README, paste this into another terminal:
+
+  export AUTHRAI_URL={url} AUTHRAI_KEY={key}{trust}
+
+Register an agent:
+
+  curl -s {url}/v1/agents \\
+    -H 'Authorization: Bearer {key}' \\
+    -H 'Content-Type: application/json' \\
+    -d '{{\"name\":\"data-processor\",\"owner\":\"engineering\"}}'
+"
+    )
+}

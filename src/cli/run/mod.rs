@@ -1,0 +1,7 @@
+//! The commands that run a node, `authrai serve` and `authrai dev`, with its log and its traces.
+
+pub(super) mod dev;
+pub(super) mod logging;
+pub(super) mod node;
+pub(super) mod serve;
+pub(super) mod traces;

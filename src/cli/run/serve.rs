@@ -1,0 +1,85 @@
+//! `authrai serve`: runs a node in production.
+
+use std::path::{Path, PathBuf};
+
+use authrai_cluster::SkipEntry;
+use clap::Args;
+use tracing::info;
+
+use super::{
+    logging,
+    node::{self, StopSignals},
+};
+use crate::{
+    cli::{Exit, Failure, Overrides, invocation},
+    config::{Config, Profile},
+    secrets::KeyFile,
+    server::{Founding, Server},
+};
+
+/// `authrai serve`
+#[derive(Debug, Args)]
+pub struct Serve {
+    /// Configuration file (TOML); `authrai config reference` lists its keys
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    overrides: Overrides,
+    #[command(flatten)]
+    skip: SkipEntries,
+}
+
+impl Serve {
+    /// Returns the effective configuration, and the log entries to skip.
+    pub(crate) fn resolve(self) -> Result<(Config, Vec<SkipEntry>), Failure> {
+        Ok((self.overrides.resolve(Profile::Serve, self.config, &[])?.config, self.skip.entries))
+    }
+}
+
+/// The log entries that the node skips.
+#[derive(Debug, Args)]
+pub struct SkipEntries {
+    /// Skip a log entry that no node can apply. Copy the value from the message with which the node
+    /// stopped; see docs/recovery.md; repeatable
+    #[arg(long = "skip-entry", value_name = "INDEX:SHA256")]
+    pub entries: Vec<SkipEntry>,
+}
+
+/// Runs `authrai serve`.
+///
+/// # Errors
+/// If the node does not start, or stops because of an error.
+pub async fn run(serve: Serve) -> Result<(), Failure> {
+    let signals = StopSignals::catch()?;
+    let (config, skip) = serve.resolve()?;
+    let _log = logging::start(&config)?;
+    if has_no_node(&config.data_dir) {
+        return Err(Failure::new(
+            Exit::Config,
+            format!(
+                "the data directory {} holds no node yet. Run `{}` once to create a cluster there. \
+                 To add this node to an existing cluster, run `authrai cluster join` instead. If \
+                 the directory is wrong, correct data_dir",
+                config.data_dir.display(),
+                invocation::with_command(1, "cluster init"),
+            ),
+        ));
+    }
+    let server = Server::start_skipping(&config, Founding::Refused, skip).await?;
+    info!(
+        address = %server.address(),
+        data_dir = %config.data_dir.display(),
+        version = env!("CARGO_PKG_VERSION"),
+        "serving"
+    );
+    node::run(server, signals).await
+}
+
+/// Returns whether the data directory is missing, or holds at most the key file of an interrupted
+/// setup. Returns false for a directory that cannot be read: opening the store then explains why.
+pub(crate) fn has_no_node(data_dir: &Path) -> bool {
+    match std::fs::read_dir(data_dir) {
+        Ok(entries) => entries.flatten().all(|entry| KeyFile::is_draft(&entry.path())),
+        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+    }
+}
