@@ -22,6 +22,9 @@ pub const CLIENT_PAUSE_MAX_MS: u64 = 1_000;
 pub const STOP_FOR_CLIENTS_MS: u64 = 1_500;
 /// How long requests that were cancelled because the cluster stops have for their answers.
 pub const ABORTED_ANSWERS_MS: u64 = 500;
+/// Connections that the operating system keeps until the node accepts them. Linux also limits this
+/// number by `net.core.somaxconn`.
+pub const LISTEN_BACKLOG_CONNECTIONS: i32 = 4_096;
 /// Send buffer of a socket. The operating system can use twice as much.
 pub const SEND_BUFFER_BYTES: usize = 128 * 1024;
 /// How long a connection can take to close when another one needs its place.

@@ -43,6 +43,7 @@ impl Listener {
     /// If the runtime cannot register the listener.
     pub fn start(listener: TcpListener, transport: Transport) -> io::Result<Self> {
         bound_buffers(&listener)?;
+        lengthen_backlog(&listener)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let handler = Arc::new(ConnectionHandler::new(transport));
         let (connections, spare) = (TaskTracker::new(), descriptors::spare());
@@ -173,6 +174,12 @@ fn bound_buffers(listener: &TcpListener) -> io::Result<()> {
     SockRef::from(listener).set_send_buffer_size(limits::connections::SEND_BUFFER_BYTES)
 }
 
+/// Lets many connections wait until they are accepted. By default only 128 can, and the client of each
+/// further one repeats its first packet after a whole second.
+fn lengthen_backlog(listener: &TcpListener) -> io::Result<()> {
+    SockRef::from(listener).listen(limits::connections::LISTEN_BACKLOG_CONNECTIONS)
+}
+
 /// Makes the operating system drop the first packet of new connections, so that no client connects
 /// to a listener that is about to close. When the client tries again, the port is closed or belongs
 /// to the next process.
@@ -206,6 +213,18 @@ mod tests {
     use std::io::Write;
 
     use super::*;
+
+    #[test]
+    fn a_burst_of_connections_waits_for_a_busy_node() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        lengthen_backlog(&listener).expect("set");
+        let address = listener.local_addr().expect("an address");
+        // A connection keeps its place in the backlog after its client has closed it.
+        for number in 0..1_000 {
+            let connected = std::net::TcpStream::connect_timeout(&address, Duration::from_secs(5));
+            assert!(connected.is_ok(), "connection {number}: {connected:?}");
+        }
+    }
 
     #[test]
     fn a_client_that_reads_nothing_fills_only_a_small_buffer() {
