@@ -64,9 +64,11 @@ def short_lived(session: Session, count: int = 5 * MILLION) -> list[Row]:
     tenant.add_events(count)
     events, size = tenant.events(), settled_bytes(node.data)
     store = occupied_bytes(node.data / "store")
+    process = node.running_on(None)
+    loaded = process.resident_bytes() / 1e6
     say("waiting until the tokens have expired")
     time.sleep(SHORT_TTL_S + RECORD_KEPT_S + CALM_S)
-    megabytes = node.running_on(None).resident_bytes() / 1e6
+    calm = process.resident_bytes() / 1e6
     node.stop()
     after = f"after {count:,} short-lived tokens"
     return [
@@ -78,9 +80,9 @@ def short_lived(session: Session, count: int = 5 * MILLION) -> list[Row]:
         ),
         limited(
             f"Memory {after}",
-            Spread([megabytes], Unit.MEGABYTES),
+            Spread([loaded], Unit.MEGABYTES),
             MEMORY_MOST_MB,
-            ["Resident memory once the tokens have expired, so that the rate does not count."],
+            [f"Resident memory at the end of the load. Once the tokens have expired, it is {calm:,.0f} MB."],
         ),
     ]
 

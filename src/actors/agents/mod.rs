@@ -3,7 +3,7 @@
 //! A token request takes this way:
 //!
 //! 1. Its handler takes a permit (`admission`), evaluates the policies, and hands the request over
-//!    ([`Agents::request_token`]).
+//!    ([`Agents::request_token`]). The policies actor evaluates only those that are costly or not yet compiled.
 //! 2. The actor keeps it in the one fair queue (`queue`), and sheds it if it waits too long (`mailbox`).
 //! 3. The actor takes all that waits as a batch. A lone request leaves at once.
 //! 4. A task signs the tokens, proposes the batch as one entry of the log, and answers each handler
