@@ -91,7 +91,11 @@ pub(crate) const JOURNAL_BLOCK_RECORDS: u64 = 4_096;
 /// Bytes of records in one row of the journal, unless a single record is larger.
 pub(crate) const JOURNAL_ROW_MAX_BYTES: usize = 56 * 1024;
 /// Complete blocks of a chain whose posting lists are in memory and not yet written.
-pub(crate) const JOURNAL_UNSEALED_MAX_BLOCKS: u64 = 8;
+pub(crate) const JOURNAL_UNSEALED_MAX_BLOCKS: u64 = POSTINGS_SPAN_BLOCKS + 8;
+/// The tags of a block whose posting lists are written as soon as it is complete.
+pub(crate) const POSTINGS_FEW_TAGS: usize = 512;
+/// The blocks that share their posting lists if the first one has more tags.
+pub(crate) const POSTINGS_SPAN_BLOCKS: u64 = 16;
 /// Posting lists that are written together.
 pub(crate) const POSTINGS_BATCH_ROWS: usize = 64;
 /// Records that one read of the journal returns.

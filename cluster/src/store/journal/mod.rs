@@ -3,7 +3,7 @@
 //! Records are in the store, and can be read, as soon as they are applied. The writer's next sync
 //! makes them durable. After a restart the state machine writes the records of the log again: an
 //! identical record is ignored, a different one is fatal. A row holds records of one batch and
-//! never crosses a block of 4,096 positions, so that a start scans little more than the last block
+//! never crosses a block of 4,096 positions, so that a start scans only the last blocks
 //! of each chain. When a block is complete, [`archiver`] writes its posting lists
 //! and moves it from the store into [`segments`]. Applying never waits for that.
 //! This module must not know the meaning of records.
@@ -87,20 +87,20 @@ impl JournalShared {
         self.archived.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes the missing posting lists of complete blocks to the store.
+    /// Writes the posting lists of the blocks that are [due](Unsealed::due) to the store.
     pub(crate) fn seal(&self) -> Result<(), Fatal> {
         loop {
             let due = |(name, chain): (&Vec<u8>, &Chain)| {
-                chain.unsealed.due(chain.head).map(|(block, lists)| (name.clone(), block, lists))
+                chain.unsealed.due(chain.head).map(|span| (name.clone(), span))
             };
             let due: Vec<_> = self.chains().iter().filter_map(due).collect();
             if due.is_empty() {
                 return Ok(());
             }
-            for (name, block, postings) in due {
-                self.store.with(|trees| postings.seal(lists(trees), &name, block))?;
+            for (name, span) in due {
+                self.store.with(|trees| span.seal(lists(trees), &name))?;
                 if let Some(chain) = self.chains_mut().get_mut(&name) {
-                    chain.unsealed.mark_sealed(block);
+                    chain.unsealed.mark_sealed(&span);
                 }
             }
         }
@@ -198,9 +198,9 @@ impl JournalShared {
                 let (replayed, new) = split_replayed(&name, chain.head, records)?;
                 self.check_replayed(trees, &name, replayed)?;
                 let head = append_chain(&name, chain, new, &mut batches)?;
-                if let Some((block, _)) = chain.unsealed.due(head) {
+                if let Some(span) = chain.unsealed.due(head) {
                     completed = true;
-                    overdue |= block_of(head) - block > limits::JOURNAL_UNSEALED_MAX_BLOCKS;
+                    overdue |= block_of(head) - span.first > limits::JOURNAL_UNSEALED_MAX_BLOCKS;
                 }
                 heads.push((name, head));
             }

@@ -3,8 +3,12 @@
 //! A chain is divided into blocks of 4,096 positions. When a block is complete, each tag in it gets
 //! one row: the offsets of its records, and the number of its records in all earlier blocks. With
 //! this sum, a count is one lookup, and a skip of any length is a binary search. The postings of
-//! the incomplete block, and of blocks whose rows are not written yet, are only in memory. This
-//! module must not know the meaning of tags.
+//! the incomplete block, and of blocks whose rows are not written yet, are only in memory.
+//!
+//! With thousands of tags, that would be almost a row for each record, spread over all pages of the
+//! store, and sled could not free its old segments fast enough. So a block with many tags waits for
+//! the next ones, and each tag gets one row for that whole [`Span`], under the span's first block.
+//! This module must not know the meaning of tags.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,7 +17,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::environment::rows::Batch;
 use crate::base::error::{DamagedPart, Fatal};
-use crate::base::limits::{JOURNAL_BLOCK_RECORDS, POSTINGS_BATCH_ROWS};
+use crate::base::limits::{
+    JOURNAL_BLOCK_RECORDS, POSTINGS_BATCH_ROWS, POSTINGS_FEW_TAGS, POSTINGS_SPAN_BLOCKS,
+};
 use crate::store::row_parts::{Rows, place};
 use crate::store::{checked, keys, row_parts};
 
@@ -41,8 +47,12 @@ pub(crate) fn completes_block(seq: u64) -> bool {
 struct List {
     /// The number of records with the tag in the blocks before this one.
     before: u64,
+    /// The distances from the first position of this block, in ascending order.
     offsets: Vec<u16>,
 }
+
+// The offsets of a span fit.
+const _: () = assert!(POSTINGS_SPAN_BLOCKS * JOURNAL_BLOCK_RECORDS <= 1 << u16::BITS);
 
 impl List {
     fn end(&self) -> u64 {
@@ -56,7 +66,7 @@ const SEAL_TAG: &[u8] = b"";
 
 /// The postings of one block.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct OpenBlock(BTreeMap<Vec<u8>, Vec<u16>>);
+struct OpenBlock(BTreeMap<Vec<u8>, Vec<u16>>);
 
 impl OpenBlock {
     fn push(&mut self, seq: u64, tags: &[Vec<u8>]) {
@@ -76,28 +86,51 @@ impl OpenBlock {
     fn offsets(&self, tag: &[u8]) -> &[u16] {
         self.0.get(tag).map_or(&[], Vec::as_slice)
     }
+}
 
-    /// Writes these postings as the posting lists of the complete `block`. The lists of all earlier
-    /// blocks must exist. Uses several batches, because the store does nothing else during a batch.
-    /// The last one marks the block as sealed.
-    pub(crate) fn seal(&self, rows: Rows<'_>, chain: &[u8], block: u64) -> Result<(), Fatal> {
-        let put = |batch: &mut Batch, tag: &[u8], offsets: &[u16]| {
-            let before = Lists { rows, chain, tag, sealed: block }.total()?;
+/// Consecutive complete blocks that are sealed together.
+pub(crate) struct Span {
+    /// The number of the first block.
+    pub first: u64,
+    blocks: Vec<Arc<OpenBlock>>,
+}
+
+impl Span {
+    /// Writes the posting lists of the blocks. The lists of all earlier blocks must exist. Uses several
+    /// batches, because the store does nothing else during a batch. The last one marks all blocks as sealed.
+    pub(crate) fn seal(&self, rows: Rows<'_>, chain: &[u8]) -> Result<(), Fatal> {
+        let before = |tag| Lists { rows, chain, tag, sealed: self.first }.total();
+        let put = |batch: &mut Batch, tag: &[u8], block, list: &List| {
             let key = keys::postings(chain, tag, block);
-            let list = List { before, offsets: offsets.to_vec() };
-            row_parts::put(batch, &key, &encode(&key, &list)?);
-            Ok::<(), Fatal>(())
+            encode(&key, list).map(|value| row_parts::put(batch, &key, &value))
         };
         let mut batch = Batch::default();
-        let others = self.0.iter().filter(|(tag, _)| *tag != SEAL_TAG);
+        let others = self.offsets().into_iter().filter(|(tag, _)| *tag != SEAL_TAG);
         for ((tag, offsets), nth) in others.zip(1..) {
-            put(&mut batch, tag, offsets)?;
+            put(&mut batch, tag, self.first, &List { before: before(tag)?, offsets })?;
             if usize::is_multiple_of(nth, POSTINGS_BATCH_ROWS) {
                 rows.write(std::mem::take(&mut batch), "writing posting lists")?;
             }
         }
-        put(&mut batch, SEAL_TAG, self.offsets(SEAL_TAG))?;
+        let mut before = before(SEAL_TAG)?;
+        for (block, postings) in (self.first..).zip(&self.blocks) {
+            let list = List { before, offsets: postings.offsets(SEAL_TAG).to_vec() };
+            put(&mut batch, SEAL_TAG, block, &list)?;
+            before = list.end();
+        }
         rows.write(batch, "writing posting lists")
+    }
+
+    /// Returns the offsets of each tag's records from the start of the span.
+    fn offsets(&self) -> BTreeMap<&[u8], Vec<u16>> {
+        let mut all = BTreeMap::<&[u8], Vec<u16>>::new();
+        let starts = (0..=u16::MAX).step_by(JOURNAL_BLOCK_RECORDS as usize);
+        for (postings, start) in self.blocks.iter().zip(starts) {
+            for (tag, offsets) in &postings.0 {
+                all.entry(tag).or_default().extend(offsets.iter().map(|offset| start + offset));
+            }
+        }
+        all
     }
 }
 
@@ -132,18 +165,22 @@ impl Unsealed {
         }
     }
 
-    /// Returns the next block to seal and its postings, for a chain with the given `head`.
-    pub(crate) fn due(&self, head: u64) -> Option<(u64, Arc<OpenBlock>)> {
-        let complete = self.sealed < head / JOURNAL_BLOCK_RECORDS;
-        complete.then(|| (self.sealed, self.blocks.front().cloned().unwrap_or_default()))
+    /// Returns the next span to seal, for a chain with the given `head`. Its length depends only on the
+    /// records, so a seal that a crash has interrupted is repeated with the same rows.
+    pub(crate) fn due(&self, head: u64) -> Option<Span> {
+        let has_many_tags = self.blocks.front()?.0.len() > POSTINGS_FEW_TAGS;
+        let length = if has_many_tags { POSTINGS_SPAN_BLOCKS } else { 1 };
+        let blocks = || self.blocks.iter().take(length as usize).cloned().collect();
+        let is_complete = self.sealed + length <= head / JOURNAL_BLOCK_RECORDS;
+        is_complete.then(|| Span { first: self.sealed, blocks: blocks() })
     }
 
-    /// Drops the postings of `block`, whose lists are written. Later reads use the lists.
-    pub(crate) fn mark_sealed(&mut self, block: u64) {
-        // Two threads can seal the same block.
-        if self.sealed == block {
-            self.sealed += 1;
-            self.blocks.pop_front();
+    /// Drops the postings of `span`, whose lists are written. Later reads use the lists.
+    pub(crate) fn mark_sealed(&mut self, span: &Span) {
+        // Two threads can seal the same span.
+        if self.sealed == span.first {
+            self.sealed += span.blocks.len() as u64;
+            self.blocks.drain(..span.blocks.len());
         }
     }
 
@@ -224,14 +261,9 @@ impl Lists<'_> {
         if after >= first_of(self.sealed) {
             return Ok(sealed + unsealed.partition_point(|seq| *seq <= after) as u64);
         }
-        let block = block_of(after);
-        Ok(match self.last_list(block)? {
-            None => 0,
-            Some((found, list)) if found == block => {
-                list.before + list.offsets.partition_point(|o| *o <= offset_of(after)) as u64
-            }
-            Some((_, list)) => list.end(),
-        })
+        let Some((block, list)) = self.last_list(block_of(after))? else { return Ok(0) };
+        let is_counted = |offset: &u16| first_of(block) + u64::from(*offset) <= after;
+        Ok(list.before + list.offsets.partition_point(is_counted) as u64)
     }
 
     /// Adds positions in sealed blocks to `seqs`, from number `target` on, counted from 0.

@@ -18,6 +18,7 @@ use crate::store::data_dir::DataDir;
 use crate::store::suite::sled;
 
 mod archived;
+mod spans;
 
 const CHAIN: &[u8] = b"c";
 
@@ -201,8 +202,8 @@ fn complete_blocks_count_before_and_after_their_lists_are_written() {
         assert_eq!(open.shared.due(), [], "no block is sealed");
         check(&open);
         let first = |chain: &Chain| chain.unsealed.due(chain.head);
-        let (block, postings) = first(&open.shared.chains()[CHAIN]).expect("a block is due");
-        let written = open.store.with(|trees| postings.seal(lists(trees), CHAIN, block));
+        let span = first(&open.shared.chains()[CHAIN]).expect("a block is due");
+        let written = open.store.with(|trees| span.seal(lists(trees), CHAIN));
         assert_eq!(written, Ok(()), "the lists are written, and then the node crashes");
         check(&open);
     }
