@@ -51,6 +51,12 @@ impl<K: Ord + Clone> Limiter<K> {
         self.usage().capacity.total = total.get();
     }
 
+    /// Returns whether at least half of the total is in use. Otherwise no operation is refused.
+    pub fn is_half_full(&self) -> bool {
+        let usage = self.usage();
+        usage.total >= usage.free()
+    }
+
     fn usage(&self) -> MutexGuard<'_, Usage<K>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

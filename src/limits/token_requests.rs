@@ -5,8 +5,6 @@
 pub const TOKEN_REQUESTS_MAX: usize = 4_096;
 /// The same for a node that completes few requests.
 pub const TOKEN_REQUESTS_MIN: usize = 512;
-/// Waiting token requests that still count as few.
-pub const TOKEN_REQUESTS_FEW: usize = 256;
 /// Longest time that a token request waits for its turn behind many others. Then it gets a 503.
 pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 /// The same behind few others, where only a short stall, for example of the disk, makes it wait.

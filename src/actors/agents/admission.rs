@@ -77,6 +77,14 @@ impl Admission {
         self.requests.resize(NonZeroUsize::new(requests).unwrap_or(NonZeroUsize::MIN));
     }
 
+    /// Returns how long an admitted request can wait before it is shed.
+    pub(super) fn wait_max(&self) -> Duration {
+        Duration::from_millis(match self.requests.is_half_full() {
+            true => limits::token_requests::TOKEN_WAIT_MAX_MS,
+            false => limits::token_requests::TOKEN_WAIT_BEHIND_FEW_MAX_MS,
+        })
+    }
+
     pub(super) fn note_verification(&self) {
         // All threads share the flag, so it is written only if it changes.
         if !self.has_verified.load(Ordering::Relaxed) {

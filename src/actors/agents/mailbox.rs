@@ -169,21 +169,12 @@ impl AgentsState {
     }
 
     fn shed(&mut self) {
-        let (now, wait_max) = (Instant::now(), wait_max(self.queue.len()));
+        let (now, wait_max) = (Instant::now(), self.admission.wait_max());
         for late in self.queue.remove_late(|waiting| now.duration_since(waiting.since) > wait_max) {
             // Fails if the client has disconnected.
             let _ = late.reply.send(Err(CommandError::Overloaded));
         }
     }
-}
-
-/// Returns how long a request can wait in a queue of this length. The limit on admitted requests would be a
-/// poor measure of the load, because it needs seconds to follow a rate that falls.
-fn wait_max(waiting: usize) -> Duration {
-    Duration::from_millis(match waiting > limits::token_requests::TOKEN_REQUESTS_FEW {
-        true => limits::token_requests::TOKEN_WAIT_MAX_MS,
-        false => limits::token_requests::TOKEN_WAIT_BEHIND_FEW_MAX_MS,
-    })
 }
 
 /// Tells the actor when a batch ends, even if its task panics.
