@@ -92,7 +92,8 @@ pub(crate) const JOURNAL_BLOCK_RECORDS: u64 = 4_096;
 pub(crate) const JOURNAL_ROW_MAX_BYTES: usize = 56 * 1024;
 /// Complete blocks of a chain whose posting lists are in memory and not yet written.
 pub(crate) const JOURNAL_UNSEALED_MAX_BLOCKS: u64 = POSTINGS_SPAN_BLOCKS + 8;
-/// The tags of a block whose posting lists are written as soon as it is complete.
+/// The tags of a block whose posting lists are written as soon as it is complete. This limit and the
+/// next one belong to the storage format, because an interrupted seal must be repeated with the same rows.
 pub(crate) const POSTINGS_FEW_TAGS: usize = 512;
 /// The blocks that share their posting lists if the first one has more tags.
 pub(crate) const POSTINGS_SPAN_BLOCKS: u64 = 16;

@@ -74,7 +74,7 @@ pub(crate) fn postings_prefix(chain: &[u8], tag: &[u8]) -> Vec<u8> {
     key
 }
 
-/// Returns the key of the posting list of `tag` in block `block` of `chain`.
+/// Returns the key of the posting list of `tag` that begins with `block` of `chain`.
 pub(crate) fn postings(chain: &[u8], tag: &[u8], block: u64) -> Vec<u8> {
     [postings_prefix(chain, tag).as_slice(), &block.to_be_bytes()].concat()
 }

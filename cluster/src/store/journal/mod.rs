@@ -4,7 +4,7 @@
 //! makes them durable. After a restart the state machine writes the records of the log again: an
 //! identical record is ignored, a different one is fatal. A row holds records of one batch and
 //! never crosses a block of 4,096 positions, so that a start scans only the last blocks
-//! of each chain. When a block is complete, [`archiver`] writes its posting lists
+//! of each chain. When a block or its span is complete, [`archiver`] writes its posting lists
 //! and moves it from the store into [`segments`]. Applying never waits for that.
 //! This module must not know the meaning of records.
 
@@ -63,7 +63,7 @@ pub(crate) struct JournalShared {
 pub(crate) type Archived = BTreeMap<Vec<u8>, u64>;
 
 impl JournalShared {
-    /// Finds the head of every chain, and rebuilds the postings of its last block.
+    /// Finds the head of every chain, and rebuilds the postings of its last blocks.
     pub(crate) fn open(store: Arc<Store>, segments: Segments) -> Result<JournalShared, Fatal> {
         let (mut chains, mut archived) = (BTreeMap::new(), Archived::new());
         store.with(|trees| {
@@ -198,6 +198,7 @@ impl JournalShared {
                 let (replayed, new) = split_replayed(&name, chain.head, records)?;
                 self.check_replayed(trees, &name, replayed)?;
                 let head = append_chain(&name, chain, new, &mut batches)?;
+                completed |= block_of(head + 1) > block_of(chain.head + 1);
                 if let Some(span) = chain.unsealed.due(head) {
                     completed = true;
                     overdue |= block_of(head) - span.first > limits::JOURNAL_UNSEALED_MAX_BLOCKS;

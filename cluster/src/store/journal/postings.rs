@@ -7,7 +7,8 @@
 //!
 //! With thousands of tags, that would be almost a row for each record, spread over all pages of the
 //! store, and sled could not free its old segments fast enough. So a block with many tags waits for
-//! the next ones, and each tag gets one row for that whole [`Span`], under the span's first block.
+//! the next ones, and each rare tag gets one row for that whole [`Span`], under the span's first
+//! block. Such a chain keeps several MB of postings in memory, even while it is idle.
 //! This module must not know the meaning of tags.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -104,20 +105,28 @@ impl Span {
             let key = keys::postings(chain, tag, block);
             encode(&key, list).map(|value| row_parts::put(batch, &key, &value))
         };
+        let put_each_block = |batch: &mut Batch, tag| {
+            let mut before = before(tag)?;
+            for (block, postings) in (self.first..).zip(&self.blocks) {
+                let list = List { before, offsets: postings.offsets(tag).to_vec() };
+                put(batch, tag, block, &list)?;
+                before = list.end();
+            }
+            Ok::<(), Fatal>(())
+        };
         let mut batch = Batch::default();
         let others = self.offsets().into_iter().filter(|(tag, _)| *tag != SEAL_TAG);
         for ((tag, offsets), nth) in others.zip(1..) {
-            put(&mut batch, tag, self.first, &List { before: before(tag)?, offsets })?;
+            // A lookup decodes a whole list, so no list is longer than a block.
+            match offsets.len() as u64 > JOURNAL_BLOCK_RECORDS {
+                true => put_each_block(&mut batch, tag)?,
+                false => put(&mut batch, tag, self.first, &List { before: before(tag)?, offsets })?,
+            }
             if usize::is_multiple_of(nth, POSTINGS_BATCH_ROWS) {
                 rows.write(std::mem::take(&mut batch), "writing posting lists")?;
             }
         }
-        let mut before = before(SEAL_TAG)?;
-        for (block, postings) in (self.first..).zip(&self.blocks) {
-            let list = List { before, offsets: postings.offsets(SEAL_TAG).to_vec() };
-            put(&mut batch, SEAL_TAG, block, &list)?;
-            before = list.end();
-        }
+        put_each_block(&mut batch, SEAL_TAG)?;
         rows.write(batch, "writing posting lists")
     }
 

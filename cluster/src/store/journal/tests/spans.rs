@@ -46,8 +46,10 @@ fn many_tags_get_one_row_for_a_span_and_are_found_as_before() {
     assert_found_as_by_a_full_scan(&second);
     second.archive();
     assert_found_as_by_a_full_scan(&second);
-    let prefix = keys::postings_prefix(CHAIN, b"7");
-    second.raw(|tree| assert_eq!(tree.scan_prefix(prefix).count(), 1));
+    for (tag, rows) in [(b"7".as_slice(), 1), (b"all", 1 + POSTINGS_SPAN_BLOCKS as usize)] {
+        let prefix = keys::postings_prefix(CHAIN, tag);
+        second.raw(|tree| assert_eq!(tree.scan_prefix(prefix).count(), rows));
+    }
     drop(second);
     assert_found_as_by_a_full_scan(&open(dir.path()));
 }
