@@ -96,10 +96,10 @@ pub fn record_bytes(id: u64, salt: u8, padding: usize) -> Vec<u8> {
     bytes
 }
 
-/// Returns the tags of the record that command `id` writes.
+/// Returns the tags of the record that command `id` writes. They are so few that each block is sealed alone.
 pub fn tags(id: u64) -> Vec<Vec<u8>> {
     let parity = if id.is_multiple_of(2) { b"even" } else { b"odd\0" };
-    vec![parity.to_vec(), format!("mod{}", id % 1000).into_bytes()]
+    vec![parity.to_vec(), format!("mod{}", id % 500).into_bytes()]
 }
 
 impl Machine for Counter {
