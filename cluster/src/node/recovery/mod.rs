@@ -1,4 +1,4 @@
-//! How a node gets back data that it has lost or missed, and what it records for its next start.
+//! Recovery: a node fetches lost or missed data from its peers, and records what its next start needs.
 
 pub(crate) mod backfill;
 pub(crate) mod next_start;
