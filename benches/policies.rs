@@ -38,6 +38,9 @@ fn agent() -> Agent {
         key_epoch: 0,
         secret_hash: Some([1; 32]),
         client: Default::default(),
+        is_host: false,
+        secret_set_by: Default::default(),
+        keys_set_by: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
@@ -99,6 +102,9 @@ fn evaluate(criterion: &mut Criterion) {
         intent: Some("nightly report"),
         signed: false,
         origin: &authrai_policy::RequestOrigin::default(),
+        person: None,
+        details: None,
+        single_use: false,
         now_ms: 1_780_000_000_000,
     };
     let mut group = criterion.benchmark_group("policies");

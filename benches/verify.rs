@@ -155,7 +155,7 @@ fn linked(mut state: State, tokens: &[String]) -> State {
         let ids: Vec<TokenId> = chain.iter().map(|token| TokenFingerprint::of(token).id).collect();
         let root = Some(ids[0]);
         for pair in ids.windows(2) {
-            let origin = Origin { parent: Some(pair[0]), root, may_act: None, person: None };
+            let origin = Origin { parent: Some(pair[0]), root, ..Origin::default() };
             state.restore_origin(pair[1], Arc::new(origin));
         }
     }
@@ -190,6 +190,9 @@ fn agent(number: usize) -> Agent {
         key_epoch: 0,
         secret_hash: Some([1; 32]),
         client: Default::default(),
+        is_host: false,
+        secret_set_by: Default::default(),
+        keys_set_by: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
@@ -253,11 +256,10 @@ fn resident_bytes() -> f64 {
 fn verify(views: &Views, token: &str, required_scope: &[String], later_s: u64) -> Verdict {
     let view = views.load();
     let request = VerifyRequest {
-        token,
         required_scope,
         target_service: Some("billing"),
         environment: Some(Environment::Live),
-        organization: None,
+        ..VerifyRequest::of(token)
     };
     decide(&view, ISSUER, clock::now_ms() + later_s * 1_000, &request)
 }

@@ -6,6 +6,7 @@
 venv="$target/python"
 servers="$target/servers"
 linters="$target/linters"
+new_node="$target/node"
 # Debian compiles its Python with profile-guided optimisation, and pyenv does not. Schemathesis spends minutes in it.
 python=/usr/bin/python3
 
@@ -73,7 +74,20 @@ install_traefik() {
   fi
 }
 
-# Installs the packages of the examples in TypeScript.
+# The MCP Inspector, the conformance suite of MCP and oidc-provider need a newer Node.js than Debian has.
+install_new_node() {
+  local least=22.19.0 found
+  found="$(PATH="$new_node/bin:$PATH" node --print process.versions.node)"
+  if printf '%s\n' "$least" "$found" | sort --version-sort --check=quiet; then
+    return
+  elif command -v micromamba >/dev/null; then
+    from_conda_forge "$new_node" nodejs=24.16.0
+  else
+    fail "install Node.js $least or newer, or micromamba" 69
+  fi
+}
+
+# Installs the packages of the examples in TypeScript, and the OAuth software and the MCP hosts that judge the node.
 install_node_packages() {
   local stamp
   stamp="$(cat tests/js/package*.json | sha256sum | cut -d' ' -f1)"
@@ -83,7 +97,7 @@ install_node_packages() {
   echo "Installing Node.js packages into $target/js"
   mkdir -p "$target/js"
   cp tests/js/package*.json "$target/js"
-  npm --prefix "$target/js" ci --no-audit --no-fund --loglevel=error
+  PATH="$new_node/bin:$PATH" npm --prefix "$target/js" ci --no-audit --no-fund --loglevel=error
   echo "$stamp" >"$target/js/stamp"
 }
 
@@ -92,6 +106,7 @@ prepare_python_tests() {
   install_python_packages
   unpack_servers
   install_traefik
+  install_new_node
   install_node_packages
   cargo build --quiet --locked --manifest-path tests/rmcp/Cargo.toml --target-dir "$target/rmcp"
 }

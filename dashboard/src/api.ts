@@ -20,9 +20,18 @@ export class ApiError extends Error {
   }
 }
 
-// The node changes nothing for a session cookie without this header, which protects from requests of
-// other sites.
-const options = { baseUrl: location.origin, headers: { "AuthRAI-Session": "1" } };
+// The node changes nothing for a session cookie without the first header, which protects from requests of
+// other sites. The second names the environment in which a person works in this tab; a key has its own.
+const ENVIRONMENT = "authrai-environment";
+export const headers = { "AuthRAI-Session": "1", "AuthRAI-Environment": sessionStorage.getItem(ENVIRONMENT) ?? "live" };
+
+/** Lets a person work in another environment. */
+export function chooseEnvironment(environment: "live" | "test") {
+  sessionStorage.setItem(ENVIRONMENT, environment);
+  location.reload();
+}
+
+const options = { baseUrl: location.origin, headers };
 const api = createClient<paths>(options);
 
 /** Sends a request, and returns the body of a successful response. */

@@ -5,6 +5,7 @@ import { setNonce } from "get-nonce";
 import { type ReactNode, StrictMode, useState } from "react";
 import { createRoot } from "react-dom/client";
 import { Link, Route, Router, Switch, useRoute } from "wouter";
+import { chooseEnvironment } from "./api";
 import { Agents } from "./pages/agents";
 import { ApiKeys } from "./pages/api-keys";
 import { Approvals } from "./pages/approvals";
@@ -45,6 +46,7 @@ const FOR_OPERATORS: Entry[] = [
 function Layout() {
   const identity = useIdentity();
   const entries = identity.kind === "operator_key" ? FOR_OPERATORS : FOR_API_KEYS;
+  const other = identity.environment === "test" ? "live" : "test";
   const scope = identity.organization_name ?? "Cluster";
   return (
     <div className="layout">
@@ -64,9 +66,14 @@ function Layout() {
           <a href="/docs">API documentation</a>
         </nav>
         <div className="account">
-          <span title={identity.key_id}>
+          <span title={identity.key_id ?? identity.person?.id}>
             <Untrusted text={identity.name} />
           </span>
+          {identity.person && (
+            <button type="button" className="quiet" onClick={() => chooseEnvironment(other)}>
+              Switch to {other}
+            </button>
+          )}
           <Theme />
           <button type="button" className="quiet" onClick={signOut}>
             Sign out

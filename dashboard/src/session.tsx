@@ -1,4 +1,4 @@
-// The session: which key the browser uses, and the page on which a user enters one.
+// The session: which person or key the browser uses, and the page on which a user signs in.
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { createContext, type FormEvent, type ReactNode, use, useState } from "react";
@@ -9,10 +9,10 @@ export type Identity = Schema<"Identity">;
 
 const Session = createContext<Identity | null>(null);
 
-/** Returns the key of the session. */
+/** Returns the person or the key of the session. */
 export function useIdentity(): Identity {
   const identity = use(Session);
-  if (!identity) throw new Error("only pages within a session need its key");
+  if (!identity) throw new Error("only pages within a session need its caller");
   return identity;
 }
 
@@ -25,14 +25,33 @@ export function SessionGate({ children }: { children: ReactNode }) {
     refetchInterval: 60_000,
   });
   if (session.isPending) return <p className="center">Loading…</p>;
+  if (session.error instanceof ApiError && session.error.problem.code === "organization_ambiguous") {
+    return <SeveralOrganizations />;
+  }
   if (session.error instanceof ApiError || !session.data) return <SignIn />;
   return <Session value={session.data}>{children}</Session>;
 }
 
-/** Ends the session. */
+/** Ends the session. If that fails, the user must know that it still works. */
 export async function signOut() {
-  await send((api) => api.DELETE("/v1/session")).catch(() => undefined);
-  location.assign("/dashboard");
+  try {
+    await send((api) => api.DELETE("/v1/session"));
+    location.assign("/dashboard");
+  } catch (reason) {
+    alert(`You are still signed in. ${(reason as Error).message}`);
+  }
+}
+
+function SeveralOrganizations() {
+  return (
+    <main className="sign-in">
+      <h1>AuthRAI</h1>
+      <p>This browser is signed in to several organisations. Sign out, and sign in to the one that you need.</p>
+      <button type="button" className="primary" onClick={signOut}>
+        Sign out
+      </button>
+    </main>
+  );
 }
 
 function SignIn() {
@@ -52,6 +71,11 @@ function SignIn() {
   return (
     <main className="sign-in">
       <h1>AuthRAI</h1>
+      <p>
+        <a href={`/sign-in?${new URLSearchParams({ return_to: location.pathname })}`}>
+          Use single sign-on or a sign-in link
+        </a>
+      </p>
       <form onSubmit={start}>
         <label htmlFor="key">API key or operator key</label>
         {/* biome-ignore lint/a11y/noAutofocus: the key is the only field of this page. */}

@@ -1,7 +1,7 @@
 // The latest audit events, as they happen.
 
 import { useEffect, useState } from "react";
-import { ApiError, type Schema } from "./api";
+import { ApiError, headers, type Schema } from "./api";
 
 const KEPT = 12;
 
@@ -12,13 +12,13 @@ export function useLatestEvents(): { events: Schema<"AuditEvent">[]; error: Erro
   useEffect(() => {
     const end = new AbortController();
     const follow = async () => {
-      const first = await fetch("/v1/audit?limit=1", { signal: end.signal });
+      const first = await fetch("/v1/audit?limit=1", { headers, signal: end.signal });
       if (!first.ok) throw new ApiError(await first.json());
       setError(null);
       setEvents([]);
       const { total } = await first.json();
       const after = Math.max(0, (total ?? 0) - KEPT);
-      const response = await fetch(`/v1/audit/stream?after_seq=${after}`, { signal: end.signal });
+      const response = await fetch(`/v1/audit/stream?after_seq=${after}`, { headers, signal: end.signal });
       if (!response.ok) return poll(after);
       const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
       let text = "";
@@ -33,7 +33,7 @@ export function useLatestEvents(): { events: Schema<"AuditEvent">[]; error: Erro
     // A node without a vote cannot stream to a session.
     const poll = async (after: number): Promise<void> => {
       while (!end.signal.aborted) {
-        const page = await fetch(`/v1/audit?after_seq=${after}&limit=100`, { signal: end.signal });
+        const page = await fetch(`/v1/audit?after_seq=${after}&limit=100`, { headers, signal: end.signal });
         if (!page.ok) throw new ApiError(await page.json());
         const found = ((await page.json()) as Schema<"AuditPage">).data;
         after = Math.max(after, ...found.map((event) => event.seq));

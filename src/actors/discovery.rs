@@ -5,12 +5,12 @@ use serde_json::Value;
 
 use crate::{
     limits,
-    outbound::{Fault, FetchError, Fetcher, fault},
+    outbound::{Fault, FetchError, Fetched, Fetcher, fault},
 };
 
 const PATH: &str = "/.well-known/openid-configuration";
 
-/// Why a fetch has returned no key set.
+/// Why a fetch has returned no document.
 #[derive(Debug, Clone, Default, thiserror::Error)]
 #[error("{detail}")]
 pub struct FetchFailure {
@@ -23,12 +23,13 @@ pub struct FetchFailure {
 }
 
 impl FetchFailure {
-    fn permanent(cause: &'static str, detail: String) -> Self {
+    /// Returns a failure that no further attempt mends.
+    pub fn permanent(cause: &'static str, detail: String) -> Self {
         Self { cause, detail, is_permanent: true }
     }
 
     /// Returns the failure of a request for the document with this name.
-    pub(super) fn of(document: &str, error: &FetchError) -> Self {
+    pub fn of(document: &str, error: &FetchError) -> Self {
         let (cause, is_permanent) = match error {
             FetchError::Url(_) => ("the URL is not https, or has a private address", true),
             FetchError::Request(fault) => (fault::cause(*fault), is_permanent(*fault)),
@@ -37,7 +38,7 @@ impl FetchFailure {
                 408 | 425 | 429 | 500.. => ("the server has failed or is overloaded", false),
                 _ => ("the server refuses the request, or has no such document", true),
             },
-            FetchError::TooLarge => ("the answer is too large", true),
+            FetchError::TooLarge(_) => ("the answer is too large", true),
             FetchError::Encoded(_) | FetchError::NotJson(_) => ("the answer is not JSON", true),
         };
         Self { cause, detail: format!("{document} cannot be read: {error}"), is_permanent }
@@ -73,21 +74,23 @@ const fn is_permanent(fault: Fault) -> bool {
     }
 }
 
-/// Returns the URL of the keys, from the discovery document of `issuer`.
-pub(super) async fn jwks_uri(fetcher: &Fetcher, issuer: &str) -> Result<String, FetchFailure> {
+/// Returns the discovery document of `issuer`, if it names that issuer.
+pub(super) async fn document(fetcher: &Fetcher, issuer: &str) -> Result<Fetched, FetchFailure> {
     let fetched = fetcher.get(&format!("{}{PATH}", issuer.trim_end_matches('/'))).await;
     let fetched = fetched
         .map_err(|error| FetchFailure::of(&format!("the discovery document {PATH}"), &error))?;
-    let member = |name: &str| {
-        fetched.document[name].as_str().ok_or_else(|| {
-            let detail = format!("the discovery document has no text in `{name}`");
-            FetchFailure::permanent("the discovery document is incomplete", detail)
-        })
-    };
-    match member("issuer")? {
-        named if named == issuer => Ok(member("jwks_uri")?.to_owned()),
+    match text(&fetched.document, "issuer")? {
+        named if named == issuer => Ok(fetched),
         named => Err(other_issuer(named, issuer)),
     }
+}
+
+/// Returns a member that a discovery document must have.
+pub(super) fn text<'a>(document: &'a Value, name: &str) -> Result<&'a str, FetchFailure> {
+    document[name].as_str().ok_or_else(|| {
+        let detail = format!("the discovery document has no text in `{name}`");
+        FetchFailure::permanent("the discovery document is incomplete", detail)
+    })
 }
 
 fn other_issuer(named: &str, trusted: &str) -> FetchFailure {
@@ -101,7 +104,7 @@ fn other_issuer(named: &str, trusted: &str) -> FetchFailure {
     let named: String = named.chars().take(limits::oauth::FETCHED_QUOTE_MAX_CHARS).collect();
     let detail = format!(
         "the discovery document names the issuer {named:?}, but the trusted issuer is {trusted:?}{hint}; \
-         trust the exact `iss` of the tokens, and set jwks_uri if the document names another"
+         trust the exact `iss` of the tokens, and set their keys or jwks_uri if the document names another"
     );
     FetchFailure::permanent("the discovery document names another issuer", detail)
 }

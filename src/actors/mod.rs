@@ -19,6 +19,7 @@ mod agents;
 mod command;
 mod discovery;
 mod domains;
+mod fetch_cache;
 mod key_store;
 mod keys;
 mod node;
@@ -34,13 +35,15 @@ pub use agents::{Agents, NewAgent, SignedToken, TokenAnswer};
 pub use command::{
     CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext,
 };
+pub use discovery::FetchFailure;
 pub use domains::LookupError;
+pub use fetch_cache::{CacheError, FetchCache, FetchResult, OnFailure};
 pub use key_store::{KeyStore, KeyStoreError};
 pub use keys::Keys;
 pub use node::NodeContext;
 pub use policies::{CheckError, Explained, Policies};
 pub use proposals::Proposals;
 pub use supervisor::{Actors, Supervisor};
-pub use trust::{KeysError, TrustedKeys};
+pub use trust::{KeySource, TrustedKeys};
 pub use upkeep::KeyUse;
 pub use webhooks::{ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC, OPEN_RETRIES_METRIC};

@@ -37,6 +37,8 @@ pub struct NodeContext {
     pub resolver: Resolver,
     /// The interval between two lookups of a verified domain.
     pub recheck_domains_every: Duration,
+    /// The URL at which people reach the cluster.
+    pub public_url: Arc<str>,
     /// The configured plans.
     pub plans: Vec<Plan>,
 }

@@ -8,6 +8,7 @@
 //! final decision, and refuses an evaluation whose policies have changed.
 
 mod drafts;
+mod scopes;
 
 use std::{
     borrow::Cow,
@@ -23,6 +24,7 @@ use authrai_core::{
     agent::Agent,
     id::{OrgId, PolicyId, Tenant},
     organization::DefaultEffect,
+    person::PersonFacts,
     policy::{ApplyPolicies, Evaluation, Policy, PolicyResult},
     token::{Parties, TokenRequest},
     verify::{View, Views},
@@ -76,6 +78,36 @@ struct ResolvedRequest {
     /// The normal form of the target, if the request has another one.
     normal_target: Option<String>,
     default: DefaultEffect,
+}
+
+impl ResolvedRequest {
+    fn new(
+        view: Arc<View>,
+        request: Arc<TokenRequest>,
+        parties: Parties,
+    ) -> Result<Self, CommandError> {
+        let Agent { tenant, client, .. } = parties.agent.as_ref();
+        // Otherwise, anyone with the key of an agent could choose any scope.
+        let default =
+            match request.source.lets_agent_choose_scope() && client.allowed_scope.is_none() {
+                true => DefaultEffect::Deny,
+                false => view.state.organizations.settings(*tenant).default_effect,
+            };
+        let normal_target = match target::normalised(&request.target_service) {
+            Cow::Borrowed(_) => None,
+            Cow::Owned(normal) => Some(normal),
+        };
+        // The cost of a condition is calculated for a target of this size.
+        let most = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
+        if normal_target.as_ref().is_some_and(|normal| normal.len() > most) {
+            let message = "is too long once it is percent-encoded; use a shorter URL".into();
+            return Err(CommandError::Refused(Refusal::Invalid((
+                "target_service".into(),
+                message,
+            ))));
+        }
+        Ok(Self { request, tenant: *tenant, view, parties, normal_target, default })
+    }
 }
 
 type ExplanationResult = Result<Explanation, CommandError>;
@@ -135,6 +167,7 @@ impl Policies {
             result: PolicyResult { throttles: Vec::new(), decision },
             policy_epoch: state.policies.epoch(tenant),
             agent: state.agents.policy_digest_of(&resolved.parties.agent),
+            person: resolved.parties.person.as_ref().map(|person| person.digest()),
             at: now_ms(),
         };
         if !state.policies.list(&tenant).any(|policy| policy.is_active) {
@@ -150,7 +183,7 @@ impl Policies {
         Ok((Evaluation { result, at: now_ms(), ..evaluation }, parties))
     }
 
-    /// Evaluates the tenant's policies as they would be after `changes`, lists the rules that match,
+    /// Evaluates the tenant's policies as they would be after `changes`, on behalf of `person`, lists the rules that match,
     /// and converts the result with `show`. Many rules can match, so `show` runs on a policy thread too.
     ///
     /// # Errors
@@ -159,10 +192,15 @@ impl Policies {
     pub async fn explain<T: Send + 'static>(
         &self,
         request: TokenRequest,
+        person: Option<PersonFacts>,
         changes: ApplyPolicies,
         show: impl FnOnce(&Explained) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        let resolved = self.resolve(Arc::new(request))?;
+        let mut resolved = self.resolve(Arc::new(request))?;
+        if let Some(person) = person {
+            let Parties { agent, details, .. } = resolved.parties;
+            resolved.parties = Parties { details, ..Parties::of_consent(agent, person) };
+        }
         let org = resolved.tenant.org;
         let explained = if changes.0.is_empty() {
             let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.parties.agent));
@@ -179,27 +217,7 @@ impl Policies {
     fn resolve(&self, request: Arc<TokenRequest>) -> Result<ResolvedRequest, CommandError> {
         let view = self.views.load_full();
         let parties = request.parties(&view.state).map_err(CommandError::Refused)?;
-        let Agent { tenant, client, .. } = parties.agent.as_ref();
-        // Otherwise, anyone with the key of an agent could choose any scope.
-        let default =
-            match request.source.lets_agent_choose_scope() && client.allowed_scope.is_none() {
-                true => DefaultEffect::Deny,
-                false => view.state.organizations.settings(*tenant).default_effect,
-            };
-        let normal_target = match target::normalised(&request.target_service) {
-            Cow::Borrowed(_) => None,
-            Cow::Owned(normal) => Some(normal),
-        };
-        // The cost of a condition is calculated for a target of this size.
-        let most = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
-        if normal_target.as_ref().is_some_and(|normal| normal.len() > most) {
-            let message = "is too long once it is percent-encoded; use a shorter URL".into();
-            return Err(CommandError::Refused(Refusal::Invalid((
-                "target_service".into(),
-                message,
-            ))));
-        }
-        Ok(ResolvedRequest { request, tenant: *tenant, view, parties, normal_target, default })
+        ResolvedRequest::new(view, request, parties)
     }
 
     /// Returns the compiled policies of a tenant at this epoch, if the threads that serve requests
@@ -384,6 +402,9 @@ fn evaluate(set: &PolicySet, resolved: &ResolvedRequest, lists_rules: bool) -> E
         intent: request.intent.as_deref(),
         signed: request.signed.is_some(),
         origin: &RequestOrigin::new(&request.source, parties),
+        person: parties.person.as_deref(),
+        details: parties.details.as_ref().map(|details| details.json.as_str()),
+        single_use: request.single_use,
         now_ms: clock::now_ms(),
     };
     if lists_rules {

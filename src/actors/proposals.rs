@@ -116,6 +116,27 @@ impl Proposals {
         Ok(completed.map(|(reply, _)| reply))
     }
 
+    /// Does the same, unless the newest view of this node shows that the command would be refused or would
+    /// change nothing. The node must have caught up. Never use it to take a right away: only the log confirms that.
+    ///
+    /// # Errors
+    ///
+    /// As [`Proposals::propose`].
+    pub async fn propose_if_it_changes<C: Decide + Into<Action> + Clone>(
+        &self,
+        context: RequestContext,
+        command: C,
+    ) -> Result<C::Reply, CommandError> {
+        let dry_run = Proposal::new(context.clone(), command.clone().into(), None).command;
+        let view = self.views.load_full();
+        let decided = view.state.decide(self.now_ms(), &dry_run).map_err(CommandError::Refused)?;
+        let outcome = decided.reply.map_err(CommandError::Refused)?;
+        match Reply::read(outcome).filter(|_| decided.events.is_empty()) {
+            Some(reply) => Ok(reply),
+            None => Ok(self.propose(context, command).await?.value),
+        }
+    }
+
     /// Proposes a command whose reply contains `secret`. If an earlier request had the same
     /// `Idempotency-Key`, returns the secret of its reply instead.
     ///

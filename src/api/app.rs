@@ -20,9 +20,10 @@ use super::{
     freshness::{rounds::ReadRounds, views::PublishedViews},
 };
 use crate::{
-    actors::{KeyUse, Keys, Policies, TrustedKeys},
+    actors::{FetchCache, KeyUse, Keys, Policies, TrustedKeys},
     audit::AuditLog,
     machine::AuthMachine,
+    oauth::clients::ClientDocument,
     requests::Requests,
     secrets::KeyFile,
     sys::host::Host,
@@ -56,6 +57,12 @@ pub struct Parts {
     pub root: RootOrganization,
     /// The keys of trusted issuers.
     pub trusted_keys: TrustedKeys,
+    /// The metadata documents of clients.
+    pub client_documents: FetchCache<ClientDocument>,
+    /// Whether a tenant allows every such document unless it has a list of its own.
+    pub any_client_document: bool,
+    /// The lifetime of a new grant.
+    pub grant_ttl_days: u64,
     /// The addresses whose authentications fail.
     pub auth_failures: AuthFailures,
     /// The URL at which clients reach the API.

@@ -16,8 +16,11 @@ mod layers;
 mod metrics;
 mod oauth;
 mod openapi;
+mod pages;
 mod problem;
+mod providers;
 mod routes;
+mod scim;
 mod wire;
 
 use std::sync::Arc;
@@ -57,6 +60,8 @@ pub fn router(app: App) -> Router {
         .merge(openapi::router(&description, &app.public_url))
         .merge(dashboard::router())
         .merge(oauth::router())
+        .merge(scim::router())
+        .merge(pages::router())
         .fallback(|| async { problem::no_such_route() })
         .layer(middleware::from_fn_with_state(state, layers::request::layer));
     let router = match app.voter {
@@ -101,13 +106,18 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::api_keys::router())
         .merge(routes::domains::router())
         .merge(routes::resources::router())
+        .merge(routes::grants::router())
         .merge(routes::trusted_issuers::router())
         .merge(routes::identities::router())
+        .merge(routes::identity_providers::router())
+        .merge(routes::scim_secret::router())
         .merge(routes::organizations::router())
         .merge(routes::cluster::router())
         .merge(routes::backup::router())
         .merge(routes::webhooks::router())
         .merge(routes::billing::router())
+        .merge(routes::people::router())
+        .merge(routes::me::router())
         .merge(routes::session::router())
         .merge(routes::health::router())
 }

@@ -80,7 +80,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
         Ok(intact) => print(&report(&name, &intact)),
         Err(offline::Failure::Unreadable(error)) => Err(unreadable(&name, &error)),
         Err(offline::Failure::Bad(BadRow { defect: Defect::NotAnExport(why), .. })) => {
-            let why = super::untrusted::line(&why);
+            let why = crate::untrusted::line(&why);
             let message = format!(
                 "{name} is not an exported audit log: {why}.\nGET /v1/audit/export returns one"
             );
@@ -91,7 +91,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
             format!(
                 "{name}: {}.\nThe rows before it are intact. Export the log again and check the new \
                  file. GET /v1/audit/verify checks the log of the node itself.",
-                super::untrusted::line(&bad.to_string())
+                crate::untrusted::line(&bad.to_string())
             ),
         )),
     }

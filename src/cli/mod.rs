@@ -24,7 +24,6 @@ mod run;
 mod stopped;
 mod stopped_export;
 mod suggestions;
-mod untrusted;
 
 pub use exit::{Exit, Failure};
 
@@ -203,7 +202,7 @@ fn report(result: Result<(), Failure>) -> ExitCode {
         Err(Failure { exit, message }) => {
             output::within_timeout(move || {
                 // Standard error can be closed; the exit code still shows the result.
-                let _ = writeln!(io::stderr(), "authrai: {}", untrusted::harmless(&message));
+                let _ = writeln!(io::stderr(), "authrai: {}", crate::untrusted::harmless(&message));
             });
             ExitCode::from(exit as u8)
         }

@@ -15,8 +15,9 @@ use std::{
 use indicatif::ProgressBarIter;
 use tempfile::NamedTempFile;
 
-use super::{Exit, Failure, progress, untrusted};
+use super::{Exit, Failure, progress};
 use crate::limits::OUTPUT_PATIENCE_MS;
+use crate::untrusted;
 
 const READ_AHEAD_BYTES: usize = 256 * 1024;
 

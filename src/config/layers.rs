@@ -237,6 +237,7 @@ impl Layers {
             self.initial("metrics.listen", listen, Origin::DevDefault);
             self.initial("webhooks.allow_private", "true".to_owned(), Origin::DevDefault);
             self.initial("oauth.allow_private", "true".to_owned(), Origin::DevDefault);
+            self.initial("oauth.any_client_document", "true".to_owned(), Origin::DevDefault);
             self.initial("oauth.root_organization", "first".to_owned(), Origin::DevDefault);
             self.initial("server.drain_ms", "300".to_owned(), Origin::DevDefault);
             let plan = match self.text("dev.plan") {

@@ -153,6 +153,15 @@ settings! {
             /// would let every owner of an API key send requests into the network of this node, so leave
             /// it off.
             allow_private: bool = "false";
+
+            /// Whether people can connect every client that has a metadata document, in environments without
+            /// a list of their own in `clients.documents`. Otherwise the default is the known MCP hosts.
+            /// `authrai dev` allows this. In production it would let every member make this node fetch a URL.
+            any_client_document: bool = "false";
+
+            /// The number of days after which a grant ends, and the person must consent again. A change
+            /// applies to new grants.
+            grant_ttl_days: u64, in (1..=365) = "30";
         }
 
         /// The requests of this node to webhooks, and for the keys of trusted issuers.

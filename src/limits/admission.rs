@@ -54,3 +54,8 @@ pub const REFUSALS_AT_ONCE_PER_SECOND: u32 = 100;
 pub const REFUSAL_DELAY_MS: u64 = 500;
 /// Delayed refusals of a node. Further ones are sent at once.
 pub const REFUSALS_DELAYED_MAX: usize = 2_048;
+
+/// Sign-ins, consents and refreshes that one person or one grant can cause at a node in a minute.
+pub const OWN_WRITES_PER_MINUTE: u32 = 120;
+/// The time for which the form of a page can be sent.
+pub const FORM_TOKEN_TTL_S: u64 = 600;

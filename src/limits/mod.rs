@@ -8,6 +8,8 @@ pub mod audit;
 pub mod connections;
 pub mod oauth;
 pub mod pages;
+pub mod scim;
+pub mod sign_in;
 pub mod token_requests;
 pub mod verification;
 pub mod webhooks;

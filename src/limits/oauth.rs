@@ -7,6 +7,20 @@ pub const ASSERTION_MAX_BYTES: usize = 16 * 1024;
 /// Most scopes that a token request or an assertion names. A node compares each of one with each of the other.
 pub const NAMED_SCOPES_MAX: usize = 256;
 
+/// The longest query of an authorization request.
+pub const AUTHORIZATION_QUERY_MAX_BYTES: usize = 8 * 1024;
+/// The longest `state` of an authorization request.
+pub const STATE_MAX_BYTES: usize = 2 * 1024;
+/// The largest metadata document of a client.
+pub const CLIENT_DOCUMENT_MAX_BYTES: usize = 5 * 1024;
+/// The longest body of a registration.
+pub const REGISTRATION_MAX_BYTES: usize = 8 * 1024;
+/// The most values and levels in that body.
+pub const REGISTRATION_JSON: authrai_token::json::Limits =
+    authrai_token::json::Limits { values: 512, depth: 8 };
+/// Most redirect URIs of a registration that a node looks at. Further ones are dropped.
+pub const OFFERED_REDIRECT_URIS_MAX: usize = 20;
+
 /// Most members of a JWK, known and unknown ones, in the description of the API.
 pub const JWK_MEMBERS_MAX: usize = 16;
 /// Longest member of a JWK in the description of the API.
@@ -31,8 +45,8 @@ pub const FETCHED_KEPT_MAX_S: u64 = 86_400;
 pub const FETCHED_STALE_MAX_S: u64 = 86_400;
 /// Shortest time between two attempts to fetch the keys of one issuer.
 pub const FETCH_AGAIN_S: u64 = 30;
-/// Most issuers whose keys a node keeps.
-pub const FETCHED_ISSUERS_MAX: usize = 1_000;
+/// Most fetched documents of each kind that a node keeps.
+pub const FETCHED_DOCUMENTS_MAX: usize = 1_000;
 /// Token requests of a node that wait for the keys of a trusted issuer. Further ones get a 503.
 pub const FETCHES_WAITING_MAX: usize = 1_024;
 /// The same for one organisation. Further ones get a 429.

@@ -16,3 +16,7 @@ pub const PAGE_RENDERERS_PER_ORGANIZATION_MAX: usize = 2;
 pub const PAGES_WAITING_MAX: usize = 1_024;
 /// The same for one organisation. Further ones get a 429.
 pub const PAGES_WAITING_PER_ORGANIZATION_MAX: usize = 256;
+/// People that one page of a search examines: all that an organisation can have.
+pub const PEOPLE_SEARCHED_MAX: usize = authrai_core::limits::PEOPLE_PER_ORGANIZATION_MAX;
+/// Keys, and as many agents, that the answer to the change of a person lists.
+pub const SEEN_SECRETS_MAX: usize = 100;

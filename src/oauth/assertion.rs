@@ -22,7 +22,7 @@ pub enum AssertionError {
     #[error("its typ must be JWT or client-authentication+jwt")]
     Header,
     /// `iss` and `sub` differ, or a required claim is missing.
-    #[error("iss and sub must both be the agent's id, and exp is required")]
+    #[error("iss and sub must both be the client's id, and exp is required")]
     Claims,
     /// `aud` names another server, or several.
     #[error("aud must be only the issuer or the token endpoint of this organisation")]

@@ -1,9 +1,10 @@
-//! The rules for the tokens of trusted issuers: those of workloads, and assertions about people.
+//! The rules for the tokens of other issuers: those that all must keep, those of workloads, and the limits in grants.
 
 use authrai_core::{
     limits::{FOREIGN_SKEW_S, SINGLE_USE_TTL_MAX_S, SUBJECT_MAX_BYTES},
     trust::{IssuerKind, TrustedIssuer},
 };
+use authrai_token::Algorithm;
 use serde_json::Value;
 
 use super::{Jws, read_scope_list};
@@ -22,69 +23,104 @@ const SPIFFE: &str = "spiffe://";
 /// Returns every rule that the token breaks at a trusted issuer, each as a sentence without a full stop.
 /// Does not check the signature.
 pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String> {
-    let mut problems = Vec::new();
-    let mut add = |problem: String| problems.push(problem);
-    if !jws.known_algorithm().is_some_and(|known| issuer.algorithms.contains(&known)) {
-        let wanted: Vec<&str> = issuer.algorithms.iter().map(|known| known.as_str()).collect();
-        add(format!("alg is {}, wanted {}", jws.algorithm, wanted.join(" or ")));
+    let is_domain = issuer.kind == IssuerKind::Spiffe;
+    let mut problems = Expected {
+        issuer: (!is_domain).then_some(&issuer.issuer),
+        audiences: &issuer.audiences,
+        algorithms: &issuer.algorithms,
+        max_age_s: issuer.max_age_s,
+        is_single_use: is_workload_grant(jws) || issuer.single_use,
     }
+    .problems(jws, now_s);
     let subject = jws.text("sub").unwrap_or_default();
-    let (name, found, is_of_issuer) = match issuer.kind {
-        IssuerKind::Spiffe => {
-            let path = subject.strip_prefix(issuer.issuer.trim_end_matches('/'));
-            ("sub", subject, path.is_some_and(|path| path.starts_with('/')))
-        }
-        IssuerKind::Workload | IssuerKind::IdentityProvider => {
-            let found = jws.text("iss");
-            ("iss", found.unwrap_or_default(), found == Some(&issuer.issuer))
-        }
-    };
-    if !is_of_issuer {
-        add(format!("{name} is {found:?}, wanted {:?}", issuer.issuer));
+    let path = subject.strip_prefix(issuer.issuer.trim_end_matches('/'));
+    if is_domain && !path.is_some_and(|path| path.starts_with('/')) {
+        problems.push(format!("sub is {subject:?}, wanted {:?}", issuer.issuer));
     }
-    // The API must be able to name every subject, to revoke its tokens.
-    if subject.trim().is_empty() {
-        add("sub is missing".into());
-    } else if subject.len() > SUBJECT_MAX_BYTES || subject.contains(char::is_control) {
-        add(format!("sub has control characters, or more than {SUBJECT_MAX_BYTES} bytes"));
-    }
-    if let Some(name) = jws.unreadable_time() {
-        add(format!("{name} is not a number of seconds since 1970"));
-    }
-    if jws.typ.as_deref() == Some(ID_JAG) && issuer.kind != IssuerKind::IdentityProvider {
-        add(format!("typ is {ID_JAG}, which is about a person and identifies no agent"));
-    }
-    let audiences = jws.audiences();
-    if !audiences.iter().any(|one| issuer.audiences.iter().any(|known| known == one)) {
-        add(format!("aud is {audiences:?}, wanted one of {:?}", issuer.audiences));
-    }
-    match jws.time("exp") {
-        None => add("exp is missing".into()),
-        Some(end) if end.saturating_add(FOREIGN_SKEW_S) <= now_s => {
-            add(format!("exp is {} seconds ago", now_s - end));
-        }
-        // The cluster remembers the token until then.
-        Some(end)
-            if (is_workload_grant(jws) || issuer.has_single_use())
-                && end > now_s + SINGLE_USE_TTL_MAX_S + FOREIGN_SKEW_S =>
-        {
-            let most = SINGLE_USE_TTL_MAX_S;
-            add(format!("exp is in {} seconds, and at most {most} are allowed", end - now_s));
-        }
-        Some(_) => {}
-    }
-    if let Some(begins) = jws.time("nbf").filter(|begins| *begins > now_s + FOREIGN_SKEW_S) {
-        add(format!("nbf is in {} seconds", begins - now_s));
-    }
-    if let Some(issued_at) = jws.time("iat") {
-        let most = issuer.max_age_s;
-        if issued_at > now_s + FOREIGN_SKEW_S {
-            add(format!("iat is in {} seconds", issued_at - now_s));
-        } else if issued_at.saturating_add(most).saturating_add(FOREIGN_SKEW_S) < now_s {
-            add(format!("iat is {} seconds ago, and max_age_seconds is {most}", now_s - issued_at));
-        }
+    if jws.typ.as_deref() == Some(ID_JAG) {
+        problems.push(format!("typ is {ID_JAG}, which is about a person and identifies no agent"));
     }
     problems
+}
+
+/// The rules that every token of another issuer must keep.
+pub(super) struct Expected<'a> {
+    /// Its `iss`; `None` if only its `sub` names the issuer.
+    pub issuer: Option<&'a str>,
+    /// The values of which its `aud` must have one.
+    pub audiences: &'a [String],
+    pub algorithms: &'a [Algorithm],
+    pub max_age_s: u64,
+    /// Whether the cluster remembers the token until it expires.
+    pub is_single_use: bool,
+}
+
+impl Expected<'_> {
+    /// Returns every rule that the token breaks, as [`problems`] does.
+    pub(super) fn problems(&self, jws: &Jws<'_>, now_s: u64) -> Vec<String> {
+        let mut problems = Vec::new();
+        if !jws.known_algorithm().is_some_and(|known| self.algorithms.contains(&known)) {
+            let wanted: Vec<&str> = self.algorithms.iter().map(|known| known.as_str()).collect();
+            problems.push(format!("alg is {}, wanted {}", jws.algorithm, wanted.join(" or ")));
+        }
+        if let Some(wanted) = self.issuer.filter(|wanted| jws.text("iss") != Some(wanted)) {
+            let found = jws.text("iss").unwrap_or_default();
+            problems.push(format!("iss is {found:?}, wanted {wanted:?}"));
+        }
+        problems.extend(check_subject("sub", jws.text("sub").unwrap_or_default()).err());
+        let audiences = jws.audiences();
+        if !audiences.iter().any(|one| self.audiences.iter().any(|known| known == one)) {
+            problems.push(format!("aud is {audiences:?}, wanted one of {:?}", self.audiences));
+        }
+        self.check_times(jws, now_s, |problem| problems.push(problem));
+        problems
+    }
+
+    fn check_times(&self, jws: &Jws<'_>, now_s: u64, mut add: impl FnMut(String)) {
+        if let Some(name) = jws.unreadable_time() {
+            add(format!("{name} is not a number of seconds since 1970"));
+        }
+        match jws.time("exp") {
+            None => add("exp is missing".into()),
+            Some(end) if end.saturating_add(FOREIGN_SKEW_S) <= now_s => {
+                add(format!("exp is {} seconds ago", now_s - end));
+            }
+            Some(end)
+                if self.is_single_use && end > now_s + SINGLE_USE_TTL_MAX_S + FOREIGN_SKEW_S =>
+            {
+                let most = SINGLE_USE_TTL_MAX_S;
+                add(format!("exp is in {} seconds, and at most {most} are allowed", end - now_s));
+            }
+            Some(_) => {}
+        }
+        if let Some(begins) = jws.time("nbf").filter(|begins| *begins > now_s + FOREIGN_SKEW_S) {
+            add(format!("nbf is in {} seconds", begins - now_s));
+        }
+        if let Some(issued_at) = jws.time("iat") {
+            let most = self.max_age_s;
+            if issued_at > now_s + FOREIGN_SKEW_S {
+                add(format!("iat is in {} seconds", issued_at - now_s));
+            } else if issued_at.saturating_add(most).saturating_add(FOREIGN_SKEW_S) < now_s {
+                add(format!(
+                    "iat is {} seconds ago, and max_age_seconds is {most}",
+                    now_s - issued_at
+                ));
+            }
+        }
+    }
+}
+
+/// Checks that the state can hold the subject in the claim `name`.
+pub(super) fn check_subject(name: &str, subject: &str) -> Result<(), String> {
+    if subject.trim().is_empty() {
+        return Err(format!("{name} is missing"));
+    }
+    if subject.len() > SUBJECT_MAX_BYTES || subject.contains(char::is_control) {
+        return Err(format!(
+            "{name} has control characters, or more than {SUBJECT_MAX_BYTES} bytes"
+        ));
+    }
+    Ok(())
 }
 
 /// Returns whether the token is a Workload Authorization Grant, which its platform has made for one token
@@ -114,7 +150,7 @@ impl Bounds {
     }
 
     /// Reads the limits in an assertion about a person, for the authorization server `audience` and the
-    /// agent `client`, after [`problems`] has found none.
+    /// agent `client`, whose other claims are checked.
     ///
     /// # Errors
     ///
@@ -190,7 +226,6 @@ pub fn is_trust_domain(issuer: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use authrai_core::id::{OrgId, Tenant, TrustedIssuerId};
-    use authrai_token::Algorithm;
     use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
     use serde_json::{Value, json};
 
@@ -217,6 +252,7 @@ mod tests {
             updated_at: 0,
             dedicated: false,
             skipped_keys: Vec::new(),
+            set_by: authrai_core::Backers::default(),
         }
     }
 

@@ -11,23 +11,26 @@ use crate::limits;
 /// Returns whether a token with these claims has all `required` ones. A claim that is an array has each of its
 /// items.
 pub fn matches(required: &BTreeMap<String, ClaimValue>, claims: &Map<String, Value>) -> bool {
-    required.iter().all(|(name, wanted)| {
-        let found = match claim(claims, name) {
-            None => &[],
-            Some(Value::Array(items)) => items.as_slice(),
-            Some(one) => std::slice::from_ref(one),
-        };
-        let mut found = found.iter().take(limits::oauth::CLAIM_ITEMS_MAX);
-        match wanted {
-            ClaimValue::Text(pattern) => {
-                let pattern = Glob::new(pattern);
-                found.filter_map(Value::as_str).any(|text| pattern.matches(text))
-            }
-            // JSON has one type of number, so 7.0 is 7.
-            ClaimValue::Number(wanted) => found.any(|it| it.as_f64() == Some(*wanted as f64)),
-            ClaimValue::Boolean(wanted) => found.any(|it| it.as_bool() == Some(*wanted)),
+    required.iter().all(|(name, wanted)| has_claim(claims, name, wanted))
+}
+
+/// Does the same for one required claim.
+pub(super) fn has_claim(claims: &Map<String, Value>, name: &str, wanted: &ClaimValue) -> bool {
+    let found = match claim(claims, name) {
+        None => &[],
+        Some(Value::Array(items)) => items.as_slice(),
+        Some(one) => std::slice::from_ref(one),
+    };
+    let mut found = found.iter().take(limits::oauth::CLAIM_ITEMS_MAX);
+    match wanted {
+        ClaimValue::Text(pattern) => {
+            let pattern = Glob::new(pattern);
+            found.filter_map(Value::as_str).any(|text| pattern.matches(text))
         }
-    })
+        // JSON has one type of number, so 7.0 is 7.
+        ClaimValue::Number(wanted) => found.any(|it| it.as_f64() == Some(*wanted as f64)),
+        ClaimValue::Boolean(wanted) => found.any(|it| it.as_bool() == Some(*wanted)),
+    }
 }
 
 /// Returns the first of the `required` claims that the token has with the same value in another type, as a
@@ -52,7 +55,7 @@ pub fn type_mismatch(
 }
 
 /// Returns the claim with this name, or at this JSON pointer (RFC 6901).
-fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     let (first, rest) = split(name);
     claims.get(&*first)?.pointer(rest)
 }

@@ -4,9 +4,14 @@
 //! request is answered.
 
 mod assertion;
+pub mod clients;
 mod foreign;
 mod form;
+pub mod grant_secrets;
 mod identity;
+mod person_token;
+mod provider_metadata;
+mod public_providers;
 mod resource_uri;
 mod scope_list;
 mod shared_issuers;
@@ -16,6 +21,9 @@ pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, is_trust_domain, is_workload_grant, problems};
 pub use form::Form;
 pub use identity::{matches, type_mismatch};
+pub use person_token::{Profile, assertion_problems, id_token_problems, missing_claims, subject};
+pub use provider_metadata::{ClientMethod, ProviderMetadata};
+pub use public_providers::{check_provider_width, default_subject_claim, is_entra};
 pub use resource_uri::resource_key;
 pub use scope_list::read_scope_list;
 pub use shared_issuers::SharedIssuer;

@@ -183,19 +183,27 @@ const SHARED: &[SharedIssuer] = &[
 impl SharedIssuer {
     /// Returns the shared issuer with this URL or trust domain, however it is spelled.
     pub fn at(issuer: &str) -> Option<&'static Self> {
-        let url = Url::parse(issuer).ok()?;
-        let host = url.host_str()?.trim_end_matches('.');
-        let segments = url.path().split('/').filter(|segment| !segment.is_empty());
-        let place = Vec::from_iter([host].into_iter().chain(segments)).join("/");
-        let place = place.to_ascii_lowercase();
-        let is_here = |known: &&str| match known.strip_suffix("/*") {
-            Some(start) => place
-                .strip_prefix(start)
-                .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
-            None => place == *known,
-        };
-        SHARED.iter().find(|shared| shared.urls.iter().any(is_here))
+        let place = place_of(issuer)?;
+        SHARED.iter().find(|shared| is_among(&place, shared.urls))
     }
+}
+
+/// Returns the host and the path of a URL in the one spelling that the tables use.
+pub(super) fn place_of(issuer: &str) -> Option<String> {
+    let url = Url::parse(issuer).ok()?;
+    let host = url.host_str()?.trim_end_matches('.');
+    let segments = url.path().split('/').filter(|segment| !segment.is_empty());
+    Some(Vec::from_iter([host].into_iter().chain(segments)).join("/").to_ascii_lowercase())
+}
+
+/// Returns whether a place is one of the `known` ones, or below one that ends with `/*`.
+pub(super) fn is_among(place: &str, known: &[&str]) -> bool {
+    known.iter().any(|known| match known.strip_suffix("/*") {
+        Some(start) => {
+            place.strip_prefix(start).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        }
+        None => place == *known,
+    })
 }
 
 #[cfg(test)]

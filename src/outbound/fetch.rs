@@ -8,6 +8,7 @@ use reqwest::{
     header::{self, HeaderMap},
 };
 use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     client::Client,
@@ -42,9 +43,9 @@ pub enum FetchError {
     /// The body has this `Content-Encoding`.
     #[error("the answer has the Content-Encoding {0:?}, although none was requested")]
     Encoded(String),
-    /// The document is too long.
-    #[error("the answer is larger than {} bytes", limits::oauth::FETCHED_MAX_BYTES)]
-    TooLarge,
+    /// The document is longer than this.
+    #[error("the answer is larger than {0} bytes")]
+    TooLarge(usize),
     /// The document is not JSON, for this reason.
     #[error("the answer is not valid JSON: {0}")]
     NotJson(String),
@@ -111,32 +112,80 @@ impl Fetcher {
     ///
     /// [`FetchError`] if there is no usable one.
     pub async fn get(&self, url: &str) -> Result<Fetched, FetchError> {
-        // An IP address in the URL is never resolved, so the guard does not see it.
-        let url = check_url(url, self.allow_private).map_err(FetchError::Url)?;
-        let deadline = tokio::time::Instant::now() + TIMEOUT;
-        let fill = |request: RequestBuilder| request.header(header::ACCEPT, "application/json");
-        let response = self.client.send(Method::GET, &url, fill).await;
-        let mut response = response.map_err(FetchError::Request)?;
+        self.get_at_most(url, limits::oauth::FETCHED_MAX_BYTES).await
+    }
+
+    /// Does the same for a document of at most `most_bytes`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::get`].
+    pub async fn get_at_most(&self, url: &str, most_bytes: usize) -> Result<Fetched, FetchError> {
+        let deadline = Instant::now() + TIMEOUT;
+        let response = self.send(Method::GET, url, |request| request).await?;
         if response.status() != StatusCode::OK {
             return Err(FetchError::of_status(response.status(), response.headers()));
         }
         let cache_control = response.headers().get(header::CACHE_CONTROL);
         let max_age_s = cache_control.and_then(|value| max_age_s(value.to_str().ok()?));
-        let body = tokio::time::timeout_at(deadline, read(&mut response)).await;
-        let body = body.map_err(|_| FetchError::Request(Fault::Timeout))??;
-        let document = json::parse(&body, limits::admission::FETCHED_JSON)
-            .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))?;
-        Ok(Fetched { document, max_age_s })
+        Ok(Fetched { document: read_json(response, deadline, most_bytes).await?, max_age_s })
+    }
+
+    /// Sends a request, which `fill` completes, to an endpoint that describes its errors in JSON too. Returns the
+    /// status and the document.
+    ///
+    /// # Errors
+    ///
+    /// [`FetchError`] if there is no document.
+    pub async fn call(
+        &self,
+        method: Method,
+        url: &str,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<(StatusCode, Value), FetchError> {
+        let deadline = Instant::now() + TIMEOUT;
+        let response = self.send(method, url, fill).await?;
+        let status = response.status();
+        let refusal = FetchError::of_status(status, response.headers());
+        match read_json(response, deadline, limits::oauth::FETCHED_MAX_BYTES).await {
+            Ok(document) if !status.is_redirection() => Ok((status, document)),
+            Err(error) if status.is_success() => Err(error),
+            Ok(_) | Err(_) => Err(refusal),
+        }
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        url: &str,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, FetchError> {
+        // An IP address in the URL is never resolved, so the guard does not see it.
+        let url = check_url(url, self.allow_private).map_err(FetchError::Url)?;
+        let fill =
+            |request: RequestBuilder| fill(request.header(header::ACCEPT, "application/json"));
+        self.client.send(method, &url, fill).await.map_err(FetchError::Request)
     }
 }
 
-async fn read(response: &mut Response) -> Result<Vec<u8>, FetchError> {
+async fn read_json(
+    mut response: Response,
+    deadline: Instant,
+    most_bytes: usize,
+) -> Result<Value, FetchError> {
+    let body = timeout_at(deadline, read(&mut response, most_bytes)).await;
+    let body = body.map_err(|_| FetchError::Request(Fault::Timeout))??;
+    json::parse(&body, limits::admission::FETCHED_JSON)
+        .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))
+}
+
+async fn read(response: &mut Response, most_bytes: usize) -> Result<Vec<u8>, FetchError> {
     let failed = |error: reqwest::Error| FetchError::Request(fault::of(&error));
     let mut whole = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         whole.extend_from_slice(&chunk);
-        if whole.len() > limits::oauth::FETCHED_MAX_BYTES {
-            return Err(FetchError::TooLarge);
+        if whole.len() > most_bytes {
+            return Err(FetchError::TooLarge(most_bytes));
         }
     }
     Ok(whole)

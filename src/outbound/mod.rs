@@ -1,4 +1,4 @@
-//! Requests to URLs that tenants choose: webhooks, and the keys of trusted issuers.
+//! Requests to URLs that tenants choose: webhooks, identity providers, and the documents of issuers and clients.
 //!
 //! All of them use the same address guard, the same proxy and the same CAs, and have limits on time and
 //! size. The command line shares the diagnosis of a failure. This module must not know the purpose

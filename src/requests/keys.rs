@@ -103,7 +103,11 @@ impl Requests {
     }
 
     /// Proposes a command whose reply contains `secret`.
-    async fn propose_with_secret<C, T>(
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::actors::Proposals::propose_with_secret`].
+    pub async fn propose_with_secret<C, T>(
         &self,
         context: RequestContext,
         command: C,

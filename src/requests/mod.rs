@@ -4,8 +4,10 @@
 //! command and returns its reply. Any other command is passed to [`Requests::propose`]. The API,
 //! the setup and the command line use this module. This module must not know HTTP.
 
+mod consumption;
 mod domains;
 mod keys;
+mod people;
 pub mod setup;
 mod webhooks;
 
@@ -27,6 +29,7 @@ use crate::{
 };
 
 pub use keys::{NewApiKey, api_key_kind, new_operator_key};
+pub use people::{NewPerson, sign_in_url};
 
 /// Handles requests on this node. Clones share its limits.
 #[derive(Clone)]
@@ -35,6 +38,7 @@ pub struct Requests {
     /// The limit of concurrent calls of [`Requests::check_domain`].
     pub domain_checks: Limiter<OrgId>,
     webhook_tests: Limiter<OrgId>,
+    consumptions: consumption::Consumptions,
 }
 
 /// A resource with its new secret.
@@ -52,7 +56,12 @@ impl Requests {
     /// Creates the request handler of a node with these actors.
     pub fn new(actors: Actors) -> Self {
         let domain_checks = domains::domain_check_limiter();
-        Self { actors, domain_checks, webhook_tests: webhooks::test_limiter() }
+        Self {
+            actors,
+            domain_checks,
+            webhook_tests: webhooks::test_limiter(),
+            consumptions: consumption::Consumptions::default(),
+        }
     }
 
     /// Returns the views that the node publishes.
@@ -71,6 +80,19 @@ impl Requests {
         command: C,
     ) -> ProposalResult<C::Reply> {
         self.actors.node.proposals.propose(context, command).await
+    }
+
+    /// Proposes a command, unless a dry run already gives its result.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::actors::Proposals::propose_if_it_changes`].
+    pub async fn propose_if_it_changes<C: Decide + Into<Action> + Clone>(
+        &self,
+        context: RequestContext,
+        command: C,
+    ) -> Result<C::Reply, CommandError> {
+        self.actors.node.proposals.propose_if_it_changes(context, command).await
     }
 
     /// Returns the actor that issues tokens and changes agents.

@@ -5,19 +5,20 @@
 //! commands. The core accepts the first keys only while the cluster contains nothing that they could
 //! take over. This module must not know HTTP, or how keys are displayed.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
-    Actor, Permissions,
+    Actor, Permissions, Role,
     billing::{ChangePlan, Plan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
     operator_key::ReplaceOperatorKey,
     organization::CreateOrganization,
+    person::{Person, PersonStatus},
 };
 
 use crate::{
     actors::{CommandError, ProposalResult, RequestContext},
-    requests::{NewApiKey, Requests, new_operator_key},
+    requests::{NewApiKey, NewPerson, Requests, new_operator_key},
     secrets::{KeyKind, Secret},
     sys::mint,
 };
@@ -28,6 +29,8 @@ const READY_WITHIN: Duration = Duration::from_secs(30);
 /// The new keys of a development node. Keys from an earlier start cannot be displayed again.
 #[derive(Debug)]
 pub struct DevKeys {
+    /// The organisation of the API key.
+    pub org: OrgId,
     /// An API key with all permissions.
     pub api_key: Option<Secret>,
     pub operator_key: Option<Secret>,
@@ -125,7 +128,32 @@ pub async fn development(
         };
         when_ready(requests.propose(context(), new.with_secret(secret))).await?;
     }
-    Ok(DevKeys { api_key, operator_key })
+    Ok(DevKeys { org: organization.id, api_key, operator_key })
+}
+
+/// The name of the person whose sign-in link a development node shows.
+const DEV_ADMINISTRATOR: &str = "Development administrator";
+
+/// Returns the secret of a new sign-in link for the local administrator of a development node. If that person
+/// was erased or suspended, or has lost the role, a new person takes the place: the node undoes no such change.
+pub async fn development_link(requests: &Requests, org: OrgId) -> Result<Secret, CommandError> {
+    let view = requests.views().load_full();
+    let is_administrator = |it: &&Arc<Person>| {
+        it.link.is_none()
+            && it.name.as_deref() == Some(DEV_ADMINISTRATOR)
+            && it.roles.contains(&Role::Admin)
+            && view.state.can_act(it)
+    };
+    let known = view.state.people.list(&(org, PersonStatus::Active)).find(is_administrator);
+    let with_link = match known.map(|person| person.id) {
+        Some(id) => when_ready(requests.create_sign_in_link(context(), id)).await?,
+        None => {
+            let (name, roles) = (DEV_ADMINISTRATOR.into(), [Role::Admin].into());
+            let new = NewPerson { org, name, email: None, roles };
+            when_ready(requests.create_person(context(), new)).await?
+        }
+    };
+    Ok(with_link.secret)
 }
 
 /// Returns the context of a setup command, with a new request id.

@@ -27,11 +27,25 @@ pub enum KeyKind {
     AgentTest,
     /// `rai_op_…`: a key for operators of the cluster.
     Operator,
+    /// `rai_ses_…`: the secret in the cookie of a person's session.
+    Session,
+    /// `rai_link_…`: the secret in the sign-in link of a local person.
+    SignInLink,
+    /// `rai_scim_…`: the secret with which an identity provider calls SCIM.
+    Scim,
 }
 
 impl KeyKind {
-    pub const ALL: [Self; 5] =
-        [Self::ApiLive, Self::ApiTest, Self::AgentLive, Self::AgentTest, Self::Operator];
+    pub const ALL: [Self; 8] = [
+        Self::ApiLive,
+        Self::ApiTest,
+        Self::AgentLive,
+        Self::AgentTest,
+        Self::Operator,
+        Self::Session,
+        Self::SignInLink,
+        Self::Scim,
+    ];
 
     /// The first characters of a key of this kind.
     pub const fn prefix(self) -> &'static str {
@@ -41,6 +55,9 @@ impl KeyKind {
             Self::AgentLive => "sk_live_",
             Self::AgentTest => "sk_test_",
             Self::Operator => "rai_op_",
+            Self::Session => "rai_ses_",
+            Self::SignInLink => "rai_link_",
+            Self::Scim => "rai_scim_",
         }
     }
 }

@@ -17,7 +17,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use hkdf::Hkdf;
+use hmac::{Hmac, KeyInit, Mac};
 use rustix::process::{getegid, geteuid, getgroups};
+use sha2::Sha256;
 use zeroize::Zeroizing;
 
 use super::{NONCE_BYTES, decrypt, encrypt, random};
@@ -183,6 +186,36 @@ impl KeyFile {
         let version = u32::from_be_bytes(version);
         let key = self.keys.get(&version).ok_or(OpenError::KeyMissing(version))?;
         decrypt(key, &[head.as_slice(), aad].concat(), rest).ok_or(OpenError::Tampered)
+    }
+
+    /// Returns HMAC-SHA-256 of `parts`, under a key that is derived for `purpose` from the oldest key.
+    pub fn mac(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
+        self.hmac(purpose, parts).finalize().into_bytes().into()
+    }
+
+    /// Returns whether `mac` is [`KeyFile::mac`], in constant time.
+    pub fn has_mac(&self, purpose: &str, parts: &[&[u8]], mac: &[u8]) -> bool {
+        self.hmac(purpose, parts).verify_slice(mac).is_ok()
+    }
+
+    /// Returns the MAC by which the state finds the person with this subject at an identity provider.
+    pub fn link_mac(&self, provider: &[u8; 16], subject: &str) -> [u8; 32] {
+        self.mac("link of a person", &[provider, subject.as_bytes()])
+    }
+
+    fn hmac(&self, purpose: &str, parts: &[&[u8]]) -> Hmac<Sha256> {
+        let (_, oldest) = self.keys.first_key_value().expect("a key file holds a key");
+        let mut key = Zeroizing::new([0; 32]);
+        let derived =
+            Hkdf::<Sha256>::new(None, oldest.as_slice()).expand(purpose.as_bytes(), key.as_mut());
+        derived.expect("HKDF gives 32 bytes");
+        let mut hmac = Hmac::<Sha256>::new_from_slice(key.as_slice()).expect("HMAC takes any key");
+        // With the lengths, no two lists of parts have the same bytes.
+        for part in parts {
+            hmac.update(&(part.len() as u64).to_be_bytes());
+            hmac.update(part);
+        }
+        hmac
     }
 
     fn write(&self, path: &Path) -> io::Result<()> {

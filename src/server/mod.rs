@@ -42,7 +42,7 @@ use self::{
     listener::Listener, tls::Tls,
 };
 use crate::{
-    actors::{KeyStore, NodeContext, Proposals, Supervisor, TrustedKeys},
+    actors::{FetchCache, KeyStore, NodeContext, OnFailure, Proposals, Supervisor, TrustedKeys},
     api::{
         self, Api,
         handover::{self, Handover, HandoverError},
@@ -186,6 +186,7 @@ impl Server {
             retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
             resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
             recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
+            public_url: config.public_url.0.as_str().into(),
             plans: config.plans.offered.0.clone(),
         })
         .await
@@ -204,6 +205,9 @@ impl Server {
             issuer,
             root: config.oauth.root_organization,
             trusted_keys: TrustedKeys::new(fetcher),
+            client_documents: FetchCache::new(OnFailure::Retry),
+            any_client_document: config.oauth.any_client_document,
+            grant_ttl_days: config.oauth.grant_ttl_days,
             auth_failures: api::AuthFailures::new(config.rate_limits.oauth_per_address),
             public_url: config.public_url.0.as_str().into(),
             rounds: Arc::new(api::ReadRounds::default()),

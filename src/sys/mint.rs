@@ -1,5 +1,5 @@
 //! Generates ULIDs in ascending order within this process, so that lists sorted by id are sorted by
-//! age.
+//! age; and salts.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -15,6 +15,17 @@ pub fn ulid() -> u128 {
         // Needs 2^80 ids within one millisecond. The next id carries into the timestamp.
         Err(overflow) => overflow.commit_overflow_increment().into(),
     }
+}
+
+/// Returns random bytes that keep a hash from confirming a guess.
+///
+/// # Panics
+///
+/// If the operating system gives no randomness.
+pub fn salt() -> [u8; 16] {
+    let mut salt = [0; 16];
+    getrandom::fill(&mut salt).expect("the operating system gives randomness");
+    salt
 }
 
 #[cfg(test)]

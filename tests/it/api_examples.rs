@@ -12,7 +12,7 @@ use crate::{
 
 /// Every operation with a body, in an order in which all succeed, with the operation that creates
 /// the resource in its path.
-const ORDER: [(&str, &str); 34] = [
+const ORDER: &[(&str, &str)] = &[
     ("createOrganization", ""),
     ("updateOrganization", "createOrganization"),
     ("createOrganizationApiKey", "createOrganization"),
@@ -21,13 +21,17 @@ const ORDER: [(&str, &str); 34] = [
     ("issueToken", ""),
     ("verifyToken", ""),
     ("verifyTokens", ""),
+    ("consumeToken", ""),
     ("revokeToken", ""),
     ("createResource", ""),
     ("updateResource", "createResource"),
     ("createTrustedIssuer", ""),
     ("updateTrustedIssuer", "createTrustedIssuer"),
     ("checkTrustedIssuer", "createTrustedIssuer"),
-    ("revokeSubject", ""),
+    ("createIdentityProvider", ""),
+    ("updateIdentityProvider", "createIdentityProvider"),
+    ("createPerson", ""),
+    ("updatePerson", "createPerson"),
     ("addAgentIdentity", "createAgent"),
     ("createPolicy", ""),
     ("updatePolicy", "createPolicy"),
@@ -117,7 +121,7 @@ async fn every_example_of_the_openapi_document_succeeds() {
     let mut examples = examples(&node.api.get("/openapi.json").await.expect(200));
     let approval = json!({"id": node.api.approval(&json!({})).await});
     let mut answers = BTreeMap::from([("requestApproval", approval)]);
-    for (operation, parent) in ORDER {
+    for &(operation, parent) in ORDER {
         let example = examples.remove(operation).unwrap_or_else(|| panic!("no {operation}"));
         let Example { method, path, by_operator, body } = example;
         assert!(body.is_object(), "{operation} has no example: {body}");

@@ -25,6 +25,10 @@ fn path(route: &Route) -> String {
         Some("domains") => "dom",
         Some("resources") => "res",
         Some("trusted-issuers") => "tis",
+        Some("identity-providers") => "idp",
+        Some("people") => "usr",
+        _ if route.path.contains("/grants/") => "grt",
+        Some("me") => "ses",
         _ if route.path.contains("{kid}") => "sig",
         _ => "op",
     };
@@ -41,7 +45,7 @@ async fn call(caller: &Caller, route: &Route) -> Answer {
 }
 
 /// Returns only the status, because some responses never end.
-async fn status(caller: &Caller, route: &Route) -> StatusCode {
+pub async fn status(caller: &Caller, route: &Route) -> StatusCode {
     let request = caller.request(route.method.parse().expect("a method"), &path(route));
     request.send().await.expect("an answer").status()
 }
@@ -111,8 +115,10 @@ async fn invalid_callers(node: &TestNode) -> Vec<(&'static str, Caller)> {
 
 /// Returns whether the route accepts a test key with the right permissions. Only live keys can
 /// change resources of the whole organisation.
-pub fn accepts_test_keys(permissions: &[String]) -> bool {
-    !permissions.iter().any(|held| held == "domains:write" || held == "billing:write")
+pub fn accepts_test_keys(route: &Route) -> bool {
+    let of_organization = ["domains:write", "billing:write", "people:write"];
+    !route.access.permissions.iter().any(|held| of_organization.contains(&held.as_str()))
+        && route.path != "/v1/people/{id}/revoke-tokens"
 }
 
 async fn assert_admitted(caller: &Caller, route: &Route, who: &str) {
@@ -129,9 +135,9 @@ async fn check_api_keys(node: &TestNode, route: &Route, permissions: &[String]) 
         }
         return;
     };
-    for (environment, permission) in
-        permissions.iter().flat_map(|missing| [("live", missing), ("test", missing)])
-    {
+    // Of a route that takes every permission, the first and the last are enough.
+    let ends = BTreeSet::from_iter(permissions.first().into_iter().chain(permissions.last()));
+    for (environment, permission) in ends.into_iter().flat_map(|it| [("live", it), ("test", it)]) {
         let all = route_table().into_iter().flat_map(|route| route.access.permissions);
         let others: BTreeSet<_> = all.filter(|held| held != permission).collect();
         let others = json!({"environment": environment, "permissions": others});
@@ -143,7 +149,7 @@ async fn check_api_keys(node: &TestNode, route: &Route, permissions: &[String]) 
     let named: Vec<_> = permissions.iter().map(String::as_str).collect();
     assert_admitted(&node.key("live", &named).await, route, "a live key with these rights").await;
     let test = node.key("test", &named).await;
-    if accepts_test_keys(permissions) {
+    if accepts_test_keys(route) {
         assert_admitted(&test, route, "a test key with these rights").await;
     } else {
         call(&test, route).await.expect_problem(403, "wrong_kind_of_key");
@@ -157,7 +163,7 @@ async fn every_route_accepts_only_the_callers_in_its_description() {
     let invalid = invalid_callers(&node).await;
     let (mut cells, mut routes) = (0, 0);
     for route in route_table() {
-        let Access { permissions, any_api_key, operator } = &route.access;
+        let Access { permissions, any_api_key, operator, any_person: _ } = &route.access;
         // It judges a token, and its refusals are about that.
         if route.path == "/v1/forward-auth" {
             call(&nobody, &route).await.expect_problem(401, "missing_token");

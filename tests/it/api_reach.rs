@@ -2,6 +2,7 @@
 //! and of another organisation, and with a deleted key.
 
 use authrai::api::{Route, route_table};
+use authrai_core::Permission;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -9,6 +10,7 @@ use crate::{
     api_matrix::accepts_test_keys,
     dns::DnsServer,
     harness::{Caller, TestNode, text},
+    people::grants::any_grant,
 };
 
 /// The callers that see a kind of resource.
@@ -30,9 +32,9 @@ fn kind(route: &Route) -> &str {
 fn visibility(route: &Route) -> Visibility {
     match kind(route) {
         "agents" | "tokens" | "policies" | "approvals" | "audit" | "webhooks" | "resources"
-        | "trusted-issuers" => Visibility::Environment,
+        | "trusted-issuers" | "grants" => Visibility::Environment,
         "api-keys" => Visibility::EnvironmentAndLive,
-        "domains" | "billing" => Visibility::Organization,
+        "domains" | "billing" | "people" | "identity-providers" => Visibility::Organization,
         other => panic!("define who sees {other}"),
     }
 }
@@ -63,12 +65,21 @@ impl Resources {
         let changer = if is_test_key(owner) { &node.api } else { owner };
         let added = changer.post("/v1/domains", &json!({"domain": name})).await;
         let domain = text(&added.expect(201), "id");
+        let person = json!({"name": "hidden", "roles": ["member"]});
+        let person = text(&changer.post("/v1/people", &person).await.expect(201), "id");
+        let provider = json!({"name": "hidden", "issuer": format!("https://{name}")});
+        let provider =
+            text(&changer.post("/v1/identity-providers", &provider).await.expect(201), "id");
         let scopes = json!([{"name": "a"}]);
         let resource =
             json!({"identifier": "https://hidden.example", "name": "r", "scopes": scopes});
         let issuer = json!({"name": "i", "kind": "workload", "issuer": node.api.url});
         let mut ids = vec![
             ("resources", made("/v1/resources", resource).await),
+            (
+                "grants",
+                text(&any_grant(changer, owner, "https://hidden.example").await.claims, "grant_id"),
+            ),
             ("trusted-issuers", made("/v1/trusted-issuers", issuer).await),
             ("agents", agent),
             ("tokens", token_id),
@@ -76,6 +87,8 @@ impl Resources {
             ("approvals", text(&pending, "approval_id")),
             ("api-keys", key),
             ("domains", domain),
+            ("people", person),
+            ("identity-providers", provider),
         ];
         if route_table().iter().any(|route| route.path == "/v1/webhooks") {
             let body = json!({"url": format!("{}/hook", node.api.url), "events": ["*"]});
@@ -129,6 +142,7 @@ fn keyed_routes() -> impl Iterator<Item = Route> {
 fn body_of(route: &Route) -> Option<Value> {
     match (route.method.as_str(), kind(route)) {
         ("PATCH", "webhooks") => Some(json!({"description": "mine now"})),
+        ("PATCH", "people") => Some(json!({"status": "suspended"})),
         ("PATCH", _) => Some(json!({"name": "mine now"})),
         ("POST", "trusted-issuers") => Some(json!({"token": "x"})),
         ("POST", "agents") if route.path.ends_with("/identities") => {
@@ -157,7 +171,7 @@ async fn assert_unreachable(outsider: &Caller, resources: &Resources, hidden: &[
         if route.path.contains('{') {
             if hidden.contains(&visibility(&route)) {
                 let answer = call(outsider, &route, &resources.path(&route)).await;
-                let passes = !is_test_key(outsider) || accepts_test_keys(&route.access.permissions);
+                let passes = !is_test_key(outsider) || accepts_test_keys(&route);
                 let refused = if passes { 404 } else { 403 };
                 assert_eq!(answer.status, refused, "{name}: {}", answer.text);
                 routes += 1;
@@ -233,7 +247,11 @@ async fn a_key_reaches_only_its_own_environment_and_organisation() {
         let resources = Resources::make(&node, owner, of).await;
         assert_unreachable(other_half, &resources, hidden).await;
         for environment in ["live", "test"] {
-            let (_, stranger) = node.tenant("stranger", environment).await;
+            let (org, _) = node.tenant("stranger", environment).await;
+            let every = Permission::ALL.map(Permission::as_str);
+            let key = json!({"name": "all", "environment": environment, "permissions": every});
+            let key = node.operator.post(&format!("/v1/organizations/{org}/api-keys"), &key).await;
+            let stranger = node.api.with_key(key.expect(201)["key"].as_str());
             stranger.agent("own").await;
             let all =
                 [Visibility::Environment, Visibility::EnvironmentAndLive, Visibility::Organization];

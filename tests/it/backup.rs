@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use crate::{
     harness::{Caller, TestNode, assert_fields, free_address, text, until, until_true},
     pages::blocks,
+    people::support::Person,
     process::{Node, authrai, bash, run_to_end, word_in},
     recovery::{Pair, admit},
 };
@@ -84,6 +85,7 @@ async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     node.api.post("/v1/tokens/revoke", &json!({"token": revoked_before})).await.expect(200);
     let gone = node.key("live", &["agents:read"]).await;
     let gone_agent = node.api.agent("gone").await;
+    let ada = Person::new(&node.api, "Ada", &["admin"]).await;
 
     // Writes continue during the backup.
     let (stop, written) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
@@ -186,7 +188,7 @@ async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     let listed = operator.get("/v1/cluster/suspensions").await.expect(200)["data"].clone();
     let ids: Vec<_> = listed.as_array().expect("a list").iter().map(|it| text(it, "id")).collect();
     let walked = crate::paging::walk(&operator, "/v1/cluster/suspensions?", async |_| ()).await;
-    assert!(walked.starts_with(&ids) && walked.len() == agents + 2, "{walked:?}");
+    assert!(walked.starts_with(&ids) && walked.len() == agents + 3, "{walked:?}");
     let is_kept = |one: &&Value| one["kind"] == "api_key" && one["id"] != gone_id.as_str();
     let kept =
         text(listed.as_array().expect("a list").iter().find(is_kept).expect("the key"), "id");
@@ -198,6 +200,13 @@ async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     let (new_token, _) = api.token(&agent, &["a"]).await;
     let request = json!({"agent_id": gone_agent, "scope": ["a"]});
     api.post("/v1/tokens", &request).await.expect_problem(409, "agent_suspended");
+
+    // A local person gets no link until the suspension is lifted, and no session comes back.
+    let link = format!("{}/sign-in-link", ada.path());
+    api.post(&link, &json!({})).await.expect_problem(403, "person_suspended");
+    ask(&["backup", "lift", "--trust-anchor", &ada.id]);
+    ada.browser.at(&api.url).get("/v1/me").await.expect_problem(401, "invalid_session");
+    ada.another_browser(&api).await.get("/v1/me").await.expect(200);
 
     // A second node can join the restored cluster, and rejects the same tokens and keys.
     let second = pair.join(&[]);

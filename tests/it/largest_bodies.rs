@@ -45,7 +45,9 @@ enum Kind {
     ApiKey,
     Approval,
     Organization,
+    Person,
     Policy,
+    Provider,
     Resource,
     TrustedIssuer,
     Webhook,
@@ -61,10 +63,11 @@ fn case(route: &str) -> Option<Case> {
         // The test cannot make valid public keys.
         "POST /v1/agents" | "POST /v1/trusted-issuers" => Case { without: &["jwks"], ..PLAIN },
         "POST /v1/api-keys"
-        | "POST /v1/subjects/revoke"
+        | "POST /v1/people"
         | "POST /v1/domains"
         | "POST /v1/policies"
         | "PATCH /v1/settings"
+        | "POST /v1/tokens/consume"
         | "POST /v1/tokens/verify"
         | "POST /v1/tokens/verify/batch"
         | "POST /v1/webhooks" => PLAIN,
@@ -85,6 +88,11 @@ fn case(route: &str) -> Option<Case> {
         "PATCH /v1/trusted-issuers/{id}" => {
             Case { of: Some(Kind::TrustedIssuer), without: &["jwks"], ..PLAIN }
         }
+        // The scopes of the test lack `openid`.
+        "POST /v1/identity-providers" => Case { without: &["jwks", "scopes"], ..PLAIN },
+        "PATCH /v1/identity-providers/{id}" => {
+            Case { of: Some(Kind::Provider), without: &["jwks", "scopes"], ..PLAIN }
+        }
         "POST /v1/trusted-issuers/{id}/check" => Case { of: Some(Kind::TrustedIssuer), ..PLAIN },
         "POST /v1/agents/{id}/identities" => {
             Case { of: Some(Kind::Agent), names: &["trusted_issuer_id"], ..PLAIN }
@@ -95,6 +103,7 @@ fn case(route: &str) -> Option<Case> {
             Case { of: Some(Kind::ApiKey), ..PLAIN }
         }
         "POST /v1/approvals/{id}/deny" => Case { of: Some(Kind::Approval), ..PLAIN },
+        "PATCH /v1/people/{id}" => Case { of: Some(Kind::Person), ..PLAIN },
         "PATCH /v1/policies/{id}" => Case { of: Some(Kind::Policy), ..PLAIN },
         "PATCH /v1/webhooks/{id}" | "POST /v1/webhooks/{id}/rotate-secret" => {
             Case { of: Some(Kind::Webhook), ..PLAIN }
@@ -138,7 +147,12 @@ impl Callers {
                 (&self.api, "/v1/api-keys", json!({"name": "k", "environment": "live"}))
             }
             Kind::Organization => (&self.operator, "/v1/organizations", json!({"name": "o"})),
+            Kind::Person => (&self.api, "/v1/people", json!({"name": "p", "roles": ["member"]})),
             Kind::Policy => (&self.api, "/v1/policies", json!({"name": "p", "rules": rules})),
+            Kind::Provider => {
+                let url = format!("https://{}.example", authrai::sys::mint::ulid());
+                (&self.api, "/v1/identity-providers", json!({"issuer": url, "name": "p"}))
+            }
             Kind::Resource => {
                 let url = format!("https://{}.example", authrai::sys::mint::ulid());
                 let body = json!({"identifier": url, "name": "r", "scopes": [{"name": "a"}]});

@@ -8,12 +8,13 @@ use std::{
 
 use authrai_core::{Action, Visible};
 use futures_util::future::join_all;
-use reqwest::Method;
+use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 
 use crate::{
     cluster::{Script, caller, leader, signal},
-    harness::{Caller, text, until},
+    harness::{Answer, Caller, text, until},
+    people::support::{Browser, Person},
 };
 
 /// A node renews its lease long before this part of it is left, so a paused node surely holds a
@@ -83,12 +84,6 @@ async fn requests<'a>(api: &'a Caller, operator: &'a Caller, paused: usize) -> V
             Method::PATCH,
             format!("/v1/agents/{}", agents[0]),
             Some(json!({"status": "paused"})),
-        ),
-        post(
-            "RevokePerson",
-            api,
-            "/v1/subjects/revoke".into(),
-            json!({"issuer": "https://login.example", "subject": "alice"}),
         ),
         post("RotateAgentKey", api, format!("/v1/agents/{}/rotate-key", agents[1]), none()),
         post("RevokeAgentTokens", api, format!("/v1/agents/{}/revoke-tokens", agents[2]), none()),
@@ -173,10 +168,42 @@ async fn oauth_requests(api: &Caller) -> Vec<Request<'_>> {
     .into()
 }
 
+impl Request<'_> {
+    fn prepare(self) -> Prepared {
+        let request = self.caller.request(self.method, &self.path);
+        (self.command, self.body.iter().fold(request, RequestBuilder::json))
+    }
+}
+
+/// The name of a command, and a request of any kind that proposes it.
+pub type Prepared = (&'static str, RequestBuilder);
+
+/// Returns the requests for the commands on people, their sessions and their keys.
+async fn people_requests(api: &Caller) -> Vec<Prepared> {
+    let new = json!({"name": "n", "roles": ["member"]});
+    let create = async || api.post("/v1/people", &new).await.expect(201);
+    let path = async |end: &str| format!("/v1/people/{}{end}", text(&create().await, "id"));
+    let ada = Person::new(api, "Ada", &["admin"]).await;
+    let key = ada.browser.post("/v1/api-keys", &json!({"name": "k", "environment": "live"})).await;
+    let adopt = format!("/v1/api-keys/{}/adopt", text(&key.expect(201), "id"));
+    let link = text(&create().await, "sign_in_url");
+    let suspend = json!({"status": "suspended"});
+    vec![
+        ("CreatePerson", api.request(Method::POST, "/v1/people").json(&new)),
+        ("CreateSignInLink", api.request(Method::POST, &path("/sign-in-link").await)),
+        ("UpdatePerson", api.request(Method::PATCH, &path("").await).json(&suspend)),
+        ("RevokePersonTokens", api.request(Method::POST, &path("/revoke-tokens").await)),
+        ("ErasePerson", api.request(Method::DELETE, &path("").await)),
+        ("AdoptApiKey", api.request(Method::POST, &adopt)),
+        ("SignInWithLink", Browser::new(&api.url).link_form(&link)),
+        ("EndSession", ada.browser.caller("live").request(Method::DELETE, "/v1/session")),
+    ]
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node() {
     let dir = tempfile::tempdir().expect("a directory");
-    let script = Script::new(dir.path());
+    let script = Script::new(dir.path()).with(&[("AUTHRAI_OAUTH__ALLOW_PRIVATE", "true")]);
     let cluster = script.start();
     let any = caller(&cluster, 0, "operator_key");
     let leads = until("a leader", || leader(&any)).await;
@@ -185,6 +212,13 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     let operator = caller(&cluster, leads, "operator_key");
     let mut requests = requests(&api, &operator, paused).await;
     requests.extend(oauth_requests(&api).await);
+    let mut requests: Vec<Prepared> = requests.into_iter().map(Request::prepare).collect();
+    requests.extend(people_requests(&api).await);
+    let provider =
+        crate::people::provider::Provider::new(&api, json!({"default_role": "member"})).await;
+    requests.extend(provider.lease_requests(&api).await);
+    requests.extend(crate::people::scim::lease_requests(&api).await);
+    requests.extend(crate::people::grants::requests_for_every_node(&api).await);
 
     let everywhere = Action::VISIBLE.iter().filter(|(_, visible)| *visible == Visible::Everywhere);
     // No request can give the command that replaces a lost operator key.
@@ -192,15 +226,13 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
         .map(|(command, _)| *command)
         .filter(|command| *command != "ReplaceOperatorKey")
         .collect();
-    let requested: BTreeSet<&str> = requests.iter().map(|request| request.command).collect();
+    let requested: BTreeSet<&str> = requests.iter().map(|(command, _)| *command).collect();
     assert_eq!(requested, everywhere, "a command has no request in this test");
 
     signal(&cluster, paused, "-STOP");
     let began = Instant::now();
-    let answers = join_all(requests.iter().map(|request| async {
-        let Request { caller, method, path, body, .. } = request;
-        let answer = caller.send(method.clone(), path, body.as_ref()).await;
-        (request.command, answer, began.elapsed())
+    let answers = join_all(requests.into_iter().map(|(command, request)| async move {
+        (command, Answer::to(request).await.expect("an answer"), began.elapsed())
     }));
     let other = async {
         api.agent("no lease concerns this agent").await;
@@ -209,7 +241,13 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     let (answers, other) = tokio::join!(answers, other);
     signal(&cluster, paused, "-CONT");
     for (command, answer, waited) in answers {
-        assert!(answer.status.is_success(), "{command}: {}", answer.text);
+        let is_reported = command == "ReportReuse" && answer.text.contains("invalid_grant");
+        let is_repeated = command == "EndScimUser" && answer.status == 404;
+        assert!(
+            answer.status.is_success() || answer.status == 303 || is_reported || is_repeated,
+            "{command}: {}",
+            answer.text
+        );
         assert!(waited >= LEASE_LEFT_AT_LEAST, "{command} was answered after {waited:?}");
         assert!(waited > other, "{command} was answered before a command that needs no lease");
     }

@@ -39,6 +39,7 @@ mod observability;
 mod overload;
 mod pages;
 mod paging;
+mod people;
 mod policies;
 mod policy_changes;
 mod policy_defaults;

@@ -97,6 +97,12 @@ async fn the_commands_on_limits_policies_and_delegation_print_the_documented_out
     run(include_str!("../../docs/limits.md"), &["--plan", "free"]).await;
     run(include_str!("../../docs/policies.md"), &[]).await;
     run(include_str!("../../docs/delegation.md"), &[]).await;
+    run(include_str!("../../docs/approve-one-action.md"), &[]).await;
+}
+
+#[tokio::test]
+async fn the_commands_for_somebody_who_leaves_print_the_documented_output() {
+    run(include_str!("../../docs/when-somebody-leaves.md"), &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -16,7 +16,7 @@ use crate::process::{Node, authrai};
 const SHOWN_ADDRESS: &str = "127.0.0.1:8080";
 
 /// The prefixes of secrets, and the number of characters of a secret in the README.
-const SECRETS: [&str; 4] = ["rai_pk_live_", "rai_op_", "rai_live_", "sk_live_"];
+const SECRETS: [&str; 5] = ["rai_pk_live_", "rai_op_", "rai_link_", "rai_live_", "sk_live_"];
 const SHOWN_CHARS: usize = 24;
 
 /// A fenced block: its language, and the position of its content.

@@ -174,7 +174,7 @@ async fn the_page_about_the_command_line_shows_what_it_prints() {
     let environment = [("AUTHRAI_URL", node.api.url.clone()), ("AUTHRAI_KEY", key), ("HOME", home)];
     let blocks = blocks(include_str!("../../docs/command-line.md"), "sh");
     let scripts: Vec<&str> = blocks.iter().map(|(script, _)| *script).collect();
-    assert_eq!(scripts.len(), 2);
+    assert_eq!(scripts.len(), 3);
     for ((script, shown), printed) in
         blocks.iter().zip(outputs(&scripts, folder.path(), &environment))
     {

@@ -55,8 +55,14 @@ async fn an_agent_can_neither_forge_the_question_nor_move_the_facts_away_from_it
 async fn the_user_in_a_url_cannot_pass_for_the_service() {
     let node = TestNode::start().await;
     let target = "https://docs.example:secret@bank.example/pay?secret";
-    node.api.approval(&json!({"scope": ["a"], "target_service": target})).await;
+    let details = json!([{"type": "pay", "to": "\u{202e}9\n"}]);
+    node.api
+        .approval(
+            &json!({"scope": ["a"], "target_service": target, "authorization_details": details}),
+        )
+        .await;
     let shown = watch(&approver(&node).await, "").await;
+    assert!(shown.contains(r#""to":"\u202e9\n""#), "{shown}");
     assert!(shown.contains(r#" "https://bank.example/pay?secret""#), "{shown}");
     let event = node.api.newest("approval.requested").await;
     assert_eq!(event["data"]["target_service"], "https://bank.example/pay");

@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use crate::{
     harness::{Answer, Caller, TestNode, text, until_true},
     oauth::{post, request},
+    people::grants::any_grant,
 };
 
 const PLANS: &str = "\
@@ -216,6 +217,13 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
     let key = create(api, "/v1/api-keys", json!({"name": "k", "environment": "live"})).await;
     let id = api.agent("a").await;
     let (agent, (_, token)) = (format!("/v1/agents/{id}"), api.token(&id, &["a"]).await);
+    let service =
+        json!({"identifier": "https://b.example", "name": "s", "scopes": [{"name": "a"}]});
+    create(api, "/v1/resources", service).await;
+    let grant = async || any_grant(api, api, "https://b.example").await;
+    let (ended, revoked) = (grant().await, grant().await);
+    let issuer = url::Url::parse(&text(&revoked.claims, "iss")).expect("a URL");
+    let revocation = format!("{}/oauth/revoke", issuer.path().trim_end_matches('/'));
     let rules = json!([{"effect": "require_approval"}]);
     let policy = create(api, "/v1/policies", json!({"name": "p", "rules": rules})).await;
     let pending = api.post("/v1/tokens", &json!({"agent_id": id, "scope": ["a"]})).await;
@@ -236,12 +244,30 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
     let patch = |command, path: &str, body| (command, Method::PATCH, path.to_owned(), body);
     let delete = |command, path| (command, Method::DELETE, path, Value::Null);
     let disabled = || json!({"enabled": false});
-    let person = json!({"issuer": url, "subject": "alice"});
+    let person = create(api, "/v1/people", json!({"name": "p", "roles": ["admin"]})).await;
+    let provider =
+        json!({"name": "p", "issuer": "https://people.example", "default_role": "admin"});
+    let provider = create(api, "/v1/identity-providers", provider).await;
     let denial = json!([{"effect": "deny", "agents": [id]}]);
+    let of_scim = json!({"name": "s", "issuer": "https://scim.example"});
+    let of_scim = create(api, "/v1/identity-providers", of_scim).await;
     let longest: Vec<_> = (0..limits::SCOPES_MAX).map(|n| format!("{n:a>128}")).collect();
     vec![
         ("RevokeToken", Method::POST, "/v1/tokens/revoke".into(), json!({"token_id": token})),
-        ("RevokePerson", Method::POST, "/v1/subjects/revoke".into(), person),
+        act("RevokePersonTokens", &person, "revoke-tokens"),
+        patch("UpdatePerson", &person, json!({"roles": ["member"]})),
+        patch("UpdatePerson", &person, json!({"status": "suspended"})),
+        delete("UnblockPerson", format!("{person}/block")),
+        delete("ErasePerson", person),
+        (
+            "RevokeRefreshToken",
+            Method::POST,
+            revocation,
+            format!("token={}", revoked.refresh).into(),
+        ),
+        delete("EndGrant", ended.grant_path()),
+        act("SetScimSecret", &of_scim, "scim-secret"),
+        delete("SetScimSecret", format!("{of_scim}/scim-secret")),
         act("DenyApproval", &approval, "deny"),
         act("RotateApiKey", &key, "rotate"),
         act("RotateAgentKey", &agent, "rotate-key"),
@@ -266,6 +292,13 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
         patch("UpdateWebhook", &hook, disabled()),
         patch("UpdateTrustedIssuer", &issuer, disabled()),
         patch("UpdateSettings", "/v1/settings", json!({"default_effect": "deny"})),
+        patch(
+            "UpdateIdentityProvider",
+            &provider,
+            json!({"default_role": null, "role_mappings": []}),
+        ),
+        patch("UpdateIdentityProvider", &provider, disabled()),
+        delete("DeleteIdentityProvider", provider),
         delete("RemoveIdentity", identity),
         delete("DeleteApiKey", key),
         delete("RevokeAgent", agent),
@@ -304,8 +337,16 @@ async fn exactly_the_urgent_commands_of_the_table_use_the_rate_for_urgent_reques
     let allows = json!({"name": "p", "rules": [{"effect": "deny"}, {"effect": "allow"}]});
     assert_eq!(rate_of(&node.api.post("/v1/policies", &allows).await), 2);
     for (command, method, path, body) in requests {
-        let answer = node.api.send(method, &path, Some(&body).filter(|it| !it.is_null())).await;
-        assert!(answer.status.is_success(), "{command}: {}", answer.text);
+        let request = node.api.request(method, &path);
+        let request = match body {
+            Value::Null => request,
+            Value::String(form) => request.body(form),
+            body => request.json(&body),
+        };
+        let answer = Answer::to(request).await.expect("an answer");
+        // Only a person of an identity provider leaves a block.
+        let has_nothing_to_do = command == "UnblockPerson" && answer.status == 404;
+        assert!(answer.status.is_success() || has_nothing_to_do, "{command}: {}", answer.text);
         assert_eq!(
             rate_of(&answer),
             authrai::limits::admission::URGENT_PER_SECOND_MIN,

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::{
     cluster::{Script, caller, has_ended, signal},
     harness::{Caller, text, until_true},
+    people::{grants::assert_error, host::Host, support::Person},
     process::authrai,
 };
 
@@ -42,6 +43,9 @@ async fn without_a_quorum_only_keys_metadata_and_the_status_are_answered() {
         format!("/.well-known/oauth-authorization-server{tenant}"),
         format!("/v1/resources/{resource}/metadata"),
     ];
+    let (host, person) = (Host::register(&api).await, Person::new(&api, "Ada", &["member"]).await);
+    let refresh_token =
+        text(&host.connect(&person.browser, &[("scope", "a")]).await, "refresh_token");
     let nobody = api.with_key(None);
     let mut before = Vec::new();
     for path in &public {
@@ -63,6 +67,7 @@ async fn without_a_quorum_only_keys_metadata_and_the_status_are_answered() {
         assert!(asked.elapsed() < wait / 2, "the node has waited for a leader");
         assert_eq!(operator.get("/v1/cluster").await.expect(200)["node"]["may_serve"], false);
         nobody.get("/v1/cluster").await.expect(401);
+        assert_error(&host.refresh(&refresh_token).await, 503, "temporarily_unavailable");
         for (caller, path) in
             [(&api, "/v1/cluster"), (&api, "/v1/agents"), (&operator, "/v1/cluster/keys")]
         {

@@ -1,8 +1,9 @@
-"""A real node for the tests: `authrai dev` from the binary in AUTHRAI_BIN."""
+"""A real node for the tests: `authrai dev` from the binary in AUTHRAI_BIN. And a real browser."""
 
 import contextlib
 import os
 import re
+import shutil
 import socket
 import subprocess
 import threading
@@ -11,6 +12,7 @@ from dataclasses import dataclass
 
 import pytest
 import requests
+from playwright.sync_api import sync_playwright
 
 TIMEOUT_S = 30
 
@@ -22,6 +24,7 @@ class Node:
     url: str
     api_key: str
     operator_key: str
+    sign_in_url: str | None = None
 
     def call(self, method, path, key=None, **options):
         """Sends a request, with the API key unless another is given."""
@@ -124,7 +127,7 @@ def running_node(folder, **env):
         shown = out.read_text()
         api_key = re.search(r"rai_pk_live_\S+", shown).group()
         operator_key = re.search(r"rai_op_\S+", shown).group()
-        yield Node(url, api_key, operator_key)
+        yield Node(url, api_key, operator_key, re.search(r"\S+/sign-in/link#\S+", shown).group())
         process.terminate()
         assert process.wait(timeout=TIMEOUT_S) == 0, log.read_text()
     finally:
@@ -138,3 +141,18 @@ def running_node(folder, **env):
 def node(tmp_path_factory, dns):
     with running_node(tmp_path_factory.mktemp("node"), AUTHRAI_DNS__SERVERS=dns) as node:
         yield node
+
+
+# One browser per file, because no test can use asyncio while Playwright runs.
+@pytest.fixture(scope="module")
+def browser():
+    chromium = os.environ.get("CHROMIUM") or shutil.which("chromium")
+    with sync_playwright() as playwright:
+        yield playwright.chromium.launch(executable_path=chromium, args=["--disable-background-networking"])
+
+
+@pytest.fixture
+def page(browser):
+    """A tab without cookies, as wide as a phone."""
+    with browser.new_context(viewport={"width": 380, "height": 760}) as context:
+        yield context.new_page()

@@ -1,4 +1,4 @@
-"""The MCP servers and clients of docs/mcp.md."""
+"""The MCP servers and clients of docs/mcp.md and docs/connect-mcp-hosts.md."""
 
 import contextlib
 import os
@@ -16,36 +16,54 @@ DOCS = Path(__file__).parents[2] / "docs"
 LANGUAGES = {"python": [sys.executable, "{}.py"], "typescript": ["node", "{}.mjs"]}
 
 
+class InMemory:
+    """Where the MCP SDK keeps its tokens."""
+
+    tokens = client_info = None
+
+    async def get_tokens(self):
+        return self.tokens
+
+    async def set_tokens(self, tokens):
+        self.tokens = tokens
+
+    async def get_client_info(self):
+        return self.client_info
+
+    async def set_client_info(self, client_info):
+        self.client_info = client_info
+
+
 def blocks(language, page="mcp.md"):
     return re.findall(rf"^```{language}\n(.*?)^```", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
-def program(folder, language, name):
+def program(folder, language, name, page="mcp.md"):
     """Writes a program of the page, and returns the command that runs it."""
     runtime, file = LANGUAGES[language]
     path = folder / file.format(name)
-    text = blocks(language)[["server", "client"].index(name)]
+    text = blocks(language, page)[["server", "client"].index(name)]
     path.write_text(text.replace("8000", folder.name.split(":")[1]))
     return [runtime, path.name]
 
 
-def register(node, parent):
+def register(node, parent, page="mcp.md"):
     """Returns a folder with the files that the commands of the page write. Its name is the address of the server."""
     folder = parent / f"127.0.0.1:{free_port()}"
     folder.mkdir()
     (folder / "node_modules").symlink_to(Path(os.environ["NODE_PACKAGES"]) / "node_modules")
-    (script,) = blocks("sh")
+    script = blocks("sh", page)[0]
     done = run_shell(node, script.replace("127.0.0.1:8000", folder.name), folder)
     assert done.returncode == 0, done.stderr
     return folder
 
 
 @contextlib.contextmanager
-def serving(folder, language):
+def serving(folder, language, page="mcp.md"):
     """Runs the MCP server of the page, and returns its URL."""
     url = f"http://{folder.name}/mcp"
     with (folder / "log").open("w") as log:
-        process = subprocess.Popen(program(folder, language, "server"), cwd=folder, stdout=log, stderr=log)
+        process = subprocess.Popen(program(folder, language, "server", page), cwd=folder, stdout=log, stderr=log)
     deadline = time.monotonic() + TIMEOUT_S
     try:
         while True:

@@ -32,7 +32,7 @@ from mcp.client.streamable_http import streamable_http_client
 
 from conftest import TIMEOUT_S, free_port
 from fake_platform import Platform
-from mcp_server import register, serving
+from mcp_server import InMemory, register, serving
 from proxies import nginx, running
 
 SCRIPTS = Path(__file__).parents[1] / "js"
@@ -51,24 +51,6 @@ class Keys:
         self.pem = {name: key.private_bytes(*form).decode() for name, key in keys.items()}
         public = {name: value for name, value in self.jwk["ES256"].items() if name != "d"}
         self.agent = node.agent(public_key=self.jwk["EdDSA"]["x"], jwks={"keys": [public]})["id"]
-
-
-class InMemory:
-    """Where the MCP SDK keeps its tokens."""
-
-    tokens = client_info = None
-
-    async def get_tokens(self):
-        return self.tokens
-
-    async def set_tokens(self, tokens):
-        self.tokens = tokens
-
-    async def get_client_info(self):
-        return self.client_info
-
-    async def set_client_info(self, client_info):
-        self.client_info = client_info
 
 
 @pytest.fixture(scope="module")
@@ -92,12 +74,10 @@ def keys(node):
 def platform(node, keys):
     """A platform whose workloads are the agent, and whose people the agent can act for."""
     platform = Platform()
-    for kind in ("workload", "identity_provider"):
-        trusted = {"name": kind, "kind": kind, "issuer": platform.url}
-        issuer = node.post("/v1/trusted-issuers", trusted, 201)["id"]
-        if kind == "workload":
-            identity = {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}
-            node.post(f"/v1/agents/{keys.agent}/identities", identity, 201)
+    issuer = node.post("/v1/trusted-issuers", {"name": "jobs", "kind": "workload", "issuer": platform.url}, 201)["id"]
+    node.post(f"/v1/agents/{keys.agent}/identities", {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}, 201)
+    provider = {"name": "login", "issuer": platform.url, "accept_id_jag": True, "default_role": "member"}
+    node.post("/v1/identity-providers", provider, 201)
     return platform
 
 

@@ -36,12 +36,11 @@ class World:
         self.agent = node.agent(jwks={"keys": [public]})
         self.other = node.agent()
         self.id = self.agent["id"]
-        for kind in ("workload", "identity_provider"):
-            issuer = {"name": kind, "kind": kind, "issuer": self.platform.url}
-            issuer = node.post("/v1/trusted-issuers", issuer, 201)["id"]
-            if kind == "workload":
-                identity = {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}
-                node.post(f"/v1/agents/{self.id}/identities", identity, 201)
+        issuer = {"name": "jobs", "kind": "workload", "issuer": self.platform.url}
+        issuer = node.post("/v1/trusted-issuers", issuer, 201)["id"]
+        node.post(f"/v1/agents/{self.id}/identities", {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}, 201)
+        provider = {"name": "login", "issuer": self.platform.url, "accept_id_jag": True, "default_role": "member"}
+        node.post("/v1/identity-providers", provider, 201)
         # Issued before the policies, so that an exchange can request every scope.
         self.token = node.token(self.id, scope=["*"], ttl=3600)["token"]
         node.post("/v1/policies", {"name": "rules", "rules": POLICY}, 201)

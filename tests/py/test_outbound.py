@@ -1,72 +1,23 @@
 """Outbound requests against real TLS, odd servers and a real proxy: each failure names its cause."""
 
 import contextlib
-import datetime
 import gzip
 import json
 import os
-import socket
-import ssl
 import subprocess
-import threading
 import time
 from pathlib import Path
 
 import jwt
 import pytest
 import requests
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from conftest import TIMEOUT_S, free_port, run_shell, running_node
+from raw_server import certificate, response, serve
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 KEYS = json.dumps({"keys": [jwt.algorithms.ECAlgorithm.to_jwk(KEY.public_key(), as_dict=True)]}).encode()
-
-
-def certificate(folder, name, signer=None, host="localhost", days=(-1, 1)):
-    """Writes a certificate and its key. Without a signer, it is that of a CA. Returns the path, key and name."""
-    key, subject = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
-    _, signing_key, issuer = signer or (None, key, subject)
-    start, end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=day) for day in days)
-    builder = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), start, end)
-    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), False)
-    builder = builder.add_extension(x509.BasicConstraints(signer is None, None), True)
-    pem, path = serialization.Encoding.PEM, folder / f"{name}.pem"
-    path.write_bytes(builder.sign(signing_key, hashes.SHA256()).public_bytes(pem))
-    private = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-    path.with_suffix(".key").write_bytes(private)
-    return path, key, subject
-
-
-def response(body=KEYS, status="200 OK", headers=""):
-    return f"HTTP/1.1 {status}\r\n{headers}Content-Length: {len(body)}\r\nConnection: close\r\n\r\n".encode() + body
-
-
-def serve(answer, tls=None, holds=False):
-    """Starts a server that sends `answer`, or its result for the server's URL. Returns the URL."""
-    listener = socket.create_server(("127.0.0.1", 0))
-    url = f"{'https' if tls else 'http'}://localhost:{listener.getsockname()[1]}"
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    if tls:
-        context.load_cert_chain(tls[0], tls[0].with_suffix(".key"))
-
-    def exchange(plain):
-        with contextlib.suppress(OSError), context.wrap_socket(plain, server_side=True) if tls else plain as stream:
-            stream.recv(65536)
-            stream.sendall(answer(url) if callable(answer) else answer)
-            if not holds and not tls:
-                stream.shutdown(socket.SHUT_WR)
-            while stream.recv(65536):
-                pass
-
-    def accept():
-        while True:
-            threading.Thread(target=exchange, args=(listener.accept()[0],), daemon=True).start()
-
-    threading.Thread(target=accept, daemon=True).start()
-    return url
 
 
 def deliver(node, url):
@@ -101,13 +52,13 @@ def node(tmp_path_factory, ca):
 
 
 def test_a_private_ca_is_trusted_for_webhooks_and_keys(node, ca, tmp_path):
-    url = serve(response(), certificate(tmp_path, "good", ca))
+    url = serve(response(KEYS), certificate(tmp_path, "good", ca))
     assert deliver(node, url).get("delivered") and fetch(node, url) == ""
 
 
 def test_webhooks_keys_and_commands_name_the_cause_of_a_failed_request(node, ca, tmp_path):
     def tls(name, signer=ca, **options):
-        return serve(response(), certificate(tmp_path, name, signer, **options))
+        return serve(response(KEYS), certificate(tmp_path, name, signer, **options))
 
     for url, code, words in (
         (tls("foreign", certificate(tmp_path, "stranger")), "certificate_of_unknown_ca", "unknown CA"),
@@ -115,7 +66,7 @@ def test_webhooks_keys_and_commands_name_the_cause_of_a_failed_request(node, ca,
         (tls("old", days=(-2, -1)), "certificate_expired", "has expired"),
         (tls("early", days=(1, 2)), "certificate_not_yet_valid", "not valid yet"),
         (tls("own", None), "certificate_is_ca", "self-signed"),
-        (serve(response()).replace("http:", "https:"), "not_tls", "does not speak TLS"),
+        (serve(response(KEYS)).replace("http:", "https:"), "not_tls", "does not speak TLS"),
         (f"http://127.0.0.1:{free_port()}", "connection_refused", "was refused"),
         ("http://nowhere.invalid", "name_not_resolved", "does not resolve"),
         (serve(b""), "connection_closed", "closed the connection"),
@@ -137,7 +88,7 @@ def test_an_unusable_document_is_named_with_its_defect(node):
         (response(b"\xef\xbb\xbf" + KEYS), "byte order mark"),
         (response(b"<html>Log in</html>"), "HTML"),
         (response(b'{"jwks_uri": "x"}'), "is a discovery document"),
-        (response()[:-5], "closed the connection"),
+        (response(KEYS)[:-5], "closed the connection"),
     ):
         assert words in fetch(node, serve(answer))
     slash = serve(lambda url: response(json.dumps({"issuer": url + "/", "jwks_uri": url}).encode()))
@@ -149,7 +100,7 @@ def test_a_fetch_that_only_a_person_can_repair_is_never_a_503(node, tmp_path):
     foreign = certificate(tmp_path, "foreign", certificate(tmp_path, "stranger"))
     for url, status, words in (
         (slash, 400, "names another issuer"),
-        (serve(response(), foreign), 400, "unknown CA"),
+        (serve(response(KEYS), foreign), 400, "unknown CA"),
         (serve(response(b"", "404 Not Found")), 400, "no such document"),
         (serve(response(b"<html>")), 400, "not JSON"),
         (serve(response(b"{}")), 400, "incomplete"),
@@ -184,7 +135,7 @@ def test_a_receiver_that_answers_2xx_has_the_message_whatever_follows(node):
         (b"HTTP/1.1 200 OK\r\nContent-Length: 20\r\n\r\nok", True),
         (chunked + b"nonsense\r\n", False),
         (chunked + b"1000\r\n" + b"x" * 4096, True),
-        (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\n\r\n" + response(), False),
+        (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\n\r\n" + response(KEYS), False),
         (b"HTTP/1.0 200 OK\r\nA header: x\r\nB : y\r\n folded\r\n\r\n", False),
     ):
         result = deliver(node, serve(answer, holds=holds))
@@ -213,14 +164,14 @@ def proxy(folder):
 
 
 def test_requests_pass_the_proxy_behind_the_address_guard(ca, tmp_path):
-    url = serve(response(), certificate(tmp_path, "good", ca))
+    url = serve(response(KEYS), certificate(tmp_path, "good", ca))
     with proxy(tmp_path) as (address, log):
         settings = {"AUTHRAI_OUTBOUND__PROXY": f"http://user:hunter2@{address}", "AUTHRAI_LOG__LEVEL": "debug"}
         settings |= {"AUTHRAI_OUTBOUND__CA_FILE": str(ca[0]), "AUTHRAI_OUTBOUND__NO_PROXY": "127.0.0.0/8"}
         with running_node(tmp_path, **settings) as node:
             assert deliver(node, url).get("delivered") and fetch(node, url) == ""
             assert log.read_text().count(f"CONNECT {url.removeprefix('https://')} ") == 2
-            assert deliver(node, serve(response()).replace("localhost", "127.0.0.1")).get("delivered")
+            assert deliver(node, serve(response(KEYS)).replace("localhost", "127.0.0.1")).get("delivered")
             assert deliver(node, "https://blocked.example")["target"]["error"] == "proxy_refused"
             shown = run_shell(node, "authrai config show", tmp_path, **settings)
             assert shown.returncode == 0 and "hunter2" not in shown.stdout + (tmp_path / "log").read_text()

@@ -160,9 +160,10 @@ def test_the_metadata_offers_grants_for_people_only_while_a_provider_is_enabled(
         return "authorization_grant_profiles_supported" in metadata.json()
 
     assert not is_offered()
-    provider = trust(node, Platform(), kind="identity_provider")
+    provider = {"name": "login", "issuer": Platform().url, "accept_id_jag": True, "default_role": "member"}
+    provider = node.post("/v1/identity-providers", provider, 201)["id"]
     assert is_offered()
-    assert node.call("PATCH", f"/v1/trusted-issuers/{provider}", json={"enabled": False}).status_code == 200
+    assert node.call("PATCH", f"/v1/identity-providers/{provider}", json={"enabled": False}).status_code == 200
     assert not is_offered()
 
 
@@ -233,15 +234,11 @@ def test_the_dry_run_agrees_with_the_token_endpoint(node):
 def test_an_identity_that_cannot_work_or_cannot_be_audited_is_refused(node):
     platform, agent, revoked = Platform(), node.agent()["id"], node.agent()["id"]
     assert node.call("DELETE", f"/v1/agents/{revoked}").status_code == 200
-    for_jobs, for_people = (
-        trust(node, platform, dedicated=True),
-        trust(node, platform, kind="identity_provider", enabled=False),
-    )
+    for_jobs = trust(node, platform, dedicated=True)
     for of, issuer, number, status in (
         (agent, for_jobs, 2**53 - 1, 201),
         (agent, for_jobs, 2**53, 422),
         (agent, for_jobs, -(2**53), 422),
-        (agent, for_people, 1, 422),
         (revoked, for_jobs, 1, 409),
     ):
         node.post(f"/v1/agents/{of}/identities", {"trusted_issuer_id": issuer, "claims": {"id": number}}, status)

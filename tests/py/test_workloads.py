@@ -100,8 +100,8 @@ def test_a_workload_gets_no_scope_by_default(node, platform):
 
 def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
     agent = node.agent(allowed_scope=None)
-    provider = {"name": "login", "kind": "identity_provider", "issuer": platform.url}
-    node.post("/v1/trusted-issuers", provider, 201)
+    provider = {"name": "login", "issuer": platform.url, "accept_id_jag": True, "default_role": "member"}
+    node.post("/v1/identity-providers", provider, 201)
 
     def assertion(**claims):
         claims = {"sub": "alice", "client_id": agent["id"], "scope": "mail.read", **claims}
@@ -124,10 +124,7 @@ def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
     for wrong in (once, assertion(client_id="agent_other"), assertion(aud="https://other.example"), "x.y.z"):
         answer = grant(wrong)
         assert (answer.status_code, answer.json()["error"]) == (400, "invalid_grant"), answer.text
-    ended = node.post("/v1/subjects/revoke", {"issuer": platform.url, "subject": "alice"}, 200)
-    assert (ended["subject_id"], ended["had_tokens"]) == (verdict["subject"], True)
-    misspelt = {"issuer": platform.url + "/", "subject": "alice"}
-    assert not node.post("/v1/subjects/revoke", misspelt, 200)["had_tokens"]
+    node.post(f"/v1/people/{verdict['subject']}/revoke-tokens", None, 200)
     assert node.post("/v1/tokens/verify", {"token": token}, 200)["reason"] == "origin_revoked"
     later = grant(assertion()).json()["access_token"]
     assert node.post("/v1/tokens/verify", {"token": later}, 200)["valid"]

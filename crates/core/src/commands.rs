@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     Decide, Decided, Millis, Permission, State, Tick,
     agent::{CreateAgent, RevokeAgent, RevokeAgentTokens, RotateAgentKey, UpdateAgent},
-    api_key::{CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey},
+    api_key::{AdoptApiKey, CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey},
     approval::{Approve, DenyApproval},
     authority::{
         caller::{Actor, Allowed, Caller, Callers},
@@ -18,19 +18,28 @@ use super::{
     billing::{ChangePlan, SetPlans},
     cluster::{LiftSuspension, RecordClusterOperation, Restore},
     dns_domain::{CreateDomain, DeleteDomain, RecordDomainCheck},
+    grant::{Consent, EndGrant, ReportReuse, RevokeRefreshToken},
     id::{
-        ApiKeyId, DomainId, IdentityId, OperatorKeyId, PolicyId, ResourceId, TrustedIssuerId,
-        WebhookId,
+        ApiKeyId, DomainId, GrantId, IdentityId, OperatorKeyId, PersonId, PolicyId, ProviderId,
+        ResourceId, ScimUserId, SessionId, TrustedIssuerId, WebhookId,
     },
     idempotency::IdempotencyClaim,
+    identity_provider::{
+        CreateIdentityProvider, DeleteIdentityProvider, SetScimSecret, UpdateIdentityProvider,
+    },
     operator_key::{CreateOperatorKey, DeleteOperatorKey, ReplaceOperatorKey},
     organization::{CreateOrganization, DeleteOrganization, UpdateOrganization, UpdateSettings},
-    person::RevokePerson,
+    person::{
+        AdmitPerson, CreatePerson, CreateSignInLink, ErasePerson, PersonStatus, RevokePersonTokens,
+        UnblockPerson, UpdatePerson,
+    },
     policy::{ApplyPolicies, CreatePolicy, DeletePolicy, UpdatePolicy},
     protected_resource::{CreateResource, DeleteResource, UpdateResource},
     reply::Outcome,
+    scim_user::{EndScimUser, PutScimUser},
+    session::{EndSession, SignIn, SignInWithLink},
     signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey},
-    token::{DenyToken, IssueToken, RevokeToken, UseAssertion},
+    token::{ConsumeToken, DenyToken, IssueToken, RevokeToken, UseAssertion},
     trust::{
         AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
     },
@@ -91,6 +100,14 @@ pub enum Resource {
     TrustedIssuer(TrustedIssuerId),
     /// An identity of an agent.
     Identity(IdentityId),
+    IdentityProvider(ProviderId),
+    /// A person who is not erased.
+    Person(PersonId),
+    /// The record of an erased person.
+    ErasedPerson(PersonId),
+    Session(SessionId),
+    Grant(GrantId),
+    ScimUser(ScimUserId),
 }
 
 impl Resource {
@@ -105,6 +122,17 @@ impl Resource {
             Self::ProtectedResource(id) => state.resources.contains(&id),
             Self::TrustedIssuer(id) => state.trusted_issuers.contains(&id),
             Self::Identity(id) => state.identities.contains(&id),
+            Self::IdentityProvider(id) => state.identity_providers.contains(&id),
+            Self::Person(id) => {
+                state.people.get(&id).is_some_and(|it| it.status != PersonStatus::Erased)
+            }
+            Self::ErasedPerson(id) => state.people.contains(&id),
+            Self::Session(id) => state.sessions.contains(&id),
+            Self::Grant(id) => state.grants.contains(&id),
+            Self::ScimUser(id) => state
+                .scim_users
+                .get(&id)
+                .is_some_and(|it| state.scim_users.of(it.provider, id).is_some()),
         }
     }
 }
@@ -194,11 +222,15 @@ macro_rules! commands {
     };
 }
 
-use Allowed::{Agent, Key, KeyWithBoth, Node, Operator, Setup};
+use Allowed::{
+    Agent, Key, KeyWithAll, KeyWithBoth, LiveKey, Node, Operator, Person, Provider, Setup,
+    SigningIn,
+};
 use Limited::{AtDouble, AtQuota, Never};
 use Permission::{
-    AgentsWrite, ApiKeysWrite, ApprovalsWrite, AuditRead, BillingWrite, DomainsWrite,
-    PoliciesWrite, ResourcesWrite, TokensIssue, TokensRevoke, TrustedIssuersWrite, WebhooksWrite,
+    AgentsWrite, ApiKeysWrite, ApprovalsWrite, AuditRead, BillingWrite, DomainsWrite, GrantsWrite,
+    PeopleWrite, PoliciesWrite, ResourcesWrite, TokensIssue, TokensRevoke, TrustedIssuersWrite,
+    WebhooksWrite,
 };
 use Repeat::{Deletes, Harmless, RestoresRight};
 
@@ -209,8 +241,8 @@ commands! { command;
             if command.suspended == Some(false) { RestoresRight } else { Harmless }, Never;
     3   DeleteOrganization: &[Operator], Everywhere, Harmless, Never;
     4   UpdateSettings: &[Key(PoliciesWrite)], Everywhere,
-            if command.gives_right() { RestoresRight } else { Harmless },
-            if command.gives_right() { AtQuota } else { AtDouble };
+            if command.gives_right() || command.sets_lists() { RestoresRight } else { Harmless },
+        if command.gives_right() { AtQuota } else { AtDouble };
     10  CreateApiKey: &[Key(ApiKeysWrite), Operator, Setup], Everywhere, Harmless, AtQuota;
     11  UpdateApiKey: &[Key(ApiKeysWrite), Operator], Everywhere,
             if command.enabled == Some(true) { RestoresRight } else { Harmless },
@@ -219,6 +251,7 @@ commands! { command;
     13  DeleteApiKey: &[Key(ApiKeysWrite), Operator], Everywhere,
             Deletes(Resource::ApiKey(command.0)), Never;
     14  TouchApiKeys: &[Node], Committed, Harmless, Never;
+    15  AdoptApiKey: &[KeyWithAll], Everywhere, Harmless, AtQuota;
     20  CreateAgent: &[Key(AgentsWrite)], Committed, Harmless, AtQuota;
     21  UpdateAgent: &[Key(AgentsWrite)], Everywhere,
             if command.gives_right() { RestoresRight } else { Harmless },
@@ -230,7 +263,8 @@ commands! { command;
     30  IssueToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
     31  RevokeToken: &[Key(TokensRevoke), Agent], Everywhere, Harmless, Never;
     32  DenyToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
-    35  RevokePerson: &[Key(TokensRevoke)], Everywhere, Harmless, Never;
+    // Every verification but a consumption refuses the token anyway.
+    33  ConsumeToken: &[Node], Committed, Harmless, Never;
     36  UseAssertion: &[Agent], Committed, Harmless, AtQuota;
     40  RegisterSigningKey: &[Node], Everywhere, Harmless, Never;
     41  RetireSigningKey: &[Operator, Node], Committed, Harmless, Never;
@@ -248,8 +282,8 @@ commands! { command;
     72  DeletePolicy: &[Key(PoliciesWrite)], Committed,
             Deletes(Resource::Policy(command.0)), Never;
     73  ApplyPolicies: &[Key(PoliciesWrite)], Committed, Harmless, AtQuota;
-    80  Approve: &[Key(ApprovalsWrite)], Committed, Harmless, AtQuota;
-    81  DenyApproval: &[Key(ApprovalsWrite)], Committed, Harmless, Never;
+    80  Approve: &[Key(ApprovalsWrite), Person], Committed, Harmless, AtQuota;
+    81  DenyApproval: &[Key(ApprovalsWrite), Person], Committed, Harmless, Never;
     // A webhook receives the audit log.
     100 CreateWebhook: &[KeyWithBoth(WebhooksWrite, AuditRead)], Committed, Harmless, AtQuota;
     101 UpdateWebhook: &[KeyWithBoth(WebhooksWrite, AuditRead)], Committed, Harmless,
@@ -286,6 +320,43 @@ commands! { command;
     175 AddIdentity: &[Key(AgentsWrite)], Committed, Harmless, AtQuota;
     176 RemoveIdentity: &[Key(AgentsWrite)], Everywhere,
             Deletes(Resource::Identity(command.id)), Never;
+    // A caller who controls a provider can become any of its people.
+    180 CreateIdentityProvider: &[KeyWithAll], Everywhere, RestoresRight, AtQuota;
+    181 UpdateIdentityProvider: &[KeyWithAll], Everywhere,
+        if command.changes.only_disables() { Harmless } else { RestoresRight },
+        if command.changes.only_disables() { Never }
+        else if command.changes.only_sets_limits() { AtDouble } else { AtQuota };
+    182 DeleteIdentityProvider: &[KeyWithAll], Everywhere,
+        Deletes(Resource::IdentityProvider(command.0)), Never;
+    183 SetScimSecret: &[KeyWithAll], Everywhere,
+        if command.secret_hash.is_some() { RestoresRight } else { Harmless },
+        if command.secret_hash.is_some() { AtDouble } else { Never };
+
+    190 CreatePerson: &[KeyWithAll, Setup], Everywhere, RestoresRight, AtQuota;
+    191 CreateSignInLink: &[KeyWithAll, Setup], Everywhere, RestoresRight, AtQuota;
+    192 UpdatePerson: &[Key(PeopleWrite)], Everywhere,
+        if command.roles.is_some() || command.suspended == Some(false) { RestoresRight } else { Harmless },
+        if command.suspended == Some(false) { AtQuota }
+        else if command.roles.is_some() { AtDouble } else { Never };
+    193 RevokePersonTokens: &[LiveKey(TokensRevoke)], Everywhere, Harmless, AtDouble;
+    194 ErasePerson: &[Key(PeopleWrite)], Everywhere, Deletes(Resource::Person(command.0)), Never;
+    195 UnblockPerson: &[KeyWithAll], Committed, Deletes(Resource::ErasedPerson(command.0)), Never;
+    196 AdmitPerson: &[Agent], Committed, Harmless, AtQuota;
+    // A sign-in can take groups away, and an administrator needs one in an emergency.
+    200 SignIn: &[SigningIn], Everywhere, RestoresRight, AtDouble;
+    201 SignInWithLink: &[SigningIn], Everywhere, RestoresRight, AtDouble;
+    202 EndSession: &[Person], Everywhere, Deletes(Resource::Session(command.0)), Never;
+    205 PutScimUser: &[Provider], Everywhere, RestoresRight, AtQuota;
+    206 EndScimUser: &[Provider], Everywhere,
+        if command.deletes { Deletes(Resource::ScimUser(command.id)) } else { Harmless }, Never;
+
+    // A consent can end the least recently used grant.
+    210 Consent: &[Person], Everywhere, RestoresRight, AtQuota;
+    211 EndGrant: &[Key(GrantsWrite), Person], Everywhere, Deletes(Resource::Grant(command.0)), Never;
+    212 RevokeRefreshToken: &[Key(TokensRevoke), Agent], Everywhere,
+        Deletes(Resource::Grant(command.0)), Never;
+    213 ReportReuse: &[Agent], Everywhere, Deletes(Resource::Grant(command.0.grant)), Never;
+
     220 RecordClusterOperation: if command.operation.is_of_a_node() { &[Node] } else { &[Operator] },
             Committed, Harmless, Never;
 }
@@ -294,6 +365,18 @@ impl Action {
     /// Returns when the caller gets the reply.
     pub fn visible(&self) -> Visible {
         self.rules().visible
+    }
+
+    /// Returns whether the command gives its caller a way in that outlasts the caller's own secret.
+    pub(super) fn gives_lasting_credential(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateApiKey(_)
+                | Self::CreatePerson(_)
+                | Self::CreateSignInLink(_)
+                | Self::CreateIdentityProvider(_)
+                | Self::SetScimSecret(SetScimSecret { secret_hash: Some(_), .. })
+        ) || matches!(self, Self::UpdateIdentityProvider(it) if !it.changes.only_disables())
     }
 
     /// Returns whether the command takes a right away, or can be needed in an emergency for another

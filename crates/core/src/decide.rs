@@ -2,12 +2,12 @@
 //! and the limits on its result.
 
 use super::{
-    Action, Actor, Command, Decided, EventsSpent, Millis, Refusal, State,
+    Action, Command, Decided, EventsSpent, Millis, Refusal, State,
     authority::caller,
     billing::{self, Allowance, Quota},
     capacity::sizes,
     commands::Limited,
-    id::Environment,
+    id::{Environment, Tenant},
     idempotency,
     reply::Outcome,
     text,
@@ -24,10 +24,10 @@ impl State {
     pub fn decide(&self, at: Millis, command: &Command) -> Decided<Outcome> {
         text::request_id(&command.request_id)?;
         let callers = command.action.rules().callers;
-        let caller = caller::admit(self, at, command.actor, callers)?;
         let (credential, action) = (command.credential.as_ref(), &command.action);
+        let caller = caller::admit(self, at, command.actor, credential, callers)?;
         let rotation = if let Action::RotateApiKey(it) = action { Some(it) } else { None };
-        let gets_secret = rotation.is_some() || matches!(action, Action::CreateApiKey(_));
+        let gets_secret = rotation.is_some() || action.gives_lasting_credential();
         credential.map_or(Ok(()), |it| it.check(self, at, caller, rotation))?;
         let decide = || {
             // The repetition of a request passes, because it only returns the first answer.
@@ -42,7 +42,10 @@ impl State {
         }?;
         let checked = sizes::check(self, &decision.events).and_then(|grows| {
             let is_audited = decision.events.iter().any(|event| event.fact.name().is_some());
-            check_quotas(self, at, command, grows, is_audited)
+            // The organisation of a person who signs in is that of the events.
+            let signs_in = decision.events.first().filter(|_| caller.signing_in().is_ok());
+            let tenant = caller.tenant().ok().or(signs_in.map(|event| event.chain));
+            tenant.map_or(Ok(()), |it| check_quotas(self, at, it, action, grows, is_audited))
         });
         match checked {
             Ok(()) => Ok(decision),
@@ -60,17 +63,12 @@ impl State {
 fn check_quotas(
     state: &State,
     at: Millis,
-    command: &Command,
+    tenant: Tenant,
+    action: &Action,
     grows: bool,
     is_audited: bool,
 ) -> Result<(), Refusal> {
-    let tenant = match command.actor {
-        Actor::ApiKey(id) => state.api_keys.get(&id).map(|key| key.tenant),
-        Actor::Agent(id) => state.agents.tenant_of(id),
-        Actor::Operator(_) | Actor::Node(_) | Actor::Setup(()) => None,
-    };
-    let Some(tenant) = tenant else { return Ok(()) };
-    let Some(allowance) = allowance(tenant.environment, &command.action) else { return Ok(()) };
+    let Some(allowance) = allowance(tenant.environment, action) else { return Ok(()) };
     let org = tenant.org;
     if grows {
         billing::check(state, at, org, Quota::StateBytes, allowance)?;

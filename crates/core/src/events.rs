@@ -8,10 +8,11 @@ use serde_json::value::RawValue;
 use super::{
     State, Subject, agent::AgentEvent, api_key::ApiKeyEvent, approval::ApprovalEvent,
     billing::BillingEvent, capacity::stored::Size, cluster::ClusterEvent, dns_domain::DomainEvent,
-    id::Tenant, idempotency::IdempotencyEvent, operator_key::OperatorKeyEvent,
+    grant::GrantEvent, id::Tenant, idempotency::IdempotencyEvent,
+    identity_provider::IdentityProviderEvent, operator_key::OperatorKeyEvent,
     organization::OrganizationEvent, person::PersonEvent, policy::PolicyEvent,
-    protected_resource::ProtectedResourceEvent, signing_key::SigningKeyEvent, token::TokenEvent,
-    trust::TrustEvent, webhook::WebhookEvent,
+    protected_resource::ProtectedResourceEvent, scim_user::ScimUserEvent, session::SessionEvent,
+    signing_key::SigningKeyEvent, token::TokenEvent, trust::TrustEvent, webhook::WebhookEvent,
 };
 
 /// An event, and the audit chain to which it belongs.
@@ -102,7 +103,11 @@ facts! {
     Domain(DomainEvent),
     Resource(ProtectedResourceEvent),
     Trust(TrustEvent),
+    IdentityProvider(IdentityProviderEvent),
     Person(PersonEvent),
+    Session(SessionEvent),
+    Grant(GrantEvent),
+    ScimUser(ScimUserEvent),
     Billing(BillingEvent),
     Idempotency(IdempotencyEvent),
     Cluster(ClusterEvent),

@@ -14,10 +14,12 @@ use super::{
     api_key::ApiKeyEvent,
     approval::{Approval, ApprovalEvent, ApprovalStatus},
     authority::caller::Caller,
+    grant::GrantEvent,
     id::Tenant,
     idempotency::IdempotencyEvent,
-    person::PersonEvent,
     policy::PolicyEvent,
+    scim_user::ScimUserEvent,
+    session::SessionEvent,
     signing_key::SigningKeyEvent,
     token::TokenEvent,
     webhook::WebhookEvent,
@@ -68,8 +70,9 @@ impl State {
         let denials = denials.map(|request| TokenEvent::DenialForgotten(*request));
         let webhooks = self.webhooks.due(at).take(most_large);
         let webhooks = webhooks.map(|webhook| WebhookEvent::PreviousSecretForgotten(webhook.id));
-        let persons = self.persons.known.expired(at);
-        let persons = persons.map(|(tenant, id)| PersonEvent::Forgotten(*tenant, *id));
+        let sessions = self.sessions.due(at).map(|it| SessionEvent::Forgotten(it.id));
+        let grants = self.grants.due(at).take(most_large).map(|it| GrantEvent::Forgotten(it.id));
+        let users = self.scim_users.orphans().take(most_large).map(ScimUserEvent::Forgotten);
         let replies = self.replies.records.expired(at);
         let replies = replies.map(|id| IdempotencyEvent::ReplyForgotten(*id));
         let approvals = self.approvals.due(at).take(most_large).map(expire_approval);
@@ -82,7 +85,9 @@ impl State {
             .chain(nonces.chain(denials).map(system))
             .chain(webhooks.map(system))
             .chain(replies.map(system))
-            .chain(persons.map(system))
+            .chain(sessions.map(system))
+            .chain(grants.map(system))
+            .chain(users.map(system))
             .chain(approvals)
             .chain(agents.map(system))
     }

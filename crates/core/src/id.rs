@@ -135,6 +135,16 @@ ids! {
     TrustedIssuerId = "tis",
     /// An identity of an agent at a trusted issuer: `idn_…`.
     IdentityId = "idn",
+    /// An identity provider: `idp_…`.
+    ProviderId = "idp",
+    /// A person: `usr_…`.
+    PersonId = "usr",
+    /// A session of a person: `ses_…`.
+    SessionId = "ses",
+    /// A grant: `grt_…`.
+    GrantId = "grt",
+    /// A SCIM user: `scim_…`.
+    ScimUserId = "scim",
 }
 
 impl OrgId {

@@ -184,8 +184,14 @@ pub const MATCH_ERROR_MAX_CHARS: usize = 500;
 /// Most approvals of one organisation in one environment, decided ones included. At the limit, the
 /// oldest decided or expired one is removed, never an open one.
 pub const APPROVALS_PER_TENANT_MAX: usize = 100_000;
-/// Most API keys that can request the same approval.
-pub const APPROVAL_ASKERS_MAX: usize = 16;
+/// Most keys and people that stand behind one credential, or behind the requests for one approval.
+pub const BACKERS_MAX: usize = 100;
+/// Most reviewers that a rule can require.
+pub const REVIEWERS_MAX: u8 = 3;
+/// Longest `authorization_details`, in the form of RFC 8785.
+pub const DETAILS_MAX_BYTES: usize = 2 * 1024;
+/// Most types of details that a resource lists.
+pub const DETAIL_TYPES_MAX: usize = 20;
 /// How long an approval is kept after it was decided or has expired.
 pub const APPROVAL_RETENTION_S: u64 = 7 * 86_400;
 /// Time for which a denial also answers an agent that repeats its request.
@@ -329,6 +335,47 @@ pub const IDENTITY_CLAIMS_MAX: usize = 10;
 pub const CLAIM_STARS_MAX: usize = 4;
 /// Longest name of a claim, and longest required value.
 pub const CLAIM_MAX_CHARS: usize = 500;
+
+/// Most identity providers of one organisation.
+pub const PROVIDERS_PER_ORGANIZATION_MAX: usize = 10;
+/// Longest client secret at a provider, once it is encrypted.
+pub const CLIENT_SECRET_SEALED_MAX_BYTES: usize = 2 * 1024;
+/// Most groups in one list of a provider or of a rule.
+pub const GROUPS_MAX: usize = 100;
+/// Longest name of a group.
+pub const GROUP_MAX_CHARS: usize = 200;
+/// Most people of one organisation, erased ones included, and most SCIM users of one provider.
+pub const PEOPLE_PER_ORGANIZATION_MAX: usize = 100_000;
+/// Longest email address (RFC 5321, section 4.5.3.1.3).
+pub const EMAIL_MAX_CHARS: usize = 254;
+/// Most bytes of the attributes of a SCIM user, apart from `userName` and `externalId`.
+pub const SCIM_ATTRIBUTES_MAX_BYTES: usize = 4 * 1024;
+/// How long a sign-in link works.
+pub const SIGN_IN_LINK_TTL_S: u64 = 3_600;
+/// How long the session of a person lasts.
+pub const SESSION_TTL_S: u64 = 12 * 3_600;
+/// Most sessions of one person. The oldest ends at the limit.
+pub const SESSIONS_PER_PERSON_MAX: usize = 20;
+/// Most grants of one person. The least recently used one ends at the limit.
+pub const GRANTS_PER_PERSON_MAX: usize = 100;
+/// Longest life of a grant: a year.
+pub const GRANT_TTL_MAX_S: u64 = 365 * 86_400;
+/// Lifetime of the tokens of a grant whose resource sets none.
+pub const GRANT_TOKEN_TTL_DEFAULT_S: u64 = 900;
+/// How long an authorization code works.
+pub const CODE_TTL_S: u64 = 60;
+/// Least time between two generations of a refresh token, and the time for which the previous one works.
+pub const REFRESH_GENERATION_S: u64 = 30 * 60;
+/// Longest `client_id` of a grant.
+pub const CLIENT_ID_MAX_BYTES: usize = 1_024;
+/// Most redirect URIs of one client.
+pub const REDIRECT_URIS_MAX: usize = 10;
+/// Longest redirect URI, URL of a client's document, or entry of the setting `clients`.
+pub const CLIENT_URL_MAX_CHARS: usize = 500;
+/// Most entries in one list of the setting `clients`.
+pub const CLIENT_RULES_MAX: usize = 50;
+/// Most agents of hosts that are not revoked, of one organisation in one environment.
+pub const HOSTS_PER_TENANT_MAX: usize = 100;
 
 /// Most items that a list with a filter examines for one page, and for its total.
 pub const SEARCHED_MAX_ITEMS: usize = 100_000;

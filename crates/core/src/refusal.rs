@@ -9,7 +9,7 @@ use super::{
     billing::{PlanLimitReached, PlanTooSmall},
     id::{DomainId, PolicyId},
 };
-use crate::codec::stored_enum;
+use crate::codec::{stored_enum, stored_tags};
 
 stored_enum! {
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,6 +31,38 @@ stored_enum! {
         14 => TrustedIssuer(()),
         /// An identity of an agent.
         15 => Identity(()),
+        16 => IdentityProvider(()),
+        17 => Person(()),
+        18 => Session(()),
+        19 => Grant(()),
+        20 => ScimUser(()),
+    }
+}
+
+stored_tags! {
+    /// The reason why a person cannot sign in, or an agent cannot act for them.
+    pub enum PersonRefusal {
+        /// The provider was changed, disabled, suspended or deleted since the node checked its token.
+        1 => ProviderChanged = "provider_changed",
+        2 => Suspended = "suspended",
+        /// The person was erased, and the block was not removed.
+        3 => Erased = "erased",
+        /// SCIM has deactivated or deleted the user before the first sign-in.
+        4 => Deprovisioned = "deprovisioned",
+        5 => NoRole = "no_role",
+        /// The sign-in link is unknown, used, replaced or expired.
+        6 => LinkNotValid = "link_not_valid",
+    }
+}
+
+stored_tags! {
+    /// The reason why a code or a refresh token gives no token.
+    pub enum GrantRefusal {
+        /// The grant was ended: by itself, with its person, or with its resource.
+        1 => Ended = "ended",
+        2 => Expired = "expired",
+        /// The code was used before, or the refresh token is too old. The grant must end.
+        3 => Reused = "reused",
     }
 }
 
@@ -92,7 +124,7 @@ stored_enum! {
         15 => SignatureOutOfTime(Seconds),
         /// The nonce was used before.
         16 => NonceUsed(()),
-        /// The policies or the agent have changed since the approval was requested.
+        /// The policies or the agent have changed since the approval was requested, or a reviewer has lost the right.
         17 => ApprovalStale(()),
         /// The approval has this status.
         18 => ApprovalNot(ApprovalStatus),
@@ -132,6 +164,8 @@ stored_enum! {
         60 => Exists(ResourceKind),
         /// The token of a trusted issuer was used up or has expired, or the trust has changed.
         61 => ProofRefused(()),
+        62 => PersonRefused(PersonRefusal),
+        63 => GrantRefused(GrantRefusal),
         /// The organisation has reached its daily limit of audit events.
         200 => EventsSpent(EventsSpent),
     }

@@ -15,13 +15,17 @@ use super::{
     approval::Approval,
     cluster::Restoration,
     dns_domain::DnsDomain,
+    grant::Grant,
     id::{AgentId, PolicyId, TokenId},
     idempotency::StoredReply,
+    identity_provider::IdentityProvider,
     operator_key::OperatorKey,
     organization::{Organization, Settings},
-    person::PersonId,
+    person::Person,
     policy::{Policy, RuleRef},
     protected_resource::ProtectedResource,
+    scim_user::ScimUser,
+    session::Session,
     signing_key::SigningKey,
     token::TokenDetails,
     trust::{Identity, TrustedIssuer},
@@ -125,8 +129,15 @@ replies! {
     /// The trusted issuer after the command.
     61 => TrustedIssuer(Arc<TrustedIssuer>),
     62 => Identity(Arc<Identity>),
-    /// The tokens on behalf of a person are revoked.
-    63 => PersonRevoked(PersonRevoked),
+    /// The identity provider after the command.
+    63 => IdentityProvider(Arc<IdentityProvider>),
+    /// The person after the command.
+    64 => Person(Arc<Person>),
+    65 => SignedIn(SignedIn),
+    66 => Grant(Arc<Grant>),
+    /// The SCIM user after the command.
+    67 => ScimUser(Arc<ScimUser>),
+    68 => Consumption(Consumption),
     /// The state belongs to a new cluster.
     50 => Restored(Arc<Restoration>),
     /// The number of suspensions that were lifted.
@@ -155,12 +166,19 @@ pub struct TokenRevoked {
     pub at: Millis,
 }
 
-/// The reply to the revocation of all tokens on behalf of a person.
+/// The reply to a sign-in.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PersonRevoked {
-    pub id: PersonId,
-    /// The time of the revocation.
-    pub at: Millis,
+pub struct SignedIn {
+    pub person: Arc<Person>,
+    /// `None` if the sign-in has taken the person's last role away.
+    pub session: Option<Arc<Session>>,
+}
+
+/// The reply to [`super::token::ConsumeToken`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Consumption {
+    /// Whether the token is valid for this attempt. If not, a verification finds the reason.
+    pub is_won: bool,
 }
 
 /// The reply to [`super::policy::ApplyPolicies`]: the policy of each change, with its revision afterwards.

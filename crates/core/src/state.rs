@@ -64,8 +64,11 @@ pub struct State {
     pub trusted_issuers: crate::trust::TrustedIssuers,
     /// The identities of agents at trusted issuers.
     pub identities: crate::trust::Identities,
-    /// People on whose behalf agents hold tokens.
-    pub persons: crate::person::Persons,
+    pub identity_providers: crate::identity_provider::IdentityProviders,
+    pub people: crate::person::People,
+    pub sessions: crate::session::Sessions,
+    pub grants: crate::grant::Grants,
+    pub scim_users: crate::scim_user::ScimUsers,
     /// Idempotency records.
     pub replies: crate::idempotency::IdempotencyRecords,
     /// The ids of the latest recorded operations on the cluster, the oldest first.

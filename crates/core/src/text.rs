@@ -85,6 +85,33 @@ pub(super) fn metadata_entry(key: &str, value: &str) -> Result<(), Refusal> {
     check("metadata", value, limits::METADATA_VALUE_MAX_CHARS)
 }
 
+/// Checks the name and the address of a person.
+pub(super) fn person(full_name: Option<&str>, email: Option<&str>) -> Result<(), Refusal> {
+    full_name.map_or(Ok(()), |text| name("name", text))?;
+    email.map_or(Ok(()), |text| filled("email", text, limits::EMAIL_MAX_CHARS))
+}
+
+/// Checks up to `most` texts, each of 1 to `most_chars` characters.
+pub(super) fn list<'a>(
+    field: &str,
+    texts: impl IntoIterator<Item = &'a String>,
+    most: usize,
+    most_chars: usize,
+) -> Result<(), Refusal> {
+    texts.into_iter().enumerate().try_for_each(|(place, text)| match place < most {
+        true => filled(field, text, most_chars),
+        false => Err(invalid(field, format!("must have at most {most} entries"))),
+    })
+}
+
+/// Checks the names of up to [`limits::GROUPS_MAX`] groups.
+pub(super) fn groups<'a>(
+    field: &str,
+    names: impl IntoIterator<Item = &'a String>,
+) -> Result<(), Refusal> {
+    list(field, names, limits::GROUPS_MAX, limits::GROUP_MAX_CHARS)
+}
+
 /// Checks the last four characters of a secret.
 pub(super) fn last_four(text: &str) -> Result<(), Refusal> {
     if text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_graphic()) {

@@ -5,11 +5,11 @@
 
 use authrai_core::{
     limits,
-    policy::{Allow, CheckedRules, Effect, Per, RequireApproval, Rule, Throttle},
+    policy::{Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Rule, Throttle},
 };
 use authrai_token::scope;
 
-use super::{Condition, condition};
+use super::{Condition, condition, input::GROUPS_OF_PERSON_MAX};
 
 /// A rule before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub struct RuleDraft {
     pub model_names: Option<Vec<String>>,
     /// Patterns of the agent's framework.
     pub frameworks: Option<Vec<String>>,
+    /// Patterns of the groups of the person on whose behalf the agent acts.
+    pub groups: Option<Vec<String>>,
     /// For `allow`. Seconds.
     pub max_ttl: Option<u64>,
     /// Whether the request must be signed, or must not be signed.
@@ -44,6 +46,10 @@ pub struct RuleDraft {
     pub per: Option<String>,
     /// For `require_approval`. Seconds.
     pub approval_ttl: Option<u64>,
+    /// For `require_approval`: whether the token works once.
+    pub single_use: Option<bool>,
+    /// For `require_approval`.
+    pub approvers: Option<Approvers>,
 }
 
 /// An invalid field.
@@ -160,7 +166,7 @@ fn compile_all(drafts: &[RuleDraft]) -> Vec<Option<Result<u64, String>>> {
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);
 
-fn lists(draft: &RuleDraft) -> [PatternList<'_>; 7] {
+fn lists(draft: &RuleDraft) -> [PatternList<'_>; 8] {
     [
         ("scopes", draft.scopes.as_ref()),
         ("agents", draft.agents.as_ref()),
@@ -169,16 +175,25 @@ fn lists(draft: &RuleDraft) -> [PatternList<'_>; 7] {
         ("model_providers", draft.model_providers.as_ref()),
         ("model_names", draft.model_names.as_ref()),
         ("frameworks", draft.frameworks.as_ref()),
+        ("groups", draft.groups.as_ref()),
     ]
 }
 
 /// Returns the cost of all patterns. Each text between two stars is searched for and costs as much
-/// as a pattern without stars; in a scope pattern, this happens for each scope of a request.
+/// as a pattern without stars; in a scope pattern, this happens for each scope of a request. The groups of a person
+/// are searched like as many scopes.
 fn pattern_steps(draft: &RuleDraft) -> u64 {
     let searches = |(name, list): PatternList<'_>| {
-        let of_a_star = if name == "scopes" { limits::SCOPE_SEARCHES } else { 1 };
+        let (times, of_a_star) = match name {
+            "scopes" => (1, limits::SCOPE_SEARCHES),
+            "groups" => {
+                (GROUPS_OF_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64, limits::SCOPE_SEARCHES)
+            }
+            _ => (1, 1),
+        };
         let stars = |pattern: &String| pattern.matches('*').count().saturating_sub(1) as u64;
-        list.into_iter().flatten().map(|pattern| 1 + of_a_star * stars(pattern)).sum::<u64>()
+        times
+            * list.into_iter().flatten().map(|pattern| 1 + of_a_star * stars(pattern)).sum::<u64>()
     };
     let searches: u64 = lists(draft).into_iter().map(searches).sum();
     searches.saturating_mul(limits::PATTERN_STEPS)
@@ -238,6 +253,8 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
         "throttle" => throttle(draft, errors).map(Effect::Throttle),
         "require_approval" => Some(Effect::RequireApproval(RequireApproval {
             approval_ttl_s: draft.approval_ttl.unwrap_or(limits::APPROVAL_TTL_DEFAULT_S),
+            single_use: draft.single_use.unwrap_or(false),
+            approvers: draft.approvers.clone().unwrap_or_default(),
         })),
         other => {
             errors.add(
@@ -255,6 +272,8 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
         ("window_seconds", draft.window_seconds.is_some(), "throttle"),
         ("per", draft.per.is_some(), "throttle"),
         ("approval_ttl", draft.approval_ttl.is_some(), "require_approval"),
+        ("single_use", draft.single_use.is_some(), "require_approval"),
+        ("approvers", draft.approvers.is_some(), "require_approval"),
     ] {
         if given && draft.effect != owner {
             errors.add(field, format!("belongs to {owner}; this rule is {}", draft.effect));
@@ -303,6 +322,7 @@ fn rule(draft: &RuleDraft, effect: Effect) -> Rule {
         model_providers: draft.model_providers,
         model_names: draft.model_names,
         frameworks: draft.frameworks,
+        groups: draft.groups,
         signed: draft.signed,
         condition: draft.condition,
     }

@@ -4,7 +4,8 @@
 //! require_approval, throttle, allow), then by age of the policy and place in it. The first
 //! matching rule decides. A throttle only counts the request and continues with the next rules. So
 //! a decision consists of the matching throttles and the first other matching rule, or the default.
-//! A request that matches too many throttles is denied.
+//! A request that matches too many throttles is denied, and so is one that would get a weaker approval by
+//! adding a scope.
 //!
 //! In doubt, rules deny. A rule other than `allow` matches if a requested scope or target overlaps
 //! one of its own, and if its condition fails with an error. An `allow` rule must cover the whole
@@ -68,6 +69,7 @@ struct CompiledRule {
     model_providers: Option<Vec<Glob>>,
     model_names: Option<Vec<Glob>>,
     frameworks: Option<Vec<Glob>>,
+    groups: Option<Vec<Glob>>,
     signed: Option<bool>,
     when: RuleCondition,
 }
@@ -133,17 +135,22 @@ impl PolicySet {
     /// Decides `input`. `default` applies if no rule matches.
     pub fn decide(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {
         let mut throttles = Vec::new();
-        for matched in self.matches(input) {
-            match decision_of(&matched) {
+        let mut matches = self.matching(input);
+        while let Some((rule, _)) = matches.next() {
+            match decision_of(rule) {
                 // More counters would take too long, and a throttle cannot be ignored.
                 None if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
                     return PolicyResult {
                         throttles,
-                        decision: PolicyDecision::Deny(Some(matched.at)),
+                        decision: PolicyDecision::Deny(Some(rule.at)),
                     };
                 }
-                None => throttles.push(matched.at),
-                Some(decision) => return PolicyResult { throttles, decision },
+                None => throttles.push(rule.at),
+                Some(decision) => {
+                    let bypassed = rule.bypassed(input, matches.map(|(later, _)| later));
+                    let decision = bypassed.map_or(decision, |at| PolicyDecision::Deny(Some(at)));
+                    return PolicyResult { throttles, decision };
+                }
             }
         }
         PolicyResult { throttles, decision: default_decision(default) }
@@ -152,12 +159,21 @@ impl PolicySet {
     /// Decides `input` and returns all matching rules, even those after the decisive one.
     pub fn explain(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> Explanation {
         let result = self.decide(input, default);
-        let mut matches = self.matches(input);
+        let mut matches = self.matching(input).map(|(rule, error)| Matched {
+            at: rule.at,
+            priority: rule.priority,
+            effect: rule.effect.clone(),
+            error,
+        });
         let matched = matches.by_ref().take(limits::MATCHES_SHOWN_MAX).collect();
         Explanation { result, matched, more: matches.count() as u64 }
     }
 
-    fn matches<'a>(&'a self, input: &'a PolicyInput<'a>) -> impl Iterator<Item = Matched> + 'a {
+    /// Returns the matching rules in their order, each with the error of its condition.
+    fn matching<'a>(
+        &'a self,
+        input: &'a PolicyInput<'a>,
+    ) -> impl Iterator<Item = (&'a CompiledRule, Option<String>)> + 'a {
         let mut variables = None;
         self.rules.iter().filter_map(move |rule| {
             if !rule.fields_match(input) {
@@ -179,7 +195,7 @@ impl PolicySet {
             if error.is_some() && matches!(rule.effect, Effect::Allow(_)) {
                 return None;
             }
-            Some(Matched { at: rule.at, priority: rule.priority, effect: rule.effect, error })
+            Some((&**rule, error))
         })
     }
 }
@@ -193,11 +209,11 @@ fn shortened(mut why: String) -> String {
     why
 }
 
-fn decision_of(matched: &Matched) -> Option<PolicyDecision> {
-    match matched.effect {
-        Effect::Allow(_) => Some(PolicyDecision::Allow(Some(matched.at))),
-        Effect::Deny(()) => Some(PolicyDecision::Deny(Some(matched.at))),
-        Effect::RequireApproval(_) => Some(PolicyDecision::RequireApproval(matched.at)),
+fn decision_of(rule: &CompiledRule) -> Option<PolicyDecision> {
+    match rule.effect {
+        Effect::Allow(_) => Some(PolicyDecision::Allow(Some(rule.at))),
+        Effect::Deny(()) => Some(PolicyDecision::Deny(Some(rule.at))),
+        Effect::RequireApproval(_) => Some(PolicyDecision::RequireApproval(rule.at)),
         Effect::Throttle(_) => None,
     }
 }
@@ -240,7 +256,7 @@ impl CompiledRule {
         Self {
             at: RuleRef { policy: policy.id, rule: u16::try_from(place).unwrap_or(u16::MAX) },
             priority: policy.priority,
-            effect: rule.effect,
+            effect: rule.effect.clone(),
             scopes: globs(rule.scopes.as_ref()),
             agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
             owners: globs(rule.owners.as_ref()),
@@ -248,6 +264,7 @@ impl CompiledRule {
             model_providers: globs(rule.model_providers.as_ref()),
             model_names: globs(rule.model_names.as_ref()),
             frameworks: globs(rule.frameworks.as_ref()),
+            groups: globs(rule.groups.as_ref()),
             signed: rule.signed,
             when,
         }
@@ -257,12 +274,14 @@ impl CompiledRule {
         let agent = input.agent;
         let text =
             |list: &Option<Vec<Glob>>, value: &str| any(list.as_ref(), |glob| glob.matches(value));
+        let groups = || input.person.into_iter().flat_map(|person| &person.groups);
         self.signed.is_none_or(|signed| signed == input.signed)
             && text(&self.owners, &agent.owner)
             && text(&self.model_providers, agent.model_provider.as_deref().unwrap_or_default())
             && text(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
             && text(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
             && any(self.agents.as_ref(), |pattern| pattern.matches(agent))
+            && any(self.groups.as_ref(), |glob| groups().any(|group| glob.matches(group)))
             && match self.effect {
                 Effect::Allow(allow) => {
                     allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most) && self.covers(input)
@@ -271,6 +290,28 @@ impl CompiledRule {
                     self.overlaps(input)
                 }
             }
+    }
+
+    /// Returns a later rule whose terms of approval the request would escape, because this rule requires a
+    /// weaker approval for only a part of the request.
+    fn bypassed<'a>(
+        &self,
+        input: &PolicyInput<'_>,
+        later: impl Iterator<Item = &'a Self>,
+    ) -> Option<RuleRef> {
+        let Effect::RequireApproval(own) = &self.effect else { return None };
+        if self.covers(input) {
+            return None;
+        }
+        for rule in later {
+            match &rule.effect {
+                Effect::RequireApproval(other) if !own.satisfies(other) => return Some(rule.at),
+                Effect::Throttle(_) => {}
+                _ if rule.covers(input) => break,
+                Effect::Allow(_) | Effect::Deny(()) | Effect::RequireApproval(_) => {}
+            }
+        }
+        None
     }
 
     fn covers(&self, input: &PolicyInput<'_>) -> bool {

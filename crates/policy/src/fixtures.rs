@@ -27,6 +27,9 @@ pub fn agent() -> Agent {
         key_epoch: 0,
         secret_hash: Some([1; 32]),
         client: Default::default(),
+        is_host: false,
+        secret_set_by: Default::default(),
+        keys_set_by: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
@@ -38,5 +41,18 @@ pub fn request<'a>(agent: &'a Agent, scope: &'a [String]) -> PolicyInput<'a> {
     let (ttl_s, target_service, intent) = (300, "any", None);
     static ORIGIN: LazyLock<RequestOrigin> = LazyLock::new(RequestOrigin::default);
     let (signed, origin, now_ms) = (false, &*ORIGIN, 0);
-    PolicyInput { agent, scope, ttl_s, target_service, intent, signed, origin, now_ms }
+    let (person, details, single_use) = (None, None, false);
+    PolicyInput {
+        agent,
+        scope,
+        ttl_s,
+        target_service,
+        intent,
+        signed,
+        origin,
+        person,
+        details,
+        single_use,
+        now_ms,
+    }
 }

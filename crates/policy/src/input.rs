@@ -2,8 +2,13 @@
 
 use authrai_core::{
     agent::Agent,
+    limits,
+    person::PersonFacts,
     token::{Parties, TokenSource},
 };
+
+/// Most groups of a person: a provider keeps those of its list, and those of its role mappings.
+pub const GROUPS_OF_PERSON_MAX: usize = 2 * limits::GROUPS_MAX;
 
 /// How a token request arrived, and on whose behalf. Texts that do not apply are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -12,7 +17,7 @@ pub struct RequestOrigin {
     pub grant_type: &'static str,
     /// The proof of the requester's identity, such as `key`.
     pub client_auth: &'static str,
-    /// The URL of the trusted issuer that vouches for the agent or for a person.
+    /// The URL of the identity provider that has asserted the person, or else of the issuer that vouches for the agent.
     pub trusted_issuer: String,
     /// The number of tokens from which the new one would derive.
     pub depth: u8,
@@ -25,15 +30,17 @@ pub struct RequestOrigin {
 impl RequestOrigin {
     /// Returns the part of the source and the parties of a request that policies can see.
     pub fn new(source: &TokenSource, parties: &Parties) -> Self {
-        let Parties { lineage, parent, trusted_issuer, .. } = parties;
-        let is_for_another = !lineage.ancestors.is_empty() || lineage.person.is_some();
+        let Parties { lineage, parent_agent, provider, trusted_issuer, .. } = parties;
+        let is_for_another = !lineage.ancestors.is_empty() || lineage.mandate.is_some();
+        let issuer = provider.as_ref().map(|it| &it.issuer);
+        let issuer = issuer.or(trusted_issuer.as_ref().map(|it| &it.issuer));
         Self {
             grant_type: source.grant.as_str(),
             client_auth: source.client_auth.as_str(),
-            trusted_issuer: trusted_issuer.as_ref().map(|it| it.issuer.clone()).unwrap_or_default(),
+            trusted_issuer: issuer.cloned().unwrap_or_default(),
             depth: u8::try_from(lineage.ancestors.len()).unwrap_or(u8::MAX),
             subject: if is_for_another { lineage.subject() } else { String::new() },
-            parent_agent: parent.map(|it| it.agent.to_string()).unwrap_or_default(),
+            parent_agent: parent_agent.map(|id| id.to_string()).unwrap_or_default(),
         }
     }
 }
@@ -55,6 +62,12 @@ pub struct PolicyInput<'a> {
     pub signed: bool,
     /// How the request arrived, and on whose behalf.
     pub origin: &'a RequestOrigin,
+    /// The person on whose behalf the agent would act.
+    pub person: Option<&'a PersonFacts>,
+    /// The `authorization_details`, as JSON.
+    pub details: Option<&'a str>,
+    /// Whether the request asks for a token that works once.
+    pub single_use: bool,
     /// The current time in milliseconds since the Unix epoch.
     pub now_ms: u64,
 }

@@ -47,12 +47,28 @@ pub struct OriginClaims {
     /// An agent that can act (RFC 8693, section 4.4).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub may_act: Option<Actor>,
-    /// The person at the identity provider (RFC 9493, section 3.2.4).
+    /// The grant in which the person has consented.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub sub_id: Option<SubjectId>,
+    pub grant_id: Option<String>,
+    #[serde(flatten)]
+    pub person: PersonClaims,
     /// The ids of the tokens from which this one derives, the root first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub anc: Vec<String>,
+}
+
+/// The facts about a person that a service gets (RFC 9068, sections 2.2.2 and 2.2.3.1).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct PersonClaims {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub groups: Option<Vec<String>>,
+    /// The person at the identity provider (RFC 9493, section 3.2.4).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sub_id: Option<SubjectId>,
 }
 
 /// An agent that acts on behalf of another party.

@@ -208,6 +208,10 @@ impl<'de> Visitor<'de> for Reader<'_> {
             if object.contains_key(&name) {
                 return Err(A::Error::custom("a name occurs twice in one object"));
             }
+            // Where serde_json reads the text again, it takes such an object for another value.
+            if name.starts_with("$serde_json::private::") {
+                return Err(A::Error::custom("a name starts with $serde_json::private::"));
+            }
             object.insert(name, members.next_value_seed(inside)?);
         }
         Ok(object.into())
@@ -220,6 +224,14 @@ mod tests {
 
     fn parse(text: &[u8]) -> Result<Value, JsonError> {
         super::parse(text, Limits { values: 100, depth: 4 })
+    }
+
+    #[test]
+    fn a_name_that_another_reader_would_misread_is_refused() {
+        let text = r#"{"cents":{"$serde_json::private::RawValue":"5"}}"#;
+        assert_eq!(serde_json::from_str::<Value>(text).unwrap()["cents"], 5);
+        assert!(parse(text.as_bytes()).is_err());
+        assert!(parse(text.replace('$', r"\u0024").as_bytes()).is_err());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! targets, with strict JSON ([`json`]) and signed requests ([`signature`]).
 //!
 //! Without the prefix `rai_live_` or `rai_test_`, any JWT library can read a token (RFC 7519, RFC
-//! 8037, RFC 9068). This crate must not know the state, such as issued or revoked tokens, so that an
+//! 8037, RFC 9068), except an [`OpaqueToken`]. This crate must not know the state, such as issued or revoked tokens, so that an
 //! SDK can reuse it.
 
 mod claims;
@@ -12,16 +12,18 @@ pub mod json;
 mod jwk;
 mod jws;
 mod key;
+mod opaque;
 mod parse;
 pub mod scope;
 mod sign;
 pub mod signature;
 pub mod target;
 
-pub use claims::{Actor, Claims, OriginClaims, SubjectId};
+pub use claims::{Actor, Claims, OriginClaims, PersonClaims, SubjectId};
 pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};
 pub use jws::{Jws, Malformed};
 pub use key::{Algorithm, NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey, thumbprint};
+pub use opaque::OpaqueToken;
 pub use parse::{ParsedToken, parse, peek_id, read_claims};
 pub use sign::{Signer, signed_len};
 

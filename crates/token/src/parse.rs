@@ -94,12 +94,16 @@ const BEFORE_ID: &[u8] = br#"{"jti":""#;
 /// The length of the id of a token: `tok_` and a ULID.
 const ID_BYTES: usize = 30;
 
-/// Returns the bytes that are the `jti` if AuthRAI has signed the token. Decodes only the start of the
+/// Returns the bytes that are the id of the token if AuthRAI has signed the token. Decodes only the start of the
 /// claims, and checks nothing else.
 pub fn peek_id(token: &str) -> Option<[u8; ID_BYTES]> {
     // With the closing quotation mark, the length is a multiple of 3, which Base64 encodes as a unit.
     let mut start = [0; BEFORE_ID.len() + ID_BYTES + 1];
-    let (_, claims) = token.split_once('.')?;
+    let (head, claims) = token.split_once('.')?;
+    // Our header is much longer than the prefix and the id of an opaque token.
+    if head.len() == Prefix::Live.as_str().len() + ID_BYTES {
+        return head.as_bytes().last_chunk().copied();
+    }
     let encoded = claims.as_bytes().get(..start.len() / 3 * 4)?;
     URL_SAFE_NO_PAD.decode_slice(encoded, &mut start).ok()?;
     start.strip_prefix(BEFORE_ID)?.first_chunk().copied()

@@ -98,10 +98,12 @@ function widestLast(scopes: string[]): string[] {
 function unmistakable(target: string): string {
   const url = URL.canParse(target) ? new URL(target) : null;
   if (url) url.username = url.password = "";
-  return (url?.host ? url.href : target).replace(
-    /[^!-~]/gu,
-    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
-  );
+  return inAscii(url?.host ? url.href : target, /[^!-~]/gu);
+}
+
+/** Escapes every character that could look like another one, or not be seen. */
+function inAscii(text: string, escaped = /[^ -~]| (?= )/gu): string {
+  return text.replace(escaped, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
 }
 
 /** Returns whether a request has been at its place for a second. Agents move the queue with further requests. */
@@ -167,6 +169,16 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
             <code key={scope}>{scope} </code>
           ))}
         </dd>
+        {request.authorization_details && (
+          <>
+            <dt>Details</dt>
+            <dd>
+              <code>{inAscii(JSON.stringify(request.authorization_details))}</code>
+            </dd>
+          </>
+        )}
+        <dt>Works</dt>
+        <dd>{request.single_use ? "once" : "any number of times"}</dd>
       </dl>
       {mutation.error && <Notice error={mutation.error} />}
       <div className="actions">

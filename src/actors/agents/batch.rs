@@ -12,7 +12,10 @@ use authrai_core::{
     id::{ApprovalId, TokenId},
     policy::{Evaluation, PolicyDecision, RuleRef},
     reply::{Throttled, TokenReply},
-    token::{ClientAuth, DenyToken, IssueToken, Parties, TokenDetails, TokenRequest},
+    token::{
+        AuthorizationDetails, ClientAuth, DenyToken, IssueToken, Parties, TokenDetails,
+        TokenRequest,
+    },
 };
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
@@ -42,6 +45,13 @@ pub enum TokenAnswer {
 pub struct SignedToken {
     pub token: Zeroizing<String>,
     pub details: Arc<TokenDetails>,
+    pub action: BoundAction,
+}
+
+/// What binds a token to one action.
+pub struct BoundAction {
+    pub details: Option<Arc<AuthorizationDetails>>,
+    pub single_use: bool,
 }
 
 /// A request that waits for its batch.
@@ -72,11 +82,18 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) 
     for waiting in batch {
         let Waiting { permit, context, request, evaluation, parties, reply, .. } = waiting;
         let id = ApprovalId::from_ulid(mint::ulid());
-        let denial = DenyToken { request: TokenRequest::clone(&request), evaluation, id };
+        let single_use = request.is_single_use(&view.state, parties.agent.tenant, &evaluation);
+        let public_url = Arc::clone(&node.public_url);
+        let denial =
+            DenyToken { request: TokenRequest::clone(&request), evaluation, id, public_url };
         match command(denial, &parties, signer.as_deref(), &view.state, now_ms) {
             Ok((action, token)) => {
                 proposals.push(Proposal::new(context, action, token));
-                handlers.push((permit, reply));
+                handlers.push((
+                    permit,
+                    reply,
+                    BoundAction { details: parties.details, single_use },
+                ));
             }
             // Fails if the client has disconnected.
             Err(error) => drop(reply.send(Err(error))),
@@ -85,10 +102,11 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) 
     // An old view keeps the memory that the state has freed since.
     drop(view);
     let results = node.proposals.commit_batch(proposals).await;
-    for ((permit, reply), result) in handlers.into_iter().zip(results) {
+    for ((permit, reply, action), result) in handlers.into_iter().zip(results) {
         drop(permit);
         // Fails if the client has disconnected. The command has taken effect anyway.
-        let _ = reply.send(result.and_then(typed).map(|completed| completed.map(answer)));
+        let _ = reply
+            .send(result.and_then(typed).map(|completed| completed.map(|it| answer(it, action))));
     }
 }
 
@@ -117,12 +135,16 @@ fn command(
         return Ok((denial.into(), None));
     }
     let signer = signer.ok_or(CommandError::NotReady("it has no signing key yet"))?;
-    let DenyToken { request, evaluation, id } = denial;
+    let DenyToken { request, evaluation, id, .. } = denial;
     let (id, issued_at) = (TokenId(id.0), now_ms / 1000);
     let claims = request.claims(parties, id, issued_at);
     let prefix = parties.agent.tenant.environment.prefix();
-    let (mut token, expires_at) = (signer.signer.sign(prefix, &claims), claims.exp);
-    if !request.has_prefix {
+    let (is_opaque, expires_at) = (request.is_opaque(state, parties, &evaluation), claims.exp);
+    let mut token = match is_opaque {
+        true => signer.signer.sign_opaque(prefix, &claims.jti, expires_at),
+        false => signer.signer.sign(prefix, &claims),
+    };
+    if !is_opaque && !request.has_prefix {
         token.drain(..prefix.as_str().len());
     }
     let (hash, signing_key) = (authrai_token::hash(&token), signer.id);
@@ -130,10 +152,10 @@ fn command(
     Ok((issue.into(), Some(token.into())))
 }
 
-fn answer((reply, token): (TokenReply, Option<ReplySecret>)) -> TokenAnswer {
+fn answer((reply, token): (TokenReply, Option<ReplySecret>), action: BoundAction) -> TokenAnswer {
     match reply {
         TokenReply::Issued(details) => {
-            TokenAnswer::Issued(SignedToken { token: token.unwrap_or_default(), details })
+            TokenAnswer::Issued(SignedToken { token: token.unwrap_or_default(), details, action })
         }
         TokenReply::Pending(approval) => TokenAnswer::Pending(approval),
         TokenReply::Denied(rule) => TokenAnswer::Denied(rule),

@@ -1,11 +1,17 @@
 //! Counts the request of an authenticated caller: towards its own rate limit, and towards that of its
 //! group. The plan sets both.
 //!
-//! The keys of a tenant are one group, and its agents are another. Each purpose has rates of its own, so
+//! The keys of a tenant are one group, its people another, and its agents a third. Each purpose has rates of its own, so
 //! that other requests cannot prevent a revocation. This module must not know how the caller has
 //! proved its identity.
 
-use authrai_core::{agent::Agent, api_key::ApiKey, id::OrgId, operator_key::OperatorKey};
+use authrai_core::{
+    agent::Agent,
+    api_key::ApiKey,
+    id::{OrgId, ProviderId, Tenant},
+    operator_key::OperatorKey,
+    person::Person,
+};
 use axum::http::Extensions;
 
 use super::{
@@ -13,7 +19,11 @@ use super::{
     rate::{RateKey, too_many_of},
 };
 use crate::{
-    api::{app::App, extract::notes::Notes, problem::Problem},
+    api::{
+        app::App,
+        extract::notes::Notes,
+        problem::{Code, Problem},
+    },
     limits,
 };
 
@@ -24,8 +34,15 @@ pub enum Rated<'a> {
     ApiKey(&'a ApiKey),
     /// A key of an operator, who has no plan.
     Operator(&'a OperatorKey),
+    /// A person who uses a permission in this tenant.
+    Person(&'a Person, Tenant),
+    /// A person who needs no permission. Such requests have no group, so that nobody can keep a colleague from
+    /// consenting or from signing out.
+    OwnAffairs(&'a Person),
     /// An OAuth client.
     Agent(&'a Agent),
+    /// An identity provider of this organisation, which calls SCIM.
+    Provider(ProviderId, OrgId),
 }
 
 /// Counts the request with these extensions, and notes the status of the tighter limit for the headers
@@ -41,26 +58,28 @@ pub fn count(
     extensions: &Extensions,
 ) -> Result<(), Problem> {
     let purpose = Purpose::of(extensions);
-    let (id, tenant, are_agents) = match caller {
-        Rated::ApiKey(key) => (key.id.0, Some(key.tenant), false),
-        Rated::Operator(key) => (key.id.0, None, false),
-        Rated::Agent(agent) => (agent.id.0, Some(agent.tenant), true),
-    };
-    let (mut callers, of_group) = match are_agents {
-        true => ("This agent", "All agents of this organisation together, in this environment,"),
-        false => ("This key", "All keys of this organisation together, in this environment,"),
+    let (id, org, group, one) = match caller {
+        Rated::ApiKey(key) => {
+            (key.id.0, Some(key.tenant.org), Some((key.tenant, "keys")), "This key")
+        }
+        Rated::Operator(key) => (key.id.0, None, None, "This key"),
+        Rated::Person(it, tenant) => (it.id.0, Some(it.org), Some((tenant, "people")), "A person"),
+        Rated::Provider(id, org) => (id.0, Some(org), None, "This identity provider"),
+        Rated::OwnAffairs(it) => (it.id.0, Some(it.org), None, "A person"),
+        Rated::Agent(it) => {
+            (it.id.0, Some(it.tenant.org), Some((it.tenant, "agents")), "This agent")
+        }
     };
     let is_urgent = purpose == Purpose::Urgent;
-    let of_plan =
-        tenant.map_or(limits::OPERATOR_REQUESTS_PER_SECOND_MAX, |it| of_plan(app, it.org));
+    let of_plan = org.map_or(limits::OPERATOR_REQUESTS_PER_SECOND_MAX, |org| of_plan(app, org));
     let per_second =
         if is_urgent { of_plan.max(limits::admission::URGENT_PER_SECOND_MIN) } else { of_plan };
     let own = RateKey::Caller(purpose, id);
     let mut taken = app.key_rates.take(&own, per_second);
     // A caller over its limit takes nothing from the others in its group.
-    if let (Ok(status), Some(tenant)) = (taken, tenant) {
-        callers = of_group;
-        let group = RateKey::Group { purpose, tenant, are_agents, are_permitted: is_permitted };
+    let group = group.filter(|_| taken.is_ok());
+    if let (Ok(status), Some((tenant, kind))) = (taken, group) {
+        let group = RateKey::Group { purpose, tenant, kind, are_permitted: is_permitted };
         taken = match app.key_rates.take(&group, per_second) {
             Err(_) if is_urgent && app.key_rates.take_reserve(&own) => Ok(status),
             of_all => of_all.map(|of_all| status.tighter(of_all)),
@@ -68,7 +87,29 @@ pub fn count(
     }
     let (Ok(status) | Err(status)) = taken;
     let _ = Notes::of(extensions).rate.set(status);
-    taken.map(drop).map_err(|status| too_many_of(callers, purpose, status))
+    taken.map(drop).map_err(|status| match group {
+        None => too_many_of(one, purpose, status),
+        Some((_, kind)) => {
+            let all = format!("All {kind} of this organisation together, in this environment,");
+            too_many_of(&all, purpose, status)
+        }
+    })
+}
+
+/// Counts a write that the person or the grant with this id is about to cause. `what` names such writes, as in
+/// "sign-ins of one person".
+///
+/// # Errors
+///
+/// [`Code::RATE_LIMITED`].
+pub fn count_write(app: &App, id: [u8; 16], what: &str) -> Result<(), Problem> {
+    app.key_rates.take_write(id).map_err(|wait_s| {
+        let most = limits::admission::OWN_WRITES_PER_MINUTE;
+        let detail = format!(
+            "Too many {what}: a node takes {most} in a minute. Nothing was done; wait {wait_s} s."
+        );
+        Code::RATE_LIMITED.problem(detail).retry_after(wait_s)
+    })
 }
 
 /// Returns the requests a second that the plan of `org` allows.

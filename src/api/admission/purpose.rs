@@ -30,11 +30,22 @@ pub enum Purpose {
 }
 
 /// The last segments of the urgent routes with POST.
-const URGENT_POSTS: [&str; 6] =
-    ["/revoke", "/revoke-tokens", "/deny", "/rotate", "/rotate-key", "/rotate-secret"];
+const URGENT_POSTS: [&str; 7] = [
+    "/revoke",
+    "/revoke-tokens",
+    "/deny",
+    "/rotate",
+    "/rotate-key",
+    "/rotate-secret",
+    "/scim-secret",
+];
 
-/// The fields of agents, resources and trusted issuers that limit who gets which token.
-const LIMITS_ON_RIGHTS: [&str; 12] = [
+/// The ends of the urgent routes with DELETE.
+const URGENT_DELETES: [&str; 4] = ["id}", "/block", "/scim-secret", "/v1/session"];
+
+/// The fields of agents, resources, trusted issuers, identity providers and people that limit who gets which
+/// right.
+const LIMITS_ON_RIGHTS: [&str; 22] = [
     "allowed_scope",
     "default_scope",
     "max_delegation_depth",
@@ -47,6 +58,16 @@ const LIMITS_ON_RIGHTS: [&str; 12] = [
     "max_age_seconds",
     "single_use",
     "dedicated",
+    "redirect_uris",
+    "public_client",
+    "token_ttl",
+    "person_claims",
+    "detail_types",
+    "required_claims",
+    "role_mappings",
+    "default_role",
+    "accept_id_jag",
+    "roles",
 ];
 
 impl Purpose {
@@ -60,8 +81,14 @@ impl Purpose {
         match *method {
             Method::POST if route.ends_with("/oauth/introspect") => Self::Introspection,
             Method::POST => Self::urgent_if(URGENT_POSTS.iter().any(|end| route.ends_with(end))),
+            // Identity providers report with any of these that a person has left.
+            Method::PATCH | Method::PUT | Method::DELETE if route.starts_with("/scim/") => {
+                Self::Urgent
+            }
             Method::PUT => Self::urgent_if(route == "/v1/billing/plan"),
-            Method::DELETE => Self::urgent_if(route.ends_with("id}")),
+            Method::DELETE => {
+                Self::urgent_if(URGENT_DELETES.iter().any(|end| route.ends_with(end)))
+            }
             _ => Self::Ordinary,
         }
     }
@@ -80,6 +107,7 @@ fn is_urgent_patch(patch: &Value) -> bool {
         "is_active" => value.is_boolean(),
         "rules" => is_denial(patch),
         "default_effect" => value == "deny",
+        "clients" => value["dynamic_registration"] != true,
         "require_signature" | "verify_requires_target" | "registered_resources_only" => {
             value == true
         }

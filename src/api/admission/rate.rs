@@ -87,6 +87,11 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
         Self::with_quota(per_second, Quota::per_second(per_second))
     }
 
+    fn per_minute(most: u32) -> Self {
+        let most = NonZeroU32::new(most).unwrap_or(NonZeroU32::MIN);
+        Self::with_quota(most, Quota::per_minute(most))
+    }
+
     /// Creates buckets that fill at another rate than their status says.
     fn with_quota(per_second: NonZeroU32, quota: Quota) -> Self {
         Self {
@@ -127,31 +132,33 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
 /// The requests that share one rate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RateKey {
-    /// Those with this purpose of the key or the agent with this id.
+    /// Those with this purpose of the key, the person or the agent with this id.
     Caller(Purpose, [u8; 16]),
-    /// Those with one purpose of all keys, or of all agents, of a tenant.
+    /// Those with one purpose of all callers of one kind in a tenant.
     Group {
         purpose: Purpose,
         tenant: Tenant,
-        /// Whether the callers are agents.
-        are_agents: bool,
+        /// The kind of the callers, as in "keys".
+        kind: &'static str,
         /// Whether the callers can make such requests. The others take nothing from them.
         are_permitted: bool,
     },
 }
 
-/// The rate limits of keys and agents on this node.
+/// The rate limits of keys, people and agents on this node.
 pub struct KeyRates {
     by_rate: ArcSwap<BTreeMap<u32, Arc<Buckets<RateKey>>>>,
     reserves: Buckets<RateKey>,
+    writes: Buckets<[u8; 16]>,
 }
 
 impl Default for KeyRates {
     fn default() -> Self {
-        let reserve = NonZeroU32::new(limits::admission::URGENT_RESERVED_PER_MINUTE)
-            .unwrap_or(NonZeroU32::MIN);
-        let reserves = Buckets::with_quota(reserve, Quota::per_minute(reserve));
-        Self { by_rate: ArcSwap::default(), reserves }
+        Self {
+            by_rate: ArcSwap::default(),
+            reserves: Buckets::per_minute(limits::admission::URGENT_RESERVED_PER_MINUTE),
+            writes: Buckets::per_minute(limits::admission::OWN_WRITES_PER_MINUTE),
+        }
     }
 }
 
@@ -160,6 +167,15 @@ impl KeyRates {
     /// whether there was room.
     pub(crate) fn take_reserve(&self, key: &RateKey) -> bool {
         self.reserves.take(key).is_ok()
+    }
+
+    /// Counts a write that the person or the grant with this id causes.
+    ///
+    /// # Errors
+    ///
+    /// The seconds until there is room again.
+    pub(crate) fn take_write(&self, id: [u8; 16]) -> Result<(), u64> {
+        self.writes.take(&id).map(drop).map_err(|status| status.reset_s)
     }
 
     /// Counts a request of `key`, whose limit is `per_second`.

@@ -1,22 +1,18 @@
-//! Authority: an API key or operator key, and its permissions.
+//! Authority: the caller of a route, and its permissions.
 //!
-//! Authority is a type. A handler with a [`Caller`] runs only for a valid API key that has the
-//! permissions, and one with an [`Operator`] only for a valid operator key. Both look the key up in
-//! a [`crate::api::freshness::views::Serving`] view, as a verification does with a token. This module must not know
+//! Authority is a type. A handler with a [`Caller`] runs only for a valid API key or a person's session that
+//! has the permissions, and one with an [`Operator`] only for a valid operator key. This module must not know
 //! the work of a handler.
 
 use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
 use authrai_core::{
-    Action, Actor, Decide, Hash, Permission, ResourceKind, State,
+    Action, Decide, Permission, Permissions, ResourceKind, State,
     agent::Agent,
-    api_key::ApiKey,
     cluster::ClusterOperation,
     collections::{Found, Span},
-    id::{AgentId, Environment, OrgId, Tenant},
-    operator_key::OperatorKey,
-    organization::OrganizationStatus,
-    verify::View,
+    id::{AgentId, Environment, OperatorKeyId, OrgId, Tenant},
+    person::Person,
 };
 use axum::{
     extract::FromRequestParts,
@@ -24,123 +20,69 @@ use axum::{
     response::Response,
 };
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 
 use super::{
     client::Client,
+    cookies,
+    credential::{Claim, Credential},
     idempotency::IdempotencyKey,
-    notes::Notes,
     pagination::List,
+    permissions::{Requires, perm},
+    principal::{Principal, SignedIn},
     reply::{Answer, PathId},
 };
 use crate::{
-    actors::{Completed, Lane, RequestContext},
+    actors::{Completed, RequestContext},
     api::{
-        admission::{
-            caller_rate::{self, Rated},
-            purpose::Purpose,
-        },
         app::App,
         freshness::{
             catch_up::{find, wait_for_min_index},
-            serving::{serve, unavailable},
+            serving::unavailable,
         },
-        layers::request_id::RequestId,
         problem::{Code, Problem, error},
-        wire::session::Identity,
     },
-    secrets::{self, KeyKind},
     sys::clock,
 };
 
-/// A permission as a type, or a pair of them.
-pub trait Requires: Send + Sync + 'static {
-    /// Returns the permissions that an API key needs, all of them.
-    fn permissions() -> impl Iterator<Item = Permission>;
-}
-
-impl<A: Requires, B: Requires> Requires for (A, B) {
-    fn permissions() -> impl Iterator<Item = Permission> {
-        A::permissions().chain(B::permissions())
-    }
-}
-
-macro_rules! permissions {
-    ($($name:ident),+ $(,)?) => {
-        /// The permissions as types, for [`Caller`].
-        pub mod perm {
-            use authrai_core::Permission;
-
-use crate::api::extract::auth::Requires;
-            $(
-                #[doc = concat!("See [`Permission::", stringify!($name), "`].")]
-                pub enum $name {}
-
-                impl Requires for $name {
-                    fn permissions() -> impl Iterator<Item = Permission> {
-                        std::iter::once(Permission::$name)
-                    }
-                }
-            )+
-        }
-    };
-}
-
-permissions! {
-    AgentsRead, AgentsWrite, TokensIssue, TokensRead, TokensRevoke, ApiKeysRead, ApiKeysWrite,
-    AuditRead, PoliciesRead, PoliciesWrite, ApprovalsRead, ApprovalsWrite,
-    DomainsRead, DomainsWrite,
-    BillingRead, BillingWrite,
-    WebhooksRead, WebhooksWrite,
-    ResourcesRead, ResourcesWrite, TrustedIssuersRead, TrustedIssuersWrite,
-}
-
-/// The caller of a route, with a valid API key that has permission `P`, or both of a pair.
-pub struct Caller<P, K = ApiKey> {
+/// The caller of a route: a valid API key, or a person's session, that has the permissions `P`. `K` is the
+/// tenant in which it acts, or the id of an operator key.
+pub struct Caller<P, K = Tenant> {
     /// The node that serves the request.
     pub app: App,
-    pub key: Arc<K>,
+    principal: Principal,
+    own: K,
     context: RequestContext,
     idempotency: Option<IdempotencyKey>,
     permission: PhantomData<P>,
 }
 
 /// The caller of a route for operators, with a valid operator key.
-pub type Operator = Caller<(), OperatorKey>;
+pub type Operator = Caller<(), OperatorKeyId>;
 
 impl<P, K> Caller<P, K> {
-    /// Waits for the log index that the request names, and reads its `Idempotency-Key`.
+    /// Admits the caller of a request who needs `needed`, waits for the log index that the request names, and
+    /// reads its `Idempotency-Key`. `check` refuses a principal that the route does not take.
     async fn new(
         app: &App,
         parts: &Parts,
-        credential: &Credential<'_>,
-        key: Arc<K>,
-        actor: Actor,
-        org: OrgId,
-        key_id: &[u8; 16],
-    ) -> Result<Self, Problem> {
-        let mut context = RequestContext::new(actor, org, RequestId::of(&parts.extensions));
-        context.lane = Lane {
-            is_agent: false,
-            is_test: credential.kind == KeyKind::ApiTest,
-            is_urgent: Purpose::of(&parts.extensions) == Purpose::Urgent,
-        };
+        needed: Permissions,
+        check: impl Fn(&Principal) -> Answer<K>,
+    ) -> Answer<Self> {
+        let credential = credential_of(app, parts)?;
+        let mut principal = Principal::authenticate(app, &credential)?;
+        principal.count(app, needed, &parts.extensions)?;
+        let own = check(&principal)?;
+        let context = principal.context(credential.hash, &parts.extensions);
         if wait_for_min_index(app, waiter(&context), &parts.headers).await? {
-            // The key can have been revoked during the wait.
-            authenticate(app, credential)?;
+            // The caller can have lost a right during the wait.
+            principal = Principal::authenticate(app, &credential)?;
+            check(&principal)?;
         }
-        let secret = authrai_core::Credential::ApiKeySecret(credential.hash);
-        let secret = (credential.kind != KeyKind::Operator).then_some(secret);
-        Ok(Self {
-            app: app.clone(),
-            key,
-            context: RequestContext { credential: secret, ..context },
-            idempotency: IdempotencyKey::read(parts, key_id, credential.text)?,
-            permission: PhantomData,
-        })
+        let idempotency = IdempotencyKey::read(parts, &sender(&principal), credential.text)?;
+        Ok(Self { app: app.clone(), principal, own, context, idempotency, permission: PhantomData })
     }
 
-    /// Returns the organisation of the key; [`OrgId::SYSTEM`] for an operator key.
+    /// Returns the organisation of the caller; [`OrgId::SYSTEM`] for an operator key.
     pub fn org(&self) -> OrgId {
         self.context.org
     }
@@ -211,7 +153,23 @@ fn waiter(context: &RequestContext) -> Client {
     }
 }
 
+/// Returns the id under which the `Idempotency-Key`s of a principal are kept. A person has one for each
+/// environment, so that an answer of one is never repeated in the other.
+fn sender(principal: &Principal) -> Vec<u8> {
+    match principal {
+        Principal::Person(_, environment, _) => {
+            [principal.id().as_slice(), environment.as_str().as_bytes()].concat()
+        }
+        Principal::ApiKey(_) | Principal::Operator(_) => principal.id().into(),
+    }
+}
+
 impl Operator {
+    /// Returns the id of the operator's key.
+    pub fn id(&self) -> OperatorKeyId {
+        self.own
+    }
+
     /// Records an operation on the cluster, which must not start if this fails.
     pub async fn record(&self, operation: ClusterOperation) -> Answer<()> {
         Ok(self.app.requests.record_operation(self.context(), operation).await?)
@@ -219,9 +177,19 @@ impl Operator {
 }
 
 impl<P> Caller<P> {
-    /// Returns the organisation and environment that the key belongs to.
+    /// Returns the organisation and environment in which the caller acts.
     pub fn tenant(&self) -> Tenant {
-        self.key.tenant
+        self.own
+    }
+
+    /// Returns the permissions of the key, or those that the roles of the person give in the environment.
+    pub fn permissions(&self) -> Permissions {
+        self.principal.permissions()
+    }
+
+    /// Returns the caller if it is a person.
+    pub fn person(&self) -> Option<&Arc<Person>> {
+        self.principal.signed_in().map(|it| &it.person)
     }
 
     /// Returns the agent of the caller's tenant with this id.
@@ -246,25 +214,36 @@ impl<P> Caller<P> {
     }
 }
 
+impl<P: Requires> Caller<perm::OrSubject<P>> {
+    /// Checks the permissions of a caller who is not the subject.
+    ///
+    /// # Errors
+    ///
+    /// Names a permission that the caller lacks.
+    pub fn check_permitted(&self) -> Answer<()> {
+        check_rights::<P>(&self.principal).map(drop)
+    }
+}
+
+impl Caller<perm::AnyPerson> {
+    /// Returns the person and their session.
+    ///
+    /// # Panics
+    ///
+    /// Never: the extractor admits only people.
+    pub fn signed_in(&self) -> &SignedIn {
+        self.principal.signed_in().expect("only a person is admitted")
+    }
+}
+
 impl<P: Requires> FromRequestParts<App> for Caller<P> {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
-        let credential = Credential::read(&parts.headers)?;
-        let permits = |key: &ApiKey| P::permissions().all(|it| key.permissions.contains(it));
-        let ValidKey::ApiKey(key) = admit(app, &credential, &parts.extensions, permits)? else {
-            return Err(wrong_kind("an API key (rai_pk_…)", "an operator key"));
-        };
-        if let Some(missing) = P::permissions().find(|needed| !key.permissions.contains(*needed)) {
-            return Err(lacks(missing));
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Answer<Self> {
+        let caller = Self::new(app, parts, P::permissions().collect(), check_rights::<P>).await?;
+        if let Principal::ApiKey(key) = &caller.principal {
+            app.key_use.note(key.id, clock::now_ms());
         }
-        let takes_live = P::permissions().any(Permission::takes_a_live_key);
-        if takes_live && key.tenant.environment == Environment::Test {
-            return Err(wrong_kind("a live API key (rai_pk_live_…)", "a test key"));
-        }
-        let (id, org) = (key.id, key.tenant.org);
-        let caller = Self::new(app, parts, &credential, key, Actor::ApiKey(id), org, &id.0).await?;
-        app.key_use.note(id, clock::now_ms());
         Ok(caller)
     }
 }
@@ -272,221 +251,153 @@ impl<P: Requires> FromRequestParts<App> for Caller<P> {
 impl FromRequestParts<App> for Operator {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
-        let credential = Credential::read(&parts.headers)?;
-        let ValidKey::Operator(key) = admit(app, &credential, &parts.extensions, |_| false)? else {
-            return Err(wrong_kind("an operator key (rai_op_…)", "an API key"));
-        };
-        let id = key.id;
-        let actor = Actor::Operator(id);
-        Self::new(app, parts, &credential, key, actor, OrgId::SYSTEM, &id.0).await
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Answer<Self> {
+        Self::new(app, parts, Permissions::all(), |principal| match principal {
+            Principal::Operator(key) => Ok(key.id),
+            other => Err(wrong_kind("an operator key (rai_op_…)", kind_of(other))),
+        })
+        .await
     }
 }
 
-/// Returns the client of a request to a route that takes no key, or whose key is not checked yet.
+/// Reads the credential of a request. A session counts only below `/v1/`, and only if no other site can have
+/// sent the request.
+fn credential_of<'a>(app: &App, parts: &'a Parts) -> Answer<Credential<'a>> {
+    if !parts.uri.path().starts_with("/v1/") {
+        return Credential::of_key(&parts.headers);
+    }
+    let credential = Credential::read(app, &parts.headers)?;
+    if let Claim::Session(_) = credential.claim {
+        cookies::check_proof(&parts.method, &parts.headers)?;
+    }
+    Ok(credential)
+}
+
+/// Returns the tenant of a principal that can call a route which requires `P`.
+fn check_rights<P: Requires>(principal: &Principal) -> Answer<Tenant> {
+    let is_person = principal.signed_in().is_some();
+    if P::TAKES_A_PERSON && !is_person {
+        return Err(wrong_kind("the session of a person (see /sign-in)", kind_of(principal)));
+    }
+    if let Principal::Operator(_) = principal {
+        return Err(wrong_kind("an API key (rai_pk_…)", kind_of(principal)));
+    }
+    let (tenant, held) = (principal.tenant(), principal.permissions());
+    let missing = P::permissions().find(|needed| !held.contains(*needed));
+    if let Some(missing) = missing.filter(|_| !(P::ADMITS_ANY_PERSON && is_person)) {
+        return Err(lacks::<P>(principal, missing));
+    }
+    let takes_live = P::TAKES_LIVE || P::permissions().any(Permission::takes_a_live_key);
+    match (takes_live && tenant.environment == Environment::Test, is_person) {
+        (false, _) => Ok(tenant),
+        (true, false) => Err(wrong_kind("a live API key (rai_pk_live_…)", "a test key")),
+        (true, true) => Err(wrong_kind("AuthRAI-Environment: live", "the test environment")),
+    }
+}
+
+/// Returns the principal of `headers`, if its credential is valid. Does not count as a request.
+fn principal_in(app: &App, headers: &HeaderMap) -> Option<Principal> {
+    if !headers.contains_key(header::AUTHORIZATION) && !headers.contains_key(header::COOKIE) {
+        return None;
+    }
+    Principal::authenticate(app, &Credential::read(app, headers).ok()?).ok()
+}
+
+/// Returns the client of a request to a route that takes no credential, or whose credential is not checked yet.
 pub fn client_of(app: &App, headers: &HeaderMap, extensions: &Extensions) -> Client {
-    let has_key = headers.contains_key(header::AUTHORIZATION);
-    let credential = has_key.then(|| Credential::read(headers).ok()).flatten();
-    let key = credential.and_then(|credential| authenticate(app, &credential).ok());
-    key.map_or_else(|| Client::anonymous(extensions), |key| key.client())
+    principal_in(app, headers).map_or_else(|| Client::anonymous(extensions), |it| it.client())
 }
 
-/// Returns the id of the key in `headers`, if it is valid. Does not count as a request.
-pub fn key_id(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
-    Some(match authenticate(app, &Credential::read(headers).ok()?).ok()? {
-        ValidKey::ApiKey(key) => key.id.0,
-        ValidKey::Operator(key) => key.id.0,
-    })
+/// Returns the id of the key or of the person in `headers`, if the credential is valid.
+pub fn caller_id(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
+    principal_in(app, headers).map(|principal| principal.id())
 }
 
-/// Returns the key in `headers`, whatever it permits.
+/// Returns the caller of a request, whatever it can do.
 ///
 /// # Errors
 ///
-/// If the key is missing or not valid.
-pub fn identify(
-    app: &App,
-    headers: &HeaderMap,
-    extensions: &Extensions,
-) -> Result<Identity, Problem> {
-    Ok(match admit(app, &Credential::read(headers)?, extensions, |_| true)? {
-        ValidKey::ApiKey(key) => {
-            let view = app.views.without_lease();
-            let organization = view.state.organizations.get(&key.tenant.org);
-            let name = organization.map_or_else(String::new, |it| it.name.clone());
-            let issuer = app.root.issuer(&view.state, key.tenant, &app.issuer);
-            Identity::of_api_key(&key, name, issuer)
-        }
-        ValidKey::Operator(key) => Identity::of_operator_key(&key),
-    })
+/// If the credential is missing or not valid.
+pub fn identify(app: &App, parts: &Parts) -> Answer<Principal> {
+    let principal = Principal::authenticate(app, &credential_of(app, parts)?)?;
+    principal.count(app, Permissions::default(), &parts.extensions)?;
+    Ok(principal)
 }
 
-/// Whether the key in `headers` is valid and has permission `P`, or is an operator key. Does not
-/// count as a request.
+/// Whether the credential in `headers` is valid and has permission `P`, or is an operator key.
 pub fn is_still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> bool {
-    let key = Credential::read(headers).and_then(|credential| authenticate(app, &credential));
-    key.is_ok_and(|key| match key {
-        ValidKey::ApiKey(key) => P::permissions().all(|needed| key.permissions.contains(needed)),
-        ValidKey::Operator(_) => true,
-    })
+    principal_in(app, headers).is_some_and(|principal| permits::<P>(&principal))
 }
 
-/// Checks the key in `headers` again, for a request with a slow body or a long answer. Needs no
-/// lease, unlike [`is_still_permitted`], so that a long download survives a change of leader.
+/// Does the same for a request with a slow body or a long answer. Needs no lease, unlike
+/// [`is_still_permitted`], so that a long download survives a change of leader.
+///
+/// # Errors
+///
+/// If this node knows that the credential is no longer valid, or that a person has lost the permission.
+pub fn recheck_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> Answer<()> {
+    match last_known(app, headers)? {
+        Principal::Operator(_) => Ok(()),
+        other => check_rights::<P>(&other).map(drop),
+    }
+}
+
+/// Checks the key of an operator again, like [`recheck_permitted`].
 ///
 /// # Errors
 ///
 /// If this node knows that the key is no longer valid.
-pub fn recheck(app: &App, headers: &HeaderMap) -> Result<(), Problem> {
-    look_up(&app.views.without_lease(), 0, &Credential::read(headers)?).map(drop)
+pub fn recheck(app: &App, headers: &HeaderMap) -> Answer<()> {
+    last_known(app, headers).map(drop)
 }
 
 /// Checks, without a lease, that this node knows the operator key of a request, then its rate limit.
-pub fn admit_known_operator(app: &App, parts: &Parts) -> Result<(), Problem> {
-    match look_up(&app.views.without_lease(), 0, &Credential::read(&parts.headers)?) {
-        Ok(ValidKey::Operator(key)) => {
-            caller_rate::count(app, Rated::Operator(&key), true, &parts.extensions)
+pub fn admit_known_operator(app: &App, parts: &Parts) -> Answer<()> {
+    let credential = Credential::of_key(&parts.headers)?;
+    match Principal::look_up(&app.views.without_lease().state, 0, &credential) {
+        Ok(operator @ Principal::Operator(_)) => {
+            operator.count(app, Permissions::default(), &parts.extensions)
         }
-        Ok(ValidKey::ApiKey(_)) | Err(_) => Err(unavailable(app)),
+        Ok(Principal::ApiKey(_) | Principal::Person(..)) | Err(_) => Err(unavailable(app)),
     }
 }
 
-/// The key in the `Authorization` header, with a correct checksum. Nothing is known of its
-/// validity.
-struct Credential<'a> {
-    kind: KeyKind,
-    hash: Hash,
-    text: &'a str,
+fn last_known(app: &App, headers: &HeaderMap) -> Answer<Principal> {
+    Principal::look_up(&app.views.without_lease().state, 0, &Credential::read(app, headers)?)
 }
 
-impl<'a> Credential<'a> {
-    fn read(headers: &'a HeaderMap) -> Result<Self, Problem> {
-        let mut values = headers.get_all(header::AUTHORIZATION).iter();
-        let value = values.next().ok_or_else(missing)?;
-        if values.next().is_some() {
-            return Err(invalid("There is more than one Authorization header. Send one."));
-        }
-        let (scheme, text) = value
-            .to_str()
-            .ok()
-            .and_then(|value| value.trim().split_once(' '))
-            .ok_or_else(missing)?;
-        if !scheme.eq_ignore_ascii_case("bearer") {
-            return Err(missing());
-        }
-        let text = text.trim();
-        if authrai_token::Prefix::split(text).is_some() {
-            return Err(invalid(
-                "This is an agent's token, not an API key. POST /v1/tokens/verify checks tokens; \
-                 to call this API, send an API key (rai_pk_…).",
-            ));
-        }
-        // The checksum detects a truncated or mistyped key without a lookup.
-        let (kind, _) = secrets::parse(text)
-            .map_err(|why| invalid(format!("This is not a complete key: {why}.")))?;
-        match kind {
-            KeyKind::AgentLive | KeyKind::AgentTest => Err(invalid(
-                "This is an agent's secret key, with which the agent signs token requests. To call \
-                 this API, send an API key (rai_pk_…).",
-            )),
-            KeyKind::ApiLive | KeyKind::ApiTest | KeyKind::Operator => {
-                Ok(Self { kind, hash: Sha256::digest(text).into(), text })
-            }
-        }
+fn permits<P: Requires>(principal: &Principal) -> bool {
+    matches!(principal, Principal::Operator(_)) || check_rights::<P>(principal).is_ok()
+}
+
+const fn kind_of(principal: &Principal) -> &'static str {
+    match principal {
+        Principal::ApiKey(_) => "an API key",
+        Principal::Person(..) => "the session of a person",
+        Principal::Operator(_) => "an operator key",
     }
-}
-
-#[derive(Debug)]
-enum ValidKey {
-    ApiKey(Arc<ApiKey>),
-    Operator(Arc<OperatorKey>),
-}
-
-impl ValidKey {
-    fn client(&self) -> Client {
-        Client::Organization(match self {
-            Self::ApiKey(key) => key.tenant.org,
-            Self::Operator(_) => OrgId::SYSTEM,
-        })
-    }
-}
-
-/// Checks the key, then its rate limit. `permits` says whether an API key can make the request.
-fn admit(
-    app: &App,
-    credential: &Credential<'_>,
-    extensions: &Extensions,
-    permits: impl Fn(&ApiKey) -> bool,
-) -> Result<ValidKey, Problem> {
-    let key = authenticate(app, credential)?;
-    let _ = Notes::of(extensions).client.set(key.client());
-    let (caller, is_permitted) = match &key {
-        ValidKey::ApiKey(key) => (Rated::ApiKey(key), permits(key)),
-        ValidKey::Operator(key) => (Rated::Operator(key), true),
-    };
-    if Purpose::of(extensions) != Purpose::Introspection {
-        caller_rate::count(app, caller, is_permitted, extensions)?;
-    }
-    Ok(key)
-}
-
-/// Returns the valid key, from a view with a lease.
-fn authenticate(app: &App, credential: &Credential<'_>) -> Result<ValidKey, Problem> {
-    let serving = serve(app)?;
-    look_up(serving.view(), serving.now().latest_ms, credential)
-}
-
-/// Returns the key of `view` that matches the credential and has not expired at `now_ms`.
-fn look_up(view: &View, now_ms: u64, credential: &Credential<'_>) -> Result<ValidKey, Problem> {
-    let state = &view.state;
-    let key = if credential.kind == KeyKind::Operator {
-        state.operator_keys.by_secret(&credential.hash).cloned().map(ValidKey::Operator)
-    } else {
-        let at = now_ms.max(state.clock);
-        state.api_keys.authenticate(&credential.hash, at).cloned().map(ValidKey::ApiKey)
-    };
-    let status = |key: &ApiKey| state.organizations.status(key.tenant.org);
-    match key {
-        Some(ValidKey::ApiKey(key)) if status(&key) == OrganizationStatus::Suspended => {
-            Err(error::organization_suspended())
-        }
-        Some(ValidKey::ApiKey(key)) if state.api_keys.is_suspended(key.id) => {
-            Err(error::api_key_suspended())
-        }
-        Some(ValidKey::ApiKey(key)) if status(&key) == OrganizationStatus::Deleted => {
-            Err(unknown())
-        }
-        Some(key) => Ok(key),
-        None => Err(unknown()),
-    }
-}
-
-fn unknown() -> Problem {
-    invalid(
-        "This key is not valid: it never existed here, it has expired, it was deleted, disabled or \
-         rotated, or its organisation was deleted.",
-    )
-}
-
-fn missing() -> Problem {
-    Code::MISSING_API_KEY.problem(
-        "Send the header Authorization: Bearer <key>, with an API key (rai_pk_…) or, on the \
-         routes for operators, an operator key (rai_op_…).",
-    )
-}
-
-fn invalid(detail: impl Into<std::borrow::Cow<'static, str>>) -> Problem {
-    let challenge = Some("Bearer realm=\"authrai\", error=\"invalid_token\"");
-    Problem { challenge, ..Code::INVALID_API_KEY.problem(detail) }
 }
 
 fn wrong_kind(wanted: &str, got: &str) -> Problem {
     Code::WRONG_KIND_OF_KEY.problem(format!("This route takes {wanted}; this is {got}."))
 }
 
-fn lacks(permission: Permission) -> Problem {
+fn lacks<P: Requires>(principal: &Principal, permission: Permission) -> Problem {
     let permission = permission.as_str();
-    Code::MISSING_PERMISSION.problem(format!(
-        "This key does not have the permission {permission}. Use a key that has it."
-    ))
+    let takes_all = P::permissions().collect::<Permissions>() == Permissions::all();
+    Code::MISSING_PERMISSION.problem(match (principal.signed_in(), takes_all) {
+        (None, false) => {
+            format!("This key does not have the permission {permission}. Use a key that has it.")
+        }
+        (None, true) => format!(
+            "This takes every permission, and this key does not have {permission}. Use a live key \
+             that has all, which an operator can create, or sign in as an administrator."
+        ),
+        (Some(_), false) => format!(
+            "Your roles do not give you the permission {permission} in the {} environment. Ask an \
+             administrator for a role that does.",
+            principal.tenant().environment.as_str()
+        ),
+        (Some(_), true) => "This takes the role admin. Ask an administrator.".into(),
+    })
 }

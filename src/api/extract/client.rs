@@ -3,7 +3,13 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use authrai_core::id::{OrgId, Tenant};
-use axum::{extract::ConnectInfo, http::Extensions};
+use axum::{
+    extract::ConnectInfo,
+    http::{Extensions, HeaderName, request::Parts},
+};
+
+/// The network of the client whose request a learner forwards.
+pub static FORWARDED_FOR: HeaderName = HeaderName::from_static("authrai-forwarded-for");
 
 /// The client of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,6 +48,14 @@ impl Client {
         let peer = extensions.get::<ConnectInfo<SocketAddr>>();
         let unknown = Ipv6Addr::UNSPECIFIED.into();
         Self::Anonymous(peer.map_or(unknown, |ConnectInfo(peer)| network(peer.ip())))
+    }
+
+    /// Does the same, but returns the client behind a learner. Use it only for a limit that protects another
+    /// server, because the learner names that client.
+    pub fn first_sender(parts: &Parts) -> Self {
+        let direct = Self::anonymous(&parts.extensions);
+        let named = parts.headers.get(&FORWARDED_FOR).filter(|_| direct.is_node());
+        named.and_then(|it| it.to_str().ok()?.parse().ok()).map_or(direct, Self::Anonymous)
     }
 
     /// Returns whether this is a node that forwards the requests of others.

@@ -32,13 +32,13 @@ pub struct IdempotencyKey {
 }
 
 impl IdempotencyKey {
-    /// Reads the header of a POST. `id` and `secret` are those of the caller's API key or operator
-    /// key.
+    /// Reads the header of a POST. `id` and `secret` are those of the caller's key, or of the
+    /// person and their session.
     ///
     /// # Errors
     ///
     /// A 400 if the header is not valid.
-    pub fn read(parts: &Parts, id: &[u8; 16], secret: &str) -> Result<Option<Self>, Problem> {
+    pub fn read(parts: &Parts, id: &[u8], secret: &str) -> Result<Option<Self>, Problem> {
         if parts.method != Method::POST {
             return Ok(None);
         }
@@ -72,8 +72,8 @@ fn header(headers: &HeaderMap) -> Result<Option<&[u8]>, Problem> {
     )))
 }
 
-fn record(id: &[u8; 16], path: &str, name: &[u8]) -> Hash {
-    // The id has a fixed length, and a path has no zero byte.
+fn record(id: &[u8], path: &str, name: &[u8]) -> Hash {
+    // An id begins with 16 random bytes, and a path begins with a slash and has no zero byte.
     Sha256::new()
         .chain_update(id)
         .chain_update(path)

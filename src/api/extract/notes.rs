@@ -1,6 +1,6 @@
 //! Data about one request that its extractors leave for each other and for the request layer.
 //!
-//! Only a request with an `Authorization` header, or to an OAuth endpoint, has notes; the others have no data
+//! Only a request with an `Authorization` header or a cookie, or to an OAuth endpoint, has notes; the others have no data
 //! to share.
 
 use std::sync::{Arc, OnceLock};
@@ -18,7 +18,7 @@ pub struct Notes {
     pub rate: OnceLock<RateStatus>,
     /// The client whose budget holds the answer, if the key is valid.
     pub client: OnceLock<Client>,
-    /// Set if an agent has failed to authenticate itself.
+    /// Set if an agent or an identity provider has failed to authenticate itself.
     pub failure: OnceLock<()>,
     /// The digest of the body.
     pub body: OnceLock<Hash>,

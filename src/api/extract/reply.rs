@@ -7,8 +7,9 @@ use std::{fmt, str::FromStr};
 use authrai_core::{
     ResourceKind,
     id::{
-        AgentId, ApiKeyId, ApprovalId, DeliveryId, DomainId, IdentityId, NotAnId, OperatorKeyId,
-        OrgId, PolicyId, ResourceId, SigningKeyId, TokenId, TrustedIssuerId, WebhookId,
+        AgentId, ApiKeyId, ApprovalId, DeliveryId, DomainId, GrantId, IdentityId, NotAnId,
+        OperatorKeyId, OrgId, PersonId, PolicyId, ProviderId, ResourceId, SessionId, SigningKeyId,
+        TokenId, TrustedIssuerId, WebhookId,
     },
 };
 use axum::{
@@ -57,6 +58,10 @@ path_ids! {
     ResourceId => ProtectedResource,
     TrustedIssuerId => TrustedIssuer,
     IdentityId => Identity,
+    ProviderId => IdentityProvider,
+    PersonId => Person,
+    SessionId => Session,
+    GrantId => Grant,
 }
 
 /// Returns the 404 for a malformed id. It must not say that the resource does not exist: the text can

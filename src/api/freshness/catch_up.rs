@@ -140,7 +140,8 @@ async fn committed_index(app: &App, client: Client) -> Result<u64, Problem> {
     }
 }
 
-async fn wait_applied(app: &App, index: u64) -> Result<(), Problem> {
+/// Waits until this node has applied a committed entry.
+pub async fn wait_applied(app: &App, index: u64) -> Result<(), Problem> {
     // Boxed, because the future of every handler would otherwise contain this large and rare one.
     match Box::pin(app.handle.wait_applied(index, MIN_INDEX_WAIT)).await {
         Ok(_) => Ok(()),

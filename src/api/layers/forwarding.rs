@@ -33,10 +33,18 @@ use crate::{
             purpose::{self, Purpose},
         },
         app::App,
-        extract::{Client, LOG_INDEX, Payer, auth, body::receive, client::address_of_node},
+        extract::{
+            Client, LOG_INDEX, Payer, auth,
+            body::receive,
+            client::{FORWARDED_FOR, address_of_node},
+        },
         handover::FORWARDED_REQUEST,
         oauth,
-        problem::{Code, Problem, error_format::ErrorFormat, internal_error},
+        problem::{
+            Code, Problem,
+            error_format::{ErrorFormat, is_page},
+            internal_error,
+        },
         routes::session,
     },
     fair::{Capacity, FairQueue, Full, Limiter, Permit},
@@ -106,15 +114,14 @@ fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
 /// The stream never ends, and the clock is that of this node, so neither can be forwarded.
 const NOT_FORWARDED: [&str; 2] = ["/v1/audit/stream", "/v1/cluster/clock"];
 
-/// Whether a learner answers a request itself: a read, a verification, the end of a session, or a
-/// confirmation of its own clock. It forwards all other requests of a browser's session, because only voters have the key
-/// file that opens it.
-fn is_local(method: &Method, path: &str, has_session: bool) -> bool {
-    if session::is_end(method, path) {
-        return true;
-    }
-    if has_session {
+/// Whether a learner answers a request itself: a read, a verification, or a confirmation of its own clock. Only
+/// voters have the key file, so it also forwards the pages, SCIM, and the requests with the cookie of a key.
+fn is_local(method: &Method, path: &str, has_key_cookie: bool) -> bool {
+    if has_key_cookie {
         return NOT_FORWARDED.contains(&path);
+    }
+    if is_page(path) || path.starts_with("/scim/") {
+        return false;
     }
     method.is_safe()
         || !["/v1/", "/o/", "/oauth/"].iter().any(|start| path.starts_with(start))
@@ -133,12 +140,15 @@ pub async fn forward_writes(
     let id = RequestId::from_headers(request.headers());
     let format = ErrorFormat::of(&request);
     let failed = |problem: Problem| format.finish(problem, id.as_str());
-    let has_session = session::is_used(&app, &request);
+    if session::only_deletes_cookie(&app, &request) {
+        return next.run(request).await;
+    }
+    let has_key_cookie = session::has_key_cookie(&app, &request);
     let (request, has_assertion) = match find_assertion(&app, request).await {
         Ok(found) => found,
         Err(problem) => return failed(problem),
     };
-    if !has_assertion && is_local(request.method(), request.uri().path(), has_session) {
+    if !has_assertion && is_local(request.method(), request.uri().path(), has_key_cookie) {
         return next.run(request).await;
     }
     let forwarded = async {
@@ -150,7 +160,7 @@ pub async fn forward_writes(
             is_urgent: Purpose::of(request.extensions()) == Purpose::Urgent,
         };
         let is_of_agent =
-            oauth::is_endpoint(request.uri().path()) && key_of(&app, request.headers()).is_none();
+            oauth::is_endpoint(request.uri().path()) && !has_key(&app, request.headers());
         if is_of_agent {
             app.auth_failures.admit(payer)?;
         }
@@ -159,18 +169,26 @@ pub async fn forward_writes(
         let has_failed = response.headers_mut().remove(&FAILED).is_some();
         if is_of_agent && (has_failed || response.status() == StatusCode::UNAUTHORIZED) {
             app.auth_failures.fail(payer)?;
+        } else if has_failed && matches!(format, ErrorFormat::Scim) {
+            app.auth_failures.fail(Payer { is_urgent: true, ..payer })?;
         }
         Ok(response)
     };
     forwarded.await.unwrap_or_else(failed)
 }
 
-/// Returns the id of the valid key in `headers`, which OAuth clients can send as HTTP Basic credentials.
-fn key_of(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
+/// Returns the id of the valid key or person in `headers`. OAuth clients can send a key as HTTP Basic credentials.
+fn caller_of(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
     match oauth::bearer_of_basic(headers) {
-        Some(bearer) => auth::key_id(app, &HeaderMap::from_iter([(header::AUTHORIZATION, bearer)])),
-        None => auth::key_id(app, headers),
+        Some(bearer) => {
+            auth::caller_id(app, &HeaderMap::from_iter([(header::AUTHORIZATION, bearer)]))
+        }
+        None => auth::caller_id(app, headers),
     }
+}
+
+fn has_key(app: &App, headers: &HeaderMap) -> bool {
+    headers.contains_key(header::AUTHORIZATION) && caller_of(app, headers).is_some()
 }
 
 /// The start of a form parameter with which an agent authenticates itself.
@@ -199,7 +217,7 @@ pub struct ForwardingLimits {
     urgent: FairQueue<UrgentCaller>,
 }
 
-/// The sender of an urgent request, with the id of its key if it has a valid one.
+/// The sender of an urgent request, with the id of its key or person if the credential is valid.
 type UrgentCaller = (Payer, Option<[u8; 16]>);
 
 impl Default for ForwardingLimits {
@@ -245,10 +263,17 @@ async fn forward(
     let (mut parts, body) = request.into_parts();
     let body = receive(&parts, body).await?;
     let _place = match payer.is_urgent && body.len() <= limits::oauth::FORM_MAX_BYTES {
-        true => Either::Left(forwarding.urgent.take((payer, key_of(app, &parts.headers)), 1).await),
+        true => {
+            Either::Left(forwarding.urgent.take((payer, caller_of(app, &parts.headers)), 1).await)
+        }
         false => Either::Right(forwarding.enter(client)?),
     };
     id.write_to(&mut parts.headers);
+    if let Client::Anonymous(network) = payer.client
+        && let Ok(network) = HeaderValue::try_from(network.to_string())
+    {
+        parts.headers.insert(FORWARDED_FOR.clone(), network);
+    }
     let head = Head {
         method: parts.method.to_string(),
         target: parts.uri.path_and_query().map_or("/", |target| target.as_str()).to_owned(),
@@ -377,6 +402,12 @@ mod tests {
             (Method::POST, "/docs", true),
             (Method::POST, "/v1/tokens", false),
             (Method::POST, "/v1/tokens/revoke", false),
+            (Method::POST, "/v1/tokens/consume", false),
+            (Method::POST, "/oauth/register", false),
+            (Method::GET, "/oauth/authorize", false),
+            (Method::GET, "/sign-in", false),
+            (Method::GET, "/approvals/x", false),
+            (Method::GET, "/scim/v2/x/Users", false),
             (Method::POST, "/v1/cluster/clock", true),
             (Method::POST, "/v1/cluster/keys/rotate", false),
             (Method::DELETE, "/v1/cluster/nodes/3", false),

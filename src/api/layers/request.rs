@@ -55,8 +55,10 @@ pub async fn layer(
     let trace = trace::of_request(&method, route, request.headers(), id.as_str());
     let path = request.uri().path();
     // The metadata of OAuth is public, and says itself how long caches keep it.
-    let is_secret = path.starts_with("/v1/") || path.contains("/oauth/");
+    let is_secret =
+        path.starts_with("/v1/") || path.starts_with("/scim/") || path.contains("/oauth/");
     let can_have_caller = request.headers().contains_key(header::AUTHORIZATION)
+        || request.headers().contains_key(header::COOKIE)
         || matches!(format, ErrorFormat::OAuth { .. });
     let notes = can_have_caller.then(Arc::<Notes>::default);
     if let Some(notes) = &notes {

@@ -41,7 +41,7 @@ pub fn read_access(
     let of_parent = exchange.map(|exchange| &*exchange.access.target_service);
     let target = Target::read(state, server, form, of_parent, only)?;
     if !services().all(|all| all.iter().any(|one| is_same(one, &target.name))) {
-        return Err(refused("must be one that the assertion names"));
+        return Err(refused("must be one that the assertion or the consent names"));
     }
     let allowed: Vec<&[String]> = bounds.iter().filter_map(|it| it.scope.as_deref()).collect();
     let of_parent = exchange.map(|exchange| &*exchange.access.scope);
@@ -167,7 +167,7 @@ fn requested_scopes(
             chosen.ok_or_else(|| refused(NO_SCOPE.into()))?.to_vec()
         }
     };
-    // Clients add it to get a refresh token, which does not exist here.
+    // Clients add it to get a refresh token, which every consent gives and no other grant does.
     scope.retain(|one| one != "offline_access");
     Ok(scope)
 }
@@ -204,7 +204,7 @@ const NO_SCOPE: &str = "is required, because neither the agent nor the service h
 
 /// Returns the requested scopes that are within `bound`. A wildcard that exceeds it is replaced by the
 /// scopes of `bound` that it covers.
-fn within(requested: &[String], bound: &[String]) -> Vec<String> {
+pub(super) fn within(requested: &[String], bound: &[String]) -> Vec<String> {
     let (mut scopes, mut seen) = (Vec::new(), BTreeSet::new());
     for one in requested {
         let is_within = bound.iter().any(|known| scope::covers(known, one));

@@ -34,6 +34,7 @@ use crate::{
             caller_rate::{self, Rated},
             purpose::Purpose,
         },
+        app::App,
         freshness::{catch_up::find, serving::serve},
         layers::request_id::RequestId,
         problem::{Code, Problem, error::organization_suspended},
@@ -132,14 +133,17 @@ impl Request<'_> {
             let agent = Rated::Agent(&client.agent);
             caller_rate::count(self.app, agent, refusal.is_none(), self.extensions)?;
         }
-        let org = client.agent.tenant.org;
-        let status = self.app.views.without_lease().state.organizations.status(org);
-        if status == OrganizationStatus::Suspended {
-            return Err(organization_suspended());
-        }
+        self.check_organization()?;
         let Some(refused) = refusal else { return Ok(client) };
         self.use_up(client.agent.id, client.signed).await?;
         Err(refused)
+    }
+
+    /// Refuses the clients of a suspended organisation.
+    pub(super) fn check_organization(&self) -> Result<(), Problem> {
+        let status =
+            self.app.views.without_lease().state.organizations.status(self.server.tenant.org);
+        if status == OrganizationStatus::Suspended { Err(organization_suspended()) } else { Ok(()) }
     }
 
     /// Returns the refusal of an agent that names another agent, lacks a required signature, or is not active.
@@ -153,12 +157,12 @@ impl Request<'_> {
                 "This agent has require_signature, so the token of a platform is not enough. Send an \
                  assertion that the agent has signed as client_assertion, or remove require_signature.",
             ))
-        } else if self.app.views.without_lease().state.agents.suspended.contains(&agent.id) {
-            Some(CommandError::Refused(Refusal::AgentSuspended(())).into())
-        } else if agent.status == AgentStatus::Paused {
-            Some(Code::AGENT_PAUSED.problem("The agent is paused, and gets no tokens."))
+        } else if agent.is_host {
+            Some(invalid_client(
+                "This agent stands for a host, and gets tokens only when a person consents.",
+            ))
         } else {
-            None
+            inactive(self.app, agent)
         }
     }
 
@@ -192,17 +196,21 @@ impl Request<'_> {
             || ["client_secret", "client_assertion"].iter().any(is_given)
     }
 
+    /// Refuses a request with several credentials (RFC 6749, section 2.3).
+    pub(super) fn check_one_way(&self) -> Result<(), Problem> {
+        let in_form =
+            ["client_secret", "client_assertion"].into_iter().filter_map(|it| self.form.get(it));
+        match in_form.count() + usize::from(self.headers.contains_key(header::AUTHORIZATION)) {
+            0 | 1 => Ok(()),
+            _ => Err(invalid_request("The request authenticates the client in two ways. Use one.")),
+        }
+    }
+
     async fn find_client(&self) -> Result<AgentClient, Problem> {
+        self.check_one_way()?;
         let form = self.form;
         let by_header = basic(self.headers);
         let (secret, assertion) = (form.get("client_secret"), form.get("client_assertion"));
-        let has_header = self.headers.contains_key(header::AUTHORIZATION);
-        let ways = [has_header, secret.is_some(), assertion.is_some()];
-        if ways.into_iter().filter(|used| *used).count() > 1 {
-            return Err(invalid_request(
-                "The request authenticates the client in two ways. Use one.",
-            ));
-        }
         let named = form.get("client_id");
         match (&by_header, secret, assertion) {
             (Some((id, secret)), ..) => self.by_secret(id, secret).await,
@@ -242,7 +250,8 @@ impl Request<'_> {
         })
     }
 
-    async fn by_assertion(&self, text: &str, named: Option<&str>) -> Result<AgentClient, Problem> {
+    /// Reads the `client_assertion`, without checking it.
+    pub(super) fn read_jws<'t>(&self, text: &'t str) -> Result<Jws<'t>, Problem> {
         let kind = self.form.get("client_assertion_type");
         if !matches!(kind, Some(CLIENT_ASSERTION | SPIFFE_ASSERTION)) {
             let message = format!("client_assertion_type must be {CLIENT_ASSERTION}.");
@@ -252,33 +261,33 @@ impl Request<'_> {
                 Some(_) => invalid_client(message),
             });
         }
-        let not_valid = |why: &dyn std::fmt::Display| {
-            invalid_client(format!("The client_assertion is not valid: {why}."))
-        };
         let jws = Jws::read(text, crate::limits::oauth::ASSERTION_MAX_BYTES);
-        let jws = jws.ok_or_else(|| not_valid(&"it is not a signed JWT"))?;
-        let is_own = jws.text("iss").is_some_and(|issuer| issuer.parse::<AgentId>().is_ok());
-        if !is_own {
-            return workload::identify(self, &jws, named).await.map(AgentClient::of_workload);
-        }
-        jws.check_verifiable().map_err(|why| not_valid(&why))?;
+        jws.ok_or_else(|| not_valid("it is not a signed JWT"))
+    }
+
+    /// Checks the claims of an assertion that the client has signed itself. Also returns the time of the check.
+    pub(super) fn read_assertion<'t>(&self, jws: Jws<'t>) -> Result<(Assertion<'t>, u64), Problem> {
+        jws.check_verifiable().map_err(not_valid)?;
         let issuer = &self.server.issuer;
         let audiences = [issuer.clone(), format!("{issuer}/"), format!("{issuer}/oauth/token")];
         let now_s = serve(self.app)?.now().latest_ms / 1000;
         let assertion = Assertion::read(jws, &audiences, now_s, limits::ASSERTION_TTL_MAX_S);
-        let assertion = assertion.map_err(|error| not_valid(&error))?;
+        Ok((assertion.map_err(not_valid)?, now_s))
+    }
+
+    async fn by_assertion(&self, text: &str, named: Option<&str>) -> Result<AgentClient, Problem> {
+        let jws = self.read_jws(text)?;
+        let is_own = jws.text("iss").is_some_and(|issuer| issuer.parse::<AgentId>().is_ok());
+        if !is_own {
+            return workload::identify(self, &jws, named).await.map(AgentClient::of_workload);
+        }
+        let (assertion, now_s) = self.read_assertion(jws)?;
         let agent = self.find_agent(&assertion.subject).await?;
         let keys = assertion.keys(&agent.public_key, &agent.client.keys);
         if !proofs::is_signed_by_any(self.app, self.payer(), &assertion.jws, keys).await? {
             return Err(unknown_agent());
         }
-        check_unused(&serve(self.app)?.view().state, &agent, &assertion)?;
-        let signed = SignedRequest {
-            key_epoch: agent.key_epoch,
-            created_s: now_s,
-            expires_s: Some(assertion.expires_s),
-            nonce: assertion.nonce,
-        };
+        let signed = use_once(self.app, &agent, &assertion, now_s)?;
         let (auth, credential) =
             (ClientAuth::Key, Some(Credential::AgentSignature(agent.key_epoch)));
         Ok(AgentClient { agent, auth, credential, signed: Some(signed), workload: None })
@@ -295,6 +304,35 @@ impl Request<'_> {
         let agent = find(self.app, self.client(), search).await?;
         agent.filter(|agent| agent.status != AgentStatus::Revoked).ok_or_else(unknown_agent)
     }
+}
+
+/// Returns the refusal of an agent that is paused, or suspended since a restore.
+pub(super) fn inactive(app: &App, agent: &Agent) -> Option<Problem> {
+    if app.views.without_lease().state.agents.suspended.contains(&agent.id) {
+        return Some(CommandError::Refused(Refusal::AgentSuspended(())).into());
+    }
+    let is_paused = agent.status == AgentStatus::Paused;
+    is_paused.then(|| Code::AGENT_PAUSED.problem("The agent is paused, and gets no tokens."))
+}
+
+fn not_valid(why: impl std::fmt::Display) -> Problem {
+    invalid_client(format!("The client_assertion is not valid: {why}."))
+}
+
+/// Returns the form in which the core accepts a checked assertion once.
+pub(super) fn use_once(
+    app: &App,
+    agent: &Agent,
+    assertion: &Assertion<'_>,
+    now_s: u64,
+) -> Result<SignedRequest, Problem> {
+    check_unused(&serve(app)?.view().state, agent, assertion)?;
+    Ok(SignedRequest {
+        key_epoch: agent.key_epoch,
+        created_s: now_s,
+        expires_s: Some(assertion.expires_s),
+        nonce: assertion.nonce,
+    })
 }
 
 /// Refuses an assertion that was used, or that can have been used after the backup from which the cluster is

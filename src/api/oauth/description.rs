@@ -23,7 +23,8 @@ pub fn describe(document: &mut Value) {
         "Get a token as an agent",
         "Issues a token to the agent that authenticates itself: with its id and its secret key, \
          with an assertion that it has signed, or with a token of its platform (RFC 6749, RFC \
-         7523, RFC 8693). While a person has to approve the request, the error is \
+         7523, RFC 8693). A client to which a person has consented sends its code or its refresh \
+         token instead, and if it is public, only its `client_id`. While a person has to approve the request, the error is \
          `authorization_pending`: send the same request again.",
         ("The new token.", &token()),
         Some(token_request()),
@@ -43,11 +44,14 @@ pub fn describe(document: &mut Value) {
     paths["/oauth/revoke"]["post"] = operation(
         "revokeOAuthToken",
         "Revoke a token as an agent",
-        "Revokes a token and all that derive from it (RFC 7009). The answer arrives once no node \
-         accepts them.",
+        "Revokes a token and all that derive from it (RFC 7009). A refresh token ends its whole \
+         grant. A public client sends only its `client_id`. The answer arrives once no node accepts \
+         the tokens.",
         ("The token is not valid, or no longer.", &Value::Null),
         Some(about_token()),
     );
+    paths["/oauth/authorize"]["get"] = authorization();
+    paths["/oauth/register"]["post"] = registration();
     document["components"]["schemas"]["OAuthError"] = error();
 }
 
@@ -90,6 +94,63 @@ fn operation(
     operation
 }
 
+/// The authorization endpoint, which answers with pages.
+fn authorization() -> Value {
+    let parameters = [
+        ("response_type", true, "`code`."),
+        ("client_id", true, "The id of an agent, the URL of a metadata document, or the id from a registration."),
+        ("redirect_uri", true, "A redirect URI of the client. Only the port of one on loopback can differ."),
+        ("code_challenge", true, "The SHA-256 of the verifier, in base64url (RFC 7636)."),
+        ("code_challenge_method", true, "`S256`."),
+        ("state", false, "A value that the redirect repeats."),
+        ("scope", false, "The scopes, separated by spaces. Those that the resource lacks are left out."),
+        ("resource", false, "The URL of a registered resource. Required unless there is exactly one."),
+    ]
+    .map(|(name, required, description)| {
+        json!({"name": name, "in": "query", "required": required, "description": description, "schema": {"type": "string"}})
+    });
+    let page = |description: &str| json!({"description": description, "content": {"text/html": {"schema": {"type": "string"}}}});
+    json!({
+        "tags": ["OAuth"], "operationId": "authorize", "summary": "Ask a person for consent", "security": [],
+        "description": "A client opens this URL in a browser (RFC 6749, section 4.1). The person signs in and \
+            decides. Then the browser returns to `redirect_uri` with `code`, `state` and `iss`, or with \
+            `error=access_denied`. Every earlier error is a page, and never a redirect.",
+        "parameters": parameters,
+        "responses": {
+            "200": page("The consent page."),
+            "303": {"description": "The person must sign in first."},
+            "default": page("The reason why the person cannot decide, and the remedy."),
+        },
+    })
+}
+
+/// The registration endpoint, which takes JSON.
+fn registration() -> Value {
+    let uris = json!({"type": "array", "items": {"type": "string"}, "description": "The addresses for its codes."});
+    let metadata = json!({
+        "type": "object", "required": ["redirect_uris"],
+        "properties": {"client_name": text("The name that people see."), "redirect_uris": uris},
+    });
+    let mut client = metadata.clone();
+    client["required"] = json!(["client_id", "client_name", "redirect_uris"]);
+    client["properties"]["client_id"] = text("The id of the client. It never expires.");
+    let body = |schema: Value| json!({"application/json": {"schema": schema}});
+    json!({
+        "tags": ["OAuth"], "operationId": "registerClient", "summary": "Register a public client", "security": [],
+        "description": "Returns the id with which a client asks people for consent (RFC 7591). Nothing is \
+            stored, and equal metadata gets an equal id. Redirect URIs that the setting `clients` does not allow \
+            are left out.",
+        "requestBody": {"required": true, "content": body(metadata)},
+        "responses": {
+            "201": {"description": "The client.", "content": body(client)},
+            "default": {
+                "description": "The client is not registered; `error` says why.",
+                "content": body(json!({"$ref": "#/components/schemas/OAuthError"})),
+            },
+        },
+    })
+}
+
 fn text(description: &str) -> Value {
     json!({"type": "string", "description": description})
 }
@@ -97,7 +158,7 @@ fn text(description: &str) -> Value {
 /// The parameters with which a client proves its identity, unless it uses HTTP Basic.
 fn with_client(mut schema: Value) -> Value {
     for (name, description) in [
-        ("client_id", "The id of the agent."),
+        ("client_id", "The id of the agent, or of the client to which a person has consented."),
         ("client_secret", "The secret key of the agent."),
         ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"),
         ("client_assertion", "A JWT that the agent, or its platform, has signed."),
@@ -119,7 +180,13 @@ fn token_request() -> Value {
             "audience": text("The name of that service, if it has no URL."),
             "ttl": {"type": "integer", "minimum": 1, "maximum": limits::TTL_MAX_S},
             "intent": text("The purpose of the token."),
+            "authorization_details": text("The one action that the token is to allow: a JSON array (RFC 9396)."),
+            "single_use": {"type": "boolean", "description": "Whether the token is to work once."},
             "may_act": text("The id of an agent that can exchange the token."),
+            "code": text("For authorization_code: the code from the redirect."),
+            "code_verifier": text("For authorization_code: the verifier of the challenge (RFC 7636)."),
+            "redirect_uri": text("For authorization_code: the same value as in the authorization request."),
+            "refresh_token": text("For refresh_token: the newest refresh token of the grant."),
             "assertion": text("For jwt-bearer: the token of the platform, or an assertion about a person."),
             "subject_token": text("For token-exchange: the token to exchange."),
             "subject_token_type": text("urn:ietf:params:oauth:token-type:access_token"),
@@ -144,6 +211,9 @@ fn token() -> Value {
             "expires_in": {"type": "integer", "description": "The life of the token, in seconds."},
             "scope": text("The granted scopes, separated by spaces."),
             "token_id": text("The id of the token."),
+            "refresh_token": text("The current refresh token, if a person has consented."),
+            "authorization_details": {"$ref": "#/components/schemas/AuthorizationDetails"},
+            "single_use": {"type": "boolean", "description": "Present if the token works once."},
             "issued_token_type": text("The type of the token, after an exchange."),
             "resource": text("The URL of the token's service, if the grant was an assertion."),
         },
@@ -162,6 +232,7 @@ fn error() -> Value {
             "code": text("The same `code` as in the errors of other routes, which says more."),
             "request_id": text("The id of the request."),
             "approval_id": text("The approval for which the request waits."),
+            "approval_url": text("The page on which a person answers."),
             "interval": {"type": "integer", "description": "The seconds between two attempts."},
             "approval_expires_in": {"type": "integer", "description": "The seconds until the approval expires."},
         },

@@ -62,6 +62,7 @@ const TABLE: &[(u16, &str, &[Code])] = &[
     ),
     (404, "invalid_request", &[Code::NO_SUCH_ROUTE]),
     (405, "invalid_request", &[Code::METHOD_NOT_ALLOWED]),
+    (400, "invalid_authorization_details", &[Code::INVALID_AUTHORIZATION_DETAILS]),
     (400, "invalid_scope", &[Code::INSUFFICIENT_SCOPE]),
     (
         503,
@@ -86,6 +87,9 @@ pub fn oauth_for(challenge: Option<&'static str>, problem: Problem) -> Problem {
     let found = TABLE.iter().find(|(.., codes)| codes.contains(&problem.code));
     let (status, error) = match problem.errors.first().map(|error| error.field.as_str()) {
         Some(field) if field.starts_with("scope") => (400, "invalid_scope"),
+        Some(field) if field.starts_with("authorization_details") => {
+            (400, "invalid_authorization_details")
+        }
         Some("resource" | "audience" | "target_service") => (400, "invalid_target"),
         // Every other problem means that the request itself is wrong.
         _ => found.map_or((400, "invalid_request"), |(status, error, _)| (*status, *error)),

@@ -1,93 +1,33 @@
-//! Introspection (RFC 7662) and revocation (RFC 7009).
+//! Introspection (RFC 7662).
 //!
-//! An API key sees and revokes every token of its tenant, and an agent its own and those that derive from
-//! them. The agent of a service also sees the tokens for that service. Everything else is "not active" to
-//! introspection, so it tells a stranger nothing.
+//! An API key sees every token of its tenant, and an agent its own and those that derive from them. The agent
+//! of a service also sees the tokens for that service. Everything else is "not active", so it tells a stranger
+//! nothing. So is a refresh token, which no service must accept.
 
 use authrai_core::{
-    Refusal,
     id::AgentId,
-    token::{ANY_TARGET, Lineage, RevokeToken, TokenFingerprint},
+    token::{ANY_TARGET, Lineage, TokenFingerprint},
     verify::{Reason, Valid, Verdict},
 };
 use axum::{
     Json,
-    extract::{FromRequestParts, Request, State},
-    http::{HeaderValue, StatusCode, header},
-    response::{IntoResponse, Response},
+    extract::{Request, State},
 };
 use serde_json::{Value, json};
 
 use super::{
-    client_auth::bearer_of_basic,
-    error::{as_error, invalid_client, invalid_request},
-    request::{self, read_form},
+    asker::{authenticate, token_in},
+    error::as_error,
+    request::read_form,
     server::Server,
 };
-use crate::{
-    actors::{CommandError, RequestContext},
-    api::{
-        app::App,
-        extract::{Answer, Caller, Client, LOG_INDEX, auth::Requires, body::receive, perm},
-        freshness::catch_up::catch_up_for_min_index,
-        problem::{Code, Problem},
-        routes::verify::verdict_on,
-        wire::token::{revocation::TokenName, verdict::VerifyToken},
-    },
-    oauth::Form,
+use crate::api::{
+    app::App,
+    extract::{Answer, Client, body::receive, perm},
+    problem::{Code, Problem},
+    routes::verify::verdict_on,
+    wire::token::verdict::VerifyToken,
 };
-
-/// The refusals of an assertion that the cluster has no room to remember.
-const QUOTAS: [Code; 2] = [Code::LIMIT_REACHED, Code::PLAN_LIMIT_REACHED];
-
-/// The party that asks about a token.
-struct Asker {
-    context: RequestContext,
-    /// `None` for an API key.
-    agent: Option<AgentId>,
-}
-
-/// Reads the form, and authenticates its sender: an API key with permission `P`, or an agent.
-async fn read<P: Requires>(app: &App, server: &Server, request: Request) -> Answer<(Form, Asker)> {
-    let (mut parts, body) = request.into_parts();
-    let form = read_form(&parts, &receive(&parts, body).await?)?;
-    if let Some(bearer) = bearer_of_basic(&parts.headers) {
-        parts.headers.insert(header::AUTHORIZATION, bearer);
-    }
-    let given = parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let has_key = given.is_some_and(|value| value.to_ascii_lowercase().starts_with("bearer "));
-    let has_secret = ["client_secret", "client_assertion"].iter().any(|it| form.get(it).is_some());
-    if has_key && has_secret {
-        return Err(invalid_request("The request authenticates its sender in two ways. Use one."));
-    }
-    let asker = if has_key {
-        let caller = Caller::<P>::from_request_parts(&mut parts, app).await?;
-        if caller.tenant() != server.tenant {
-            return Err(invalid_client(
-                "The API key belongs to another organisation or environment.",
-            ));
-        }
-        Asker { context: caller.context(), agent: None }
-    } else {
-        let (headers, extensions) = (&parts.headers, &parts.extensions);
-        let request = request::Request { app, server, headers, extensions, form: &form };
-        catch_up_for_min_index(app, request.client(), headers).await?;
-        let client = request.authenticate().await?;
-        if client.workload.as_ref().is_some_and(|workload| workload.has_single_use) {
-            return Err(invalid_client(
-                "This token of the platform works once, for a token request. Authenticate in another way.",
-            ));
-        }
-        let id = client.agent.id;
-        match request.use_up(id, client.signed).await {
-            // No quota stops a revocation, and the same quota stops a replay of the assertion.
-            Err(problem) if request.payer().is_urgent && QUOTAS.contains(&problem.code) => {}
-            used => used?,
-        }
-        Asker { context: request.context(id, client.credential), agent: Some(id) }
-    };
-    Ok((form, asker))
-}
 
 /// Returns whether the agent can see the token: its own, one that derives from its own, or one that is
 /// for its service.
@@ -97,10 +37,6 @@ fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid) -> bool {
     let is_for_service = state.is_service_at(valid.agent.tenant, target, agent)
         || target == ANY_TARGET && state.is_service(valid.agent.tenant, agent);
     valid.agent.id == agent || holders.into_iter().any(|holder| *holder == agent) || is_for_service
-}
-
-fn token_in(form: &Form) -> Result<&str, Problem> {
-    form.get("token").ok_or_else(|| invalid_request("token is missing."))
 }
 
 /// `POST …/oauth/introspect`
@@ -113,9 +49,11 @@ pub async fn introspect(
     if let Some(rates) = &app.address_rates {
         rates.check(address)?;
     }
-    let read = read::<perm::TokensRead>(&app, &server, request).await;
+    let (mut parts, body) = request.into_parts();
+    let form = read_form(&parts, &receive(&parts, body).await?)?;
+    let asker = authenticate::<perm::TokensRead>(&app, &server, &mut parts, &form).await;
     // A key without the right is a 401 here (RFC 7662, section 2.3).
-    let (form, asker) = read.map_err(|problem| {
+    let asker = asker.map_err(|problem| {
         match [Code::MISSING_PERMISSION, Code::WRONG_KIND_OF_KEY].contains(&problem.code) {
             true => as_error(problem, 401, "invalid_client"),
             false => problem,
@@ -136,7 +74,7 @@ pub async fn introspect(
     let is_visible =
         |valid: &Valid| asker.agent.is_none_or(|agent| sees(&view.state, agent, valid));
     Ok(Json(match verdict {
-        Verdict::Valid(valid) if is_visible(&valid) => describe(&valid, &server),
+        Verdict::Valid(valid) if is_visible(&valid) => describe(&view.state, &valid, &server),
         Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => json!({"active": false}),
     }))
 }
@@ -160,7 +98,7 @@ async fn verify_for_own_target(
 }
 
 /// Returns the members of RFC 7662, section 2.2, and our own.
-fn describe(valid: &Valid, server: &Server) -> Value {
+fn describe(state: &authrai_core::State, valid: &Valid, server: &Server) -> Value {
     let domains = valid.verified_domains.iter().flat_map(|names| names.iter());
     let agent = valid.agent.id.to_string();
     let lineage = valid.lineage.as_deref();
@@ -184,28 +122,12 @@ fn describe(valid: &Valid, server: &Server) -> Value {
         body["intent"] = intent.into();
     }
     // The same members as in the token itself.
-    let origin = lineage.map(|lineage| serde_json::to_value(lineage.claims(valid.may_act)));
+    let origin = lineage.map(|lineage| {
+        let person = state.revealed(server.tenant, &valid.access.target_service, lineage.mandate);
+        serde_json::to_value(lineage.claims(valid.may_act, person))
+    });
     if let (Some(body), Some(Ok(Value::Object(origin)))) = (body.as_object_mut(), origin) {
         body.extend(origin);
     }
     body
-}
-
-/// `POST …/oauth/revoke`. Answers only when no node can still call the token valid.
-pub async fn revoke(
-    State(app): State<App>,
-    server: Server,
-    request: Request,
-) -> Result<Response, Problem> {
-    let (form, asker) = read::<perm::TokensRevoke>(&app, &server, request).await?;
-    let name = TokenName::Text(token_in(&form)?.to_owned());
-    let command = RevokeToken(name.meant(&app.views.without_lease().state));
-    match app.requests.propose(asker.context, command).await {
-        Ok(completed) => {
-            Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())
-        }
-        // The token has ended already, or never existed (RFC 7009, section 2.2).
-        Err(CommandError::Refused(Refusal::NotFound(_))) => Ok(StatusCode::OK.into_response()),
-        Err(error) => Err(error.into()),
-    }
 }

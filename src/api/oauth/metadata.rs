@@ -2,19 +2,12 @@
 //!
 //! The document needs no lease, and is never a 5xx: the MCP SDK for Python would stop its discovery.
 
-use std::sync::Arc;
-
-use authrai_core::{
-    limits,
-    token::GrantType,
-    trust::{IssuerKind, TrustedIssuer},
-};
+use authrai_core::{limits, token::GrantType};
 use authrai_token::Algorithm;
 use axum::{
     Json,
     extract::State,
-    http::{HeaderName, StatusCode, header},
-    response::Html,
+    http::{HeaderName, header},
 };
 use serde_json::{Value, json};
 
@@ -45,27 +38,32 @@ pub async fn document(
     let resources: Vec<&str> = resources.map(|resource| &*resource.identifier).collect();
     let mut body = json!({
         "issuer": issuer,
-        // Nobody can log in here, but some clients reject a document without this member.
         "authorization_endpoint": format!("{issuer}/oauth/authorize"),
         "token_endpoint": format!("{issuer}/oauth/token"),
         "introspection_endpoint": format!("{issuer}/oauth/introspect"),
         "revocation_endpoint": format!("{issuer}/oauth/revoke"),
         "jwks_uri": format!("{public_url}/.well-known/jwks.json"),
-        "response_types_supported": [],
+        "response_types_supported": ["code"],
+        "response_modes_supported": ["query"],
+        "code_challenge_methods_supported": ["S256"],
+        "authorization_response_iss_parameter_supported": true,
+        "client_id_metadata_document_supported": true,
         "grant_types_supported": grants.collect::<Vec<_>>(),
-        // A workload sends its token as the grant, without other proof.
+        // A public client has no proof, and a workload sends its token as the grant.
         "token_endpoint_auth_methods_supported": methods_or_none,
         "token_endpoint_auth_signing_alg_values_supported": algorithms,
         "introspection_endpoint_auth_methods_supported": methods_or_key,
         "introspection_endpoint_auth_signing_alg_values_supported": algorithms,
-        "revocation_endpoint_auth_methods_supported": methods_or_key,
+        "revocation_endpoint_auth_methods_supported": ([methods_or_none.as_slice(), &["Bearer"]].concat()),
         "revocation_endpoint_auth_signing_alg_values_supported": algorithms,
         "protected_resources": resources,
         "service_documentation": format!("{public_url}/docs/"),
     });
-    let is_for_people =
-        |issuer: &Arc<TrustedIssuer>| issuer.enabled && issuer.kind == IssuerKind::IdentityProvider;
-    if state.trusted_issuers.list(&tenant).any(is_for_people) {
+    if state.organizations.settings(tenant).clients.dynamic_registration {
+        body["registration_endpoint"] = json!(format!("{issuer}/oauth/register"));
+    }
+    let mut providers = state.identity_providers.list(&tenant.org);
+    if providers.any(|provider| provider.settings.enabled && provider.settings.accept_id_jag) {
         body["authorization_grant_profiles_supported"] =
             json!(["urn:ietf:params:oauth:grant-profile:id-jag"]);
     }
@@ -79,20 +77,3 @@ pub fn without_server_error(problem: Problem) -> Problem {
         _ => problem,
     }
 }
-
-/// `GET …/oauth/authorize`, to which a browser is sent by a client that expects people to log in.
-pub async fn authorize(_: Server) -> (StatusCode, Html<&'static str>) {
-    (StatusCode::BAD_REQUEST, Html(NO_PEOPLE))
-}
-
-const NO_PEOPLE: &str = "\
-<!doctype html>
-<html lang=\"en\">
-<title>AuthRAI</title>
-<h1>Nobody can log in here</h1>
-<p>This server issues tokens to agents, and not to people in a browser. Configure the program that has sent
-you here in one of these ways:</p>
-<ul>
-<li>It uses the grant <code>client_credentials</code>, with the id and the secret key of an agent.</li>
-<li>It sends the output of <code>authrai token --format headers</code> with each request.</li>
-</ul>";

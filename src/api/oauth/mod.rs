@@ -1,4 +1,5 @@
-//! The OAuth 2.0 endpoints of each tenant: an agent gets its tokens with any OAuth client.
+//! The OAuth 2.0 endpoints of each tenant: an agent gets its tokens with any OAuth client, and a person
+//! connects an MCP host.
 //!
 //! Each environment of an organisation is an authorization server of its own, with the issuer
 //! `{tokens.issuer}/o/{organisation}/{environment}`, except that one can have `tokens.issuer` itself. Its
@@ -6,14 +7,21 @@
 //! This module must not know how a token is issued.
 
 mod access;
+mod asker;
+mod asserted;
 mod client_auth;
+mod consent;
 mod description;
 mod error;
+mod grant_client;
 mod grants;
 mod inspect;
 mod metadata;
 mod proofs;
+mod register;
 mod request;
+mod revoke;
+mod scope_decisions;
 mod server;
 mod token;
 mod try_token;
@@ -36,6 +44,7 @@ pub(super) use client_auth::bearer_of_basic;
 pub(super) use description::describe;
 pub(super) use error::{challenge_for, oauth_for};
 pub(super) use metadata::without_server_error;
+pub(super) use proofs::is_signed_by_named;
 pub(super) use server::tenant_in;
 pub(super) use try_token::try_token;
 
@@ -56,9 +65,10 @@ pub(super) fn router() -> Router<App> {
     let of_root = endpoints("").route(METADATA, get(metadata::document));
     let for_programs = of_root.merge(of_tenant).layer(middleware::from_fn(allow_browsers));
     // People visit these pages, so no other site can read them.
-    for_programs
-        .route("/oauth/authorize", get(metadata::authorize))
-        .route(&format!("{tenant}/oauth/authorize"), get(metadata::authorize))
+    for_programs.route("/oauth/authorize", get(consent::authorize).post(consent::authorize)).route(
+        &format!("{tenant}/oauth/authorize"),
+        get(consent::authorize).post(consent::authorize),
+    )
 }
 
 /// Returns the endpoints of the authorization servers whose issuers have this path.
@@ -66,13 +76,14 @@ fn endpoints(base: &str) -> Router<App> {
     Router::new()
         .route(&format!("{base}/oauth/token"), post(token::issue))
         .route(&format!("{base}/oauth/introspect"), post(inspect::introspect))
-        .route(&format!("{base}/oauth/revoke"), post(inspect::revoke))
+        .route(&format!("{base}/oauth/revoke"), post(revoke::revoke))
+        .route(&format!("{base}/oauth/register"), post(register::register))
 }
 
-/// Returns whether the path is that of a token, introspection or revocation endpoint.
+/// Returns whether the path is that of a token, introspection, revocation or registration endpoint.
 pub(super) fn is_endpoint(path: &str) -> bool {
     (path.starts_with("/oauth/") || path.starts_with("/o/"))
-        && ["/oauth/token", "/oauth/introspect", "/oauth/revoke"]
+        && ["/oauth/token", "/oauth/introspect", "/oauth/revoke", "/oauth/register"]
             .iter()
             .any(|end| path.ends_with(end))
 }

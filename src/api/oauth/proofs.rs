@@ -12,7 +12,7 @@ use authrai_core::{
     id::{AgentId, IdentityId, TrustedIssuerId},
     trust::{Identity, TrustedIssuer},
 };
-use authrai_token::PublicKey;
+use authrai_token::{NamedKey, PublicKey};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -41,6 +41,21 @@ pub async fn is_signed_by_any(
     let text = jws.compact.to_owned();
     let check = move || Jws::read(&text, text.len()).iter().any(check);
     Box::pin(app.long_work.run(payer, check)).await
+}
+
+/// Does the same for the key that its `kid` names, or for all if it has none.
+///
+/// # Errors
+///
+/// As [`is_signed_by_any`].
+pub async fn is_signed_by_named(
+    app: &App,
+    payer: Payer,
+    jws: &Jws<'_>,
+    keys: &[NamedKey],
+) -> Result<bool, Problem> {
+    let named = keys.iter().filter(|key| jws.key_id.is_none() || key.id == jws.key_id);
+    is_signed_by_any(app, payer, jws, named.map(|key| key.key.clone()).collect()).await
 }
 
 /// Returns the agents, each with the identity that matches the token, that are not revoked. With a

@@ -33,6 +33,12 @@ impl Request<'_> {
         Client::anonymous(self.extensions)
     }
 
+    /// Returns whether the request has a bearer credential, as an API key is.
+    pub fn has_bearer(&self) -> bool {
+        let given = self.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+        given.is_some_and(|value| value.to_ascii_lowercase().starts_with("bearer "))
+    }
+
     /// Returns the party that is charged for checking the credentials.
     pub fn payer(&self) -> Payer {
         let is_urgent = Purpose::of(self.extensions) == Purpose::Urgent;
@@ -51,7 +57,7 @@ impl Request<'_> {
 }
 
 /// The parameters that an endpoint reads or refuses.
-const PARAMETERS: [&str; 21] = [
+const PARAMETERS: &[&str] = &[
     "grant_type",
     "scope",
     "resource",
@@ -60,6 +66,10 @@ const PARAMETERS: [&str; 21] = [
     "intent",
     "may_act",
     "approval_id",
+    "code",
+    "code_verifier",
+    "redirect_uri",
+    "refresh_token",
     "assertion",
     "subject_token",
     "subject_token_type",
@@ -67,6 +77,7 @@ const PARAMETERS: [&str; 21] = [
     "actor_token_type",
     "requested_token_type",
     "authorization_details",
+    "single_use",
     "target_service",
     "token",
     "client_id",

@@ -1,15 +1,15 @@
 //! The token endpoint (RFC 6749, section 3.2).
 //!
-//! An agent requests a token for itself, or exchanges one that it has received. The same policies decide
-//! as for `POST /v1/tokens`. While a person has to approve the request, the agent repeats it, as a device
+//! An agent requests a token for itself, exchanges one that it has received, or uses the consent of a person.
+//! The same policies decide as for `POST /v1/tokens`. While a person has to approve the request, the agent repeats it, as a device
 //! does (RFC 8628, section 3.5).
 
 use authrai_core::{
-    Credential, Refusal,
+    Credential, GrantRefusal, Refusal,
     approval::{Approval, ApprovalStatus},
     id::AgentId,
     limits,
-    token::{GrantType, TokenRequest},
+    token::{GrantType, PersonProof, TokenRequest},
 };
 use axum::{
     extract::{Request as HttpRequest, State},
@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use super::{
     error::{as_error, as_grant},
-    grants::PresentedGrant,
+    grants::{PresentedGrant, claims_consent, consented},
     request::{Request, read_form},
     server::Server,
 };
@@ -30,7 +30,9 @@ use crate::{
         app::App,
         extract::{Answer, Json, LOG_INDEX, body::receive},
         freshness::catch_up::catch_up_for_min_index,
+        openapi::schema,
         problem::{Code, Extension, OAuthError, Problem, error},
+        wire::token::details::shown,
     },
     oauth::resource_key,
 };
@@ -53,14 +55,14 @@ pub async fn issue(
     let (headers, extensions) = (&parts.headers, &parts.extensions);
     let request = Request { app, server, headers, extensions, form: &form };
     catch_up_for_min_index(app, request.client(), headers).await?;
-    let grant = match PresentedGrant::read(&form) {
-        Err(problem) if !request.has_credentials() => return Err(problem),
+    let grant = match PresentedGrant::read(&request).await {
+        Err(problem) if !request.has_credentials() || claims_consent(&form) => return Err(problem),
         // The assertion of the client is used up, even if its grant is wrong.
         grant => grant,
     };
-    let client = match grant.as_ref().ok().and_then(PresentedGrant::workload) {
-        Some(jws) => request.authenticate_workload(jws).await?,
-        None => request.authenticate().await?,
+    let client = match &grant {
+        Ok(grant) => grant.authenticate(&request).await?,
+        Err(_) => request.authenticate().await?,
     };
     let token = match async { grant?.token_request(&request, &client).await }.await {
         Ok(token) => token,
@@ -76,13 +78,21 @@ pub async fn issue(
 
 /// Requests the token, and returns the response.
 async fn answer(
-    &Request { app, server, .. }: &Request<'_>,
+    request @ &Request { app, server, .. }: &Request<'_>,
     context: RequestContext,
     token: TokenRequest,
 ) -> Answer<Response> {
     let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
     let chooses_scope = token.source.lets_agent_choose_scope();
-    let completed = match app.requests.agents().request_token(context, token).await {
+    let consent = match token.source.person.as_deref() {
+        Some(PersonProof::Grant(used)) => Some((context.clone(), *used)),
+        _ => None,
+    };
+    let answer = app.requests.agents().request_token(context, token).await;
+    if let (Some((context, used)), Some(why)) = (&consent, grant_refusal(&answer)) {
+        return Err(Box::pin(consented::refuse(request, context.clone(), *used, why)).await);
+    }
+    let completed = match answer {
         Err(error @ CommandError::Refused(Refusal::ProofRefused(())))
             if kind == GrantType::JwtBearer =>
         {
@@ -98,11 +108,28 @@ async fn answer(
         answer => answer.map_err(|error| with_advice(error.into(), asked.is_some()))?,
     };
     match completed.value {
-        TokenAnswer::Issued(issued) => Ok(success(&issued, kind, completed.index)),
+        TokenAnswer::Issued(issued) => {
+            let refresh_token = match consent {
+                Some((_, used)) => {
+                    Some(consented::refresh_token(request, used, completed.index).await?)
+                }
+                None => None,
+            };
+            Ok(success(&issued, refresh_token, kind, completed.index))
+        }
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
         TokenAnswer::Denied(None) if chooses_scope => Err(not_granted(agent)),
         TokenAnswer::Denied(rule) => Err(error::policy_denied(rule)),
         TokenAnswer::Throttled(by) => Err(error::policy_throttled(&by)),
+    }
+}
+
+/// Returns why the core has refused the consent of a person, if it has.
+fn grant_refusal<T>(answer: &Result<T, CommandError>) -> Option<GrantRefusal> {
+    match answer {
+        Err(CommandError::Refused(Refusal::GrantRefused(why))) => Some(*why),
+        Err(CommandError::Refused(Refusal::PersonRefused(_))) => Some(GrantRefusal::Ended),
+        _ => None,
     }
 }
 
@@ -134,7 +161,9 @@ fn with_advice(problem: Problem, has_named_it: bool) -> Problem {
             format!("The approval has expired. {}", stands(limits::APPROVAL_EXPIRY_STANDS_S))
         }
         Code::APPROVAL_CONSUMED => "The token for this approval was issued already. ".into(),
-        Code::APPROVAL_STALE => "The rule or the agent has changed since the approval. ".into(),
+        Code::APPROVAL_STALE => {
+            "The rule, the agent or a reviewer has changed since the approval.  ".into()
+        }
         _ => return problem,
     };
     let how = if has_named_it { " without approval_id" } else { "" };
@@ -147,7 +176,7 @@ fn waits(approval: &Approval) -> Problem {
     let expires_in_s = approval.expires_at.saturating_sub(crate::sys::clock::now_ms()) / 1000;
     problem.with(Extension::OAuth(OAuthError {
         error: "authorization_pending",
-        approval: Some((approval.id.to_string(), INTERVAL_S, expires_in_s)),
+        approval: Some((approval.id.to_string(), approval.url.clone(), INTERVAL_S, expires_in_s)),
     }))
 }
 
@@ -160,13 +189,26 @@ struct Success<'a> {
     scope: String,
     token_id: String,
     #[serde(skip_serializing_if = "Option::is_none")]
+    refresh_token: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     issued_token_type: Option<&'static str>,
     /// The service, which an assertion can have chosen (draft-ietf-oauth-identity-assertion-authz-grant).
     #[serde(skip_serializing_if = "Option::is_none")]
     resource: Option<&'a str>,
+    /// RFC 9396, section 7.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    authorization_details: Option<schema::AuthorizationDetails>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    single_use: bool,
 }
 
-fn success(SignedToken { token, details }: &SignedToken, kind: GrantType, index: u64) -> Response {
+fn success(
+    issued: &SignedToken,
+    refresh_token: Option<String>,
+    kind: GrantType,
+    index: u64,
+) -> Response {
+    let SignedToken { token, details, action } = issued;
     let target = &*details.target_service;
     let body = Success {
         access_token: token,
@@ -174,9 +216,12 @@ fn success(SignedToken { token, details }: &SignedToken, kind: GrantType, index:
         expires_in: details.expires_at.saturating_sub(details.issued_at),
         scope: details.scope.join(" "),
         token_id: details.id.to_string(),
+        refresh_token,
         issued_token_type: (kind == GrantType::TokenExchange).then_some(ACCESS_TOKEN),
         resource: (kind == GrantType::JwtBearer && resource_key(target).is_some())
             .then_some(target),
+        authorization_details: action.details.as_deref().map(shown),
+        single_use: action.single_use,
     };
     ([(LOG_INDEX.clone(), HeaderValue::from(index))], Json(body)).into_response()
 }

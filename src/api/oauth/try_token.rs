@@ -8,7 +8,7 @@ use std::sync::Arc;
 use authrai_core::{
     agent::{Agent, AgentStatus},
     id::IdentityId,
-    trust::{IssuerKind, TrustedIssuer},
+    trust::TrustedIssuer,
 };
 use serde_json::Map;
 
@@ -17,7 +17,7 @@ use super::{
     workload::{self, is_signed, no_keys, proof, remove_wide},
 };
 use crate::{
-    actors::KeysError,
+    actors::CacheError,
     api::{
         app::App, extract::Client, freshness::serving::serve, openapi::schema, problem::Problem,
         wire::trust::CheckedToken,
@@ -43,43 +43,36 @@ pub async fn try_token(
     }
     // The problems name an unknown algorithm already.
     problems.extend(jws.known_algorithm().and_then(|_| jws.check_verifiable().err()));
-    match is_signed(app, client.into(), issuer, &jws).await {
+    match is_signed(app, client.into(), issuer.into(), &jws).await {
         Ok(Ok(true)) => {}
         Ok(Ok(false)) => {
             let key_id = jws.key_id.as_deref();
-            let keys = app.trusted_keys.of(issuer, key_id).await.map_err(|it| no_keys(&it))?;
+            let keys =
+                app.trusted_keys.of(issuer.into(), key_id).await.map_err(|it| no_keys(&it))?;
             problems.extend(keys.explain(key_id));
-            let failure = app.trusted_keys.last_failure(issuer);
+            let failure = app.trusted_keys.last_failure(issuer.into());
             problems.extend(failure.map(|why| format!("newer keys can be missing: {why}")));
         }
-        Ok(Err(KeysError::Fetch(why))) => problems.push(format!("its keys are missing: {why}")),
-        Ok(Err(full @ KeysError::Full(_))) => return Err(no_keys(&full)),
+        Ok(Err(CacheError::Fetch(why))) => problems.push(format!("its keys are missing: {why}")),
+        Ok(Err(full @ CacheError::Full(_))) => return Err(no_keys(&full)),
         Err(problem) => return Err(problem),
     }
-    let found = match issuer.kind {
-        IssuerKind::IdentityProvider => {
-            of_person(app, issuer, &jws, &mut problems)?.map(|agent| (agent, None))
-        }
-        IssuerKind::Workload | IssuerKind::Spiffe => {
-            let found = of_workload(app, client, issuer, &jws, &mut problems).await?;
-            found.map(|(agent, identity)| (agent, Some(identity)))
-        }
-    };
-    if let Some((agent, identity)) = &found {
+    let found = of_workload(app, client, issuer, &jws, &mut problems).await?;
+    if let Some((agent, _)) = &found {
         if agent.status != AgentStatus::Active {
             problems.push(format!("its agent is {}", agent.status.as_str()));
         }
         if app.views.without_lease().state.agents.suspended.contains(&agent.id) {
             problems.push("its agent is suspended since a restore".into());
         }
-        if agent.require_signature && identity.is_some() {
+        if agent.require_signature {
             problems.push("its agent has require_signature".into());
         }
     }
     if let Some((agent, identity)) = found.as_ref().filter(|_| problems.is_empty()) {
         let serving = serve(app)?;
         let (state, now_ms) = (&serving.view().state, serving.now().latest_ms);
-        let chosen = workload::issuer_of(state, issuer.tenant, &jws, identity.is_none());
+        let chosen = workload::issuer_of(state, issuer.tenant, &jws);
         if let Some(other) = chosen.filter(|chosen| chosen.id != issuer.id) {
             problems.push(format!("its iss selects the trusted issuer {}", other.id));
         } else if let Some(why) = workload::suspension(state, &proof(issuer, &jws, *identity)) {
@@ -122,23 +115,4 @@ async fn of_workload(
         Some(_) => {}
     }
     Ok(found.into_iter().next())
-}
-
-/// Returns the agent that an assertion about a person names.
-fn of_person(
-    app: &App,
-    issuer: &TrustedIssuer,
-    jws: &Jws<'_>,
-    problems: &mut Vec<String>,
-) -> Result<Option<Arc<Agent>>, Problem> {
-    let named = jws.text("client_id").unwrap_or_default();
-    let audience = super::issuer_of(app, issuer.tenant);
-    problems.extend(Bounds::of_person(jws, &audience, named).err());
-    let serving = serve(app)?;
-    let agent = named.parse().ok().and_then(|id| serving.view().state.agents.get(&id));
-    let agent = agent.filter(|agent| agent.tenant == issuer.tenant);
-    if agent.is_none() {
-        problems.push(format!("client_id is {named:?}, which is no agent here"));
-    }
-    Ok(agent.cloned())
 }

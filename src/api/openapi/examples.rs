@@ -21,16 +21,26 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "token": TOKEN, "required_scope": ["db.write"], "target_service": "reports",
             "environment": "live",
         }),
+        "consumeToken" => json!({
+            "token": TOKEN, "target_service": "payments", "attempt_id": "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8",
+            "authorization_details": [{"type": "refund", "order": 8, "amount": "5.00 EUR"}],
+        }),
         "verifyTokens" => json!({"tokens": [TOKEN], "required_scope": ["db.write"]}),
         "revokeToken" => json!({"token": TOKEN}),
-        "revokeSubject" => {
-            json!({"issuer": "https://login.example.com", "subject": "248289761001"})
+        "createPerson" => {
+            json!({"name": "Ada Lovelace", "email": "ada@example.com", "roles": ["approver"]})
         }
+        "updatePerson" => json!({"roles": ["approver", "auditor"]}),
         "createResource" => json!({
             "identifier": "https://mcp.example.com/mcp", "name": "Files",
             "scopes": [{"name": "files.read", "description": "Read your files"}],
         }),
         "updateResource" => json!({"name": "Files of the team"}),
+        "createIdentityProvider" => json!({
+            "name": "Okta", "issuer": "https://login.example.com", "client_id": "authrai",
+            "role_mappings": [{"group": "finance", "role": "approver"}],
+        }),
+        "updateIdentityProvider" => json!({"groups": ["engineering"]}),
         "createTrustedIssuer" => json!({
             "name": "production cluster", "kind": "workload", "issuer": "https://k8s.example.com",
         }),

@@ -4,19 +4,20 @@
 //! the errors and the headers that many routes share. This module must not know the work of a
 //! route.
 
-pub mod examples;
+pub mod builders;
+mod examples;
 pub mod route;
 pub mod rule_schema;
 pub mod schema;
 
-use authrai_core::limits;
+use authrai_core::{Permission, limits};
 use axum::{Router, body::Bytes, http::header, middleware, response::Response, routing::get};
 use serde_json::{Map, Value, json};
 use utoipa::{
     OpenApi,
     openapi::{
         RefOr,
-        security::{Http, HttpAuthScheme, SecurityScheme},
+        security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityScheme},
     },
 };
 use utoipa_axum::router::OpenApiRouter;
@@ -39,6 +40,11 @@ except for downloads and streams.
 `Authorization: Bearer rai_pk_live_…`. A key belongs to one environment of one organisation, live \
 or test. Keep your API keys secret, never expose them in client-side code, use separate keys for \
 development and production environments, and rotate keys if you suspect they've been compromised.
+
+**People** call the same routes with the cookie of their session, and have the permissions of their \
+roles. `AuthRAI-Environment` names the environment (default `live`). A request that changes something \
+needs `AuthRAI-Session: 1`, and a browser with several sessions chooses one with \
+`AuthRAI-Organization`.
 
 **Errors** are `application/problem+json` (RFC 9457) with a stable `code`. For an invalid request, \
 `errors` names each invalid field.
@@ -68,16 +74,19 @@ write.";
         (name = "Webhooks", description = "Endpoints that receive events."),
         (name = "Audit Log", description = "Events in a hash chain, which makes changes evident."),
         (name = "Verified Domains", description = "Domains that organisations control."),
+        (name = "Grants", description = "The consents of people to MCP hosts and other clients."),
         (name = "Resources", description = "Services that accept tokens, such as MCP servers."),
         (
             name = "Trusted Issuers",
-            description = "Platforms and identity providers whose tokens agents can use.",
+            description = "Platforms whose tokens agents can use.",
         ),
+        (name = "Identity Providers", description = "Single sign-on with OpenID Connect."),
+        (name = "People", description = "Those who sign in, and their roles."),
         (name = "API Keys", description = "Keys for programmatic access."),
         (name = "Billing", description = "The plan, its limits and the current usage."),
         (name = "Organizations", description = "Tenants of the cluster. For operators."),
         (name = "Cluster", description = "Nodes, signing keys and operator keys. For operators."),
-        (name = "Sessions", description = "Keys in a browser, for the dashboard."),
+        (name = "Sessions", description = "The caller in a browser, and their own sessions and grants."),
         (name = "Health", description = "For load balancers and supervisors."),
     )
 )]
@@ -97,6 +106,11 @@ pub fn described() -> OpenApiRouter<App> {
         scheme.description = Some(description.to_owned());
         components.security_schemes.insert(name.to_owned(), RefOr::T(SecurityScheme::Http(scheme)));
     }
+    let cookie = ApiKeyValue::with_description(
+        "authrai_person_{organization_id}",
+        "The cookie of a person who has signed in at `/sign-in`.",
+    );
+    components.add_security_scheme("session", SecurityScheme::ApiKey(ApiKey::Cookie(cookie)));
     OpenApiRouter::with_openapi(description)
 }
 
@@ -336,6 +350,7 @@ fn is_creating(path: &str, method: &str, operation: &Value) -> bool {
 const LIMITED_BY_PLAN: &[&str] = &["/v1/agents", "/v1/tokens", "/v1/webhooks"];
 
 fn complete_operation(path: &str, method: &str, operation: &mut Value) {
+    spell_out_all(operation);
     let access = access(operation);
     let is_write = is_write(path, method, &access);
     let (mut parameters, mut headers) = (vec!["RequestId"], vec![("X-Request-Id", "RequestId")]);
@@ -370,6 +385,13 @@ fn complete_operation(path: &str, method: &str, operation: &mut Value) {
             let reference = json!({"$ref": format!("#/components/responses/{status}")});
             responses.entry(status.to_string()).or_insert(reference);
         }
+    }
+}
+
+/// Replaces `*` in the requirement of a route by every permission.
+fn spell_out_all(operation: &mut Value) {
+    if let Some(needed) = operation.pointer_mut("/security/0/api_key").filter(|it| it[0] == "*") {
+        *needed = json!(Permission::ALL.map(Permission::as_str));
     }
 }
 
@@ -414,7 +436,7 @@ fn error_statuses(path: &str, method: &str, access: &Access, operation: &Value) 
     if !access.is_public() {
         statuses.extend([401, 403, 429]);
     }
-    if path.starts_with("/v1/tokens/verify") {
+    if path.starts_with("/v1/tokens/verify") || path == "/v1/tokens/consume" {
         // If the rate of addresses is limited.
         statuses.push(429);
     }

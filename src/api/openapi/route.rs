@@ -12,6 +12,8 @@ pub struct Access {
     pub any_api_key: bool,
     /// Whether the route accepts an operator key.
     pub operator: bool,
+    /// Whether the route accepts every person. One that accepts an API key accepts people with its permissions.
+    pub any_person: bool,
 }
 
 impl Access {
@@ -63,6 +65,7 @@ pub(crate) fn access(operation: &Value) -> Access {
         access.permissions.extend(named.filter_map(Value::as_str).map(str::to_owned));
         access.any_api_key |= requirement["api_key"].as_array().is_some_and(Vec::is_empty);
         access.operator |= !requirement["operator_key"].is_null();
+        access.any_person |= !requirement["session"].is_null();
     }
     access
 }

@@ -11,12 +11,14 @@ const SCHEMAS: [&str; Effect::NAMES.len()] =
     ["AllowRule", "DenyRule", "ThrottleRule", "RequireApprovalRule"];
 
 /// The fields that only one effect allows, and whether it requires them.
-const OWN_FIELDS: [(&str, &str, bool); 5] = [
+const OWN_FIELDS: [(&str, &str, bool); 7] = [
     ("max_ttl", "allow", false),
     ("limit", "throttle", true),
     ("window_seconds", "throttle", true),
     ("per", "throttle", false),
     ("approval_ttl", "require_approval", false),
+    ("single_use", "require_approval", false),
+    ("approvers", "require_approval", false),
 ];
 
 /// Replaces the schema `Rule` by a choice between one schema for each effect.

@@ -3,7 +3,7 @@
 //! The schemas are types. Some contain the value of a field in an answer; DTOs name the others with
 //! `value_type`.
 
-use authrai_cluster::{Role, lease};
+use authrai_cluster::lease;
 use authrai_core::{limits, verify};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -15,8 +15,13 @@ use utoipa::{
     },
 };
 
+use super::builders::{
+    LINES, TEXT, id, integer, limited, list, map, matching, not_blank, object, set, string, text,
+    url, words,
+};
 use crate::{
     audit::{Order, offline::Format},
+    limits::sign_in::CLIENT_SECRET_MAX_BYTES,
     sys::host,
 };
 
@@ -26,14 +31,26 @@ pub const STARTING: &str = "starting";
 pub const NO_SIGNING_KEY: &str = "no_signing_key";
 
 /// The kinds of resources that a restore suspends.
-pub const SUSPENDED_KINDS: [&str; 7] =
-    ["api_key", "agent", "trusted_issuer", "identity", "resource", "domain", "webhook"];
-/// The kinds of keys that give access to the API.
-pub const IDENTITY_KINDS: [&str; 2] = ["api_key", "operator_key"];
+pub const SUSPENDED_KINDS: [&str; 9] = [
+    "api_key",
+    "agent",
+    "trusted_issuer",
+    "identity",
+    "resource",
+    "domain",
+    "webhook",
+    "identity_provider",
+    "person",
+];
+/// The kinds of callers of the API.
+pub const IDENTITY_KINDS: [&str; 3] = ["api_key", "operator_key", "person"];
 pub const SIGNING_KEY_STATUSES: [&str; 3] = ["active", "retired", "revoked"];
 /// The statuses of an agent that a client can set.
 pub const SETTABLE_STATUSES: [authrai_core::agent::AgentStatus; 2] =
     [authrai_core::agent::AgentStatus::Active, authrai_core::agent::AgentStatus::Paused];
+/// The statuses of a person that a client can set.
+pub const SETTABLE_PERSON_STATUSES: [authrai_core::person::PersonStatus; 2] =
+    [authrai_core::person::PersonStatus::Active, authrai_core::person::PersonStatus::Suspended];
 
 /// Returns the role of a member with or without a vote.
 pub const fn member_role(is_voter: bool) -> &'static str {
@@ -45,12 +62,6 @@ pub const fn webhook_status(is_enabled: bool) -> &'static str {
     if is_enabled { "enabled" } else { "disabled" }
 }
 
-/// Text without control characters.
-const TEXT: &str = "^[^\\u0000-\\u001F\\u007F-\\u009F]*$";
-/// The same, with line breaks.
-const LINES: &str = "^[^\\u0000-\\u0009\\u000B\\u000C\\u000E-\\u001F\\u007F-\\u009F]*$";
-/// The same, but not blank.
-const NOT_BLANK: &str = "^[^\\u0000-\\u001F\\u007F-\\u009F]*[^\\s\\u0000-\\u001F\\u007F-\\u009F][^\\u0000-\\u001F\\u007F-\\u009F]*$";
 /// Names of visible ASCII characters except `"`, `\`, `.`, `,` and `*`.
 const SCOPE: &str = "^(\\*|[!#-)+\\-/-\\[\\]-~]+(\\.[!#-)+\\-/-\\[\\]-~]+)*(\\.\\*)?)$";
 /// The same without a final `*`.
@@ -84,71 +95,17 @@ macro_rules! schemas {
     };
 }
 
-fn string() -> ObjectBuilder {
-    ObjectBuilder::new().schema_type(Type::String)
-}
-
-fn limited(chars_max: usize, example: &str) -> ObjectBuilder {
-    string().max_length(Some(chars_max)).examples([json!(example)])
-}
-
-fn matching(pattern: &str, chars_max: usize, example: &str) -> ObjectBuilder {
-    limited(chars_max, example).pattern(Some(pattern))
-}
-
-fn object() -> ObjectBuilder {
-    ObjectBuilder::new().schema_type(Type::Object)
-}
-
-fn map(key: ObjectBuilder, value: impl Into<Schema>) -> ObjectBuilder {
-    let values = AdditionalProperties::RefOr(RefOr::T(value.into()));
-    object().property_names(Some(Schema::from(key))).additional_properties(Some(values))
-}
-
-fn list(item: ObjectBuilder, most: usize) -> ArrayBuilder {
-    ArrayBuilder::new().items(item).min_items(Some(1)).max_items(Some(most))
-}
-
-fn set(item: ObjectBuilder, most: usize) -> ArrayBuilder {
-    list(item, most).unique_items(true)
-}
-
-/// Text without control characters.
-fn text(chars_max: usize, example: &str) -> ObjectBuilder {
-    matching(TEXT, chars_max, example)
-}
-
-/// The same, but not blank.
-fn not_blank(chars_max: usize, example: &str) -> ObjectBuilder {
-    text(chars_max, example).min_length(Some(1)).pattern(Some(NOT_BLANK))
-}
-
-/// An id with this prefix.
-fn id(prefix: &str) -> ObjectBuilder {
-    let example = format!("{prefix}_01j1qz4zk8e6m2v7x9c3b5n0ah");
-    matching(&format!("^{prefix}_[0-7][0-9a-hjkmnp-tv-z]{{25}}$"), example.len(), &example)
-}
-
-fn url(chars_max: usize, example: &str) -> ObjectBuilder {
-    not_blank(chars_max, example).format(Some(SchemaFormat::Custom("uri".to_owned())))
-}
-
-fn words(words: impl IntoIterator<Item = &'static str>) -> ObjectBuilder {
-    string().enum_values(Some(words))
-}
-
-fn integer(least: u64, most: u64) -> ObjectBuilder {
-    ObjectBuilder::new()
-        .schema_type(Type::Integer)
-        .minimum(Some(least as f64))
-        .maximum(Some(most as f64))
-}
-
 fn scopes(least: usize) -> ArrayBuilder {
     let scope = string().pattern(Some(SCOPE)).max_length(Some(limits::SCOPE_MAX_BYTES));
     set(scope, limits::SCOPES_MAX)
         .min_items(Some(least))
         .examples([json!(["secrets.read", "db.write"])])
+}
+
+fn client_urls(most: usize, example: &str) -> ArrayBuilder {
+    set(not_blank(limits::CLIENT_URL_MAX_CHARS, example), most)
+        .min_items(Some(0))
+        .examples([json!([example])])
 }
 
 fn metadata(entry: impl Into<Schema>) -> ObjectBuilder {
@@ -176,6 +133,22 @@ fn jwk_set(keys_max: usize) -> ObjectBuilder {
             "kty": "OKP", "crv": "Ed25519", "kid": "1",
             "x": "XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc",
         }]})])
+}
+
+/// Required claims, by name or JSON pointer.
+fn claims() -> ObjectBuilder {
+    let value = not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
+        .schema_type(SchemaType::Array(vec![Type::String, Type::Integer, Type::Boolean]))
+        .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
+        .maximum(Some(limits::JSON_INTEGER_MAX));
+    map(not_blank(limits::CLAIM_MAX_CHARS, "sub"), value)
+        .max_properties(Some(limits::IDENTITY_CLAIMS_MAX))
+}
+
+fn role_mapping() -> ObjectBuilder {
+    let mapping = object().property("group", GroupName::schema()).property("role", Role::schema());
+    let closed = Some(AdditionalProperties::FreeForm(false));
+    mapping.required("group").required("role").additional_properties(closed)
 }
 
 schemas! {
@@ -223,6 +196,12 @@ schemas! {
     AgentJwks(Value) = jwk_set(limits::AGENT_KEYS_MAX);
     /// Public keys of a trusted issuer.
     TrustedJwks(Value) = jwk_set(limits::TRUSTED_KEYS_MAX);
+    /// The addresses at which a client gets its codes.
+    RedirectUris = client_urls(limits::REDIRECT_URIS_MAX, "https://app.example.com/callback");
+    /// The URL of a Client ID Metadata Document.
+    ClientMetadataUrl = url(limits::CLIENT_URL_MAX_CHARS, "https://app.example.com/oauth/client.json");
+    /// URLs, each of which also allows the paths below it.
+    AllowedUrls = client_urls(limits::CLIENT_RULES_MAX, "https://app.example.com/oauth/");
     /// How many times a token can change hands.
     DelegationDepth(u8) = integer(0, limits::DELEGATION_DEPTH_MAX.into());
     /// A time in UTC.
@@ -260,7 +239,7 @@ schemas! {
     False = ObjectBuilder::new().schema_type(Type::Boolean).enum_values(Some([false]));
     NodeId(u64) = integer(1, crate::limits::NODE_ID_MAX).examples([json!(2)]);
     /// The current Raft role of a node.
-    NodeRole(Word) = words(Role::ALL.map(Role::as_str));
+    NodeRole(Word) = words(authrai_cluster::Role::ALL.map(authrai_cluster::Role::as_str));
     /// Whether a member has a vote.
     MemberRole(Word) = words([true, false].map(member_role));
     /// A data directory.
@@ -274,12 +253,13 @@ schemas! {
         authrai_cluster::NotReady::names()
             .chain([authrai_cluster::NotReady::UNREACHABLE, NO_SIGNING_KEY, STARTING])
     );
-    /// A kind of resource that a restore suspends.
+    /// A kind of caller.
     IdentityKind(Word) = words(IDENTITY_KINDS);
     /// The kind of a suspended resource.
     SuspendedKind(Word) = words(SUSPENDED_KINDS);
-    /// The id of a trusted issuer, an identity, a resource, a domain or a webhook.
-    TrustAnchorId = id("tis").pattern(Some("^(tis|idn|res|dom|wh)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
+    /// The id of a trusted issuer, an identity, a resource, a domain, a webhook, an identity provider or a local
+    /// person.
+    TrustAnchorId = id("tis").pattern(Some("^(tis|idn|res|dom|wh|idp|usr)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
     SigningKeyStatus(Word) = words(SIGNING_KEY_STATUSES);
     AgentId(String) = id("agent");
     TokenId(String) = id("tok");
@@ -304,6 +284,18 @@ schemas! {
     WindowSeconds = integer(1, limits::THROTTLE_WINDOW_MAX_S);
     /// The time after which an approval expires, in seconds.
     ApprovalTtlSeconds = integer(1, limits::APPROVAL_TTL_MAX_S);
+    /// The number of reviewers that a rule requires.
+    ReviewerCount = integer(1, limits::REVIEWERS_MAX.into());
+    /// At least one group.
+    GroupNames = set(not_blank(limits::GROUP_MAX_CHARS, "finance"), limits::GROUPS_MAX);
+    /// One action (RFC 9396): objects with a `type`, in at most 2 KiB, with numbers only as integers below 2^53.
+    AuthorizationDetails(Vec<Value>) = list(
+        object().property("type", limited(limits::DETAILS_MAX_BYTES, "refund").min_length(Some(1))).required("type"),
+        crate::limits::verification::DETAILS_MAX,
+    )
+        .examples([json!([{"type": "refund", "order": 8, "amount": "5.00 EUR"}])]);
+    /// A random text that identifies one attempt to consume a token.
+    AttemptId = not_blank(crate::limits::verification::ATTEMPT_ID_MAX_CHARS, "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8");
     /// A CEL expression.
     Condition =
         limited(limits::CONDITION_MAX_BYTES, "request.ttl <= 300 && agent.owner == 'engineering'");
@@ -320,7 +312,7 @@ schemas! {
     ActorType = words(authrai_core::Actor::TYPES);
     /// The id of the actor that caused an event.
     ActorId = string()
-        .pattern(Some("^((key|op|agent)_[0-7][0-9a-hjkmnp-tv-z]{25}|0|[1-9][0-9]{0,18}|setup)$"))
+        .pattern(Some("^((key|op|agent|usr|idp)_[0-7][0-9a-hjkmnp-tv-z]{25}|0|[1-9][0-9]{0,18}|setup)$"))
         .examples([json!("key_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
     /// A SHA-256 in lowercase hex.
     HashHex(String) = limited(64, "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")
@@ -358,10 +350,33 @@ schemas! {
     ResourceId(String) = id("res");
     TrustedIssuerId(String) = id("tis");
     IdentityId(String) = id("idn");
-    PersonId(String) = matching("^usr_[a-z2-7]{26}$", 30, "usr_mfrggzdfmztwq2lkmfrggzdfmz");
+    PersonId(String) = id("usr");
+    /// An identity provider's id.
+    ProviderId(String) = id("idp");
+    SessionId(String) = id("ses");
+    GrantId(String) = id("grt");
+    /// A role of a person.
+    Role(Word) = words(authrai_core::Role::ALL.map(authrai_core::Role::as_str));
+    /// Roles without duplicates.
+    Roles = set(words(authrai_core::Role::ALL.map(authrai_core::Role::as_str)), authrai_core::Role::ALL.len())
+        .min_items(Some(0))
+        .examples([json!(["developer"])]);
+    /// The roles of a new person.
+    FirstRoles = set(words(authrai_core::Role::ALL.map(authrai_core::Role::as_str)), authrai_core::Role::ALL.len())
+        .examples([json!(["developer"])]);
+    /// A part of a name or of an email address, or a whole subject.
+    PersonQuery = not_blank(limits::EMAIL_MAX_CHARS, "ada");
+    /// Whether a person can act.
+    PersonStatus(Word) = words(authrai_core::person::PersonStatus::ALL.map(authrai_core::person::PersonStatus::as_str));
+    /// A status that a client can set. Only an erasure can set the other one.
+    SettablePersonStatus = words(SETTABLE_PERSON_STATUSES.map(authrai_core::person::PersonStatus::as_str));
+    /// An email address.
+    Email = not_blank(limits::EMAIL_MAX_CHARS, "ada@example.com");
+    /// An API key or a person.
+    PartyId(String) = id("key").pattern(Some("^(key|usr)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
     /// An agent, or a person on whose behalf agents act.
     SubjectId = limited(32, "agent_01j1qz4zk8e6m2v7x9c3b5n0ah")
-        .pattern(Some("^(agent_[0-7][0-9a-hjkmnp-tv-z]{25}|usr_[a-z2-7]{26})$"));
+        .pattern(Some("^(agent|usr)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
     /// The agent that acts, and in its `act` the one that acted before (RFC 8693, section 4.1).
     Act = object()
         .property("sub", id("agent"))
@@ -375,6 +390,17 @@ schemas! {
     IssuerUrl(String) = url(limits::ISSUER_MAX_CHARS, "https://platform.example.com");
     /// The form of tokens for a resource.
     TokenFormat(Word) = words(authrai_core::protected_resource::TokenFormat::ALL.map(authrai_core::protected_resource::TokenFormat::as_str));
+    /// The facts about a person that a service gets.
+    PersonClaims(Vec<Word>) = set(
+        words(authrai_core::protected_resource::PersonClaim::ALL.map(authrai_core::protected_resource::PersonClaim::as_str)),
+        authrai_core::protected_resource::PersonClaim::ALL.len(),
+    )
+        .min_items(Some(0))
+        .examples([json!(["email", "name"])]);
+    /// Types of authorization details.
+    DetailTypes(Vec<String>) = set(not_blank(limits::TARGET_SERVICE_MAX_CHARS, "payment"), limits::DETAIL_TYPES_MAX)
+        .min_items(Some(0))
+        .examples([json!(["payment"])]);
     /// The purpose of an issuer's tokens.
     IssuerKind(Word) = words(authrai_core::trust::IssuerKind::ALL.map(authrai_core::trust::IssuerKind::as_str));
     /// The accepted values of `aud`.
@@ -383,8 +409,6 @@ schemas! {
         limits::AUDIENCES_MAX,
     )
         .examples([json!(["https://auth.example.com"])]);
-    /// The `sub` of a person at an identity provider.
-    ExternalSubject = not_blank(limits::SUBJECT_MAX_BYTES, "248289761001");
     /// A JWT of a trusted issuer.
     ForeignToken =
         limited(crate::limits::oauth::ASSERTION_MAX_BYTES, "eyJhbGciOiJSUzI1NiIsImtpZCI6IjEifQ…");
@@ -394,18 +418,24 @@ schemas! {
         authrai_token::Algorithm::ALL.len(),
     )
         .examples([json!(["RS256", "ES256"])]);
+    /// A claim, by name or JSON pointer.
+    ClaimName = not_blank(limits::CLAIM_MAX_CHARS, "groups");
+    ProviderClientId = not_blank(limits::CLAIM_MAX_CHARS, "authrai");
+    ProviderClientSecret = matching("^[ -~]*[!-~][ -~]*$", CLIENT_SECRET_MAX_BYTES, "the secret");
+    /// Scopes at an identity provider, among them `openid`.
+    ProviderScopes = set(matching("^[!#-\\[\\]-~]+$", limits::SCOPE_MAX_BYTES, "openid"), limits::SCOPES_MAX)
+        .examples([json!(["openid", "email", "profile"])]);
+    GroupName = not_blank(limits::GROUP_MAX_CHARS, "finance");
+    ProviderGroups = set(not_blank(limits::GROUP_MAX_CHARS, "finance"), limits::GROUPS_MAX).min_items(None);
+    /// Groups, each with a role that its members have.
+    RoleMappings(Value) = list(role_mapping(), limits::GROUPS_MAX).min_items(None);
+    /// The claims that the tokens of an identity provider must have.
+    RequiredClaims(Value) = claims().examples([json!({"hd": "acme.example"})]);
     /// The highest age of a foreign token, in seconds.
     ForeignTokenAge(u64) = integer(1, limits::FOREIGN_TOKEN_AGE_MAX_S);
     /// The claims of an identity, by name or JSON pointer.
-    IdentityClaims(Value) = map(
-        not_blank(limits::CLAIM_MAX_CHARS, "sub"),
-        not_blank(limits::CLAIM_MAX_CHARS, "system:serviceaccount:prod:crawler")
-            .schema_type(SchemaType::Array(vec![Type::String, Type::Integer, Type::Boolean]))
-            .minimum(Some(-limits::JSON_INTEGER_MAX.cast_signed()))
-            .maximum(Some(limits::JSON_INTEGER_MAX)),
-    )
+    IdentityClaims(Value) = claims()
         .min_properties(Some(1))
-        .max_properties(Some(limits::IDENTITY_CLAIMS_MAX))
         .examples([json!({"sub": "system:serviceaccount:prod:crawler"})]);
     DomainId(String) = id("dom");
     DomainName(String) = matching(DOMAIN, limits::DOMAIN_NAME_MAX_BYTES, "acme.example");

@@ -43,6 +43,10 @@ codes! {
     400 BODY_INCOMPLETE = "body_incomplete", "The body is incomplete",
         "The connection ended before the body. Send the request again, with the right \
          `Content-Length`.";
+    400 ORGANIZATION_AMBIGUOUS = "organization_ambiguous", "The browser has several sessions",
+        "Name the organisation in the header `AuthRAI-Organization`, or sign out.";
+    400 GRANT_NOT_VALID = "grant_not_valid", "The code or the refresh token is not valid",
+        "Connect the client again: the person signs in and consents.";
     400 BAD_REQUEST = "bad_request", "The request cannot be read",
         "The request is not valid HTTP. Check the client or the proxy in front of the node.";
     401 MISSING_API_KEY = "missing_api_key", "The API key is missing",
@@ -54,6 +58,8 @@ codes! {
     401 INVALID_API_KEY = "invalid_api_key", "The key is not valid",
         "The key is unknown, expired, disabled or deleted. Use another key. An agent that gets its own tokens \
          needs its id and its secret key (`sk_…`).";
+    401 INVALID_SESSION = "invalid_session", "The session is not valid",
+        "Sign in again at `/sign-in`.";
     401 SIGNATURE_REQUIRED = "signature_required", "The agent must sign this request",
         "Sign the request with the agent's key, as docs/agent-signatures.md describes, or let an \
          administrator set `require_signature` of the agent to false.";
@@ -69,8 +75,8 @@ codes! {
     403 WRONG_KIND_OF_KEY = "wrong_kind_of_key", "The route does not accept this kind of key",
         "Use an operator key (`rai_op_…`) for the cluster and its organisations, and an API key \
          (`rai_pk_…`) for all other routes.";
-    403 MISSING_PERMISSION = "missing_permission", "The key lacks a permission",
-        "Use a key with the permission that `detail` names, or create one.";
+    403 MISSING_PERMISSION = "missing_permission", "The caller lacks a permission",
+        "Use a key with the permission that `detail` names, or ask for a role that gives it.";
     403 INSUFFICIENT_SCOPE = "insufficient_scope", "The token lacks a scope",
         "Request a token with the scopes in `WWW-Authenticate`.";
     403 FORBIDDEN = "forbidden", "Not permitted",
@@ -85,8 +91,17 @@ codes! {
          docs/runbooks/restore.md.";
     403 ORGANIZATION_SUSPENDED = "organization_suspended", "The organisation is suspended",
         "Ask an operator of the cluster.";
-    403 CROSS_SITE_REQUEST = "cross_site_request", "The request lacks AuthRAI-Session",
-        "Send the header `AuthRAI-Session: 1` with a session cookie, or an API key instead.";
+    403 CROSS_SITE_REQUEST = "cross_site_request", "Another site can have sent the request",
+        "Send the header `AuthRAI-Session: 1` with a session cookie, or an API key instead. On a \
+         page, reload it and use its button.";
+    403 PERSON_SUSPENDED = "person_suspended", "This account is suspended",
+        "Ask an administrator of the organisation.";
+    403 PERSON_HAS_NO_ROLE = "person_has_no_role", "This account has no role",
+        "Ask an administrator of the organisation for a role, or for a group that gives one.";
+    403 SIGN_IN_LINK_NOT_VALID = "sign_in_link_not_valid", "This sign-in link does not work",
+        "Ask an administrator for a new one: `authrai person sign-in-link ID`.";
+    403 FORM_EXPIRED = "form_expired", "The page was open for too long",
+        "Go back, reload the page, and decide again.";
     404 NOT_FOUND = "not_found", "Not found",
         "Check the id. A key sees only its own organisation, and a test key only the test \
          environment.";
@@ -117,6 +132,8 @@ codes! {
         "A revoked agent stays revoked. Register a new one.";
     409 AGENT_KEY_REPLACED = "agent_key_replaced", "The agent's key was replaced",
         "Sign with the agent's new key.";
+    409 PROVIDER_CHANGED = "provider_changed", "The identity provider was changed",
+        "Sign in again. If that fails, ask an administrator to enable the provider.";
     409 WEBHOOK_DISABLED = "webhook_disabled", "The webhook is disabled",
         "Repair the receiver, and set `status` of the webhook to `enabled`.";
     409 LAST_ONE = "last_one", "The last one cannot be deleted",
@@ -147,6 +164,8 @@ codes! {
         "`errors` names each wrong field and the allowed values.";
     422 IDENTITY_TOO_WIDE = "identity_too_wide", "The identity could match the workloads of others",
         "Add a claim that names the owner, as `detail` describes.";
+    422 INVALID_AUTHORIZATION_DETAILS = "invalid_authorization_details", "The service does not accept this type of details",
+        "Use one of the `detail_types` of the resource, or add the type there.";
     422 INDEX_UNKNOWN = "index_unknown", "The log index does not exist",
         "Send the `AuthRAI-Log-Index` of an answer of this cluster as `AuthRAI-Min-Index`.";
     422 NOT_STORABLE = "not_storable", "The request cannot be stored",

@@ -4,7 +4,7 @@
 //! refusals contain none.
 
 use authrai_core::{
-    EventsSpent, LimitReached, Refusal, ResourceKind,
+    EventsSpent, GrantRefusal, LimitReached, PersonRefusal, Refusal, ResourceKind,
     agent::AgentStatus,
     approval::ApprovalStatus,
     billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
@@ -94,8 +94,8 @@ impl From<Refusal> for Problem {
     fn from(refusal: Refusal) -> Self {
         match refusal {
             Refusal::CallerUnknown(()) => Code::INVALID_API_KEY.problem(
-                "The key expired, or was deleted, disabled or rotated, during the request. Use a \
-                 valid key.",
+                "The key or the session ended during the request: it expired, or was deleted, \
+                 disabled or rotated. Use a valid key, or sign in again.",
             ),
             Refusal::NotFound(kind) => not_found(kind),
             Refusal::Forbidden(why) => Code::FORBIDDEN.problem(sentence(&why)),
@@ -149,7 +149,7 @@ impl From<Refusal> for Problem {
             ),
             Refusal::ApprovalStale(()) => Code::APPROVAL_STALE.problem(
                 "The rule that required this approval, or the agent, has changed since the \
-                 approval was created. Send the request again without approval_id to create a new \
+                 approval was created, or a reviewer has lost the right to approve. Send the request again without approval_id to create a new \
                  approval.",
             ),
             Refusal::ApprovalNot(status) => approval_not(status),
@@ -200,6 +200,8 @@ impl From<Refusal> for Problem {
                  the agent's identity was changed during the request. Get a new token from the \
                  issuer.",
             ),
+            Refusal::PersonRefused(why) => person_refused(why),
+            Refusal::GrantRefused(why) => grant_refused(why),
             Refusal::CallerSuspended(()) => api_key_suspended(),
             Refusal::OrganizationSuspended(()) => organization_suspended(),
             Refusal::OrganizationDeleted(()) => Code::ORGANIZATION_DELETED.problem(
@@ -252,9 +254,51 @@ const LIMIT_RETRY_AFTER_S: u64 = 60;
 pub fn not_found(kind: ResourceKind) -> Problem {
     let noun = noun(kind);
     Code::NOT_FOUND.problem(format!(
-        "This key can access no such {noun}: the id is wrong, the {noun} no longer exists, or it \
+        "You can access no such {noun}: the id is wrong, the {noun} no longer exists, or it \
          belongs to another organisation or environment."
     ))
+}
+
+fn person_refused(why: PersonRefusal) -> Problem {
+    match why {
+        PersonRefusal::ProviderChanged => Code::PROVIDER_CHANGED.problem(
+            "The identity provider was changed during the request, or is disabled or suspended. Try \
+             again. If that fails, ask an administrator to check the provider.",
+        ),
+        PersonRefusal::Suspended => Code::PERSON_SUSPENDED.problem(
+            "This person is suspended. An administrator can reactivate them; after a restore from a \
+             backup, an operator lifts the suspension (authrai backup lift --trust-anchor ID).",
+        ),
+        PersonRefusal::Erased => Code::PERSON_SUSPENDED.problem(
+            "This account belongs to a person who was erased, and is blocked. An administrator can \
+             remove the block (authrai person unblock ID).",
+        ),
+        PersonRefusal::Deprovisioned => Code::PERSON_SUSPENDED.problem(
+            "The identity provider has deactivated this account for AuthRAI. Ask the administrator \
+             of the provider to assign it again.",
+        ),
+        PersonRefusal::NoRole => Code::PERSON_HAS_NO_ROLE.problem(
+            "This person has no role in the organisation. An administrator can assign one, or add \
+             the person to a group that gives one.",
+        ),
+        PersonRefusal::LinkNotValid => Code::SIGN_IN_LINK_NOT_VALID.problem(
+            "A sign-in link works once, for an hour. This one was used, was replaced, has expired or \
+             is incomplete. Ask an administrator for a new one; `authrai dev` prints one at every start.",
+        ),
+    }
+}
+
+fn grant_refused(why: GrantRefusal) -> Problem {
+    let cause = match why {
+        GrantRefusal::Ended => {
+            "The grant has ended: it was revoked, or its person or resource is gone"
+        }
+        GrantRefusal::Expired => "The code or the grant has expired",
+        GrantRefusal::Reused => {
+            "The code or the refresh token was used before, which ends the grant"
+        }
+    };
+    Code::GRANT_NOT_VALID.problem(format!("{cause}. Ask the person to connect the client again."))
 }
 
 fn agent_not_active(status: AgentStatus) -> Problem {
@@ -404,6 +448,11 @@ const fn noun(kind: ResourceKind) -> &'static str {
         ResourceKind::ProtectedResource(()) => "resource",
         ResourceKind::TrustedIssuer(()) => "trusted issuer",
         ResourceKind::Identity(()) => "identity",
+        ResourceKind::IdentityProvider(()) => "identity provider",
+        ResourceKind::Person(()) => "person",
+        ResourceKind::Session(()) => "session",
+        ResourceKind::Grant(()) => "grant",
+        ResourceKind::ScimUser(()) => "SCIM user",
     }
 }
 

@@ -1,4 +1,4 @@
-//! The format of a request's errors: problems (RFC 9457), or the errors of OAuth (RFC 6749, section 5.2).
+//! The format of a request's errors: problems (RFC 9457), the errors of OAuth (RFC 6749, section 5.2), or pages.
 //!
 //! The path decides, and not the handler, because a node that starts, is full or cannot reach a voter
 //! refuses a request before any handler runs. This module must not know the cause of an error.
@@ -8,8 +8,9 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::{with_converted_problem_body, with_problem_body};
+use super::{take_problem, with_converted_problem_body, with_problem_body};
 use crate::api::oauth::{challenge_for, is_endpoint, is_metadata, oauth_for, without_server_error};
+use crate::api::pages::layout::Page;
 
 /// The errors that a client can read.
 #[derive(Clone, Copy)]
@@ -18,6 +19,10 @@ pub enum ErrorFormat {
     Problem,
     /// A problem that is never a server error, for the metadata of an authorization server.
     Metadata,
+    /// A page for a person.
+    Page,
+    /// An error of SCIM (RFC 7644, section 3.12).
+    Scim,
     /// An object with `error` and `error_description`.
     OAuth {
         /// The `WWW-Authenticate` of a 401.
@@ -29,10 +34,12 @@ impl ErrorFormat {
     /// Returns the format that the sender of `request` expects.
     pub fn of<B>(request: &Request<B>) -> Self {
         match request.uri().path() {
+            path if path.starts_with("/scim/") => Self::Scim,
             path if is_endpoint(path) => {
                 Self::OAuth { challenge: challenge_for(request.headers()) }
             }
             path if is_metadata(path) => Self::Metadata,
+            path if is_page(path) => Self::Page,
             _ => Self::Problem,
         }
     }
@@ -42,6 +49,8 @@ impl ErrorFormat {
         let response = answer.into_response();
         match self {
             Self::Problem => with_problem_body(response, request_id),
+            Self::Page => with_problem_page(response, request_id),
+            Self::Scim => super::scim::finish(response, request_id),
             Self::Metadata => with_oauth_headers(with_converted_problem_body(
                 response,
                 request_id,
@@ -53,6 +62,26 @@ impl ErrorFormat {
             }
         }
     }
+}
+
+/// Returns whether people visit the path with a browser.
+pub fn is_page(path: &str) -> bool {
+    path.starts_with("/sign-in")
+        || path.starts_with("/approvals/")
+        || path.ends_with("/oauth/authorize")
+}
+
+/// Writes the problem of an error answer as a page, and keeps the other headers of the answer.
+fn with_problem_page(mut response: Response, request_id: &str) -> Response {
+    let Some(problem) = take_problem(&mut response) else { return response };
+    let (page, body) = Page::of_problem(&problem, request_id).into_response().into_parts();
+    let (mut parts, _) = response.into_parts();
+    parts.headers.remove(header::CONTENT_LENGTH);
+    parts.headers.extend(page.headers);
+    parts
+        .headers
+        .extend(problem.retry_after_s.map(|seconds| (header::RETRY_AFTER, seconds.into())));
+    Response::from_parts(parts, body)
 }
 
 /// Lets programs in browsers read the answer. Forbids caching (RFC 6749, section 5.1), unless the answer

@@ -9,6 +9,7 @@ pub mod before_routing;
 mod code;
 pub mod error;
 pub mod error_format;
+mod scim;
 
 use std::borrow::Cow;
 
@@ -76,6 +77,8 @@ pub enum Extension {
     OAuth(OAuthError),
     /// The `WWW-Authenticate` header, if it depends on the request.
     Challenge(String),
+    /// The `scimType` of an error of SCIM.
+    ScimType(&'static str),
 }
 
 /// An error of an OAuth endpoint (RFC 6749, section 5.2).
@@ -83,9 +86,9 @@ pub enum Extension {
 pub struct OAuthError {
     /// The kind of error.
     pub error: &'static str,
-    /// The approval that the request waits for: its id, the seconds between two attempts, and the
+    /// The approval that the request waits for: its id, its page, the seconds between two attempts, and the
     /// seconds until it expires.
-    pub approval: Option<(String, u64, u64)>,
+    pub approval: Option<(String, String, u64, u64)>,
 }
 
 /// The result of a check that did not succeed.
@@ -242,7 +245,7 @@ impl Problem {
                 failed_checks = checks;
             }
             Some(Extension::OAuth(error)) => return self.oauth_body(error, request_id),
-            Some(Extension::Challenge(_)) | None => {}
+            Some(Extension::Challenge(_) | Extension::ScimType(_)) | None => {}
         };
         let body = ProblemBody {
             kind: format!("urn:authrai:problem:{}", self.code.name),
@@ -270,8 +273,9 @@ impl Problem {
             "code": self.code.name,
             "request_id": request_id,
         });
-        if let Some((id, interval_s, expires_in_s)) = &error.approval {
+        if let Some((id, url, interval_s, expires_in_s)) = &error.approval {
             body["approval_id"] = json!(id);
+            body["approval_url"] = json!(url);
             body["interval"] = json!(interval_s);
             body["approval_expires_in"] = json!(expires_in_s);
         }
@@ -331,16 +335,24 @@ pub fn with_converted_problem_body(
     request_id: &str,
     convert: impl FnOnce(Problem) -> Problem,
 ) -> Response {
+    match take_problem(&mut response) {
+        Some(problem) => convert(problem).write_to(response, request_id),
+        None => response,
+    }
+}
+
+/// Returns the problem of an error answer whose body is not written yet.
+fn take_problem(response: &mut Response) -> Option<Problem> {
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
-        return convert(problem).write_to(response, request_id);
+        return Some(problem);
     }
     let status = response.status();
     let kind = response.headers().get(header::CONTENT_TYPE);
     let is_for_people = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
     if !status.is_client_error() && !status.is_server_error() || is_for_people {
-        return response;
+        return None;
     }
-    let problem = match status {
+    Some(match status {
         StatusCode::METHOD_NOT_ALLOWED => Code::METHOD_NOT_ALLOWED.problem(
             "This path does not accept this method; the Allow header lists the accepted ones.",
         ),
@@ -350,8 +362,7 @@ pub fn with_converted_problem_body(
             code.problem("The request cannot be read.")
         }
         _ => internal_error(),
-    };
-    convert(problem).write_to(response, request_id)
+    })
 }
 
 /// Returns the 404 for a path without a route.

@@ -153,7 +153,8 @@ async fn revoke_tokens(
 ///
 /// Permanently revokes the agent and all its active tokens. Once this request has succeeded, every
 /// node rejects these tokens. A revoked agent cannot be updated or reactivated, but remains in the
-/// list of agents for 40 days. Revoking an agent twice succeeds.
+/// list of agents for 40 days. That of an MCP host remains for good, and blocks the host until you
+/// create an agent with its `client_metadata_url`. Revoking an agent twice succeeds.
 #[utoipa::path(
     delete, path = "/v1/agents/{id}", tag = "Agents", operation_id = "revokeAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),

@@ -24,12 +24,14 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(create, list))
         .routes(routes!(get, update, delete))
         .routes(routes!(rotate))
+        .routes(routes!(adopt))
 }
 
 /// Create an API key
 ///
 /// Creates an API key for an environment of your organisation. The key itself appears only in this
-/// response. A new key works only while the key that created it works.
+/// response. A new key works only while the key that created it works, or while the person who
+/// created it is active and holds its permissions, until it is adopted.
 ///
 /// A key cannot create a key with more rights than its own. The request fails with 403 `forbidden`
 /// for a permission that your key does not have, and for a live key if yours is a test key. It
@@ -43,7 +45,7 @@ async fn create(
     caller: Caller<perm::ApiKeysWrite>,
     Json(body): Json<CreateApiKey>,
 ) -> Written<ApiKey> {
-    let new = body.into_new(caller.org(), caller.key.permissions);
+    let new = body.into_new(caller.org(), caller.permissions());
     let completed = caller.app.requests.create_api_key(caller.idempotent_context(), new).await?;
     Ok(Reply::created(completed.map(ApiKey::from)))
 }
@@ -136,7 +138,8 @@ async fn delete(caller: Caller<perm::ApiKeysWrite>, Id(id): Id<ApiKeyId>) -> Wri
 /// during the grace period, the same request with the old secret returns the first response again.
 ///
 /// Fails with 403 `forbidden` unless the key is your own key or one of its descendants: the keys
-/// that it created, and the keys that those created.
+/// that it created, and the keys that those created. A person can rotate the keys that depend on them. A caller
+/// with every permission can rotate adopted keys, and a person with the role `admin` all keys.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/rotate", tag = "API Keys", operation_id = "rotateApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),
@@ -153,4 +156,22 @@ async fn rotate(
     let (context, grace_s) = (caller.idempotent_context(), body.grace_seconds.unwrap_or(0));
     let completed = caller.app.requests.rotate_api_key(context, &key, grace_s).await?;
     Ok(Reply::ok(completed.map(ApiKey::from)))
+}
+
+/// Adopt an API key
+///
+/// Moves a key that depends on a person to the organisation, so that it continues to work when the person
+/// leaves. The person still knows the secret: rotate the key then. The request needs every permission in the
+/// live environment.
+///
+/// Fails with 403 `forbidden` if the key depends on no person.
+#[utoipa::path(
+    post, path = "/v1/api-keys/{id}/adopt", tag = "API Keys", operation_id = "adoptApiKey",
+    params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),
+    responses((status = 200, description = "The adopted API key.", body = ApiKey)),
+    security(("api_key" = ["*"])),
+)]
+async fn adopt(caller: Caller<perm::All>, Id(id): Id<ApiKeyId>) -> Written<ApiKey> {
+    let completed = caller.propose(api_key::AdoptApiKey(id)).await?;
+    Ok(Reply::ok(completed.map(|key| key.as_ref().into())))
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Action, Decide, Millis, State, approval::Approve, collections::Span, id::ApprovalId,
+    Action, Decide, Millis, Party, State, approval::Approve, collections::Span, id::ApprovalId,
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -12,7 +12,8 @@ use crate::{
     api::{
         App,
         extract::{
-            Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written, perm,
+            Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written,
+            perm, permissions::Requires,
         },
         openapi::schema,
         wire::approval::{Approval, ApprovalFilter, DenyApproval},
@@ -31,6 +32,18 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Returns the time by which approvals of `state` expire.
 fn now(state: &State) -> Millis {
     clock::now_ms().max(state.clock)
+}
+
+/// Refuses a person without the permissions `P`, unless the agent asks on their behalf. The refusal does not show
+/// whether the approval exists.
+async fn admit<P: Requires>(caller: &Caller<perm::OrSubject<P>>, id: ApprovalId) -> Answer<()> {
+    let Err(refusal) = caller.check_permitted() else { return Ok(()) };
+    let own = |state: &State| {
+        let (approval, person) = (state.approvals.find(caller.tenant(), id)?, caller.person()?);
+        approval.is_on_behalf_of(Party::Person(person.id)).then_some(())
+    };
+    let found = caller.find(ApprovalId::KIND, own).await;
+    found.map_err(|problem| if problem.code.status == 404 { refusal } else { problem })
 }
 
 /// List approvals
@@ -61,7 +74,8 @@ async fn list(
 /// Get an approval
 ///
 /// Returns the approval with the complete token request and the current data of the agent. Fails
-/// with 404 `not_found` if the environment has no such approval.
+/// with 404 `not_found` if the environment has no such approval. The person on whose behalf the agent asks needs no
+/// permission.
 #[utoipa::path(
     get, path = "/v1/approvals/{id}", tag = "Approvals", operation_id = "getApproval",
     params(("id" = schema::ApprovalId, Path, description = "The approval's id.")),
@@ -69,9 +83,10 @@ async fn list(
     security(("api_key" = ["approvals:read"])),
 )]
 async fn get(
-    caller: Caller<perm::ApprovalsRead>,
+    caller: Caller<perm::OrSubject<perm::ApprovalsRead>>,
     Id(id): Id<ApprovalId>,
 ) -> Answer<Json<Approval>> {
+    admit(&caller, id).await?;
     let find = |state: &State| {
         let approval = state.approvals.find(caller.tenant(), id)?;
         Some(Json(Approval::new(state, approval, now(state))))
@@ -84,8 +99,11 @@ async fn get(
 /// Approves a pending token request. This does not issue the token: to collect the token, the
 /// requester sends the same request again with the `approval_id`, before the approval expires.
 ///
-/// Fails with 403 `forbidden` if this API key requested the token. The key that approves a request
-/// cannot collect the token either. Fails with 409 `approval_stale` if the agent has changed since
+/// If the rule requires several reviewers, the request stays pending until the last has approved. If it
+/// requires the `subject`, only that person can approve, and needs no permission.
+///
+/// Fails with 403 `forbidden` if the caller is not independent of the request or of another reviewer. A
+/// reviewer cannot collect the token either. Fails with 409 `approval_stale` if the agent has changed since
 /// the request, and with another 409 if the approval is no longer pending.
 #[utoipa::path(
     post, path = "/v1/approvals/{id}/approve", tag = "Approvals", operation_id = "approve",
@@ -94,15 +112,17 @@ async fn get(
     security(("api_key" = ["approvals:write"])),
 )]
 async fn approve(
-    caller: Caller<perm::ApprovalsWrite>,
+    caller: Caller<perm::OrSubject<perm::ApprovalsWrite>>,
     Id(id): Id<ApprovalId>,
 ) -> Written<Approval> {
+    admit(&caller, id).await?;
     decide(&caller, Approve(id)).await
 }
 
 /// Deny a token request
 ///
 /// Denies a pending token request, or withdraws an approval whose token has not been collected yet.
+/// One denial is enough, and the person on whose behalf the agent asks needs no permission.
 /// A repeated denial succeeds, and keeps the first `reason`.
 /// Fails with 409 if the approval has expired or the token has been issued.
 #[utoipa::path(
@@ -113,10 +133,11 @@ async fn approve(
     security(("api_key" = ["approvals:write"])),
 )]
 async fn deny(
-    caller: Caller<perm::ApprovalsWrite>,
+    caller: Caller<perm::OrSubject<perm::ApprovalsWrite>>,
     Id(id): Id<ApprovalId>,
     OptionalBody(body): OptionalBody<DenyApproval>,
 ) -> Written<Approval> {
+    admit(&caller, id).await?;
     decide(&caller, authrai_core::approval::DenyApproval { id, reason: body.reason }).await
 }
 

@@ -30,7 +30,8 @@ use crate::{
         App,
         extract::{
             Answer, Caller, Operator, Page, PathId, Query,
-            auth::{is_still_permitted, recheck},
+            auth::{is_still_permitted, recheck_permitted},
+            credential::presented,
             perm,
         },
         problem::{Code, Problem, ProblemBody, error},
@@ -78,8 +79,7 @@ impl FromRequestParts<App> for Auditor {
             }
             Err(problem) => return Err(problem),
         };
-        let key = parts.headers.get(header::AUTHORIZATION).cloned();
-        let presented = key.map(|key| (header::AUTHORIZATION, key)).into_iter().collect();
+        let presented = presented(&parts.headers);
         Ok(Self { app: app.clone(), tenant, presented })
     }
 }
@@ -217,7 +217,8 @@ fn pieces(
             let piece = match (first, export) {
                 (Some(first), _) => Some(first),
                 (None, Some(export)) => {
-                    recheck(app, presented).map_err(|_| "the key is no longer valid")?;
+                    recheck_permitted::<perm::AuditRead>(app, presented)
+                        .map_err(|_| "the caller can no longer read the audit log")?;
                     app.audit.piece(*tenant, export).await.inspect_err(|error| {
                         tracing::error!(%error, ?tenant, "an audit export failed");
                     })?

@@ -61,7 +61,7 @@ async fn back_up(operator: Operator, presented: HeaderMap) -> Answer<Response> {
                       Nothing was done; use a node that has a vote.";
         return Err(Code::CONFLICT.problem(detail));
     }
-    tracing::warn!(operator = %operator.key.id, "an operator requested a backup");
+    tracing::warn!(operator = %operator.id(), "an operator requested a backup");
     let Ok(permit) = Arc::clone(&app.backups).try_acquire_owned() else {
         let detail = "This node has reached its limit of concurrent backups. Wait until one has \
                       finished, or use another node.";

@@ -106,7 +106,7 @@ async fn admit_node(
     // The operator key can have been deleted while the body arrived. For the other changes, the
     // state machine checks the key when it records them.
     recheck(&operator.app, &presented)?;
-    let by = operator.key.id.to_string();
+    let by = operator.id().to_string();
     tracing::warn!(operator = by, node_id, "an operator admits a node");
     let admission = Admission { node: node_id, fingerprint, directory, voter };
     let admitted = handle.admit_member(admission, &by, CHANGE_WITHIN).await;
@@ -128,7 +128,7 @@ async fn admit_node(
 )]
 async fn remove_node(operator: Operator, Path(id): Path<String>) -> Written<ChangedMember> {
     let node_id = id.parse().map_err(|_| member_not_found(&id))?;
-    tracing::warn!(operator = %operator.key.id, node_id, "an operator removes a node");
+    tracing::warn!(operator = %operator.id(), node_id, "an operator removes a node");
     operator.record(ClusterOperation::NodeRemovalOrdered(node_id)).await?;
     let removed = operator.app.handle.remove_member(node_id, CHANGE_WITHIN).await;
     changed(&operator, node_id, removed).await
@@ -149,7 +149,7 @@ async fn transfer_leader(
     operator: Operator,
     Json(TransferLeader { node_id }): Json<TransferLeader>,
 ) -> Written<ChangedMember> {
-    tracing::warn!(operator = %operator.key.id, node_id, "an operator transfers leadership");
+    tracing::warn!(operator = %operator.id(), node_id, "an operator transfers leadership");
     operator.record(ClusterOperation::LeaderChangeOrdered(node_id)).await?;
     let transferred = operator.app.handle.transfer_leader(node_id, CHANGE_WITHIN).await;
     changed(&operator, node_id, transferred).await
@@ -171,7 +171,7 @@ async fn transfer_leader(
     security(("operator_key" = [])),
 )]
 async fn activate_newest_version(operator: Operator) -> Written<ClusterVersion> {
-    tracing::warn!(operator = %operator.key.id, "an operator activates a new version");
+    tracing::warn!(operator = %operator.id(), "an operator activates a new version");
     operator.record(ClusterOperation::VersionActivationOrdered(())).await?;
     let activated = operator.app.handle.activate_newest_version(CHANGE_WITHIN).await;
     let refused = |refusal: MemberRefusal| {
@@ -195,7 +195,7 @@ async fn activate_newest_version(operator: Operator) -> Written<ClusterVersion> 
     security(("operator_key" = [])),
 )]
 async fn confirm_clock(operator: Operator) -> Answer<Json<ConfirmedClock>> {
-    tracing::warn!(operator = %operator.key.id, "an operator confirms the wall clock");
+    tracing::warn!(operator = %operator.id(), "an operator confirms the wall clock");
     operator.app.handle.confirm_clock().await;
     if operator.app.voter {
         // Before the confirmation, the cluster can have refused all writes.

@@ -14,12 +14,14 @@ use authrai_core::{
     rfc3339,
     verify::{Reason, Valid, Verdict},
 };
+use authrai_token::PersonClaims;
 use axum::{
     extract::State,
     http::{Extensions, HeaderMap, HeaderName, StatusCode, header},
     response::{IntoResponse, Response},
     routing::any,
 };
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use url::Url;
 use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -49,6 +51,10 @@ static STALE_SECONDS: HeaderName = HeaderName::from_static("x-authrai-stale-seco
 
 /// The header with the conditions for a request below the route.
 static CONDITIONS: HeaderName = HeaderName::from_static("x-authrai-conditions");
+
+/// The ASCII characters that facts about a person have only in percent-encoding. A comma separates values, and some
+/// decoders read `+` as a space.
+const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b',').add(b'+').add(b'"').add(b'\\');
 
 /// The conditions that the service behind the proxy sets.
 #[derive(Debug, Default, IntoParams)]
@@ -115,8 +121,10 @@ impl FromQuery for Conditions {
 /// Answers whether the token in `Authorization: Bearer` permits a request, for `auth_request` of
 /// nginx, `forward_auth` of Caddy, `forwardAuth` of Traefik and `ext_authz` of Envoy. A 200 has the
 /// headers `X-AuthRAI-Agent`, `-Organization`, `-Environment`, `-Token`, `-Subject`, `-Scope`,
-/// `-Delegation` and `-Expires`, which the proxy can pass on. Needs no API key, and does not read the
-/// body. docs/proxies.md contains a configuration for each proxy.
+/// `-Delegation` and `-Expires`, which the proxy can pass on. `-Grant`, `-Email`, `-Name`, `-Groups`
+/// and `-Sub-Id` describe a person as far as the `person_claims` of the service allow, percent-encoded,
+/// and are otherwise empty. Needs no API key, and does not read the body.
+/// docs/proxies.md contains a configuration for each proxy.
 #[utoipa::path(
     get, path = "/v1/forward-auth", tag = "Tokens", operation_id = "forwardAuth",
     params(Conditions),
@@ -162,11 +170,14 @@ async fn forward_auth(
         target_service,
         environment,
         organization_id,
+        authorization_details: None,
         max_staleness: conditions.max_staleness,
     };
     let Finding { verdict, stale_s } = verdict_on(&app, client, &request).await?;
     let answer = match verdict {
-        Verdict::Valid(valid) => Ok((StatusCode::OK, describe(&valid))),
+        Verdict::Valid(valid) => {
+            Ok((StatusCode::OK, describe(&valid), describe_person(&app, &valid)))
+        }
         Verdict::Invalid(Reason::InsufficientScope) => {
             let detail = format!("The request needs a token with the scopes: {}.", needed.scope);
             let problem = Code::INSUFFICIENT_SCOPE.problem(detail);
@@ -330,4 +341,29 @@ fn describe(valid: &Valid) -> [(HeaderName, String); 8] {
         (name("x-authrai-delegation"), holders),
         (name("x-authrai-expires"), rfc3339::seconds(valid.expires_at)),
     ]
+}
+
+/// Returns the headers that describe the person of a valid token. Some proxies replace only the headers that the
+/// answer has, so those without a value are there too.
+fn describe_person(app: &App, valid: &Valid) -> [(HeaderName, String); 5] {
+    let mandate = valid.lineage.as_deref().and_then(|lineage| lineage.mandate);
+    let (tenant, target) = (valid.agent.tenant, &valid.access.target_service);
+    let revealed =
+        mandate.map(|_| app.views.without_lease().state.revealed(tenant, target, mandate));
+    let PersonClaims { email, name, groups, sub_id } = revealed.unwrap_or_default();
+    let grant = mandate.and_then(|mandate| mandate.grant).map(|id| id.to_string());
+    let header = HeaderName::from_static;
+    [
+        (header("x-authrai-grant"), list(grant)),
+        (header("x-authrai-email"), list(email)),
+        (header("x-authrai-name"), list(name)),
+        (header("x-authrai-groups"), list(groups.unwrap_or_default())),
+        (header("x-authrai-sub-id"), list(sub_id.into_iter().flat_map(|it| [it.iss, it.sub]))),
+    ]
+}
+
+/// Returns texts as the value of a header, whatever characters they have.
+fn list(texts: impl IntoIterator<Item = String>) -> String {
+    let encoded = texts.into_iter().map(|text| utf8_percent_encode(&text, ESCAPED).to_string());
+    encoded.collect::<Vec<_>>().join(",")
 }

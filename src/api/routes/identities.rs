@@ -4,7 +4,7 @@ use authrai_core::{
     State,
     collections::Span,
     id::{AgentId, IdentityId, TrustedIssuerId},
-    trust::{self, IssuerKind, RemoveIdentity},
+    trust::{self, RemoveIdentity},
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -14,7 +14,7 @@ use crate::{
         App,
         extract::{Answer, Caller, Id, Ids, Json, List, Page, PathId, Query, Reply, Written, perm},
         openapi::schema,
-        problem::{Code, Problem},
+        problem::Code,
         wire::{
             Deleted,
             identity::{AddIdentity, AgentIdentity},
@@ -51,10 +51,6 @@ async fn add(
     let tenant = caller.tenant();
     let find = |state: &State| state.trusted_issuers.find(tenant, issuer).cloned();
     let known = caller.find(TrustedIssuerId::KIND, find).await?;
-    if known.kind == IssuerKind::IdentityProvider {
-        let message = "is an identity provider, whose tokens identify people and not agents";
-        return Err(Problem::invalid_field("trusted_issuer_id", message));
-    }
     Customers::of(&known.issuer, known.dedicated)
         .check_width(&claims)
         .map_err(|why| Code::IDENTITY_TOO_WIDE.problem(format!("{why}.")))?;

@@ -229,7 +229,7 @@ async fn simulate(
     Json(body): Json<Simulate>,
 ) -> Answer<Response> {
     let app = &caller.app;
-    let (request, changes) = body.into_request(issuer_of(app, caller.tenant()));
+    let (request, person, changes) = body.into_request(issuer_of(app, caller.tenant()));
     caller.find_agent(request.agent).await?;
     request.check_size(&app.views.without_lease().state)?;
     let changes = check_changes(&caller, changes).await?;
@@ -237,11 +237,12 @@ async fn simulate(
         // The changes can name a policy that another node has just written.
         catch_up(app, Client::Organization(caller.org())).await?;
     }
-    let show = |explained: &Explained| {
+    let has_person = person.is_some();
+    let show = move |explained: &Explained| {
         let at = clock::now_ms().max(explained.view.state.clock);
-        serde_json::to_vec(&Simulation::new(explained, at))
+        serde_json::to_vec(&Simulation::new(explained, at, has_person))
     };
-    let shown = app.policies.explain(request, changes, show).await?.map_err(|error| {
+    let shown = app.policies.explain(request, person, changes, show).await?.map_err(|error| {
         tracing::error!(%error, "cannot write a simulation as JSON: this is an error in AuthRAI");
         internal_error()
     })?;

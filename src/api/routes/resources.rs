@@ -1,6 +1,6 @@
 //! Protected resources: the services that accept tokens.
 
-use authrai_core::{State, collections::Span, id::ResourceId, protected_resource};
+use authrai_core::{State, collections::Span, id::ResourceId, limits, protected_resource};
 use axum::{
     extract::State as AppState,
     http::{HeaderName, header},
@@ -70,6 +70,9 @@ async fn create(
         token_format: body.token_format.unwrap_or(protected_resource::TokenFormat::Jwt),
         agent: body.agent_id,
         documentation: body.documentation,
+        token_ttl_s: body.token_ttl.unwrap_or(limits::GRANT_TOKEN_TTL_DEFAULT_S),
+        person_claims: body.person_claims.unwrap_or_default(),
+        detail_types: body.detail_types,
     };
     let completed = caller.propose_once(create).await?;
     Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))

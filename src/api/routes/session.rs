@@ -1,31 +1,38 @@
-//! Sessions of the dashboard: a key, encrypted in a cookie.
+//! The session of a browser: that of a person, or a key that is encrypted in a cookie.
 //!
 //! A browser should not keep a key where a script can read it. So the dashboard exchanges the key
 //! for a cookie that only this cluster can decrypt. A request with the cookie is then a request with
 //! the key: it has the same rights, and ends with the key. A node stores nothing.
 //!
-//! No other site can use the cookie. `SameSite=Strict` keeps it out of the requests of other sites.
-//! In addition, every request that changes something needs a header that a browser sends to another
-//! site only with permission (CORS), which no node gives.
-//!
-//! No other site can plant a cookie either. On https its name begins with `__Host-`, which a browser
-//! accepts only from this very host (RFC 6265bis, section 4.1.3.2), and no other name counts. Plain http
-//! has no such protection, but a request with two session cookies is refused.
+//! The later sign-in counts: that with a key deletes the cookies of people, and the cookie of a person
+//! hides that of a key. Signing out ends both.
 
+use authrai_core::{
+    Refusal,
+    id::{Environment, OrgId},
+    session::EndSession,
+};
 use axum::{
-    extract::{FromRequestParts, Request, State},
-    http::{HeaderName, HeaderValue, Method, header, request::Parts},
+    extract::{Request, State},
+    http::{HeaderMap, HeaderValue, Method, header, request::Parts},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use utoipa_axum::{router::OpenApiRouter, routes};
 use zeroize::Zeroizing;
 
 use crate::{
+    actors::CommandError,
     api::{
         App,
-        extract::{Anyone, Json, auth},
-        freshness::catch_up::wait_for_min_index,
-        problem::{Code, Problem},
+        extract::{
+            Answer, Anyone, Json, auth,
+            cookies::{self, Cookies, Holder},
+            credential::{Credential, named_organization},
+            principal::Principal,
+            session::{SignedIn, was_minted},
+        },
+        freshness::{barrier::await_all_nodes, catch_up::wait_for_min_index},
+        problem::Code,
         wire::{Deleted, session::Identity},
     },
     limits,
@@ -34,8 +41,6 @@ use crate::{
 };
 
 const PATH: &str = "/v1/session";
-/// The header that a request with a cookie needs to change something.
-const PROOF: &str = "authrai-session";
 /// Binds the encrypted text to its purpose.
 const PURPOSE: &[u8] = b"authrai dashboard session";
 
@@ -43,10 +48,11 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(create, get, delete))
 }
 
-/// Start a session
+/// Start a session with a key
 ///
 /// Exchanges the key of the request for a session cookie, with which a browser sends further requests
-/// instead of the `Authorization` header. The session ends after 12 hours, or with the key.
+/// instead of the `Authorization` header. The session ends after 12 hours, or with the key. It replaces the
+/// sessions of people in this browser. People sign in at `/sign-in`.
 ///
 /// With the cookie, requests other than GET need the header `AuthRAI-Session: 1`.
 #[utoipa::path(
@@ -55,79 +61,96 @@ pub(crate) fn router() -> OpenApiRouter<App> {
                headers(("Set-Cookie" = String, description = "The session cookie.")))),
     security(("api_key" = []), ("operator_key" = [])),
 )]
-async fn create(
-    Known { app, identity, key }: Known,
-) -> ([(HeaderName, String); 1], Json<Identity>) {
+async fn create(State(app): State<App>, parts: Parts) -> Answer<(HeaderMap, Json<Identity>)> {
+    // Only a key starts a session. Otherwise, a stolen cookie could be renewed for ever.
+    let key = Credential::of_key(&parts.headers)?.text;
+    let identity = identify(&app, &parts).await?;
     let expires_at_ms = clock::now_ms() + 1_000 * limits::connections::SESSION_MAX_S;
-    let sealed = seal(&app.key_file, &key, expires_at_ms);
-    let cookie = cookie(&app, &sealed, limits::connections::SESSION_MAX_S);
-    ([(header::SET_COOKIE, cookie)], Json(identity))
+    let own = cookies::set(&app, Holder::Key, &seal(&app.key_file, key, expires_at_ms));
+    let known = Cookies::of(&app, &parts.headers);
+    let replaced = known.of_people().map(|(org, _)| cookies::set(&app, Holder::Person(org), ""));
+    Ok((setting(std::iter::once(own).chain(replaced)), Json(identity)))
 }
 
-/// Get the current key
+/// Get the current caller
 ///
-/// Returns the key of the request, which is an API key or an operator key, with its permissions.
+/// Returns the caller of the request, which is an API key, an operator key or a person, with its permissions.
 #[utoipa::path(
     get, path = "/v1/session", tag = "Sessions", operation_id = "getSession",
-    responses((status = 200, description = "The key.", body = Identity)),
-    security(("api_key" = []), ("operator_key" = [])),
+    responses((status = 200, description = "The caller.", body = Identity)),
+    security(("api_key" = []), ("operator_key" = []), ("session" = [])),
 )]
-async fn get(Known { identity, .. }: Known) -> Json<Identity> {
-    Json(identity)
+async fn get(State(app): State<App>, parts: Parts) -> Answer<Json<Identity>> {
+    identify(&app, &parts).await.map(Json)
 }
 
-/// End the session
+/// Sign out
 ///
-/// Deletes the cookie. The key stays valid. Needs no key, so it also works without a quorum, and after the
-/// key has ended.
+/// Ends the sessions of this browser, or only that of the organisation in `AuthRAI-Organization`, and deletes
+/// their cookies. Once you have the response, no node accepts the session of the person. In a suspended
+/// organisation, only the cookie is deleted.
+///
+/// A key stays valid. To delete its cookie works without a quorum too, and after the key has ended.
 #[utoipa::path(
     delete, path = "/v1/session", tag = "Sessions", operation_id = "deleteSession",
     responses((status = 200, description = "The session has ended.", body = Deleted)),
     security(()),
 )]
-async fn delete(_: Anyone, State(app): State<App>) -> ([(HeaderName, String); 1], Json<Deleted>) {
-    let body = Json(Deleted { id: "session".into(), deleted: true });
-    ([(header::SET_COOKIE, cookie(&app, "", 0))], body)
-}
-
-/// A caller with any valid key.
-struct Known {
-    app: App,
-    identity: Identity,
-    key: Zeroizing<String>,
-}
-
-impl FromRequestParts<App> for Known {
-    type Rejection = Problem;
-
-    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
-        let client = auth::client_of(app, &parts.headers, &parts.extensions);
-        wait_for_min_index(app, client, &parts.headers).await?;
-        let identity = auth::identify(app, &parts.headers, &parts.extensions)?;
-        let authorization = parts.headers.get(header::AUTHORIZATION);
-        let text = authorization.and_then(|value| value.to_str().ok()).unwrap_or_default();
-        let key = text.trim().split_once(' ').map_or("", |(_, key)| key.trim());
-        Ok(Self { app: app.clone(), identity, key: Zeroizing::new(key.to_owned()) })
+async fn delete(
+    _: Anyone,
+    State(app): State<App>,
+    parts: Parts,
+) -> Answer<(HeaderMap, Json<Deleted>)> {
+    let (known, named) = (Cookies::of(&app, &parts.headers), named_organization(&parts.headers)?);
+    let mut deleted = vec![cookies::set(&app, Holder::Key, "")];
+    for (org, secret) in known.of_people().filter(|(org, _)| named.is_none_or(|it| it == *org)) {
+        cookies::check_proof(&parts.method, &parts.headers)?;
+        sign_out(&app, &parts, org, secret).await?;
+        deleted.push(cookies::set(&app, Holder::Person(org), ""));
     }
+    Ok((setting(deleted), Json(Deleted { id: "session".into(), deleted: true })))
+}
+
+async fn sign_out(app: &App, parts: &Parts, org: OrgId, secret: &str) -> Answer<()> {
+    let signed_in = match SignedIn::with_secret(app, parts, org, secret) {
+        Ok(Some(signed_in)) => signed_in,
+        Ok(None) if was_minted(app, org, secret) => return await_all_nodes(app, org).await,
+        Ok(None) => return Ok(()),
+        // The core takes no command of such an organisation, but the browser must get rid of the cookie.
+        Err(problem) if problem.code == Code::ORGANIZATION_SUSPENDED => return Ok(()),
+        Err(problem) => return Err(problem),
+    };
+    let context = signed_in.context(parts, Environment::Live);
+    match app.requests.propose(context, EndSession(signed_in.session.id)).await {
+        // Another request has ended the session in the meantime.
+        Ok(_) | Err(CommandError::Refused(Refusal::CallerUnknown(()))) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+async fn identify(app: &App, parts: &Parts) -> Answer<Identity> {
+    let client = auth::client_of(app, &parts.headers, &parts.extensions);
+    wait_for_min_index(app, client, &parts.headers).await?;
+    let principal = auth::identify(app, parts)?;
+    let (state, tenant) = (&app.views.without_lease().state, principal.tenant());
+    let issuer = app.root.issuer(state, tenant, &app.issuer);
+    Ok(match &principal {
+        Principal::ApiKey(key) => Identity::of_api_key(state, key, issuer),
+        Principal::Person(it, environment, _) => {
+            Identity::of_person(state, &it.session, &it.person, *environment, issuer)
+        }
+        Principal::Operator(key) => Identity::of_operator_key(key),
+    })
+}
+
+fn setting(cookies: impl IntoIterator<Item = HeaderValue>) -> HeaderMap {
+    cookies.into_iter().map(|cookie| (header::SET_COOKIE, cookie)).collect()
 }
 
 fn bearer(key: &str) -> Option<HeaderValue> {
     let mut value = HeaderValue::from_str(&format!("Bearer {key}")).ok()?;
     value.set_sensitive(true);
     Some(value)
-}
-
-/// Returns the name of the cookie, and the attributes that this name needs.
-fn name_and_scope(app: &App) -> (&'static str, &'static str) {
-    match app.public_url.starts_with("https://") {
-        true => ("__Host-authrai_session", "Path=/; Secure"),
-        false => ("authrai_session", "Path=/v1"),
-    }
-}
-
-fn cookie(app: &App, value: &str, max_age_s: u64) -> String {
-    let (name, scope) = name_and_scope(app);
-    format!("{name}={value}; {scope}; Max-Age={max_age_s}; HttpOnly; SameSite=Strict")
 }
 
 /// Encrypts `key` and the time at which the session ends.
@@ -144,64 +167,41 @@ fn open(key_file: &KeyFile, sealed: &str, now_ms: u64) -> Option<Zeroizing<Strin
     is_open.then(|| String::from_utf8(key.to_vec()).ok().map(Zeroizing::new))?
 }
 
-/// Returns the session cookies that count: those of a request to the API without a key. Reads bytes,
-/// because other hosts can set cookies that are not ASCII.
-fn sessions_of<'a>(app: &App, request: &'a Request) -> Vec<&'a [u8]> {
+/// Returns whether the cookie of a key stands for the caller of a request, which only a node with the key file
+/// can open. Starting and ending a session need no such cookie.
+pub fn has_key_cookie(app: &App, request: &Request) -> bool {
     let (headers, path) = (request.headers(), request.uri().path());
-    // Only a key starts a session. Otherwise, a stolen cookie could be renewed for ever.
-    let starts_session = request.method() == Method::POST && path == PATH;
-    if headers.contains_key(header::AUTHORIZATION) || !path.starts_with("/v1/") || starts_session {
-        return Vec::new();
-    }
-    let (name, _) = name_and_scope(app);
-    let value = |pair: &'a [u8]| {
-        let rest = pair.trim_ascii().strip_prefix(name.as_bytes())?;
-        Some(rest.trim_ascii_start().strip_prefix(b"=")?.trim_ascii_start())
-    };
-    let lines = headers.get_all(header::COOKIE).iter().map(HeaderValue::as_bytes);
-    lines.flat_map(|line| line.split(|byte| *byte == b';')).filter_map(value).collect()
+    let starts_or_ends = path == PATH && !request.method().is_safe();
+    headers.contains_key(header::COOKIE)
+        && !headers.contains_key(header::AUTHORIZATION)
+        && path.starts_with("/v1/")
+        && !starts_or_ends
+        && Cookies::of(app, headers).are_of_key()
 }
 
-/// Returns whether a request has a session cookie instead of a key.
-pub fn is_used(app: &App, request: &Request) -> bool {
-    !sessions_of(app, request).is_empty()
+/// Returns whether a request does nothing but delete the cookie of a key.
+pub fn only_deletes_cookie(app: &App, request: &Request) -> bool {
+    request.method() == Method::DELETE
+        && request.uri().path() == PATH
+        && Cookies::of(app, request.headers()).of_people().next().is_none()
 }
 
-/// Returns whether a request ends a session, for which no node needs to read the cookie.
-pub fn is_end(method: &Method, path: &str) -> bool {
-    method == Method::DELETE && path == PATH
-}
-
-/// Replaces the session cookie of a request by the `Authorization` header that it stands for. A
-/// request with that header keeps it.
+/// Replaces the cookie of a key by the `Authorization` header that it stands for. A request with that header
+/// keeps it.
 ///
 /// # Errors
 ///
-/// [`Code::INVALID_API_KEY`] for two session cookies, and [`Code::CROSS_SITE_REQUEST`] if the request
-/// changes something and could come from another site.
-pub fn authorize(app: &App, request: &mut Request) -> Result<(), Problem> {
-    let method = request.method().clone();
-    let sealed = match sessions_of(app, request)[..] {
-        [] => return Ok(()),
-        [sealed] => str::from_utf8(sealed).unwrap_or_default(),
-        _ if is_end(&method, request.uri().path()) => return Ok(()),
-        _ => {
-            return Err(Code::INVALID_API_KEY.problem(
-                "The request has more than one session cookie, so another host can have planted \
-                 one. Nothing was done. Delete the cookies of this domain, and sign in again.",
-            ));
-        }
-    };
-    let key = open(&app.key_file, sealed, clock::now_ms());
-    let headers = request.headers_mut();
-    let Some(authorization) = key.and_then(|key| bearer(&key)) else { return Ok(()) };
-    if !method.is_safe() && !headers.contains_key(PROOF) {
-        return Err(Code::CROSS_SITE_REQUEST.problem(
-            "A request with a session cookie needs the header AuthRAI-Session: 1, unless it only \
-             reads. Nothing was done. Programs should send an API key instead of the cookie.",
-        ));
+/// For two such cookies, and if the request changes something and could come from another site.
+pub fn authorize(app: &App, request: &mut Request) -> Answer<()> {
+    if !has_key_cookie(app, request) {
+        return Ok(());
     }
-    headers.insert(header::AUTHORIZATION, authorization);
+    let sealed = Cookies::of(app, request.headers()).value(Holder::Key)?;
+    let key = sealed.and_then(|sealed| open(&app.key_file, sealed, clock::now_ms()));
+    if let Some(authorization) = key.and_then(|key| bearer(&key)) {
+        cookies::check_proof(request.method(), request.headers())?;
+        request.headers_mut().insert(header::AUTHORIZATION, authorization);
+    }
     Ok(())
 }
 

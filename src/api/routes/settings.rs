@@ -23,8 +23,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     security(("api_key" = ["policies:read"])),
 )]
 async fn get(caller: Caller<perm::PoliciesRead>) -> Json<Settings> {
-    let settings = caller.app.views.without_lease().state.organizations.settings(caller.tenant());
-    Json(shown(&caller, settings))
+    let view = caller.app.views.without_lease();
+    Json(shown(&caller, view.state.organizations.settings(caller.tenant())))
 }
 
 /// Update the settings
@@ -41,10 +41,15 @@ async fn update(
     Json(body): Json<PatchSettings>,
 ) -> Written<Settings> {
     let completed = caller.propose(UpdateSettings::from(body)).await?;
-    Ok(Reply::ok(completed.map(|settings| shown(&caller, settings))))
+    Ok(Reply::ok(completed.map(|settings| shown(&caller, &settings))))
 }
 
-fn shown<P>(caller: &Caller<P>, settings: authrai_core::organization::Settings) -> Settings {
+fn shown<P>(caller: &Caller<P>, settings: &authrai_core::organization::Settings) -> Settings {
     let tenant = caller.tenant();
-    Settings::new(settings, tenant.environment, issuer_of(&caller.app, tenant))
+    Settings::new(
+        settings,
+        tenant.environment,
+        issuer_of(&caller.app, tenant),
+        caller.app.any_client_document,
+    )
 }

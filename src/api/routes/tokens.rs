@@ -6,7 +6,6 @@ use authrai_core::{
     collections::Span,
     id::{ApprovalId, TokenId},
     limits,
-    person::{PersonId, RevokePerson},
 };
 use axum::{
     extract::FromRequestParts,
@@ -34,18 +33,15 @@ use crate::{
             approval::PendingApproval,
             token::{
                 IssueToken, IssuedToken, Token, TokenFilter,
-                revocation::{RevokeSubject, RevokeToken, RevokedSubject, RevokedToken, TokenName},
+                details::check_types,
+                revocation::{RevokeToken, RevokedToken, TokenName},
             },
         },
     },
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(issue, list))
-        .routes(routes!(get))
-        .routes(routes!(revoke))
-        .routes(routes!(revoke_subject))
+    OpenApiRouter::new().routes(routes!(issue, list)).routes(routes!(get)).routes(routes!(revoke))
 }
 
 /// A caller for whose token request this node has room. A node with too many requests refuses the others
@@ -66,12 +62,13 @@ impl FromRequestParts<App> for Admitted {
 ///
 /// Issues a short-lived, scoped token to an agent. The token appears only in this response. It
 /// consists of the prefix `rai_live_` or `rai_test_` and a JWT that is signed with Ed25519. Without
-/// the prefix, any JWT library can check it with the keys from `/.well-known/jwks.json`.
+/// the prefix, any JWT library can check it with the keys from `/.well-known/jwks.json`. A token with
+/// `authorization_details` or for `single_use` is no JWT, so that no such check accepts it.
 ///
 /// The policies of the environment decide on each request:
 ///
 /// - If they allow the token, the response is a 201.
-/// - If they require an approval, the response is a 202 with an `approval_id`. Once the request is
+/// - If they require an approval, the response is a 202 with an `approval_id`, and an `approval_url` for a person. Once the request is
 ///   approved, send it again with this id.
 /// - If they deny the token, the request fails with 403 `policy_denied`, or with 429
 ///   `policy_throttled` if the limit of a throttle is reached.
@@ -112,7 +109,10 @@ async fn issue(
     let signed = signature.map(|it| signed::verify(&it, &agent, now_s())).transpose()?;
     let (approval, issuer) = (body.approval_id, issuer_of(app, caller.tenant()));
     let request = body.into_request(issuer.clone(), signed);
-    request.check_size(&app.views.without_lease().state)?;
+    let view = app.views.without_lease();
+    request.check_size(&view.state)?;
+    check_types(&view.state, caller.tenant(), &request.target_service, request.details.as_deref())?;
+    drop(view);
     let answer = app.requests.agents().request_token(caller.idempotent_context(), request);
     let completed = match answer.await {
         // The approval is still pending.
@@ -124,7 +124,7 @@ async fn issue(
     let Completed { index, value, replayed } = completed;
     match value {
         TokenAnswer::Issued(issued) => {
-            let value = IssuedToken::new(&issued, (!replayed).then_some(&issuer));
+            let value = IssuedToken::new(&issued, &issuer, replayed);
             Ok(Reply::created(Completed { index, value, replayed }).into_response())
         }
         TokenAnswer::Pending(approval) => {
@@ -221,32 +221,4 @@ async fn revoke(
             RevokedToken::new(&revoked, state.count_derived(revoked.id, now_s, most))
         }),
     ))
-}
-
-/// Revoke the tokens on behalf of a person
-///
-/// Revokes all tokens that agents hold on behalf of the person, and all tokens that derive from them.
-/// Once this request has succeeded, every node rejects these tokens. Agents can get new ones.
-#[utoipa::path(
-    post, path = "/v1/subjects/revoke", tag = "Tokens", operation_id = "revokeSubject",
-    responses((status = 200, description = "The tokens are revoked.", body = RevokedSubject)),
-    security(("api_key" = ["tokens:revoke"])),
-)]
-async fn revoke_subject(
-    caller: Caller<perm::TokensRevoke>,
-    Json(RevokeSubject { issuer, subject }): Json<RevokeSubject>,
-) -> Written<RevokedSubject> {
-    let person = PersonId::of(&issuer, &subject);
-    let is_known = |person| {
-        let view = caller.app.views.without_lease();
-        view.state.persons.known.get(&(caller.tenant(), person)).is_some()
-    };
-    if !is_known(person) && subject.parse().is_ok_and(is_known) {
-        let message = "is the id of a person in AuthRAI, and nothing was revoked; send the sub that the \
-                       identity provider gives this person, which tokens have in sub_id";
-        return Err(Problem::invalid_field("subject", message));
-    }
-    let completed = caller.propose(RevokePerson(person)).await?;
-    let had_tokens = is_known(person);
-    Ok(Reply::ok(completed.map(|revoked| RevokedSubject::new(&revoked, had_tokens))))
 }

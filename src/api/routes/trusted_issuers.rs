@@ -1,4 +1,4 @@
-//! Trusted issuers: platforms and identity providers whose tokens agents can use.
+//! Trusted issuers: platforms whose tokens agents can use.
 
 use authrai_core::{
     State,
@@ -39,9 +39,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 
 /// Trust an issuer
 ///
-/// Accepts the tokens of a platform or an identity provider. A Kubernetes pod or a CI job can then get
-/// tokens as one of your agents, after you have added an identity to the agent. With the tokens of an
-/// identity provider, agents get tokens on behalf of people.
+/// Accepts the tokens of a platform. A Kubernetes pod or a CI job can then get tokens as one of your agents,
+/// after you have added an identity to the agent.
 ///
 /// Fails with 409 `already_exists` if the environment already trusts this issuer.
 #[utoipa::path(
@@ -96,7 +95,7 @@ fn check_source_of_keys(
             return Err(Problem::invalid_field("jwks_uri", message));
         }
         IssuerKind::Spiffe => {}
-        IssuerKind::Workload | IssuerKind::IdentityProvider => {
+        IssuerKind::Workload => {
             // Without discovery, no node connects to the issuer, so its address can be private.
             let is_only_a_name = !is_discovered && issuer.starts_with("https://");
             check("issuer", issuer, allow_private || is_only_a_name)?;

@@ -11,8 +11,13 @@
 
 use std::time::Duration;
 
-use authrai_core::verify::{Reason, Verdict, View, decide, decide_hit, decide_settled};
-use axum::{Extension, extract::State};
+use authrai_core::{
+    Hash,
+    id::Tenant,
+    token::{self, TokenFingerprint},
+    verify::{Reason, Verdict, VerifyRequest, View, decide, decide_hit, decide_settled},
+};
+use axum::{Extension, extract::State, http::Extensions};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
@@ -21,14 +26,21 @@ use crate::{
         app::App,
         extract::{Answer, Anyone, Client, Json},
         freshness::{catch_up::catch_up, serving::unavailable, views::Serving},
+        layers::request_id::RequestId,
         metrics,
-        wire::token::verdict::{BatchVerdicts, VerdictBody, VerifyBatch, VerifyToken},
+        wire::token::{
+            consumption::ConsumeToken,
+            verdict::{BatchVerdicts, VerdictBody, VerifyBatch, VerifyToken},
+        },
     },
     limits::verification::SETTLE_TRIES_MAX,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(verify)).routes(routes!(verify_batch))
+    OpenApiRouter::new()
+        .routes(routes!(verify))
+        .routes(routes!(verify_batch))
+        .routes(routes!(consume))
 }
 
 /// A batch yields to other tasks after this number of verdicts, because a token can have many
@@ -75,9 +87,43 @@ async fn verify_batch(
     State(app): State<App>,
     Json(batch): Json<VerifyBatch>,
 ) -> Answer<Verdicts<BatchVerdicts>> {
-    let verdicts = verdicts(&app, client, &batch.into_requests()).await?;
+    let verdicts = verdicts(&app, client, &batch.into_requests(), None).await?;
     let results = verdicts.into_iter().inspect(|it| count(&it.verdict)).map(Into::into).collect();
     Ok((Extension(ChangesNothing), Json(BatchVerdicts { results })))
+}
+
+/// Consume a token for single use
+///
+/// Verifies a token for single use, and uses it up. In the whole cluster, it is valid for at most one
+/// `attempt_id`; every other attempt gets the reason `consumed`. A token that fails a condition is not used up.
+/// The endpoint needs no API key.
+///
+/// After a 503, or without an answer, the token can be used up or not. Do not act, and repeat the request with the
+/// same `attempt_id`: it is valid again, unless the token has been revoked or has expired.
+#[utoipa::path(
+    post, path = "/v1/tokens/consume", tag = "Tokens", operation_id = "consumeToken",
+    responses((status = 200, description = "The result of the attempt.", body = VerdictBody)),
+    security(()),
+)]
+async fn consume(
+    Anyone(client): Anyone,
+    State(app): State<App>,
+    extensions: Extensions,
+    Json(body): Json<ConsumeToken>,
+) -> Answer<Json<VerdictBody>> {
+    let (request, attempt) = body.into_attempt();
+    let mut finding = find(&app, client, &request, Some(attempt)).await?;
+    if let Some(tenant) = finding.unconsumed() {
+        let command = token::ConsumeToken { token: TokenFingerprint::of(&request.token), attempt };
+        app.requests.consume(tenant, RequestId::of(&extensions), command).await?;
+        finding = find(&app, client, &request, Some(attempt)).await?;
+    }
+    // The log has refused the token for a cause that has passed, such as a pause.
+    if finding.unconsumed().is_some() {
+        return Err(unavailable(&app));
+    }
+    count(&finding.verdict);
+    Ok(Json(finding.into()))
 }
 
 /// A verdict, and how outdated it can be.
@@ -86,6 +132,16 @@ pub(crate) struct Finding {
     pub verdict: Verdict,
     /// The seconds since the last lease of this node ended; `None` if the node has a lease.
     pub stale_s: Option<u64>,
+}
+
+impl Finding {
+    /// Returns the tenant of a token that is valid only if the attempt wins in the log.
+    fn unconsumed(&self) -> Option<Tenant> {
+        match &self.verdict {
+            Verdict::Valid(valid) => valid.is_unconsumed.then_some(valid.agent.tenant),
+            Verdict::Invalid(_) | Verdict::Unseen => None,
+        }
+    }
 }
 
 impl From<Finding> for VerdictBody {
@@ -112,14 +168,28 @@ pub(crate) async fn verdict_on(
     client: Client,
     request: &VerifyToken,
 ) -> Answer<Finding> {
-    let verdicts = verdicts(app, client, std::slice::from_ref(request)).await?;
-    let finding = verdicts.into_iter().next().ok_or_else(|| unavailable(app))?;
+    let finding = find(app, client, request, None).await?;
     count(&finding.verdict);
     Ok(finding)
 }
 
-/// Returns a verdict for each request, in order.
-async fn verdicts(app: &App, client: Client, requests: &[VerifyToken]) -> Answer<Vec<Finding>> {
+async fn find(
+    app: &App,
+    client: Client,
+    request: &VerifyToken,
+    attempt: Option<Hash>,
+) -> Answer<Finding> {
+    let verdicts = verdicts(app, client, std::slice::from_ref(request), attempt).await?;
+    verdicts.into_iter().next().ok_or_else(|| unavailable(app))
+}
+
+/// Returns a verdict for each request, in order. `attempt` is that of a consumption.
+async fn verdicts(
+    app: &App,
+    client: Client,
+    requests: &[VerifyToken],
+    attempt: Option<Hash>,
+) -> Answer<Vec<Finding>> {
     let mut verdicts = vec![None; requests.len()];
     let mut caught_up = false;
     let mut permit = None;
@@ -130,13 +200,14 @@ async fn verdicts(app: &App, client: Client, requests: &[VerifyToken]) -> Answer
             if position % VERDICTS_BEFORE_YIELD == VERDICTS_BEFORE_YIELD - 1 {
                 tokio::task::yield_now().await;
             }
-            let look_up = |view: &View, ms| decide_hit(view, ms, &request.as_request());
+            let question = VerifyRequest { attempt, ..request.as_request() };
+            let look_up = |view: &View, ms| decide_hit(view, ms, &question);
             let (mut seen, mut stale_s) = evaluate(app, request, look_up)?;
             if matches!(seen, Evaluation::Unknown) {
                 if permit.is_none() {
                     permit = Some(app.signature_checks.enter(client)?);
                 }
-                let check = || check_signature(app, request, caught_up);
+                let check = || check_signature(app, request, &question, caught_up);
                 (seen, stale_s) = app.signature_checks.in_turn(client, check).await?;
             }
             match seen {
@@ -198,10 +269,11 @@ pub(crate) fn judge(
 fn check_signature(
     app: &App,
     request: &VerifyToken,
+    question: &VerifyRequest<'_>,
     caught_up: bool,
 ) -> Answer<(Evaluation, Option<u64>)> {
     let decide = if caught_up { decide_settled } else { decide };
-    evaluate(app, request, |view, ms| Some(decide(view, &app.issuer, ms, &request.as_request())))
+    evaluate(app, request, |view, ms| Some(decide(view, &app.issuer, ms, question)))
 }
 
 /// Counts a verdict, and returns it as the body of an answer.

@@ -22,8 +22,8 @@ request_body! {
         required name: String as schema::Name = name,
         /// The environment to which the key gives access.
         required environment: Environment as schema::Environment = environment,
-        /// The permissions of the key. Defaults to all permissions of the key that creates it,
-        /// which cannot grant any others. A key that an operator creates defaults to all except
+        /// The permissions of the key. Defaults to all permissions of the caller,
+        /// who cannot grant any others. A key that an operator creates defaults to all except
         /// `billing:write`.
         optional permissions: Permissions as schema::Permissions = permissions,
         /// The time from which the key is no longer valid. It cannot be later than the expiry of
@@ -92,11 +92,14 @@ pub struct ApiKey {
     pub environment: schema::Environment,
     /// The permissions of the key, which never change.
     pub permissions: Vec<schema::Permission>,
-    /// Whether the key is enabled. An enabled key works only while the key that created it works.
+    /// Whether the key is enabled. Unless it is adopted, an enabled key works only while the key that
+    /// created it works, or while the person who created it is active and holds its permissions.
     pub enabled: bool,
-    /// The id of the API key that created this key, or null if an operator created it.
+    /// The id of the API key or of the person that created this key, or null if an operator created it.
     #[schema(required)]
-    pub created_by: Option<schema::ApiKeyId>,
+    pub created_by: Option<schema::PartyId>,
+    /// Whether the key was moved to the organisation, so that it no longer depends on its creator.
+    pub adopted: bool,
     /// The time at which the key was created.
     pub created_at: schema::Timestamp,
     /// The time from which the key is no longer valid, or null if it does not expire.
@@ -128,7 +131,8 @@ impl From<&authrai_core::api_key::ApiKey> for ApiKey {
             environment: schema::Environment(key.tenant.environment.as_str()),
             permissions: permissions.map(schema::Permission).collect(),
             enabled: key.enabled,
-            created_by: key.created_by.map(|id| schema::ApiKeyId(id.to_string())),
+            created_by: key.created_by.map(|id| schema::PartyId(id.to_string())),
+            adopted: key.is_adopted,
             created_at: time(key.created_at),
             expires_at: key.expires_at.map(time),
             last_used_at: key.last_used_at.map(time),
@@ -141,7 +145,10 @@ impl From<&authrai_core::api_key::ApiKey> for ApiKey {
 mod tests {
     use std::sync::Arc;
 
-    use authrai_core::id::{ApiKeyId, Tenant};
+    use authrai_core::{
+        Backers,
+        id::{ApiKeyId, Tenant},
+    };
     use serde_json::json;
 
     use super::*;
@@ -182,6 +189,9 @@ mod tests {
             expires_at: None,
             last_used_at: None,
             created_by: None,
+            is_adopted: false,
+            creators: Backers::default(),
+            rotated_by: Backers::default(),
         };
         let masked = serde_json::to_string(&ApiKey::from(&key)).unwrap();
         assert!(!masked.contains(secret.expose()));

@@ -1,10 +1,12 @@
 //! DTOs of approvals.
 
-use authrai_core::{Millis, State, agent::Agent, approval::ApprovalStatus};
+use std::collections::BTreeSet;
+
+use authrai_core::{Millis, Party, State, agent::Agent, approval::ApprovalStatus};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{description, schema, time};
+use super::{description, policy::approvers::Approvers, schema, time, token::details::shown};
 use crate::api::extract::{FromQuery, Parameters, request_body};
 
 /// A token request that needs an approval.
@@ -16,6 +18,8 @@ pub struct PendingApproval {
     /// The id of the approval. To collect the token after the approval, send the same token request
     /// with this id.
     pub approval_id: schema::ApprovalId,
+    /// The page on which a person answers.
+    pub approval_url: String,
     /// The time until which the request can be approved and the token can be collected.
     pub expires_at: schema::Timestamp,
 }
@@ -25,6 +29,7 @@ impl From<&authrai_core::approval::Approval> for PendingApproval {
         Self {
             status: "pending_approval",
             approval_id: schema::ApprovalId(approval.id.to_string()),
+            approval_url: approval.url.clone(),
             expires_at: time(approval.expires_at),
         }
     }
@@ -44,13 +49,23 @@ pub struct ApprovalRequest {
     /// The stated purpose of the token.
     #[schema(required)]
     pub intent: Option<String>,
+    /// The one action that the token would allow. Only present if the request has details.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub authorization_details: Option<schema::AuthorizationDetails>,
+    /// Whether the token would work once, because the request or the rule says so.
+    pub single_use: bool,
     /// The id of the agent or the person on whose behalf the token would act. Only present if that is
     /// not the agent itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub subject: Option<String>,
+    /// The current name of that agent or person. Only present if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub subject_name: Option<String>,
     /// The id of the token that would be exchanged. Only present for an exchange, until that token has
-    /// expired.
+    /// expired, and unless it comes straight from a grant.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub parent_token_id: Option<schema::TokenId>,
@@ -61,7 +76,7 @@ pub struct ApprovalRequest {
 }
 
 impl ApprovalRequest {
-    fn new(approval: &authrai_core::approval::Approval) -> Self {
+    fn new(state: &State, approval: &authrai_core::approval::Approval) -> Self {
         let agent = approval.agent.to_string();
         let source = approval.source.as_ref();
         let parent = source.and_then(|source| source.parent);
@@ -71,11 +86,46 @@ impl ApprovalRequest {
             target_service: approval.target_service.clone(),
             intent: approval.intent.clone(),
             subject: source.map(|source| source.subject.clone()).filter(|it| *it != agent),
+            subject_name: subject_name(state, approval),
+            authorization_details: approval.details.as_deref().map(shown),
+            single_use: approval.single_use,
             parent_token_id: parent.map(|parent| schema::TokenId(parent.to_string())),
             may_act: source.and_then(|it| it.may_act).map(|id| schema::AgentId(id.to_string())),
             agent_id: schema::AgentId(agent),
         }
     }
+}
+
+/// Returns the name of the person, or of the other agent, on whose behalf the token would act.
+pub fn subject_name(state: &State, approval: &authrai_core::approval::Approval) -> Option<String> {
+    let source = approval.source.as_ref()?;
+    match source.mandate {
+        Some(mandate) => name_of(state, Party::Person(mandate.person)),
+        None => {
+            let other = source.subject.parse().ok().filter(|id| *id != approval.agent)?;
+            Some(state.agents.get(&other)?.name.clone())
+        }
+    }
+}
+
+/// Returns the current name of a key or of a person.
+pub fn name_of(state: &State, party: Party) -> Option<String> {
+    match party {
+        Party::ApiKey(id) => Some(state.api_keys.get(&id)?.name.clone()),
+        Party::Person(id) => state.people.get(&id)?.name.clone(),
+    }
+}
+
+/// The consent of one approver.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Review {
+    /// The id of the API key or the person.
+    pub by: schema::PartyId,
+    /// Its current name, or null if it has none.
+    #[schema(required)]
+    pub name: Option<String>,
+    /// The time of the consent.
+    pub at: schema::Timestamp,
 }
 
 /// The current data of the agent that would get the token.
@@ -124,11 +174,17 @@ pub struct Approval {
     /// The index of the rule in this policy, starting at 0.
     #[schema(maximum = 99)]
     pub rule: u16,
-    /// The ids of the API keys that requested the token. None of them can approve it.
-    pub asked_by: Vec<schema::ApiKeyId>,
-    /// The id of the API key that approved or denied the request.
+    /// The page on which a person answers.
+    pub approval_url: String,
+    /// Those who have to approve, as the rule names them.
+    pub approvers: Approvers,
+    /// Those who have approved so far, the first one first.
+    pub reviews: Vec<Review>,
+    /// The ids of the API keys and people that stand behind the request. None of them can be a reviewer.
+    pub asked_by: Vec<schema::PartyId>,
+    /// The id of the API key or the person that denied the request, or gave the last approval that it needed.
     #[schema(required)]
-    pub answered_by: Option<schema::ApiKeyId>,
+    pub answered_by: Option<schema::PartyId>,
     /// The time at which the request was approved or denied.
     #[schema(required)]
     pub answered_at: Option<schema::Timestamp>,
@@ -148,17 +204,28 @@ impl Approval {
     /// Returns the approval with its status at `at` and the current data of its agent.
     pub fn new(state: &State, approval: &authrai_core::approval::Approval, at: Millis) -> Self {
         let agent = state.agents.get(&approval.agent);
-        let asked_by = approval.asked_by.iter().map(|key| schema::ApiKeyId(key.to_string()));
+        let id = |party: Party| schema::PartyId(party.to_string());
+        let approvers = Approvers::from(&approval.approvers);
+        let asked_by: BTreeSet<_> =
+            approval.requesters.parties(approvers.allow_local == Some(true)).collect();
+        let reviews = approval.reviews.iter().map(|review| Review {
+            by: id(review.by),
+            name: name_of(state, review.by),
+            at: time(review.at),
+        });
         Self {
             id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(approval.status_at(at).as_str()),
-            request: ApprovalRequest::new(approval),
+            request: ApprovalRequest::new(state, approval),
             agent: agent.map(|agent| agent.as_ref().into()),
             stale: !state.is_approval_agent_same(approval),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),
             rule: approval.rule.rule,
-            asked_by: asked_by.collect(),
-            answered_by: approval.answered_by.map(|key| schema::ApiKeyId(key.to_string())),
+            approval_url: approval.url.clone(),
+            approvers,
+            reviews: reviews.collect(),
+            asked_by: asked_by.into_iter().map(id).collect(),
+            answered_by: approval.answered_by.map(id),
             answered_at: approval.answered_at.map(time),
             reason: approval.reason.clone(),
             token_id: approval.token.map(|token| schema::TokenId(token.to_string())),

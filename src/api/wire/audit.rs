@@ -5,7 +5,7 @@
 
 use authrai_core::{
     collections::Span,
-    id::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, TokenId},
+    id::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, TokenId},
     rfc3339,
 };
 use serde::Serialize;
@@ -178,8 +178,8 @@ pub struct AuditFilter {
     /// Only return events that concern this token.
     #[param(value_type = Option<schema::TokenId>)]
     pub token_id: Option<TokenId>,
-    /// Only return events that this actor caused: the id of an API key, an operator key, an agent
-    /// or a node, or `setup`.
+    /// Only return events that this actor caused: the id of an API key, an operator key, an agent, a person,
+    /// an identity provider or a node, or `setup`.
     #[param(value_type = Option<schema::ActorId>)]
     pub actor: Option<String>,
     /// Only return events from this time on.
@@ -245,11 +245,13 @@ fn actor_id(text: &str) -> Result<String, String> {
     let known = text.parse::<ApiKeyId>().is_ok()
         || text.parse::<OperatorKeyId>().is_ok()
         || text.parse::<AgentId>().is_ok()
+        || text.parse::<PersonId>().is_ok()
+        || text.parse::<ProviderId>().is_ok()
         || text.parse::<u64>().is_ok_and(|node| node.to_string() == text)
         || text == "setup";
     known.then(|| text.to_owned()).ok_or_else(|| {
-        "must be the id of an API key (key_…), an operator key (op_…), an agent (agent_…) or a \
-         node, or the word setup"
+        "must be the id of an API key (key_…), an operator key (op_…), an agent (agent_…), a \
+         person (usr_…), an identity provider (idp_…) or a node, or the word setup"
             .into()
     })
 }

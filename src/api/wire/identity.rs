@@ -30,7 +30,7 @@ fn claims(value: Value) -> Checked<BTreeMap<String, ClaimValue>> {
     }
 }
 
-fn claim(value: Value) -> Checked<ClaimValue> {
+pub(super) fn claim(value: Value) -> Checked<ClaimValue> {
     match &value {
         Value::String(_) => rules::text(1..=limits::CLAIM_MAX_CHARS)(value).map(ClaimValue::Text),
         Value::Number(number) => match number.as_i64() {

@@ -11,12 +11,16 @@ pub mod audit;
 pub mod billing;
 pub mod cluster;
 pub mod domain;
+pub mod grant;
 pub mod identity;
+pub mod identity_provider;
 mod jwks;
 pub mod organization;
+pub mod person;
 pub mod policy;
 mod public_key;
 pub mod resource;
+pub mod scim_secret;
 pub mod session;
 pub mod settings;
 pub mod token;
@@ -65,7 +69,7 @@ fn name(value: Value) -> Checked<String> {
 }
 
 /// The rule for descriptions.
-fn description(value: Value) -> Checked<String> {
+pub(super) fn description(value: Value) -> Checked<String> {
     rules::lines(0..=limits::DESCRIPTION_MAX_CHARS)(value)
 }
 

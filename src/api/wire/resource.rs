@@ -1,16 +1,21 @@
 //! DTOs of protected resources.
 
+use std::collections::BTreeSet;
+
 use authrai_core::{
     id::AgentId,
     limits,
-    protected_resource::{ProtectedResource, TokenFormat, UpdateResource},
+    protected_resource::{PersonClaim, ProtectedResource, TokenFormat, UpdateResource},
 };
 use authrai_token::scope;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{AN_AGENT_ID, description, name, schema, time, token::scopes};
+use super::{
+    AN_AGENT_ID, description, name, schema, time,
+    token::{scopes, ttl},
+};
 use crate::{
     api::extract::{Checked, fields::object, request_body, rules},
     oauth::resource_key,
@@ -61,6 +66,17 @@ fn token_format(value: Value) -> Checked<TokenFormat> {
     rules::one_of(TokenFormat::ALL, TokenFormat::as_str)(value)
 }
 
+fn person_claims(value: Value) -> Checked<BTreeSet<PersonClaim>> {
+    let claim = rules::one_of(PersonClaim::ALL, PersonClaim::as_str);
+    rules::set(0..=PersonClaim::ALL.len(), claim)(value).map(BTreeSet::from_iter)
+}
+
+fn detail_types(value: Value) -> Checked<Vec<String>> {
+    rules::set(0..=limits::DETAIL_TYPES_MAX, rules::text(1..=limits::TARGET_SERVICE_MAX_CHARS))(
+        value,
+    )
+}
+
 fn page_url(value: Value) -> Checked<String> {
     let text = rules::text(1..=limits::DOCUMENTATION_URL_MAX_CHARS)(value)?;
     match url::Url::parse(&text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
@@ -89,6 +105,12 @@ request_body! {
         optional agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
         /// The URL of a page for developers.
         optional documentation: String as schema::PageUrl = page_url,
+        /// The lifetime of the tokens to which a person has consented, in seconds. Defaults to 900.
+        optional token_ttl: u64 as schema::TtlSeconds = ttl,
+        /// The facts about a person that its tokens, introspection and forward auth reveal. By default, none.
+        optional person_claims: BTreeSet<PersonClaim> as schema::PersonClaims = person_claims,
+        /// The types of `authorization_details` that its tokens can have. By default, all.
+        optional detail_types: Vec<String> as schema::DetailTypes = detail_types,
     }
 }
 
@@ -109,21 +131,29 @@ request_body! {
         clearable agent_id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
         /// The URL of a page for developers.
         clearable documentation: String as schema::PageUrl = page_url,
+        /// The lifetime of the tokens to which a person has consented, in seconds.
+        changeable token_ttl: u64 as schema::TtlSeconds = ttl,
+        /// The facts about a person that its tokens, introspection and forward auth reveal.
+        changeable person_claims: BTreeSet<PersonClaim> as schema::PersonClaims = person_claims,
+        /// The types of `authorization_details` that its tokens can have. Null allows all.
+        clearable detail_types: Vec<String> as schema::DetailTypes = detail_types,
     }
 }
 
 impl PatchResource {
     /// Returns the command for the resource with this id.
     pub fn into_update(self, id: authrai_core::id::ResourceId) -> UpdateResource {
-        let Self { name, scopes, default_scope, token_format, agent_id, documentation } = self;
         UpdateResource {
             id,
-            name,
-            scopes,
-            default_scope,
-            token_format,
-            agent: agent_id,
-            documentation,
+            name: self.name,
+            scopes: self.scopes,
+            default_scope: self.default_scope,
+            token_format: self.token_format,
+            agent: self.agent_id,
+            documentation: self.documentation,
+            token_ttl_s: self.token_ttl,
+            person_claims: self.person_claims,
+            detail_types: self.detail_types,
         }
     }
 }
@@ -150,6 +180,13 @@ pub struct Resource {
     /// The URL of a page for developers, or null.
     #[schema(required)]
     pub documentation: Option<String>,
+    /// The lifetime of the tokens to which a person has consented, in seconds.
+    pub token_ttl: schema::TtlSeconds,
+    /// The facts about a person that its tokens, introspection and forward auth reveal.
+    pub person_claims: schema::PersonClaims,
+    /// The types of `authorization_details` that its tokens can have, or null for all.
+    #[schema(required)]
+    pub detail_types: Option<schema::DetailTypes>,
     /// The time at which the resource was registered.
     pub created_at: schema::Timestamp,
     /// The time of the last change to the resource.
@@ -171,6 +208,11 @@ impl From<&ProtectedResource> for Resource {
             token_format: schema::TokenFormat(resource.token_format.as_str()),
             agent_id: resource.agent.map(|agent| schema::AgentId(agent.to_string())),
             documentation: resource.documentation.clone(),
+            token_ttl: schema::TtlSeconds(resource.token_ttl_s),
+            person_claims: schema::PersonClaims(
+                resource.person_claims.iter().map(|it| it.as_str()).collect(),
+            ),
+            detail_types: resource.detail_types.clone().map(schema::DetailTypes),
             created_at: time(resource.created_at),
             updated_at: time(resource.updated_at),
         }

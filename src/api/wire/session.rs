@@ -1,70 +1,134 @@
 //! DTOs of sessions.
 
-use authrai_core::{Permission, api_key::ApiKey, operator_key::OperatorKey};
+use authrai_core::{
+    Permission, Permissions, State,
+    api_key::ApiKey,
+    id::{Environment, SessionId, Tenant},
+    operator_key::OperatorKey,
+    person, session,
+};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{schema, time};
+use super::{person::Person, schema, time};
 
-/// A key and its rights.
+/// A caller and its rights.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Identity {
-    /// The kind of key.
+    /// The kind of caller.
     pub kind: schema::IdentityKind,
-    /// The unique identifier of the key.
-    #[schema(examples("key_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
-    pub key_id: String,
-    /// The name of the key.
+    /// The unique identifier of the key, or null for a person.
+    #[schema(required, examples("key_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
+    pub key_id: Option<String>,
+    /// The person, or null for a key.
+    #[schema(required)]
+    pub person: Option<Person>,
+    /// The name of the key or of the person.
     pub name: String,
-    /// The organisation of an API key, or null for an operator key.
+    /// The organisation of the caller, or null for an operator key.
     #[schema(required)]
     pub organization_id: Option<schema::OrganizationId>,
     /// The name of the organisation, or null for an operator key.
     #[schema(required)]
     pub organization_name: Option<String>,
-    /// The environment of an API key, or null for an operator key.
+    /// The environment in which the caller acts, or null for an operator key.
     #[schema(required)]
     pub environment: Option<schema::Environment>,
     /// The issuer of the tokens of its agents, which OAuth clients need. Null for an operator key.
     #[schema(required)]
     pub issuer: Option<schema::IssuerUrl>,
-    /// The permissions of an API key. Empty for an operator key, which gives access to all routes
-    /// for operators.
+    /// The permissions in that environment. Empty for an operator key, which gives access to all
+    /// routes for operators.
     pub permissions: Vec<schema::Permission>,
-    /// The time from which the key is no longer valid, or null if it does not expire.
+    /// The time from which the key or the session is no longer valid, or null if it does not expire.
     #[schema(required)]
     pub expires_at: Option<schema::Timestamp>,
 }
 
 impl Identity {
-    /// Describes an API key of the organisation with this name.
-    pub fn of_api_key(key: &ApiKey, organization: String, issuer: String) -> Self {
-        let permissions = key.permissions.iter().map(Permission::as_str);
+    /// Describes an API key, whose tenant has this issuer.
+    pub fn of_api_key(state: &State, key: &ApiKey, issuer: String) -> Self {
         Self {
-            kind: schema::IdentityKind(schema::IDENTITY_KINDS[0]),
-            key_id: key.id.to_string(),
-            name: key.name.clone(),
-            organization_id: Some(schema::OrganizationId(key.tenant.org.to_string())),
-            organization_name: Some(organization),
-            environment: Some(schema::Environment(key.tenant.environment.as_str())),
-            issuer: Some(schema::IssuerUrl(issuer)),
-            permissions: permissions.map(schema::Permission).collect(),
+            key_id: Some(key.id.to_string()),
             expires_at: key.expires_at.map(time),
+            ..Self::new(schema::IDENTITY_KINDS[0], key.name.clone())
         }
+        .acting_in(state, key.tenant, key.permissions, issuer)
     }
 
     /// Describes an operator key.
     pub fn of_operator_key(key: &OperatorKey) -> Self {
+        let key_id = Some(key.id.to_string());
+        Self { key_id, ..Self::new(schema::IDENTITY_KINDS[1], key.name.clone()) }
+    }
+
+    /// Describes a person who acts in `environment`, which has this issuer.
+    pub fn of_person(
+        state: &State,
+        session: &session::Session,
+        person: &person::Person,
+        environment: Environment,
+        issuer: String,
+    ) -> Self {
+        let name = person.name.as_ref().or(person.email.as_ref());
+        let name = name.map_or_else(|| person.id.to_string(), String::clone);
+        let tenant = Tenant { org: person.org, environment };
         Self {
-            kind: schema::IdentityKind(schema::IDENTITY_KINDS[1]),
-            key_id: key.id.to_string(),
-            name: key.name.clone(),
+            person: Some(Person::new(state, person)),
+            expires_at: Some(time(session.expires_at)),
+            ..Self::new(schema::IDENTITY_KINDS[2], name)
+        }
+        .acting_in(state, tenant, state.permissions_of(person, environment), issuer)
+    }
+
+    const fn new(kind: &'static str, name: String) -> Self {
+        Self {
+            kind: schema::IdentityKind(kind),
+            key_id: None,
+            person: None,
+            name,
             organization_id: None,
             organization_name: None,
             environment: None,
             issuer: None,
             permissions: Vec::new(),
             expires_at: None,
+        }
+    }
+
+    fn acting_in(self, state: &State, tenant: Tenant, held: Permissions, issuer: String) -> Self {
+        Self {
+            organization_id: Some(schema::OrganizationId(tenant.org.to_string())),
+            organization_name: state.organizations.get(&tenant.org).map(|it| it.name.clone()),
+            environment: Some(schema::Environment(tenant.environment.as_str())),
+            issuer: Some(schema::IssuerUrl(issuer)),
+            permissions: held.iter().map(Permission::as_str).map(schema::Permission).collect(),
+            ..self
+        }
+    }
+}
+
+/// A browser in which a person is signed in.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Session {
+    /// The unique identifier of the session.
+    pub id: schema::SessionId,
+    /// Whether this is the session of the request.
+    pub current: bool,
+    /// The time of the sign-in.
+    pub created_at: schema::Timestamp,
+    /// The time from which the session is no longer valid.
+    pub expires_at: schema::Timestamp,
+}
+
+impl Session {
+    /// Describes a session for a request with the session `current`.
+    pub fn new(session: &session::Session, current: SessionId) -> Self {
+        Self {
+            id: schema::SessionId(session.id.to_string()),
+            current: session.id == current,
+            created_at: time(session.created_at),
+            expires_at: time(session.expires_at),
         }
     }
 }

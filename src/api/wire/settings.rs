@@ -2,13 +2,18 @@
 
 use authrai_core::{
     id::Environment,
+    limits,
     organization::{DefaultEffect, UpdateSettings},
 };
 use serde::Serialize;
+use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::schema;
-use crate::api::extract::{request_body, rules};
+use crate::{
+    api::extract::{Checked, fields, request_body, rules},
+    oauth::clients::{ANY_DOCUMENT, AllowedClients, check_entry},
+};
 
 request_body! {
     /// Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values.
@@ -22,14 +27,55 @@ request_body! {
         changeable verify_requires_target: bool,
         /// Whether agents get OAuth tokens only for registered resources.
         changeable registered_resources_only: bool,
+        /// The clients that people can connect, in addition to agents with `redirect_uris`.
+        changeable clients: PatchClients as PatchClients = fields::object,
     }
+}
+
+request_body! {
+    /// Changes to the clients that people can connect. A list replaces the old one, and null restores its
+    /// default. Grants that exist stay.
+    #[derive(Default)]
+    pub struct PatchClients {
+        /// The URLs at or below which the metadata document of a client can be, or `*` for any.
+        clearable documents: Vec<String> as schema::AllowedUrls = allowed_urls(&[ANY_DOCUMENT]),
+        /// Whether clients can register themselves (RFC 7591).
+        changeable dynamic_registration: bool,
+        /// The URLs at or below which the redirect URIs of a registered client can be. One on loopback allows
+        /// every port.
+        clearable redirects: Vec<String> as schema::AllowedUrls = allowed_urls(&[]),
+    }
+}
+
+/// The rule for a list of URLs, which can also have one of the `words`.
+fn allowed_urls(words: &[&str]) -> impl Fn(Value) -> Checked<Vec<String>> {
+    rules::set(0..=limits::CLIENT_RULES_MAX, move |value| {
+        let entry = rules::string(value)?;
+        if !words.contains(&entry.as_str()) {
+            check_entry(&entry)?;
+        }
+        Ok(entry)
+    })
 }
 
 impl From<PatchSettings> for UpdateSettings {
     fn from(body: PatchSettings) -> Self {
-        let PatchSettings { default_effect, verify_requires_target, registered_resources_only } =
-            body;
-        Self { default_effect, verify_requires_target, registered_resources_only }
+        let PatchSettings {
+            default_effect,
+            verify_requires_target,
+            registered_resources_only,
+            clients,
+        } = body;
+        let PatchClients { documents, dynamic_registration, redirects } =
+            clients.unwrap_or_default();
+        Self {
+            default_effect,
+            verify_requires_target,
+            registered_resources_only,
+            documents,
+            dynamic_registration,
+            redirects,
+        }
     }
 }
 
@@ -48,21 +94,39 @@ pub struct Settings {
     pub verify_requires_target: bool,
     /// Whether agents get OAuth tokens only for registered resources.
     pub registered_resources_only: bool,
+    /// The clients that people can connect, in addition to agents with `redirect_uris`.
+    pub clients: Clients,
+}
+
+/// The clients that people can connect. A list that nobody has set shows its default.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Clients {
+    /// The URLs at or below which the metadata document of a client can be, or `*` for any.
+    pub documents: Vec<String>,
+    /// Whether clients can register themselves (RFC 7591).
+    pub dynamic_registration: bool,
+    /// The URLs at or below which the redirect URIs of a registered client can be.
+    pub redirects: Vec<String>,
 }
 
 impl Settings {
-    /// Returns the settings of an environment whose tokens have this issuer.
+    /// Returns the settings of an environment whose tokens have this issuer. `any_document` is the node's
+    /// `oauth.any_client_document`.
     pub fn new(
-        settings: authrai_core::organization::Settings,
+        settings: &authrai_core::organization::Settings,
         environment: Environment,
         issuer: String,
+        any_document: bool,
     ) -> Self {
+        let AllowedClients { documents, dynamic_registration, redirects } =
+            AllowedClients::of(&settings.clients, any_document);
         Self {
             environment: schema::Environment(environment.as_str()),
             issuer,
             default_effect: schema::DefaultEffect(settings.default_effect.as_str()),
             verify_requires_target: settings.verify_requires_target,
             registered_resources_only: settings.registered_resources_only,
+            clients: Clients { documents, dynamic_registration, redirects },
         }
     }
 }

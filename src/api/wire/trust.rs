@@ -39,12 +39,11 @@ fn age(value: Value) -> Checked<u64> {
 }
 
 request_body! {
-    /// The fields with which you trust a platform or an identity provider.
+    /// The fields with which you trust a platform.
     pub struct CreateTrustedIssuer {
         /// A name that describes the issuer.
         required name: String as schema::Name = name,
-        /// The purpose of its tokens: `workload` and `spiffe` for agents that run on a platform,
-        /// and `identity_provider` for the people on whose behalf agents act.
+        /// The form of its tokens: `spiffe` for JWT-SVIDs, and `workload` for all others.
         required kind: IssuerKind as schema::IssuerKind = kind,
         /// The `iss` of its tokens, which is an https URL; for `spiffe`, `spiffe://` and the trust
         /// domain.
@@ -62,7 +61,7 @@ request_body! {
         /// The highest age of a token, in seconds. Defaults to 3600.
         optional max_age_seconds: u64 as schema::ForeignTokenAge = age,
         /// Whether each token of the issuer works once. Defaults to false, because platforms give a
-        /// workload the same token several times. Assertions about people always work once.
+        /// workload the same token several times.
         optional single_use: bool,
         /// Whether tokens of the issuer are accepted. Defaults to true.
         optional enabled: bool,
@@ -152,7 +151,7 @@ impl PatchTrustedIssuer {
     }
 }
 
-/// A trusted issuer: a platform or an identity provider whose tokens agents can use.
+/// A trusted issuer: a platform whose tokens agents can use.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct TrustedIssuer {
     /// The unique identifier of the trusted issuer.

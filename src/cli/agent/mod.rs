@@ -62,6 +62,12 @@ fn with_request(command: Command) -> Command {
         .arg(scope.action(ArgAction::Append).value_delimiter(','))
         .arg(ttl.value_parser(clap::value_parser!(u64)))
         .arg(flag::with_value("may-act", "AGENT", "Agent that can exchange the token"))
+        .arg(flag::with_value(
+            "authorization-details",
+            "JSON",
+            "The one action that the token allows (RFC 9396)",
+        ))
+        .arg(flag::switch("single-use", "Get a token that works once"))
         .arg(format.value_parser(["token", "json", "headers", "env"]).default_value("token"))
         .arg(flag::switch("no-wait", "End with the code 75 if a person has to approve the request"))
         .arg(flag::ca_file())
@@ -82,7 +88,10 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
         _ => {
             let form = [("grant_type", "client_credentials".to_owned())];
             let answer = asker.ask(form.into_iter().chain(parameters).collect()).await?;
-            if let Some(cache) = cache {
+            // A token for one action is of no use later, and its details can be personal data.
+            let is_bound =
+                answer["single_use"] == true || !answer["authorization_details"].is_null();
+            if let Some(cache) = cache.filter(|_| !is_bound) {
                 cache.write(&answer);
             }
             answer
@@ -124,6 +133,8 @@ fn parameters(flags: &ArgMatches) -> Form {
         ("scope", (!scopes.is_empty()).then(|| scopes.join(" "))),
         ("ttl", flags.get_one::<u64>("ttl").map(u64::to_string)),
         ("may_act", text("may-act")),
+        ("authorization_details", text("authorization-details")),
+        ("single_use", flags.get_flag("single-use").then(|| "true".to_owned())),
     ];
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
@@ -200,7 +211,7 @@ impl Asker {
                     if status.is_client_error() { Exit::Negative } else { Exit::Unavailable };
                 return Err(Failure::new(
                     exit,
-                    super::untrusted::line(&refusal(&body, status.as_u16())),
+                    crate::untrusted::line(&refusal(&body, status.as_u16())),
                 ));
             }
             let approval = super::remote::text(&body["approval_id"]);
@@ -213,6 +224,7 @@ impl Asker {
             }
             if !is_announced {
                 eprintln!("Waiting for a person: authrai approval approve {approval}");
+                eprintln!("They can also open {}", super::remote::text(&body["approval_url"]));
                 is_announced = true;
             }
             tokio::time::sleep(Duration::from_secs(body["interval"].as_u64().unwrap_or(5))).await;

@@ -23,7 +23,7 @@ pub struct Selection {
     /// One agent
     #[arg(long, value_name = "ID")]
     agent: Option<String>,
-    /// One trusted issuer, identity, resource, domain or webhook
+    /// One trusted issuer, identity, resource, domain, webhook, identity provider or local person
     #[arg(long, value_name = "ID")]
     trust_anchor: Option<String>,
 }
@@ -32,7 +32,7 @@ pub struct Selection {
 pub fn effects() -> String {
     CredentialKind::TABLE
         .iter()
-        .map(|(_, name, effect)| format!("  {name:<31} {effect}\n"))
+        .map(|(_, name, effect)| format!("  {name:<36} {effect}\n"))
         .collect()
 }
 
@@ -47,7 +47,7 @@ pub async fn suspended(target: Target) -> Result<(), Failure> {
     for item in &all {
         let names = ["kind", "id", "organization_id", "environment", "name"];
         let [kind, id, organization, environment, name] = texts(item, names);
-        out.push_str(&format!("{kind:<14} {id}  {organization}  {environment:<4}  {name}\n"));
+        out.push_str(&format!("{kind:<17} {id}  {organization}  {environment:<4}  {name}\n"));
     }
     print(&format!("{out}{} suspended\n", all.len()))
 }

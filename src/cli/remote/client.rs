@@ -8,7 +8,10 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
 use super::{contexts::Contexts, render, request::Request};
-use crate::cli::{Exit, Failure, http, untrusted};
+use crate::{
+    cli::{Exit, Failure, http},
+    untrusted,
+};
 
 /// Longer than a node takes for any change.
 const TIMEOUT: Duration = Duration::from_secs(40);

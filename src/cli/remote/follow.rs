@@ -10,10 +10,9 @@ use super::{
     request::Request,
 };
 use crate::{
-    cli::{
-        Exit, Failure, flag, http, output, print, progress, stopped_export, untrusted::shortened,
-    },
+    cli::{Exit, Failure, flag, http, output, print, progress, stopped_export},
     sys::clock,
+    untrusted::shortened,
     webhooks::{Message, SigningSecret, signature},
 };
 

@@ -9,19 +9,22 @@ use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use serde_json::Value;
 
 use super::{client::Client, flags::with_flags, render::text, request::Request};
-use crate::cli::untrusted::{shortened, word};
+use crate::untrusted::{shortened, word};
 
 const LONGEST_WAIT: Duration = Duration::from_millis(1_500);
 const NAME_MAX_CHARS: usize = 60;
 
 /// The route that lists the resources to which each kind of id belongs.
-const LISTS: [(&str, &str, &str); 9] = [
+const LISTS: [(&str, &str, &str); 12] = [
     ("/v1/agents/{id}", "agent_id", "/v1/agents"),
     ("/v1/tokens/{token_id}", "token_id", "/v1/tokens"),
     ("/v1/policies/{id}", "policy_id", "/v1/policies"),
     ("/v1/approvals/{id}", "approval_id", "/v1/approvals"),
     ("/v1/api-keys/{id}", "api_key_id", "/v1/api-keys"),
     ("/v1/webhooks/{id}", "webhook_id", "/v1/webhooks"),
+    ("/v1/identity-providers/{id}", "identity_provider_id", "/v1/identity-providers"),
+    ("/v1/people/{id}", "person_id", "/v1/people"),
+    ("/v1/grants/{id}", "grant_id", "/v1/grants"),
     ("/v1/domains/{id}", "domain_id", "/v1/domains"),
     ("/v1/organizations/{id}", "organization_id", "/v1/organizations"),
     ("/v1/cluster/operator-keys/{id}", "operator_key_id", "/v1/cluster/operator-keys"),

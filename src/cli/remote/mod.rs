@@ -129,7 +129,11 @@ async fn call(operation: &Operation, flags: &ArgMatches) -> Result<(), Failure> 
         return Err(Failure::new(Exit::Negative, message));
     }
     if answer["ok"] == false {
-        return Err(Failure::new(Exit::Negative, "the token is not accepted, for these reasons"));
+        let message = match operation.noun {
+            "provider" => "the provider has these problems",
+            _ => "the token is not accepted, for these reasons",
+        };
+        return Err(Failure::new(Exit::Negative, message));
     }
     if answer["status"] == "pending_approval" {
         let message = format!(

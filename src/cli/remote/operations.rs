@@ -28,7 +28,7 @@ macro_rules! operations {
 }
 
 /// The help texts of the nouns.
-pub const ABOUT: [(&str, &str); 11] = [
+pub const ABOUT: [(&str, &str); 14] = [
     ("agent", "Register agents, pause and revoke them"),
     ("token", "Issue, verify and revoke tokens"),
     ("policy", "Decide which tokens agents get"),
@@ -36,14 +36,22 @@ pub const ABOUT: [(&str, &str); 11] = [
     ("approval", "Answer token requests that wait for a person"),
     ("webhook", "Send events to your services"),
     ("resource", "Register the services that accept tokens"),
-    ("issuer", "Trust the tokens of platforms and identity providers"),
+    ("issuer", "Trust the tokens of the platforms on which agents run"),
+    ("provider", "Let people sign in with your identity provider"),
+    ("person", "Give people roles, suspend and erase them"),
+    ("grant", "See and end the connections of people to MCP hosts"),
     ("domain", "Prove that you control a domain"),
     ("billing", "Show and change the plan"),
     ("org", "Create, suspend and delete organisations (for operators)"),
 ];
 
 /// The examples in the help of nouns whose flags take JSON.
-pub const EXAMPLES: [(&str, &str); 2] = [
+pub const EXAMPLES: [(&str, &str); 3] = [
+    (
+        "provider",
+        "Example:\n  authrai provider add https://acme.okta.com --name Okta --client-id ID --file secret.json \\\n    \
+         --role-mappings '[{\"group\": \"platform\", \"role\": \"admin\"}]'",
+    ),
     (
         "resource",
         "Example:\n  authrai resource create https://mcp.example.com/mcp --name Files --default-scope files.read \\\n    \
@@ -52,7 +60,7 @@ pub const EXAMPLES: [(&str, &str); 2] = [
     (
         "issuer",
         "Example: the job of a repository at GitHub is an agent\n  authrai issuer trust \
-         https://token.actions.githubusercontent.com --name GitHub --kind workload\n  authrai agent add-identity \
+         https://token.actions.githubusercontent.com --name GitHub\n  authrai agent add-identity \
          AGENT --trusted-issuer-id tis_… --claims repository=acme/web",
     ),
 ];
@@ -72,7 +80,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     token "issue" issueToken ("agent_id") [];
     token "verify" verifyToken ("token") [];
     token "revoke" revokeToken ("token") [];
-    token "revoke-subject" revokeSubject ("subject") [];
+    token "consume" consumeToken ("token") [];
     token "list" listTokens [token_id agent_id scope target_service expires_at];
     token "get" getToken [];
     policy "list" listPolicies [id name priority is_active updated_at];
@@ -94,6 +102,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     key "create" createApiKey ("name") [];
     key "update" updateApiKey [];
     key "rotate" rotateApiKey [];
+    key "adopt" adoptApiKey [];
     key "delete" deleteApiKey [];
     webhook "list" listWebhooks [id url status events];
     webhook "get" getWebhook [];
@@ -116,6 +125,25 @@ pub const OPERATIONS: &[Operation] = operations! {
     issuer "update" updateTrustedIssuer [];
     issuer "delete" deleteTrustedIssuer [];
     issuer "check" checkTrustedIssuer ("token") [];
+    provider "list" listIdentityProviders [id name issuer enabled];
+    provider "get" getIdentityProvider [];
+    provider "add" createIdentityProvider ("issuer") [];
+    provider "update" updateIdentityProvider [];
+    provider "delete" deleteIdentityProvider [];
+    provider "check" checkIdentityProvider [];
+    provider "create-scim-secret" createScimSecret [];
+    provider "delete-scim-secret" deleteScimSecret [];
+    person "list" listPeople [id name email roles status last_sign_in_at];
+    person "get" getPerson [];
+    person "create" createPerson ("name") [];
+    person "update" updatePerson [];
+    person "sign-in-link" createSignInLink [];
+    person "revoke-tokens" revokePersonTokens [];
+    person "erase" deletePerson [];
+    person "unblock" unblockPerson [];
+    grant "list" listGrants [id person_name client_name resource_name scope last_used_at];
+    grant "get" getGrant [];
+    grant "revoke" deleteGrant [];
     domain "list" listDomains [id domain status last_checked_at];
     domain "get" getDomain [];
     domain "add" createDomain ("domain") [];

@@ -202,16 +202,28 @@ fn compare(set: &str, wanted: Vec<Value>, existing: &[Value]) -> Vec<Change> {
 
 /// Returns the value without nulls, and rules without the defaults that the API fills in.
 fn normal(value: &Value) -> Value {
-    let defaults =
-        [("per", json!("agent")), ("approval_ttl", json!(limits::APPROVAL_TTL_DEFAULT_S))];
+    let defaults = [
+        ("per", json!("agent")),
+        ("approval_ttl", json!(limits::APPROVAL_TTL_DEFAULT_S)),
+        ("single_use", json!(false)),
+        ("approvers", json!({})),
+        ("count", json!(1)),
+        ("allow_local", json!(false)),
+    ];
     match value {
         Value::Array(items) => items.iter().map(normal).collect(),
         Value::Object(members) => {
             let is_default = |name: &str, value: &Value| {
                 value.is_null() || defaults.iter().any(|(key, it)| *key == name && it == value)
             };
-            let kept = members.iter().filter(|(name, value)| !is_default(name, value));
-            kept.map(|(name, value)| (name.clone(), normal(value))).collect::<Map<_, _>>().into()
+            let all = members.iter().map(|(name, value)| (name.clone(), normal(value)));
+            let mut kept: Map<_, _> =
+                all.filter(|(name, value)| !is_default(name, value)).collect();
+            // The API sorts the groups of approvers.
+            if let Some(Value::Array(groups)) = kept.get_mut("groups") {
+                groups.sort_by_key(Value::to_string);
+            }
+            kept.into()
         }
         other => other.clone(),
     }

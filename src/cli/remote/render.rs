@@ -4,7 +4,10 @@ use clap::ArgMatches;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::cli::{Exit, Failure, print, untrusted};
+use crate::{
+    cli::{Exit, Failure, print},
+    untrusted,
+};
 
 /// Most characters of a value that a cell of a table shows.
 const CELL_MAX_CHARS: usize = 80;
@@ -34,7 +37,8 @@ impl Format {
 }
 
 /// The fields that identify a result, the most wanted first.
-const KEYS: [&str; 8] = ["token", "secret_key", "key", "secret", "id", "token_id", "kid", "name"];
+const KEYS: [&str; 9] =
+    ["token", "secret_key", "key", "secret", "sign_in_url", "id", "token_id", "kid", "name"];
 
 /// Prints an answer: a list with `columns`, anything else field by field.
 ///
@@ -82,7 +86,7 @@ fn yaml(answer: &Value) -> Result<String, Failure> {
 fn quiet(answer: &Value, is_list: bool) -> String {
     let line = |item: &Value| {
         // A list shows no secrets, and its ids are wanted.
-        let keys = if is_list { &KEYS[4..] } else { &KEYS[..] };
+        let keys = if is_list { &KEYS[5..] } else { &KEYS[..] };
         let found = keys.iter().find_map(|key| item[key].as_str());
         found.map_or_else(String::new, |found| format!("{found}\n"))
     };

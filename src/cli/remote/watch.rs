@@ -15,13 +15,16 @@ use rustix::termios::{QueueSelector, tcflush};
 use serde_json::{Value, json};
 
 use super::{client::Client, render::text, request::Request};
-use crate::cli::{Exit, Failure, output, print, untrusted};
+use crate::{
+    cli::{Exit, Failure, output, print},
+    untrusted,
+};
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// Columns of untrusted text in a line. With its label, the line fits a terminal of 80 columns, so no
 /// such text begins a row.
 const LINE_COLUMNS: usize = 64;
-/// Most characters of the target and the scopes that a terminal of 24 rows shows with the other facts.
+/// Most characters of the target, the scopes and the details that a terminal of 24 rows shows with the other facts.
 const ACCESS_MAX_CHARS: usize = 320;
 /// The answer that approves more access than that.
 const APPROVE_ALL: &str = "approve all";
@@ -91,6 +94,7 @@ impl Question {
         out += &statement("name", &agent["name"], 2);
         out += &statement("owner", &agent["owner"], 2);
         out += &statement("intent", &request["intent"], 8);
+        out += &statement("for", &request["subject_name"], 2);
         out += "The token would be for:\n";
         for (label, value) in [
             ("agent", &request["agent_id"]),
@@ -99,6 +103,7 @@ impl Question {
             ("can be passed to", &request["may_act"]),
             ("requested by", &approval["asked_by"]),
             ("seconds", &request["ttl"]),
+            ("single use", &request["single_use"]),
         ] {
             let value = text(value);
             if !matches!(value.as_str(), "-" | "") {
@@ -119,10 +124,12 @@ impl Question {
             "target",
             format!("scopes ({number})")
         );
-        let is_long = target.len() + scopes.len() > ACCESS_MAX_CHARS;
+        let details = request.get("authorization_details").map(details).unwrap_or_default();
+        out += &details;
+        let is_long = target.len() + scopes.len() + details.len() > ACCESS_MAX_CHARS;
         out += &match is_long {
             true => format!(
-                "This is more than the screen may show: read the target and all {number} scopes.\n\
+                "This is more than the screen may show: read the target, all {number} scopes and any details.\n\
                  Type \"{APPROVE_ALL}\", [d]eny [REASON], [s]kip? "
             ),
             false => "[a]pprove, [d]eny [REASON], [s]kip? ".to_owned(),
@@ -143,6 +150,16 @@ impl Question {
         };
         Some(Request::post(&format!("/v1/approvals/{id}/{verb}"), body))
     }
+}
+
+/// Returns all of the details as JSON in ASCII, in lines behind a bar, so that none of their text begins a row.
+fn details(details: &Value) -> String {
+    let json = untrusted::escaped(&details.to_string(), |c| c != ' ' && !c.is_ascii_graphic());
+    let lines = json.as_bytes().chunks(LINE_COLUMNS).enumerate().map(|(number, line)| {
+        let label = if number == 0 { "details" } else { "" };
+        format!("  {label:<7} | {}\n", String::from_utf8_lossy(line))
+    });
+    lines.collect()
 }
 
 /// Returns untrusted text in quotes, in at most `lines_max` lines, each behind a bar.

@@ -14,7 +14,10 @@ use crate::{
     actors::CommandError,
     cli::{Exit, Failure, Overrides, cluster::certs, invocation, output::within_timeout, print},
     config::{Config, Profile},
-    requests::setup::{self, DevKeys, DevSetup},
+    requests::{
+        setup::{self, DevKeys, DevSetup},
+        sign_in_url,
+    },
     secrets::{self, KeyKind, Secret},
     server::{Founding, Server},
 };
@@ -62,14 +65,22 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
         default_plan: config.plans.default.0.as_str(),
     };
-    let keys = tokio::select! {
-        keys = setup::development(&app.requests, wishes) => {
-            keys.map_err(setup_failure)?
-        }
+    let set_up = async {
+        let keys = setup::development(&app.requests, wishes).await?;
+        let link = setup::development_link(&app.requests, keys.org).await;
+        Ok((keys, link))
+    };
+    let (keys, link) = tokio::select! {
+        done = set_up => done.map_err(setup_failure)?,
         fatal = server.fatal() => return Err(fatal.into()),
         () = signals.next() => return Ok(server.stop().await?),
     };
-    let welcome = welcome(&config.local_url(server.address()), &config, &keys);
+    // The node is useful without the link, for example if a restore or a quota prevents it.
+    let sign_in = link.map_or_else(
+        |error| format!("no link: {error}"),
+        |secret| sign_in_url(&app.public_url, &secret),
+    );
+    let welcome = welcome(&config.local_url(server.address()), &config, &keys, &sign_in);
     match within_timeout(move || print(&welcome)) {
         Some(Ok(())) => {}
         Some(Err(failure)) => {
@@ -119,7 +130,7 @@ fn keep_out_of_git(data_dir: &Path) {
     }
 }
 
-fn welcome(url: &str, config: &Config, keys: &DevKeys) -> String {
+fn welcome(url: &str, config: &Config, keys: &DevKeys, sign_in: &str) -> String {
     let absolute = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let data_dir = absolute(&config.data_dir);
     let certificate =
@@ -133,6 +144,9 @@ AuthRAI {version}, development node. Press Ctrl-C to stop it.
   Dashboard     {url}/dashboard
   Swagger UI    {url}/docs
   Data          {data_dir}
+
+  Sign in       {sign_in}
+                The link works once, for an hour. Every start shows a new one.
 
 {keys}
 {try_it}

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_core::{
-    agent::*, api_key::*, audit::chain, dns_domain::*, id::*, person::*, reply::*, signing_key::*,
-    testing::world::*, token::*, *,
+    agent::*, api_key::*, audit::chain, dns_domain::*, grant::*, id::*, person::*, reply::*,
+    signing_key::*, testing::world::*, token::*, *,
 };
 use proptest::{collection::vec, prelude::*};
 
@@ -121,11 +121,8 @@ fn is_live(state: &State, id: &TokenId) -> bool {
     let Some(token) = state.tokens.get(id) else { return false };
     let has_not_expired = u64::from(token.live.expires_at) * 1000 > state.clock;
     let Some(origin) = &token.origin else { return has_not_expired && is_live_apart(state, id) };
-    let is_person_revoked = origin.person.as_ref().is_some_and(|(person, granted_at)| {
-        let tenant = state.agents[&token.live.agent].tenant;
-        let known = state.persons.known.get(&(tenant, person.id));
-        known.is_some_and(|known| *granted_at <= known.revoked_through)
-    });
+    // The tests of the core define the rights of a person. Here they must never return.
+    let is_person_revoked = origin.mandate.is_some_and(|mandate| !state.holds(&mandate));
     has_not_expired
         && !is_person_revoked
         && is_live_apart(state, id)
@@ -162,6 +159,13 @@ fn with_descendants(state: &State, tokens: &[TokenId]) -> BTreeSet<TokenId> {
     state.tokens.iter().map(|token| token.live.id).filter(derives).collect()
 }
 
+/// Returns the tokens on behalf of a person whose mandate is wanted.
+fn tokens_for(state: &State, is_wanted: impl Fn(Mandate) -> bool) -> Vec<TokenId> {
+    let mandate = |token: &TokenRecord| token.origin.as_ref()?.mandate;
+    let tokens = state.tokens.iter().filter(|token| mandate(token).is_some_and(&is_wanted));
+    tokens.map(|token| token.live.id).collect()
+}
+
 /// Returns the tokens that a successful command revoked for good.
 fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
     let matching = |is_revoked: &dyn Fn(&LiveToken) -> bool| {
@@ -184,14 +188,9 @@ fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
             let number = before.signing_keys.by_id(*id).map(|key| key.number);
             matching(&|token| Some(token.signing_key) == number)
         }
-        Action::RevokePerson(RevokePerson(id)) => {
-            let is_for = |token: &TokenId| {
-                let origin = before.tokens.get(token).and_then(|token| token.origin.as_ref());
-                let person = origin.and_then(|origin| origin.person.as_ref());
-                person.is_some_and(|(person, _)| person.id == *id)
-            };
-            before.tokens.iter().map(|token| token.live.id).filter(is_for).collect()
-        }
+        Action::RevokePersonTokens(RevokePersonTokens(id))
+        | Action::ErasePerson(ErasePerson(id)) => tokens_for(before, |it| it.person == *id),
+        Action::EndGrant(EndGrant(id)) => tokens_for(before, |it| it.grant == Some(*id)),
         Action::Restore(_) => matching(&|_| true),
         _ => Vec::new(),
     }
@@ -249,8 +248,7 @@ fn assert_domains_have_one_holder(state: &State) {
     }
 }
 
-fn run(steps: &[(Step, u8)]) {
-    let mut replicas = Replicas::new();
+pub(super) fn run(mut replicas: Replicas, steps: &[(Step, u8)]) {
     let mut revoked = BTreeSet::new();
     let mut ended: BTreeMap<Hash, Millis> = BTreeMap::new();
     for (step, choice) in steps {
@@ -265,16 +263,22 @@ fn run(steps: &[(Step, u8)]) {
             let now = replicas.first.state().clock;
             let secrets = ended_secrets(&before, &command.action).into_iter();
             ended.extend(secrets.map(|secret| (secret, now)));
-            replicas.apply_again(&command);
+            // The state cannot tell whether a person has got anything since the last revocation.
+            if !matches!(command.action, Action::RevokePersonTokens(_)) {
+                replicas.apply_again(&command);
+            }
         }
         let state = replicas.first.state();
+        revoked.extend(tokens_for(state, |mandate| !state.holds(&mandate)));
+        // A random id can return once the state has forgotten its token.
+        revoked.retain(|id| state.tokens.get(id).is_some());
         for hash in &revoked {
             assert!(!is_live(state, hash), "a revoked token is live again");
         }
         let memory_ms = authrai_core::limits::RETIRED_SECRET_MEMORY_S * 1000;
         for (secret, since) in &ended {
             let is_remembered = state.clock < since.saturating_add(memory_ms);
-            let authenticates = state.api_keys.authenticate(secret, state.clock).is_some();
+            let authenticates = state.authenticate_key(secret, state.clock).is_some();
             assert!(!(is_remembered && authenticates), "an ended secret authenticates again");
         }
         assert_standing(state);
@@ -297,7 +301,7 @@ proptest! {
     fn replicas_agree_and_revoked_rights_stay_revoked(
         steps in vec((step(), any::<u8>()), 1..120),
     ) {
-        run(&steps);
+        run(Replicas::new(), &steps);
     }
 }
 

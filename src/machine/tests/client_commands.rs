@@ -1,12 +1,8 @@
 //! Random commands on OAuth clients, resources and trusted issuers, and on tokens with an origin: most of
 //! them exchange an existing token, or use a trusted issuer that exists.
 
-use std::sync::Arc;
-
 use authrai_core::{
     agent::*,
-    id::*,
-    person::*,
     protected_resource::*,
     testing::{client_samples::*, world::*},
     token::*,
@@ -15,7 +11,7 @@ use authrai_core::{
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
-use super::commands::text;
+use super::{commands::text, people_commands};
 
 /// Makes the source of a token fit the state: an exchange of an existing token by its holder or by the
 /// agent that it names, and proofs at the present epochs. Random epochs leave some of them outdated.
@@ -24,14 +20,6 @@ pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
     new.request.approval = None;
     let signing_key = state.signing_keys.values().find(|key| key.can_sign());
     new.signing_key = signing_key.map_or(new.signing_key, |key| key.id);
-    if source.person.is_some() {
-        let is_provider =
-            |issuer: &&Arc<TrustedIssuer>| issuer.kind == IssuerKind::IdentityProvider;
-        let provider = state.trusted_issuers.values().find(is_provider);
-        let active = |issuer: &Arc<TrustedIssuer>| (issuer.tenant, AgentStatus::Active);
-        let agent = provider.and_then(|issuer| state.agents.list(&active(issuer)).next());
-        new.request.agent = agent.map_or(new.request.agent, |agent| agent.id);
-    }
     if let Some(parent) = &mut source.parent {
         let count = state.tokens.len().max(1);
         let chosen = state.tokens.iter().nth(usize::from(parent.0[15]) % count);
@@ -46,34 +34,16 @@ pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
         }
         new.expires_at = new.expires_at.min(live.expires_at.into());
     }
-    fit_source(state, at, new.request.agent, source);
+    fit_source(state, at, &mut new.request);
 }
 
-pub(super) fn fit_source(state: &State, at: Millis, agent: AgentId, source: &mut TokenSource) {
-    let Some(tenant) = state.agents.tenant_of(agent) else { return };
-    let passed = at.max(state.clock) / 1000 - S0;
-    for (proof, is_person) in [(&mut source.workload, false), (&mut source.person, true)] {
-        let Some(proof) = proof else { continue };
-        proof.expires_s = proof.expires_s.saturating_add(passed);
-        let mut issuers = state.trusted_issuers.list(&tenant);
-        let fits = |issuer: &&Arc<TrustedIssuer>| {
-            (issuer.kind == IssuerKind::IdentityProvider) == is_person
-        };
-        if let Some(issuer) = issuers.find(fits) {
-            proof.issuer = issuer.id;
-            proof.epoch += issuer.epoch;
-        }
-        let mut identities = state.identities.list(&agent);
-        let identity = identities.find(|identity| identity.issuer == proof.issuer);
-        proof.identity = identity.map(|identity| identity.id).filter(|_| !is_person);
-    }
-}
-
-/// Chooses an existing person.
-pub(super) fn fit_person(state: &State, RevokePerson(id): &mut RevokePerson) {
-    if let Some(((_, known), _)) = state.persons.known.iter().next() {
-        *id = *known;
-    }
+pub(super) fn fit_source(state: &State, at: Millis, request: &mut TokenRequest) {
+    people_commands::fit_request(state, at, request);
+    let Some(proof) = &mut request.source.workload else { return };
+    proof.expires_s = proof.expires_s.saturating_add(at.max(state.clock) / 1000 - S0);
+    let Some(identity) = state.identities.list(&request.agent).next() else { return };
+    (proof.identity, proof.issuer) = (identity.id, identity.issuer);
+    proof.epoch += state.trusted_issuers.get(&identity.issuer).map_or(0, |issuer| issuer.epoch);
 }
 
 /// Chooses the agent that has the identity.
@@ -87,16 +57,20 @@ pub(super) fn fit_identity(state: &State, remove: &mut RemoveIdentity) {
 pub(super) fn sources() -> impl Strategy<Value = TokenSource> {
     let proof = || {
         (0u8..6, prop_oneof![9 => Just(0), 1 => Just(1u32)])
-            .prop_map(|(nonce, epoch)| ForeignProof { epoch, ..proof(1, None, nonce) })
+            .prop_map(|(nonce, epoch)| ForeignProof { epoch, ..proof(1, 1, nonce) })
     };
     let parent = option::weighted(0.7, (0u128..256).prop_map(tok));
     let may_act = option::weighted(0.4, (1u128..7).prop_map(agent));
-    (parent, may_act, option::weighted(0.2, proof()), option::weighted(0.3, proof())).prop_map(
-        |(parent, may_act, workload, person)| {
+    (
+        parent,
+        may_act,
+        option::weighted(0.2, proof()),
+        option::weighted(0.3, people_commands::proofs()),
+    )
+        .prop_map(|(parent, may_act, workload, person)| {
             let person = person.filter(|_| parent.is_none());
             TokenSource { parent, may_act, workload, person, ..source() }
-        },
-    )
+        })
 }
 
 fn changes() -> impl Strategy<Value = ClientChanges> {
@@ -108,6 +82,8 @@ fn changes() -> impl Strategy<Value = ClientChanges> {
             allowed_scope,
             default_scope,
             max_delegation_depth,
+            public_client: max_delegation_depth.map(|depth| depth > 4),
+            redirect_uris: None,
         },
     )
 }
@@ -121,7 +97,6 @@ pub(super) fn clients() -> impl Strategy<Value = Action> {
             create.into()
         }),
         3 => (1u128..7, changes()).prop_map(|(id, client)| update_client(id, client).into()),
-        6 => Just(RevokePerson(PersonId::of("a", "b")).into()),
         1 => (0u8..6).prop_map(|nonce| UseAssertion(signed(nonce, S0)).into()),
         3 => (1u8..5, 1u8..4, option::of(1u8..4), text()).prop_map(|(id, url, other, name)| {
             // The core cannot check that the identifier fits the key.

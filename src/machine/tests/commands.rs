@@ -12,15 +12,16 @@ use authrai_core::{
     organization::*,
     policy::*,
     signing_key::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     trust::*,
+    webhook::*,
     *,
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use super::{
-    client_commands, domain_commands, plan_commands, restoration_commands,
+    client_commands, domain_commands, people_commands, plan_commands, restoration_commands,
     step::{Jump, Step},
     webhook_commands,
 };
@@ -54,6 +55,8 @@ fn actor() -> impl Strategy<Value = Actor> {
         3 => (1u8..4).prop_map(|n| Actor::Operator(op(n.into()))),
         3 => (1u64..3).prop_map(Actor::Node),
         2 => small().prop_map(|n| Actor::Agent(agent(n.into()))),
+        2 => small().prop_map(|n| Actor::Person(usr(n.into()))),
+        1 => Just(Actor::Provider(idp(1))),
         1 => Just(SETUP),
     ]
 }
@@ -90,7 +93,7 @@ fn organizations() -> impl Strategy<Value = Action> {
         ),
         1 => (option::of(effect()), restriction(), restriction()).prop_map(
             |(default_effect, verify_requires_target, registered_resources_only)| {
-                UpdateSettings { default_effect, verify_requires_target, registered_resources_only }
+                UpdateSettings { default_effect, verify_requires_target, registered_resources_only, dynamic_registration: verify_requires_target, ..UpdateSettings::default() }
                     .into()
             }
         ),
@@ -198,19 +201,31 @@ fn issue() -> impl Strategy<Value = Action> {
     )
 }
 
-/// Returns commands that create an organisation to delete, an API key for answering approvals, an identity
-/// provider, an identity, and a policy that requires approvals and throttles tokens.
+/// Returns commands that create an organisation to delete, an API key for answering approvals, people,
+/// an identity, and a policy that requires approvals and throttles tokens.
 pub(super) fn policy_setup() -> Vec<Command> {
-    let approval_rule = rule(Effect::RequireApproval(RequireApproval { approval_ttl_s: 3_600 }));
-    let policy = new_policy(9, vec![throttle(2, Per::Agent), approval_rule]);
-    vec![
+    let approval_rule = rule(Effect::RequireApproval(require_approval(3_600)));
+    let approvers = Approvers::Reviewers(Reviewers { groups: None, count: 2, allow_local: false });
+    let of_two = Effect::RequireApproval(RequireApproval { approvers, ..require_approval(3_600) });
+    let policy = new_policy(9, vec![throttle(2, Per::Agent), approval_rule, rule(of_two)]);
+    let others = [
         command(OPERATOR, new_org(3).into()),
         command(ALICE, Action::CreateApiKey(new_key(5, 1, Environment::Live))),
-        command(ALICE, new_issuer(1, IssuerKind::IdentityProvider).into()),
         command(ALICE, new_issuer(2, IssuerKind::Workload).into()),
         command(ALICE, new_identity(1, 1, 2).into()),
+        // Random commands would rarely find something to switch on again.
+        command(ALICE, new_agent(4).into()),
+        command(ALICE, UpdateAgent { paused: Some(true), ..update_agent(4) }.into()),
+        command(
+            ALICE,
+            CreatePolicy { is_active: false, ..new_policy(10, vec![rule(Effect::Deny(()))]) }
+                .into(),
+        ),
+        command(ALICE, new_webhook(1).into()),
+        command(ALICE, UpdateWebhook { enabled: Some(false), ..update_webhook(1) }.into()),
         command(ALICE, Action::CreatePolicy(policy)),
-    ]
+    ];
+    people_commands::setup().into_iter().chain(others).collect()
 }
 
 fn policies() -> impl Strategy<Value = Action> {
@@ -233,8 +248,12 @@ fn change_of_policy() -> impl Strategy<Value = ChangeOfPolicy> {
         1 => Just(Effect::Deny(())),
         2 => (0u64..3, 0u64..60, select(vec![Per::Agent, Per::Owner, Per::Organization]))
             .prop_map(|(limit, window_s, per)| Effect::Throttle(Throttle { limit, window_s, per })),
-        3 => (0u64..600).prop_map(|approval_ttl_s| {
-            Effect::RequireApproval(RequireApproval { approval_ttl_s })
+        3 => (0u64..600, any::<bool>(), 0u8..4).prop_map(|(approval_ttl_s, single_use, count)| {
+            let approvers = match count {
+                0 => Approvers::Subject(()),
+                _ => Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false }),
+            };
+            Effect::RequireApproval(RequireApproval { approval_ttl_s, single_use, approvers })
         }),
     ];
     let rules = || {
@@ -292,7 +311,7 @@ fn approvals() -> impl Strategy<Value = Action> {
 }
 
 /// Returns requests of tokens and of approvals with any source.
-fn issue_from() -> impl Strategy<Value = Action> {
+pub(super) fn issue_from() -> impl Strategy<Value = Action> {
     let request = prop_oneof![4 => issue().boxed(), 1 => approvals().boxed()];
     (request, client_commands::sources()).prop_map(|(action, source)| match action {
         Action::IssueToken(token) => token.with(|it| it.source = source).into(),
@@ -316,7 +335,8 @@ fn others() -> impl Strategy<Value = Action> {
 }
 
 /// Adds a caller: mostly one with the right to give the command, sometimes any.
-fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
+pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
+    let person = Actor::Person(usr(0));
     let likely = match &action {
         Action::CreateOrganization(_)
         | Action::UpdateOrganization(_)
@@ -327,19 +347,26 @@ fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Action)> {
         | Action::LiftSuspension(_) => vec![OPERATOR],
         Action::RecordClusterOperation(_) => vec![OPERATOR, NODE],
         Action::Restore(_) | Action::ReplaceOperatorKey(_) => vec![SETUP],
-        Action::Approve(_) | Action::DenyApproval(_) => vec![Actor::ApiKey(key(5))],
-        Action::UseAssertion(_) => vec![Actor::Agent(agent(1))],
+        Action::Approve(_) | Action::DenyApproval(_) => {
+            vec![Actor::ApiKey(key(5)), Actor::ApiKey(key(5)), person]
+        }
+        Action::EndSession(_) | Action::Consent(_) => vec![person],
+        Action::PutScimUser(_) | Action::EndScimUser(_) => vec![Actor::Provider(idp(1))],
+        Action::UseAssertion(_) | Action::AdmitPerson(_) | Action::ReportReuse(_) => {
+            vec![Actor::Agent(agent(1))]
+        }
         Action::TouchApiKeys(_)
         | Action::RegisterSigningKey(_)
         | Action::RetireSigningKey(_)
         | Action::RecordDeliveries(_)
         | Action::SetPlans(_)
+        | Action::ConsumeToken(_)
         | Action::Tick(_) => vec![NODE],
         Action::RecordDomainCheck(_) => vec![ALICE, BOB, NODE],
         Action::IssueToken(_) | Action::DenyToken(_) | Action::RevokeToken(_) => {
             vec![ALICE, ALICE, ALICE_TEST, BOB, Actor::Agent(agent(1))]
         }
-        _ => vec![ALICE, ALICE, ALICE_TEST, BOB],
+        _ => vec![ALICE, ALICE, ALICE, ALICE_TEST, BOB, person],
     };
     (prop_oneof![5 => select(likely), 1 => actor()], Just(action))
 }
@@ -352,7 +379,8 @@ pub(super) fn step() -> BoxedStrategy<Step> {
         8 => agents().boxed(),
         9 => issue().boxed(),
         9 => issue_from().boxed(),
-        12 => client_commands::clients().boxed(),
+        10 => client_commands::clients().boxed(),
+        20 => people_commands::people().boxed(),
         4 => policies().boxed(),
         12 => approvals().boxed(),
         7 => others().boxed(),

@@ -3,6 +3,7 @@
 //! sometimes one character longer, and consists of characters that grow when they are escaped.
 
 mod client_fill;
+mod people_fill;
 
 use authrai_core::{
     agent::*,
@@ -11,7 +12,7 @@ use authrai_core::{
     dns_domain::*,
     limits,
     policy::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     trust::*,
     webhook::*,
@@ -152,7 +153,30 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::DenyToken(DenyToken { request, .. }) => {
             fill.request(&mut request.scope, &mut request.target_service, &mut request.intent);
             client_fill::source(fill, &mut request.source);
+            request.details = details(&fill.bytes(limits::DETAILS_MAX_BYTES), 1);
         }
+        Action::UpdateSettings(change) => {
+            change.documents = Some(Some(client_fill::urls(fill, limits::CLIENT_RULES_MAX)));
+            change.redirects.clone_from(&change.documents);
+        }
+        Action::CreateIdentityProvider(new) => {
+            new.issuer = fill.text(limits::ISSUER_MAX_CHARS);
+            people_fill::provider(fill).apply(&mut new.settings);
+        }
+        Action::UpdateIdentityProvider(change) => change.changes = people_fill::provider(fill),
+        Action::CreatePerson(new) => {
+            fill.name(&mut new.name);
+            new.email = Some(fill.text(limits::EMAIL_MAX_CHARS));
+        }
+        Action::AdmitPerson(new) => people_fill::account(fill, &mut new.account),
+        Action::SignIn(new) => {
+            people_fill::account(fill, &mut new.account);
+            new.groups.extend(
+                ['g', 'm'].into_iter().flat_map(|it| people_fill::groups::<Vec<_>>(fill, it)),
+            );
+        }
+        Action::PutScimUser(user) => people_fill::scim_user(fill, user),
+        Action::Consent(consent) => people_fill::consent(fill, consent),
         Action::CreateResource(new) => client_fill::resource(fill, new),
         Action::UpdateResource(change) => client_fill::resource_changes(fill, change),
         Action::CreateTrustedIssuer(new) => client_fill::issuer(fill, new),
@@ -217,12 +241,25 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::RevokeAgentTokens(_)
         | Action::RevokeAgent(_)
         | Action::RevokeToken(_)
-        | Action::RevokePerson(_)
+        | Action::ConsumeToken(_)
+        | Action::AdoptApiKey(_)
+        | Action::DeleteIdentityProvider(_)
+        | Action::SetScimSecret(_)
+        | Action::CreateSignInLink(_)
+        | Action::UpdatePerson(_)
+        | Action::RevokePersonTokens(_)
+        | Action::ErasePerson(_)
+        | Action::UnblockPerson(_)
+        | Action::SignInWithLink(_)
+        | Action::EndSession(_)
+        | Action::EndScimUser(_)
+        | Action::EndGrant(_)
+        | Action::RevokeRefreshToken(_)
+        | Action::ReportReuse(_)
         | Action::UseAssertion(_)
         | Action::DeleteResource(_)
         | Action::DeleteTrustedIssuer(_)
         | Action::RemoveIdentity(_)
-        | Action::UpdateSettings(_)
         | Action::RegisterSigningKey(_)
         | Action::RetireSigningKey(_)
         | Action::RevokeSigningKey(_)
@@ -336,6 +373,7 @@ fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {
         ("resource", run(ALICE, new_resource(1).into())),
         ("trusted issuer", run(ALICE, new_issuer(1, IssuerKind::Workload).into())),
         ("identity", run(ALICE, new_identity(1, 9, 1).into())),
+        ("settings", run(ALICE, deny_by_default().into())),
         // One event shows all plans.
         ("plans", run(NODE, SetPlans(plans).into())),
     ]

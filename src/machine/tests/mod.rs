@@ -9,6 +9,8 @@ mod commands;
 mod domain_commands;
 mod largest;
 mod memory;
+mod people;
+mod people_commands;
 mod plan_commands;
 mod proposable;
 mod restoration_commands;

@@ -3,7 +3,7 @@
 use authrai_core::{
     agent::*,
     cluster::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     webhook::*,
     *,
 };
@@ -22,6 +22,8 @@ pub(super) fn restorations() -> impl Strategy<Value = Action> {
             TrustAnchor::Resource(res(n)),
             TrustAnchor::Domain(dom(n)),
             TrustAnchor::Webhook(wh(n)),
+            TrustAnchor::Provider(idp(n)),
+            TrustAnchor::Person(usr(n)),
         ]))
         .prop_map(|anchor| LiftSuspension(Suspension::Anchor(anchor)).into()),
         1 => (0u8..100, select(vec![

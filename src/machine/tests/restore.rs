@@ -7,8 +7,8 @@ use authrai_core::{
     id::OrgId,
     idempotency::IdempotencyClaim,
     reply::Outcome,
-    testing::{samples::*, world::*},
-    token::{RevokeToken, TokenRef},
+    testing::{people_samples::*, samples::*, world::*},
+    token::{ConsumeToken, RevokeToken, TokenRef},
 };
 
 use super::*;
@@ -30,6 +30,18 @@ fn machine() -> AuthMachine {
     let once = command(ALICE, Action::CreateAgent(new_agent(9)));
     let once = Command { idempotency: Some(claim), ..once };
     apply(&mut machine, 104, T0, &once).reply.expect("accepted");
+    machine
+}
+
+/// Returns the same machine with a person, and a token that was consumed.
+fn machine_with_people() -> AuthMachine {
+    let mut machine = machine();
+    let token = new_token(3, 1, S0, 100).with(|it| it.single_use = true);
+    let consume = ConsumeToken { token: token.fingerprint(), attempt: hash(1) };
+    let others = [by_provider(new_scim_user(1)), by_holder(token), command(NODE, consume.into())];
+    for (index, command) in (105..).zip(people_commands::setup().into_iter().chain(others)) {
+        apply(&mut machine, index, T0, &command).reply.expect("accepted");
+    }
     machine
 }
 
@@ -65,20 +77,20 @@ fn is_refused(bytes: &[u8]) -> bool {
 
 #[test]
 fn a_snapshot_has_every_kind_of_record_and_reads_back() {
-    let machine = machine();
+    let machine = machine_with_people();
     let bytes = snapshot(&machine);
     let (magic, frames) = frames(&bytes);
     assert_eq!(joined(&magic, &frames), bytes);
     let mut tags: Vec<u8> = frames.iter().map(|frame| frame[1]).collect();
     tags.dedup();
-    let last = [40, 45, 46, 47, 200, 12];
+    let last = [13, 14, 40, 45, 46, 47, 71, 80, 81, 82, 83, 84, 200, 12];
     assert_eq!(tags, (1..=11).chain(last).collect::<Vec<u8>>());
     assert_eq!(restored(&bytes).state(), machine.state());
 }
 
 #[test]
 fn a_snapshot_with_a_missing_moved_or_repeated_record_is_refused() {
-    let bytes = snapshot(&machine());
+    let bytes = snapshot(&machine_with_people());
     let (magic, frames) = frames(&bytes);
     for place in 0..frames.len() {
         let mut missing = frames.clone();
@@ -224,7 +236,7 @@ fn is_accepted(machine: &AuthMachine, bytes: &[u8]) -> bool {
 
 #[test]
 fn a_snapshot_is_accepted_only_if_it_restores_the_same_state() {
-    let machine = machine();
+    let machine = machine_with_people();
     let bytes = snapshot(&machine);
     assert!(is_accepted(&machine, &bytes));
     let (magic, frames) = frames(&bytes);

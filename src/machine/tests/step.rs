@@ -2,14 +2,13 @@
 
 use authrai_core::{
     approval::*,
-    id::*,
     policy::*,
-    testing::{client_samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, world::*},
     token::*,
     *,
 };
 
-use super::{client_commands, domain_commands, webhook_commands};
+use super::{client_commands, domain_commands, people_commands, webhook_commands};
 
 /// A command, and the jump of the leader's clock before it.
 #[derive(Debug, Clone)]
@@ -41,6 +40,8 @@ impl Step {
     /// state to the present, and ids and hashes that name a record are replaced by existing ones.
     pub(super) fn command_in(&self, state: &State, at: Millis) -> Command {
         let mut command = self.command.clone();
+        people_commands::fit_to_state(state, &mut command);
+        people_commands::fit_caller(state, &mut command);
         match &mut command.action {
             Action::IssueToken(new) => {
                 move_to_present(state, at, new);
@@ -51,17 +52,10 @@ impl Step {
                 make_issue_current(state, at, new);
             }
             Action::DenyToken(new) => {
-                client_commands::fit_source(state, at, new.request.agent, &mut new.request.source);
-                make_current(
-                    state,
-                    new.request.agent,
-                    at,
-                    &mut new.evaluation,
-                    new.request.signed.as_mut(),
-                );
+                client_commands::fit_source(state, at, &mut new.request);
+                make_current(state, at, &mut new.request, &mut new.evaluation);
             }
             Action::RemoveIdentity(remove) => client_commands::fit_identity(state, remove),
-            Action::RevokePerson(revoke) => client_commands::fit_person(state, revoke),
             Action::UseAssertion(UseAssertion(signed)) => {
                 signed.created_s += at.max(state.clock) / 1000 - S0;
             }
@@ -90,7 +84,7 @@ fn move_to_present(state: &State, at: Millis, new: &mut IssueToken) {
 }
 
 fn make_issue_current(state: &State, at: Millis, new: &mut IssueToken) {
-    make_current(state, new.request.agent, at, &mut new.evaluation, new.request.signed.as_mut());
+    make_current(state, at, &mut new.request, &mut new.evaluation);
     *new = hashed(new.clone());
 }
 
@@ -108,6 +102,7 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     new.request.intent =
         if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
     new.request.ttl_s = chosen.ttl_s;
+    new.request.details.clone_from(&chosen.details);
     new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
     new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
 }
@@ -116,15 +111,15 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
 /// stale.
 fn make_current(
     state: &State,
-    agent: AgentId,
     at: Millis,
+    request: &mut TokenRequest,
     evaluation: &mut Evaluation,
-    signed: Option<&mut SignedRequest>,
 ) {
     let now = at.max(state.clock);
-    if let Some(agent) = state.agents.get(&agent) {
+    if let Some(agent) = state.agents.get(&request.agent) {
         evaluation.policy_epoch += state.policies.epoch(agent.tenant);
         evaluation.agent = agent.policy_digest();
+        evaluation.person = person_digest(state, request);
         let rules_with = |effect: &'static str| {
             state.policies.list(&agent.tenant).flat_map(move |policy| {
                 let has_effect = move |rule: &Rule| rule.effect.as_str() == effect;
@@ -135,14 +130,13 @@ fn make_current(
             })
         };
         evaluation.result.throttles = rules_with("throttle").collect();
-        if let (PolicyDecision::RequireApproval(rule), Some(existing)) =
-            (&mut evaluation.result.decision, rules_with("require_approval").next())
-        {
-            *rule = existing;
+        if let PolicyDecision::RequireApproval(rule) = &mut evaluation.result.decision {
+            let nearest = rules_with("require_approval").min_by_key(|it| it.rule != rule.rule);
+            *rule = nearest.unwrap_or(*rule);
         }
     }
     evaluation.at = now;
-    if let Some(signed) = signed {
+    if let Some(signed) = &mut request.signed {
         signed.created_s += now / 1000 - S0;
     }
 }

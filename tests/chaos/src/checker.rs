@@ -10,6 +10,7 @@
 
 mod chains;
 mod final_state;
+pub mod people;
 pub mod promises;
 mod unavailability;
 
@@ -46,6 +47,10 @@ pub enum Rule {
     Audit,
     /// One idempotency key created two things.
     CreatedTwice,
+    /// A code or a single-use token worked twice.
+    UsedTwice,
+    /// Refreshes that raced got different refresh tokens, so that some processes of a host hold an old one.
+    RefreshSplit,
     /// A client read a value older than its own last write.
     StaleRead,
     /// A throttle or a plan allowed more than its limit, or refused before it.
@@ -62,7 +67,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule with the name of its violation in the report.
-    pub const NAMES: [(Self, &'static str); 14] = [
+    pub const NAMES: [(Self, &'static str); 16] = [
         (Self::ValidAfterRevoke, "valid after an acknowledged revoke"),
         (Self::ValidAfterDead, "valid again after revoked or expired"),
         (Self::TooStale, "a stale answer older than stated or accepted"),
@@ -71,6 +76,8 @@ impl Rule {
         (Self::NotChecked, "not checked at the end"),
         (Self::Audit, "audit chains that differ, are broken or lack a write"),
         (Self::CreatedTwice, "an idempotency key that created two things"),
+        (Self::UsedTwice, "a code or a single-use token that worked twice"),
+        (Self::RefreshSplit, "racing refreshes with different refresh tokens"),
         (Self::StaleRead, "a read older than its client's own write"),
         (Self::LimitNotKept, "a throttle or plan limit that was not exact"),
         (Self::Undelivered, "an event never delivered to a webhook"),
@@ -187,6 +194,7 @@ pub fn check(history: &[Event]) -> Verdict {
     check_stale_answers(history, &known, &mut verdict);
     final_state::check(history, &mut known, &revokes, &mut verdict);
     chains::check(history, &mut verdict);
+    people::check(history, &known, &mut verdict);
     promises::check(history, &mut verdict);
     unavailability::check(history, &mut verdict);
     verdict
@@ -240,12 +248,14 @@ fn gather(history: &[Event], verdict: &mut Verdict) -> (HashMap<u32, Issued>, Re
 /// Determines from when on each credential can be dead, and is certainly dead.
 fn set_bounds(number: u32, known: &mut Issued, revokes: &Revokes) {
     let mut targets = vec![Target::Credential(number)];
-    if let Credential::Token { agent, signed_by, .. } = known.credential {
-        targets.extend([
+    match known.credential {
+        Credential::Token { agent, signed_by, .. } => targets.extend([
             Target::AgentTokens(agent),
             Target::Agent(agent),
             Target::SigningKey(signed_by),
-        ]);
+        ]),
+        Credential::Grant { person } => targets.push(Target::Person(person)),
+        Credential::ApiKey => {}
     }
     for target in targets {
         for (revoke, outcome) in revokes.get(&target).into_iter().flatten() {

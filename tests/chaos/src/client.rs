@@ -1,10 +1,12 @@
 //! The API client of the harness, which also determines the outcome of each answer for the history.
 //! This module must not know which requests are sent when.
 
+pub mod oauth;
+pub mod pages;
+
 use std::{net::SocketAddr, time::Duration};
 
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
+use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, redirect::Policy};
 use serde_json::{Value, json};
 
 use crate::history::{Answer, Outcome, Status};
@@ -58,18 +60,10 @@ pub struct Api {
     pub api_key: String,
 }
 
-/// An exchange of a token (RFC 8693).
-pub struct Exchange<'a> {
-    /// The id and the secret key of the agent that exchanges it.
-    pub client: &'a (String, String),
-    pub token: &'a str,
-    /// An agent that can exchange the new token.
-    pub may_act: Option<&'a str>,
-}
-
 impl Api {
     pub fn new(operator_key: String) -> reqwest::Result<Self> {
-        let client = Client::builder().pool_max_idle_per_host(64).no_proxy().build()?;
+        let client = Client::builder().pool_max_idle_per_host(64).no_proxy();
+        let client = client.redirect(Policy::none()).build()?;
         Ok(Self { client, operator_key, api_key: String::new() })
     }
 
@@ -129,48 +123,6 @@ impl Api {
             }
         };
         Written { outcome, body, unexpected: None, code, index }
-    }
-
-    /// Exchanges a token at the authorization server that has issued it.
-    pub async fn exchange(&self, node: SocketAddr, exchange: &Exchange<'_>) -> Written {
-        let Some(path) = issuer_path(exchange.token) else { return Written::of(Outcome::Refused) };
-        let kind = "urn:ietf:params:oauth:grant-type:token-exchange";
-        let of_type = "urn:ietf:params:oauth:token-type:access_token";
-        let mut form = format!(
-            "grant_type={kind}&ttl={TTL_S}&subject_token_type={of_type}&subject_token={}",
-            exchange.token
-        );
-        if let Some(agent) = exchange.may_act {
-            form += &format!("&may_act={agent}");
-        }
-        let (id, secret) = exchange.client;
-        let request = self.client.post(format!("http://{node}{path}/oauth/token"));
-        let request = request.basic_auth(id, Some(secret)).timeout(WRITE_MAX).body(form);
-        let answer = match request.send().await {
-            Err(error) if error.is_connect() => return Written::of(Outcome::Refused),
-            Err(_) => return Written::of(Outcome::Unknown),
-            Ok(answer) => answer,
-        };
-        let status = answer.status();
-        let Ok(body) = answer.json::<Value>().await else { return Written::of(Outcome::Unknown) };
-        let code = body["code"].as_str().unwrap_or_default().to_owned();
-        let outcome = match (status, code.as_str()) {
-            (StatusCode::OK, _) => Outcome::Done,
-            (StatusCode::SERVICE_UNAVAILABLE, "outcome_unknown" | "timed_out") => Outcome::Unknown,
-            // The token or the agent was revoked meanwhile.
-            (
-                StatusCode::SERVICE_UNAVAILABLE
-                | StatusCode::BAD_REQUEST
-                | StatusCode::UNAUTHORIZED
-                | StatusCode::TOO_MANY_REQUESTS,
-                _,
-            ) => Outcome::Refused,
-            _ => {
-                let unexpected = Some(format!("{path}/oauth/token: {status} {body}"));
-                return Written { unexpected, ..Written::of(Outcome::Unknown) };
-            }
-        };
-        Written { outcome, body, unexpected: None, code, index: None }
     }
 
     /// Sends a read. Returns `None` without an answer.
@@ -350,14 +302,6 @@ impl Written {
     pub fn text(&self, field: &str) -> Option<String> {
         self.body[field].as_str().map(str::to_owned)
     }
-}
-
-/// Returns the path of the issuer of a token, below the URL of the cluster.
-fn issuer_path(token: &str) -> Option<String> {
-    let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    let claims: Value = serde_json::from_slice(&claims).ok()?;
-    let issuer = claims["iss"].as_str()?;
-    Some(issuer.find("/o/").map_or_else(String::new, |at| issuer[at..].to_owned()))
 }
 
 fn token_answer(result: &Value) -> Answer {

@@ -262,6 +262,11 @@ async fn create_organisation(api: &Api, network: &Network) -> io::Result<String>
     let organisation = organisation.text("id").ok_or_else(missing)?;
     let path = format!("/organizations/{organisation}/api-keys");
     let body = json!({"name": "first", "environment": "live"});
+    let mut usual = create(api, network, &api.operator_key, &path, body).await?.body;
+    // Only a key with every permission can create people.
+    let mut all = usual["permissions"].take();
+    all.as_array_mut().ok_or_else(missing)?.push("billing:write".into());
+    let body = json!({"name": "all", "environment": "live", "permissions": all});
     let key = create(api, network, &api.operator_key, &path, body).await?;
     key.text("key").ok_or_else(missing)
 }

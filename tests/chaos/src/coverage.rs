@@ -4,6 +4,9 @@
 use crate::{
     checker::{
         STALE_ANSWERS, Verdict,
+        people::{
+            CODES, ENDED_WITH_GRANT, ENDED_WITH_PERSON, LARGE_SUSPENSIONS, REFRESHES, SINGLE_USES,
+        },
         promises::{PLANS, THROTTLES},
     },
     fault::Kind,
@@ -11,7 +14,7 @@ use crate::{
 
 const VERIFIED_PER_SECOND_MIN: u64 = 100;
 /// The minimum number of checks of each promise.
-const PROMISES: [(&str, u64); 7] = [
+const PROMISES: [(&str, u64); 12] = [
     ("answers to an idempotency key", 1),
     ("reads no older than the client's own write", 1),
     (THROTTLES, 2),
@@ -19,6 +22,11 @@ const PROMISES: [(&str, u64); 7] = [
     ("audit events on pages during the run", 1),
     ("events delivered to a webhook", 1),
     ("requests of the hostile tenant", 1),
+    (ENDED_WITH_PERSON, 1),
+    (ENDED_WITH_GRANT, 1),
+    (CODES, 1),
+    (SINGLE_USES, 1),
+    (REFRESHES, 1),
 ];
 
 /// Returns the missing parts of a run, for the report.
@@ -46,6 +54,9 @@ pub fn gaps(verdict: &Verdict) -> Vec<String> {
         if !verdict.promises.contains_key(STALE_ANSWERS) {
             gaps.push("No node gave a stale answer.".into());
         }
+        if !verdict.promises.contains_key(LARGE_SUSPENSIONS) {
+            gaps.push("No person with about 100 grants was suspended.".into());
+        }
         gaps.extend(missing.map(|kind| format!("No fault of the kind {}.", kind.name())));
     }
     gaps
@@ -67,7 +78,10 @@ mod tests {
             lasted_ns: 10_000_000_000,
             every_kind: true,
             faults: Kind::all().map(|kind| (kind.name().into(), 1)).collect(),
-            promises: PROMISES.into_iter().chain([(STALE_ANSWERS, 1)]).collect(),
+            promises: PROMISES
+                .into_iter()
+                .chain([(STALE_ANSWERS, 1), (LARGE_SUSPENSIONS, 1)])
+                .collect(),
             ..Verdict::default()
         }
     }
@@ -91,9 +105,11 @@ mod tests {
             verdict.promises.insert(promise, least - 1);
             assert_eq!(gaps(&verdict).len(), 1, "{promise}");
         }
-        let mut fresh = sufficient();
-        fresh.promises.remove(STALE_ANSWERS);
-        assert_eq!(gaps(&fresh).len(), 1);
+        for promise in [STALE_ANSWERS, LARGE_SUSPENSIONS] {
+            let mut verdict = sufficient();
+            verdict.promises.remove(promise);
+            assert_eq!(gaps(&verdict).len(), 1, "{promise}");
+        }
         let mut idle = sufficient();
         (idle.verified.done, idle.certainly_dead) = (999, 0);
         assert_eq!(gaps(&idle).len(), 2);

@@ -90,11 +90,11 @@ impl FinalChecks<'_> {
     }
 
     async fn credentials(&mut self, node: u64) {
-        let (tokens, keys) = {
+        let (tokens, keys, grants) = {
             let pool = self.world.pool();
             let tokens: Vec<(u32, Arc<str>)> =
                 pool.tokens.iter().map(|token| (token.number, token.text.clone())).collect();
-            (tokens, pool.keys.clone())
+            (tokens, pool.keys.clone(), pool.grants.clone())
         };
         let world = self.world;
         for batch in tokens.chunks(BATCH) {
@@ -103,6 +103,10 @@ impl FinalChecks<'_> {
         }
         for key in keys {
             let said = async || is_answered(world.verify_key(node, key.number, &key.text).await);
+            self.retry(node, async || said().await.then_some(())).await;
+        }
+        for grant in grants {
+            let said = async || is_answered(world.refresh(node, &grant).await.0);
             self.retry(node, async || said().await.then_some(())).await;
         }
     }

@@ -37,13 +37,17 @@ pub enum Outcome {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Credential {
-    /// `parent` is the token from which this one derives.
+    /// `parent` is the token or the grant from which this one derives.
     Token {
         agent: u32,
         signed_by: u32,
         parent: Option<u32>,
     },
     ApiKey,
+    /// The consent of a person. A refresh verifies it.
+    Grant {
+        person: u32,
+    },
 }
 
 /// The target of a revoke.
@@ -55,13 +59,27 @@ pub enum Target {
     AgentTokens(u32),
     Agent(u32),
     SigningKey(u32),
+    /// The grants of a person, who is suspended for good.
+    Person(u32),
+}
+
+/// A request that several clients send at the same time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Race {
+    /// Only one can get tokens for the code.
+    Code,
+    /// Only one can consume the token.
+    SingleUseToken,
+    /// All must get the same refresh token.
+    Refresh,
 }
 
 /// The answer to a verification, one letter in the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     Valid,
-    /// `revoked`, `agent_revoked`, or a 401 to a key.
+    /// `revoked`, `agent_revoked`, a 401 to a key, or `invalid_grant` to a refresh.
     Dead,
     /// A 503.
     Refused,
@@ -185,6 +203,13 @@ pub enum Event {
     OnceFound {
         key: u32,
         found: u64,
+    },
+    /// The result of a race: how many requests succeeded, and with how many different refresh tokens.
+    Raced {
+        at: u64,
+        race: Race,
+        winners: usize,
+        refresh_tokens: usize,
     },
     /// The only client of a register wrote `value`. Each value is written once.
     Wrote {

@@ -6,10 +6,13 @@
 
 mod attacks;
 mod deriving;
+mod grants;
 mod hostile;
 pub mod limits;
+mod people;
 mod pool;
 pub mod promises;
+mod races;
 mod verifying;
 mod writing;
 
@@ -136,6 +139,10 @@ impl World {
         for register in 0..REGISTERS {
             clients.spawn(promises::read_back(self.clone(), register, rng()));
         }
+        for grants in people::GRANTS {
+            clients.spawn(people::come_and_leave(self.clone(), grants, rng()));
+        }
+        clients.spawn(races::race(self.clone(), rng()));
         clients.spawn(hostile::attack(self.clone(), ATTACKERS, rng()));
         Load { world: self.clone(), clients }
     }

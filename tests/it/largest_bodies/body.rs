@@ -28,6 +28,11 @@ impl Largest<'_> {
         if let Some(value) = self.named.get(field) {
             return value.clone();
         }
+        // No schema can say that all details together have 2 KiB.
+        if field == "authorization_details" {
+            let empty = json!([{"type": ""}]).to_string().len();
+            return json!([{"type": "x".repeat(authrai_core::limits::DETAILS_MAX_BYTES - empty)}]);
+        }
         let schema = self.resolved(schema);
         for several in ["oneOf", "anyOf"] {
             if let Some(schemas) = schema[several].as_array() {
@@ -77,7 +82,14 @@ impl Largest<'_> {
                 return format!("{start}{}{end}", "9".repeat(most - start.len() - end.len()));
             }
             "url" => return padded("https://example.com/", most),
-            "documentation" | "identifier" | "issuer" | "jwks_uri" => {
+            "documentation"
+            | "identifier"
+            | "issuer"
+            | "jwks_uri"
+            | "redirect_uris"
+            | "client_metadata_url"
+            | "documents"
+            | "redirects" => {
                 return padded(&format!("https://{}.example/", self.letter()), most);
             }
             "condition" => return self.condition(most),
@@ -139,6 +151,10 @@ impl Largest<'_> {
         let mut object = Map::new();
         for (name, schema) in schema["properties"].as_object().into_iter().flatten() {
             object.insert(name.clone(), self.of(name, schema));
+        }
+        // It excludes the other fields.
+        if field == "approvers" {
+            object.remove("subject");
         }
         let more = &schema["additionalProperties"];
         if more.is_object() {

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Agent, AgentEvent, AgentStatus, ClientSettings};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Permission, Refusal, ResourceKind, State,
+    Backers, Decide, Decided, Decision, Fact, Hash, Millis, Permission, Refusal, ResourceKind,
+    State,
     api_key::check_retired_secrets,
     audited::set,
     authority::caller::Caller,
@@ -54,9 +55,8 @@ impl Decide for CreateAgent {
         let tenant = caller.tenant()?;
         let known = state.agents.get(&self.id);
         let created_at = known.map_or(at, |known| known.created_at);
+        let set_by = caller.backers_of_secret().bounded()?;
         let agent = Agent {
-            id: self.id,
-            tenant,
             name: self.name.clone(),
             owner: self.owner.clone(),
             description: self.description.clone(),
@@ -64,29 +64,61 @@ impl Decide for CreateAgent {
             model_name: self.model_name.clone(),
             framework: self.framework.clone(),
             metadata: self.metadata.clone(),
-            public_key: self.public_key,
             require_signature: self.require_signature,
-            status: AgentStatus::Active,
-            token_epoch: 0,
-            key_epoch: 0,
-            created_at,
-            updated_at: created_at,
-            revoked_at: None,
             secret_hash: self.secret_hash,
             client: self.client.clone(),
+            keys_set_by: if self.client.keys.is_empty() {
+                Backers::default()
+            } else {
+                set_by.clone()
+            },
+            secret_set_by: set_by,
+            ..Agent::new(self.id, tenant, self.public_key, created_at)
         };
-        check_texts(&agent)?;
-        check_metadata(&agent.metadata)?;
-        check_client(&agent.client)?;
         if let Some(known) = known {
             let changed_since = known.updated_at != created_at;
             let is_same = known.tenant == tenant && (changed_since || **known == agent);
             return Decision::repeated(known, is_same, KIND);
         }
-        let most = limits::AGENTS_PER_TENANT_MAX;
-        Refusal::check_room(state.agents.count_of(tenant), most, "agents in this environment")?;
-        billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)?;
+        check_new(state, at, &agent)?;
         Ok(Decision::storing(tenant, agent, AgentEvent::Created))
+    }
+}
+
+/// Checks the fields of a new agent, and that there is room for it.
+pub(crate) fn check_new(state: &State, at: Millis, agent: &Agent) -> Result<(), Refusal> {
+    let (agents, tenant) = (&state.agents, agent.tenant);
+    if agents.contains(&agent.id) {
+        return Err(Refusal::IdTaken(KIND));
+    }
+    check_texts(agent)?;
+    check_metadata(&agent.metadata)?;
+    check_client(&agent.client)?;
+    if agent.host_key().is_some() {
+        let other = agents.of_host(tenant, agent.client.metadata_url.as_deref());
+        if other.is_some_and(|other| other.status != AgentStatus::Revoked) {
+            return Err(Refusal::Exists(KIND));
+        }
+        let most = limits::HOSTS_PER_TENANT_MAX;
+        Refusal::check_room(
+            agents.count_hosts(tenant),
+            most,
+            "agents of hosts in this environment",
+        )?;
+    }
+    let most = limits::AGENTS_PER_TENANT_MAX;
+    Refusal::check_room(agents.count_of(tenant), most, "agents in this environment")?;
+    billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)
+}
+
+/// Refuses an agent that is suspended, paused or revoked.
+pub(crate) fn check_active(state: &State, agent: &Agent) -> Result<(), Refusal> {
+    if state.agents.suspended.contains(&agent.id) {
+        return Err(Refusal::AgentSuspended(()));
+    }
+    match agent.status {
+        AgentStatus::Active => Ok(()),
+        AgentStatus::Paused | AgentStatus::Revoked => Err(Refusal::AgentNotActive(agent.status)),
     }
 }
 
@@ -110,6 +142,9 @@ fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Refusal> {
 
 fn check_client(settings: &ClientSettings) -> Result<(), Refusal> {
     jwk::check(&settings.keys, limits::AGENT_KEYS_MAX)?;
+    let most_chars = limits::CLIENT_URL_MAX_CHARS;
+    text::list("redirect_uris", &settings.redirect_uris, limits::REDIRECT_URIS_MAX, most_chars)?;
+    text::list("client_metadata_url", &settings.metadata_url, 1, most_chars)?;
     for (field, scopes) in
         [("allowed_scope", &settings.allowed_scope), ("default_scope", &settings.default_scope)]
     {
@@ -234,6 +269,10 @@ impl Decide for UpdateAgent {
         if changed.contains(&"jwks") {
             check_credentials(caller, &agent)?;
             agent.key_epoch = next_epoch(agent.key_epoch)?;
+            let is_kept = |new: &&NamedKey| old.client.keys.iter().any(|it| it.key == new.key);
+            let kept = agent.client.keys.iter().find(is_kept).map(|_| &old.keys_set_by);
+            agent.keys_set_by =
+                kept.into_iter().fold(caller.backers_of_secret(), Backers::and).bounded()?;
         }
         if !changed.is_empty() {
             agent.updated_at = at;
@@ -261,6 +300,8 @@ pub struct ClientChanges {
     pub default_scope: Option<Option<Vec<String>>>,
     /// The changes of holder below a token of the agent.
     pub max_delegation_depth: Option<u8>,
+    pub redirect_uris: Option<Vec<String>>,
+    pub public_client: Option<bool>,
 }
 
 impl ClientChanges {
@@ -277,6 +318,8 @@ impl ClientChanges {
         set(&mut settings.default_scope, &self.default_scope, "default_scope", &mut changed);
         let depth = &mut settings.max_delegation_depth;
         set(depth, &self.max_delegation_depth, "max_delegation_depth", &mut changed);
+        set(&mut settings.redirect_uris, &self.redirect_uris, "redirect_uris", &mut changed);
+        set(&mut settings.public_client, &self.public_client, "public_client", &mut changed);
         changed
     }
 }
@@ -302,7 +345,7 @@ fn merge_metadata(
 /// an agent, or replaces the key that signs. The requirement protects the agent from API keys that
 /// can only change agents and issue tokens.
 fn check_credentials(caller: Caller<'_>, agent: &Agent) -> Result<(), Refusal> {
-    let has_right = caller.holds([Permission::ApiKeysWrite].into_iter().collect());
+    let has_right = caller.has(Permission::ApiKeysWrite);
     if has_right || !agent.require_signature {
         return Ok(());
     }
@@ -330,6 +373,9 @@ impl Decide for RotateAgentKey {
         if old.public_key == self.public_key {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+        if old.is_host {
+            return Err(Refusal::forbidden("the agent of a host has no secret"));
+        }
         check_credentials(caller, old)?;
         if state.retired_secrets.contains(&self.public_key) {
             return Err(text::invalid("public_key", "was replaced a short while ago"));
@@ -338,6 +384,7 @@ impl Decide for RotateAgentKey {
         let agent = Agent {
             public_key: self.public_key,
             secret_hash: Some(self.secret_hash),
+            secret_set_by: caller.backers_of_secret().bounded()?,
             key_epoch: next_epoch(old.key_epoch)?,
             updated_at: at,
             ..Agent::clone(old)

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::{
     Data, State,
     agent::{Agent, AgentStatus},
-    audited::{events, object, only},
+    audited::{events, object, only, without_secrets},
     capacity::stored::Size,
     id::AgentId,
     jwk,
@@ -61,6 +61,9 @@ fn data(agent: &Agent) -> Data {
         "allowed_scope": agent.client.allowed_scope,
         "default_scope": agent.client.default_scope,
         "max_delegation_depth": agent.client.max_delegation_depth,
+        "redirect_uris": agent.client.redirect_uris.iter().map(|it| without_secrets(it)).collect::<Vec<_>>(),
+        "public_client": agent.client.public_client,
+        "client_metadata_url": agent.client.metadata_url.as_deref().map(without_secrets),
     }))
 }
 

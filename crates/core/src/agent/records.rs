@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Hash, Millis,
+    Backers, Hash, Millis, Party,
     codec::{self, stored_tags},
     collections::{Counts, Found, Record, Span, Table, deref_to_table},
-    id::{AgentId, OrgId, Tenant},
+    id::{AgentId, OrgId, PersonId, Tenant},
     limits,
 };
 
@@ -67,9 +67,86 @@ pub struct Agent {
     pub secret_hash: Option<Hash>,
     /// The settings for OAuth.
     pub client: ClientSettings,
+    /// Whether a consent has created the agent for a host. It then gets tokens only through grants.
+    pub is_host: bool,
+    /// The parties that have set the secret key or `public_key`.
+    pub secret_set_by: Backers,
+    /// The parties that have set [`ClientSettings::keys`].
+    pub keys_set_by: Backers,
 }
 
 impl Agent {
+    /// Returns the agent that the first consent to a host creates. Without a `metadata_url`, it is the
+    /// agent of all registered clients.
+    pub fn host(
+        id: AgentId,
+        tenant: Tenant,
+        metadata_url: Option<String>,
+        name: String,
+        public_key: [u8; 32],
+        at: Millis,
+    ) -> Self {
+        let client = ClientSettings { metadata_url, ..ClientSettings::default() };
+        Self {
+            name,
+            owner: "hosts".into(),
+            client,
+            is_host: true,
+            ..Self::new(id, tenant, public_key, at)
+        }
+    }
+
+    /// Returns an active agent without texts and without a secret.
+    pub(super) fn new(id: AgentId, tenant: Tenant, public_key: [u8; 32], at: Millis) -> Self {
+        Self {
+            id,
+            tenant,
+            name: String::new(),
+            owner: String::new(),
+            description: None,
+            model_provider: None,
+            model_name: None,
+            framework: None,
+            metadata: BTreeMap::new(),
+            public_key,
+            require_signature: false,
+            status: AgentStatus::Active,
+            token_epoch: 0,
+            key_epoch: 0,
+            created_at: at,
+            updated_at: at,
+            revoked_at: None,
+            secret_hash: None,
+            client: ClientSettings::default(),
+            is_host: false,
+            secret_set_by: Backers::default(),
+            keys_set_by: Backers::default(),
+        }
+    }
+
+    /// Returns the host for which the agent stands: the URL of a document, or no text for all registered clients.
+    pub(crate) fn host_key(&self) -> Option<&str> {
+        self.client.metadata_url.as_deref().or(self.is_host.then_some(""))
+    }
+
+    fn host_entry(&self) -> Option<HostEntry> {
+        Some((
+            self.tenant,
+            self.status == AgentStatus::Revoked,
+            self.host_key()?.to_owned(),
+            self.id,
+        ))
+    }
+
+    /// Returns the entries of the people who have seen the secret key, while it works.
+    fn seen_entries(&self) -> impl Iterator<Item = (PersonId, AgentId)> {
+        let works = self.secret_hash.is_some() && self.status != AgentStatus::Revoked;
+        self.secret_set_by.parties(false).filter_map(move |party| match party {
+            Party::Person(person) => works.then_some((person, self.id)),
+            Party::ApiKey(_) => None,
+        })
+    }
+
     /// Returns a digest of all fields that policies can evaluate. An evaluation of policies stays
     /// valid while the digest stays the same.
     pub fn policy_digest(&self) -> Hash {
@@ -92,8 +169,10 @@ impl Record for Agent {
         ((self.tenant, self.status), self.id)
     }
 
+    /// The revoked agent of a host stays, because it blocks that host.
     fn due_at(&self) -> Option<Millis> {
-        Some(self.revoked_at?.saturating_add(limits::REVOKED_AGENT_RETENTION_S * 1000))
+        let revoked_at = self.revoked_at.filter(|_| self.host_key().is_none())?;
+        Some(revoked_at.saturating_add(limits::REVOKED_AGENT_RETENTION_S * 1000))
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -112,6 +191,12 @@ pub struct ClientSettings {
     pub default_scope: Option<Vec<String>>,
     /// The changes of holder below a token of the agent; 0 if nobody else can exchange its tokens.
     pub max_delegation_depth: u8,
+    /// The addresses to which a browser can return with a code.
+    pub redirect_uris: Vec<String>,
+    /// Whether the agent can use codes and refresh tokens without a credential.
+    pub public_client: bool,
+    /// The `client_id` of the host for which the agent stands: the URL of its document. It never changes.
+    pub metadata_url: Option<String>,
 }
 
 impl Default for ClientSettings {
@@ -121,6 +206,9 @@ impl Default for ClientSettings {
             allowed_scope: None,
             default_scope: None,
             max_delegation_depth: limits::DELEGATION_DEPTH_DEFAULT,
+            redirect_uris: Vec::new(),
+            public_client: false,
+            metadata_url: None,
         }
     }
 }
@@ -167,7 +255,12 @@ pub struct Agents {
     pub suspended: OrdSet<AgentId>,
     /// The bytes of the revoked agents.
     pub(crate) revoked: RevokedBytes,
+    hosts: OrdSet<HostEntry>,
+    seen_by: OrdSet<(PersonId, AgentId)>,
 }
+
+/// The agent of a host: its tenant, whether it is revoked, [`Agent::host_key`], and its id.
+type HostEntry = (Tenant, bool, String, AgentId);
 
 deref_to_table!(Agents, Agent);
 
@@ -203,7 +296,42 @@ impl Agents {
         self.digests.get(&agent.id).copied().unwrap_or_else(|| agent.policy_digest())
     }
 
+    /// Returns the agent of the host with this document, or of all registered clients. A revoked one counts
+    /// until another agent replaces it.
+    pub fn of_host(&self, tenant: Tenant, metadata_url: Option<&str>) -> Option<&Arc<Agent>> {
+        [false, true].into_iter().find_map(|is_revoked| {
+            let key = metadata_url.unwrap_or_default();
+            let [first, last] =
+                [0, u8::MAX].map(|byte| (tenant, is_revoked, key.to_owned(), AgentId([byte; 16])));
+            self.get(&self.hosts.range(first..=last).next_back()?.3)
+        })
+    }
+
+    /// Returns the number of a tenant's agents of hosts that are not revoked.
+    pub(super) fn count_hosts(&self, tenant: Tenant) -> usize {
+        let [first, end] =
+            [false, true].map(|is_revoked| (tenant, is_revoked, String::new(), AgentId::default()));
+        self.hosts.range(first..end).count()
+    }
+
+    /// Returns the agents whose secret key a person has seen, directly or through one of their keys.
+    pub fn seen_by(&self, person: PersonId) -> impl Iterator<Item = &Arc<Agent>> {
+        let [first, last] = [0, u8::MAX].map(|byte| (person, AgentId([byte; 16])));
+        self.seen_by.range(first..=last).filter_map(|(_, id)| self.get(id))
+    }
+
+    fn unindex(&mut self, id: AgentId) {
+        let Some(old) = self.table.get(&id) else { return };
+        if let Some(entry) = old.host_entry() {
+            self.hosts.remove(&entry);
+        }
+        for entry in old.seen_entries() {
+            self.seen_by.remove(&entry);
+        }
+    }
+
     pub(crate) fn remove(&mut self, id: AgentId) {
+        self.unindex(id);
         self.table.remove(&id);
         self.digests.remove(&id);
     }
@@ -218,6 +346,9 @@ impl Agents {
         {
             self.digests.insert(agent.id, agent.policy_digest());
         }
+        self.unindex(agent.id);
+        self.hosts.extend(agent.host_entry());
+        self.seen_by.extend(agent.seen_entries());
         self.table.insert(agent);
     }
 }

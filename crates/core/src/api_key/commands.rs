@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Hash, Millis, Permissions, Refusal, ResourceKind, State,
+    Backers, Decide, Decided, Decision, Hash, Millis, Party, Permissions, Refusal, ResourceKind,
+    State,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::set,
     authority::caller::Caller,
@@ -54,6 +55,12 @@ impl Decide for CreateApiKey {
             return Decision::repeated(key, self.created(key, expires_at), KIND);
         }
         check_grant(caller, self.permissions)?;
+        let is_of_test = caller.tenant().is_ok_and(|own| own.environment == Environment::Test);
+        if is_of_test && self.environment != Environment::Test {
+            return Err(Refusal::forbidden(
+                "a test key creates test keys only; create this one with a live key",
+            ));
+        }
         if let Some(creator) = creator {
             self.check_creator(state, creator)?;
         }
@@ -79,7 +86,10 @@ impl Decide for CreateApiKey {
             created_at: at,
             expires_at,
             last_used_at: None,
-            created_by: creator.map(|creator| creator.id),
+            created_by: caller.party(),
+            is_adopted: false,
+            creators: caller.backers_of_secret().bounded()?,
+            rotated_by: Backers::default(),
         };
         Ok(Decision::storing(Tenant::live(self.org), key, ApiKeyEvent::Created))
     }
@@ -95,14 +105,8 @@ impl CreateApiKey {
             && key.secret_hash == self.secret_hash
     }
 
-    /// Keeps the new key within the environment and the lifetime of its creator.
+    /// Keeps the new key within the lifetime of its creator.
     fn check_creator(&self, state: &State, creator: &ApiKey) -> Result<(), Refusal> {
-        let environment = creator.tenant.environment;
-        if environment == Environment::Test && self.environment != Environment::Test {
-            return Err(Refusal::forbidden(
-                "a test key creates test keys only; create this one with a live key",
-            ));
-        }
         if !state.api_keys.can_create(creator.id) {
             let most = limits::API_KEY_GENERATIONS_MAX;
             return Err(Refusal::forbidden(format!(
@@ -151,10 +155,7 @@ fn find<'a>(
     caller: Caller<'_>,
     id: ApiKeyId,
 ) -> Result<&'a Arc<ApiKey>, Refusal> {
-    let is_seen = |key: &ApiKey| match caller.api_key() {
-        Some(own) => key.is_seen_from(own.tenant),
-        None => caller.sees(key.tenant.org),
-    };
+    let is_seen = |key: &ApiKey| caller.tenant().map_or(true, |own| key.is_seen_from(own));
     state.api_keys.get(&id).filter(|key| is_seen(key)).ok_or(Refusal::NotFound(KIND))
 }
 
@@ -220,15 +221,17 @@ impl Decide for RotateApiKey {
         }
         text::last_four(&self.last_four)?;
         text::grace(self.grace_s)?;
-        check_takeover(state, caller, old.id)?;
+        check_takeover(state, caller, old)?;
         check_new_secret(state, old.tenant.org, &self.secret_hash)?;
         let previous = (self.grace_s > 0).then(|| PreviousSecret {
             hash: old.secret_hash,
             works_until: at.saturating_add(self.grace_s * 1000),
         });
+        let spared = previous.iter().map(|_| &old.rotated_by);
         let key = ApiKey {
             secret_hash: self.secret_hash,
             last_four: self.last_four.clone(),
+            rotated_by: spared.fold(caller.backers_of_secret(), Backers::and).bounded()?,
             previous,
             ..ApiKey::clone(old)
         };
@@ -239,8 +242,19 @@ impl Decide for RotateApiKey {
 
 /// Refuses to rotate a key that is neither the caller's own nor a descendant of it. A rotation returns
 /// the new secret, with which the caller could continue after its own key has ended.
-fn check_takeover(state: &State, caller: Caller<'_>, id: ApiKeyId) -> Result<(), Refusal> {
-    if caller.api_key().is_none_or(|own| own.id == id || state.api_keys.descends_from(id, own.id)) {
+///
+/// A person can rotate the keys that depend on them. An administrator can rotate an adopted key, which
+/// depends on nobody, and a person who is one can rotate every key.
+fn check_takeover(state: &State, caller: Caller<'_>, key: &ApiKey) -> Result<(), Refusal> {
+    let is_own = match caller.party() {
+        Some(Party::ApiKey(own)) => own == key.id || state.api_keys.descends_from(key.id, own),
+        Some(Party::Person(own)) => {
+            let owns = state.api_keys.owner(key.id) == Some(own) && caller.holds(key.permissions);
+            owns || caller.is_administrator()
+        }
+        None => true,
+    };
+    if is_own || key.is_adopted && caller.is_administrator() {
         return Ok(());
     }
     Err(Refusal::forbidden(
@@ -261,6 +275,30 @@ impl Decide for DeleteApiKey {
         check_control(caller, key)?;
         let event = ApiKeyEvent::Deleted(Arc::clone(key), at);
         Ok(Decision::one(Tenant::live(key.tenant.org), event, Deleted))
+    }
+}
+
+/// Moves a key that depends on a person to the organisation, so that it works after the person has left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdoptApiKey(pub ApiKeyId);
+
+impl Decide for AdoptApiKey {
+    type Reply = Arc<ApiKey>;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.0)?;
+        if old.is_adopted {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        }
+        if state.api_keys.owner(old.id).is_none() {
+            return Err(Refusal::forbidden(
+                "this key depends on no person, so there is nothing to adopt",
+            ));
+        }
+        let key = ApiKey { is_adopted: true, ..ApiKey::clone(old) };
+        Ok(Decision::storing(Tenant::live(key.tenant.org), key, |it| {
+            ApiKeyEvent::Updated(it, vec!["adopted"])
+        }))
     }
 }
 

@@ -47,6 +47,7 @@ fn data(key: &ApiKey) -> Data {
         "permissions": key.permissions.iter().map(Permission::as_str).collect::<Vec<_>>(),
         "last_four": key.last_four,
         "enabled": key.enabled,
+        "adopted": key.is_adopted,
         "expires_at": key.expires_at.map(time),
     }))
 }

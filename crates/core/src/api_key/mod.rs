@@ -9,11 +9,14 @@ mod commands;
 mod events;
 mod records;
 mod retired;
+mod standing;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use commands::check_retired_secrets;
-pub use commands::{CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey};
+pub use commands::{
+    AdoptApiKey, CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey,
+};
 pub use events::ApiKeyEvent;
 pub use records::{ApiKey, ApiKeys, PreviousSecret};
 pub use retired::RetiredSecrets;

@@ -1,7 +1,8 @@
 //! API keys as the state keeps them, and their ancestry.
 //!
 //! A key that another key created works only while its creator works, and so on up to a key that an
-//! operator or the setup created. Disabling or deleting a creator changes no other record: each use
+//! operator or the setup created, or that the organisation has adopted. A key that a person created works only
+//! while the person can act and holds its permissions. Disabling or deleting a creator changes no other record: each use
 //! of a key checks its ancestors, of which [`limits::API_KEY_GENERATIONS_MAX`] allows few.
 
 use std::sync::Arc;
@@ -10,9 +11,9 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Hash, Millis, Permissions,
+    Backers, Hash, Millis, Party, Permissions,
     collections::{Found, Record, Span, Table, deref_to_table},
-    id::{ApiKeyId, OrgId, Tenant},
+    id::{ApiKeyId, OrgId, PersonId, Tenant},
     limits,
 };
 
@@ -48,13 +49,29 @@ pub struct ApiKey {
     pub expires_at: Option<Millis>,
     /// The time of the last use, exact to a minute.
     pub last_used_at: Option<Millis>,
-    /// The key that created this one, and can be deleted; `None` if an operator or the setup did.
-    pub created_by: Option<ApiKeyId>,
+    /// The key or the person that created this one; `None` for a root key, which an operator or the setup did.
+    pub created_by: Option<Party>,
+    /// Whether the key was moved to the organisation, so that it no longer depends on its creator.
+    pub is_adopted: bool,
+    /// The parties that stood behind the creator.
+    pub creators: Backers,
+    /// The parties that stood behind the last rotation, and behind earlier ones whose secret it has spared.
+    pub rotated_by: Backers,
 }
 
 impl ApiKey {
+    /// Returns the parties that can know a secret of the key.
+    pub fn backers(&self) -> Backers {
+        self.creators.clone().and(&self.rotated_by)
+    }
+
+    /// Returns the key or the person without which the key does not work.
+    pub(super) fn depends_on(&self) -> Option<Party> {
+        self.created_by.filter(|_| !self.is_adopted)
+    }
+
     /// Returns whether the key itself works at `at`, regardless of its ancestors.
-    fn is_alive(&self, at: Millis) -> bool {
+    pub(super) fn is_alive(&self, at: Millis) -> bool {
         self.enabled && self.expires_at.is_none_or(|end| at < end)
     }
 
@@ -88,7 +105,7 @@ impl Record for ApiKey {
     }
 
     fn quota(&self) -> (OrgId, u64) {
-        (self.tenant.org, limits::API_KEY_BYTES)
+        (self.tenant.org, limits::API_KEY_BYTES + self.creators.bytes() + self.rotated_by.bytes())
     }
 }
 
@@ -102,11 +119,6 @@ pub struct ApiKeys {
 deref_to_table!(ApiKeys, ApiKey);
 
 impl ApiKeys {
-    /// Returns the key that the secret with this hash authenticates at `at`.
-    pub fn authenticate(&self, hash: &Hash, at: Millis) -> Option<&Arc<ApiKey>> {
-        self.by_secret(hash).filter(|key| key.has_secret(hash, at) && self.is_alive(key, at))
-    }
-
     /// Returns a page of the keys that a key of `tenant` sees, the newest first.
     pub fn page_seen_from(
         &self,
@@ -120,18 +132,19 @@ impl ApiKeys {
 
     /// Returns the ancestors of `id`, the creator first. The limit is one more than there can be.
     fn ancestors(&self, id: ApiKeyId) -> impl Iterator<Item = ApiKeyId> {
-        let creator = |id: &ApiKeyId| self.get(id)?.created_by;
+        let creator = |id: &ApiKeyId| match self.get(id)?.depends_on()? {
+            Party::ApiKey(id) => Some(id),
+            Party::Person(_) => None,
+        };
         std::iter::successors(creator(&id), creator).take(limits::API_KEY_GENERATIONS_MAX)
     }
 
-    /// Returns whether the key and all its ancestors work at `at`.
-    pub fn is_alive(&self, key: &ApiKey, at: Millis) -> bool {
-        let mut generations = 1;
-        let are_alive = self.ancestors(key.id).all(|id| {
-            generations += 1;
-            self.get(&id).is_some_and(|ancestor| ancestor.is_alive(at))
-        });
-        key.is_alive(at) && are_alive && generations <= limits::API_KEY_GENERATIONS_MAX
+    /// Returns the person on whom the key depends, directly or through its ancestors.
+    pub fn owner(&self, id: ApiKeyId) -> Option<PersonId> {
+        match self.get(&self.ancestors(id).last().unwrap_or(id))?.depends_on()? {
+            Party::Person(person) => Some(person),
+            Party::ApiKey(_) => None,
+        }
     }
 
     /// Returns whether the key or one of its ancestors is suspended.

@@ -13,7 +13,7 @@ fn an_api_key_authenticates_while_it_exists_is_enabled_and_has_not_expired() {
     assert_eq!(world.events(ALICE, Action::CreateApiKey(new.clone())), ["api_key.created"]);
     assert!(world.events(ALICE, Action::CreateApiKey(new)).is_empty());
     let authenticates = |world: &World, at| {
-        world.state.api_keys.authenticate(&hash(9), at).is_some_and(|found| found.id == key(9))
+        world.state.authenticate_key(&hash(9), at).is_some_and(|found| found.id == key(9))
     };
     assert!(authenticates(&world, T0 + 9) && !authenticates(&world, T0 + 10));
     assert_eq!(world.events(ALICE, update_key(9, Some("Key 9"), Some(true))), [""; 0]);
@@ -34,7 +34,7 @@ fn the_old_secret_of_a_rotated_key_authenticates_only_in_the_grace_period() {
     assert_eq!(world.events(BOB, rotate_key(3, 50, 10)), ["api_key.rotated"]);
     assert!(world.events(BOB, rotate_key(3, 50, 10)).is_empty(), "the same rotation again");
     let authenticates =
-        |world: &World, secret, at| world.state.api_keys.authenticate(&hash(secret), at).is_some();
+        |world: &World, secret, at| world.state.authenticate_key(&hash(secret), at).is_some();
     assert!(authenticates(&world, 3, T0 + 9_999) && !authenticates(&world, 3, T0 + 10_000));
     assert!(authenticates(&world, 50, T0 + 10_000));
     assert_eq!(world.events(BOB, rotate_key(3, 51, 0)), ["api_key.rotated"]);

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Approval, ApprovalEvent, ApprovalStatus, Review};
 use crate::{
-    Decide, Decided, Decision, Millis, Refusal, ResourceKind, State,
-    approval::{Approval, ApprovalEvent, ApprovalStatus},
+    Decide, Decided, Decision, Millis, Party, Permission, Refusal, ResourceKind, State,
     authority::caller::Caller,
     id::ApprovalId,
+    policy::{Approvers, Reviewers},
     text,
 };
 
-/// Approves a token request.
+/// Approves a token request, or adds one of the reviews that it needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Approve(pub ApprovalId);
 
@@ -20,20 +21,78 @@ impl Decide for Approve {
     type Reply = Arc<Approval>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.0)?;
-        if caller.api_key().is_some_and(|key| old.asked_by.contains(&key.id)) {
-            return Err(Refusal::forbidden(
-                "the key that asked for a token cannot approve it; another one has to",
-            ));
+        let (old, by) = find(state, caller, self.0)?;
+        let is_repeated = old.reviews.iter().any(|review| review.by == by);
+        match &old.approvers {
+            _ if is_repeated => {}
+            Approvers::Reviewers(rule) => check_reviewer(state, caller, old, rule)?,
+            Approvers::Subject(()) if old.is_on_behalf_of(by) => {}
+            Approvers::Subject(()) => {
+                return Err(Refusal::forbidden(
+                    "only the person on whose behalf the agent acts can confirm this request",
+                ));
+            }
         }
-        if old.status_at(at) == ApprovalStatus::Pending && !state.is_approval_agent_same(old) {
+        match old.status_at(at) {
+            ApprovalStatus::Pending if !is_repeated => {}
+            ApprovalStatus::Pending | ApprovalStatus::Approved => {
+                return Ok(Decision::unchanged(Arc::clone(old)));
+            }
+            other @ (ApprovalStatus::Denied
+            | ApprovalStatus::Expired
+            | ApprovalStatus::Consumed) => {
+                return Err(Refusal::ApprovalNot(other));
+            }
+        }
+        if !state.is_approval_agent_same(old) {
             return Err(Refusal::ApprovalStale(()));
         }
-        answer(old, at, caller, ApprovalStatus::Approved, None, ApprovalEvent::Approved)
+        let mut new = Approval::clone(old);
+        new.reviews.retain(|review| state.review_stands(old, review, at));
+        new.reviews.push(Review { by, backers: caller.backers(), at });
+        if new.reviews.len() < new.approvers.count() {
+            return Ok(Decision::storing(new.tenant, new, ApprovalEvent::Reviewed));
+        }
+        let (status, answered_by, answered_at) = (ApprovalStatus::Approved, Some(by), Some(at));
+        let new = Approval { status, answered_by, answered_at, ..new };
+        Ok(Decision::storing(new.tenant, new, ApprovalEvent::Approved))
     }
 }
 
-/// Denies a token request, or withdraws an approval whose token was not collected.
+/// Checks that the caller can be a reviewer, and is independent of the request and of the other reviewers.
+fn check_reviewer(
+    state: &State,
+    caller: Caller<'_>,
+    approval: &Approval,
+    rule: &Reviewers,
+) -> Result<(), Refusal> {
+    caller.check_has(Permission::ApprovalsWrite)?;
+    let own = caller.backers();
+    if let Some(party) = own.shared_with(&approval.requesters, rule.allow_local) {
+        return Err(Refusal::forbidden(format!(
+            "nobody can approve their own request, and {party} stands behind both you and this \
+             request: as a caller, as its subject, or by having seen a secret or issued a sign-in \
+             link. Somebody independent has to approve it"
+        )));
+    }
+    if let Some(party) = approval.reviewer_among(&own) {
+        return Err(Refusal::forbidden(format!(
+            "the reviewers must be independent, and {party} stands behind both you and one who has \
+             approved already. Somebody else has to approve it"
+        )));
+    }
+    let Some(wanted) = &rule.groups else { return Ok(()) };
+    let person = caller.session().and_then(|session| state.people.get(&session.person));
+    if person.is_some_and(|person| !state.facts_of(person).groups.is_disjoint(wanted)) {
+        return Ok(());
+    }
+    let wanted = wanted.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+    Err(Refusal::forbidden(format!(
+        "only a person in one of these groups can approve it: {wanted}"
+    )))
+}
+
+/// Denies a token request, or withdraws an approval whose token was not collected. One denial is enough.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenyApproval {
     pub id: ApprovalId,
@@ -45,42 +104,35 @@ impl Decide for DenyApproval {
     type Reply = Arc<Approval>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.id)?;
+        let (old, by) = find(state, caller, self.id)?;
         text::reason(self.reason.as_deref())?;
-        answer(old, at, caller, ApprovalStatus::Denied, self.reason.clone(), ApprovalEvent::Denied)
+        match old.status_at(at) {
+            ApprovalStatus::Pending | ApprovalStatus::Approved => {}
+            ApprovalStatus::Denied => return Ok(Decision::unchanged(Arc::clone(old))),
+            other @ (ApprovalStatus::Expired | ApprovalStatus::Consumed) => {
+                return Err(Refusal::ApprovalNot(other));
+            }
+        }
+        let approval = Approval {
+            status: ApprovalStatus::Denied,
+            answered_by: Some(by),
+            answered_at: Some(at),
+            reason: self.reason.clone(),
+            ..Approval::clone(old)
+        };
+        Ok(Decision::storing(approval.tenant, approval, ApprovalEvent::Denied))
     }
 }
 
-/// Returns the approval if the caller's tenant has it.
+/// Returns the approval and the caller, who must be its subject or have the permission to answer it.
 fn find<'a>(
     state: &'a State,
     caller: Caller<'_>,
     id: ApprovalId,
-) -> Result<&'a Arc<Approval>, Refusal> {
-    let approval = state.approvals.find(caller.tenant()?, id);
-    approval.ok_or(Refusal::NotFound(ResourceKind::Approval(())))
-}
-
-fn answer(
-    old: &Arc<Approval>,
-    at: Millis,
-    caller: Caller<'_>,
-    status: ApprovalStatus,
-    reason: Option<String>,
-    event: fn(Arc<Approval>) -> ApprovalEvent,
-) -> Decided<Arc<Approval>> {
-    match old.status_at(at) {
-        ApprovalStatus::Pending => {}
-        same if same == status => return Ok(Decision::unchanged(Arc::clone(old))),
-        ApprovalStatus::Approved if status == ApprovalStatus::Denied => {}
-        other => return Err(Refusal::ApprovalNot(other)),
+) -> Result<(&'a Arc<Approval>, Party), Refusal> {
+    let found = state.approvals.find(caller.tenant()?, id).zip(caller.party());
+    if !found.is_some_and(|(approval, by)| approval.is_on_behalf_of(by)) {
+        caller.check_has(Permission::ApprovalsWrite)?;
     }
-    let approval = Approval {
-        status,
-        answered_by: caller.api_key().map(|key| key.id),
-        answered_at: Some(at),
-        reason,
-        ..Approval::clone(old)
-    };
-    Ok(Decision::storing(approval.tenant, approval, event))
+    found.ok_or(Refusal::NotFound(ResourceKind::Approval(())))
 }

@@ -18,6 +18,9 @@ events! {
         /// A token request needs an approval.
         Requested(approval: Arc<Approval>) =
             "approval.requested" about resource(approval), request(approval);
+        /// One of several reviewers has approved, and others are still missing.
+        Reviewed(approval: Arc<Approval>) =
+            "approval.reviewed" about resource(approval), data(approval);
         /// The request was approved.
         Approved(approval: Arc<Approval>) =
             "approval.approved" about resource(approval), data(approval);
@@ -29,7 +32,7 @@ events! {
             "approval.consumed" about resource(approval), data(approval);
     }
     bookkeeping {
-        /// Another API key made the same request.
+        /// Another caller made the same request.
         Joined(Arc<Approval>);
         /// The approval has expired.
         Expired(Arc<Approval>);
@@ -54,6 +57,8 @@ fn data(approval: &Approval) -> Data {
         "ttl": approval.ttl_s,
         "target_service": without_secrets(&approval.target_service),
         "intent": approval.intent,
+        "details_hash": approval.details.as_ref().map(|details| details.hash()),
+        "single_use": approval.single_use,
         "rule": approval.rule.rule,
         "expires_at": time(approval.expires_at),
     }))
@@ -69,6 +74,8 @@ fn request(approval: &Approval) -> Data {
     let (mut data, source) = (data(approval), approval.source.as_ref());
     let subject = source.map_or_else(|| approval.agent.to_string(), |it| it.subject.clone());
     data.insert("subject".into(), json!(subject));
+    data.insert("approval_url".into(), json!(approval.url));
+    data.insert("approvers".into(), approval.approvers.to_json());
     data.insert("may_act".into(), json!(source.and_then(|it| it.may_act).map(|id| id.to_string())));
     data
 }
@@ -77,8 +84,10 @@ impl ApprovalEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Requested(approval) | Self::Joined(approval) => Size::new("scope", approval),
-            Self::Denied(approval) => Size::uncounted("reason", approval),
-            Self::Approved(_) | Self::Consumed(_) | Self::Expired(_) | Self::Forgotten(_) => None,
+            Self::Denied(approval) | Self::Reviewed(approval) | Self::Approved(approval) => {
+                Size::uncounted("reason", approval)
+            }
+            Self::Consumed(_) | Self::Expired(_) | Self::Forgotten(_) => None,
         }
     }
 
@@ -86,6 +95,7 @@ impl ApprovalEvent {
         let approvals = &mut state.approvals;
         match self {
             Self::Requested(approval)
+            | Self::Reviewed(approval)
             | Self::Approved(approval)
             | Self::Denied(approval)
             | Self::Consumed(approval)

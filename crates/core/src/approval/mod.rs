@@ -1,15 +1,17 @@
-//! Approvals: token requests that another API key has to approve.
+//! Approvals: token requests that somebody else has to approve.
 //!
 //! An approval is valid for exactly one request, for the rule that required it, and for the agent
-//! as the approver saw it. It is pending until a key that did not request the token approves or
-//! denies it, or until it expires. The token of an approved request is collected once.
+//! as the approver saw it. It is pending until enough independent reviewers, or its subject, approve it,
+//! until one denies it, or until it expires. The token of an approved request is collected once.
 
 mod commands;
 mod events;
 mod records;
 mod requests;
+#[cfg(test)]
+mod tests;
 
 pub use commands::{Approve, DenyApproval};
 pub use events::ApprovalEvent;
-pub use records::{Approval, ApprovalSource, ApprovalStatus, Approvals};
-pub(crate) use requests::{answered, check_collector, collect, request};
+pub use records::{Approval, ApprovalSource, ApprovalStatus, Approvals, Review};
+pub(crate) use requests::{answered, collect, request};

@@ -1,18 +1,20 @@
 //! Approvals as the state keeps them.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Hash, Millis, Seconds,
+    Backers, Hash, Millis, Party, Seconds,
     codec::{self, stored_tags},
     collections::{Found, Record, Span, Table, deref_to_table},
-    id::{AgentId, ApiKeyId, ApprovalId, OrgId, Tenant, TokenId},
+    id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
-    policy::RuleRef,
+    person::Mandate,
+    policy::{Approvers, RuleRef},
+    token::AuthorizationDetails,
 };
 
 stored_tags! {
@@ -40,12 +42,23 @@ impl ApprovalStatus {
 /// The part of a request that shows on whose behalf the agent asks. An approval is bound to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApprovalSource {
-    /// The token to exchange.
+    /// The token to exchange, unless it comes straight from a grant.
     pub parent: Option<TokenId>,
+    /// The right to act on behalf of a person.
+    pub mandate: Option<Mandate>,
     /// The `sub` of the token.
     pub subject: String,
     /// An agent that can exchange the token.
     pub may_act: Option<AgentId>,
+}
+
+/// The consent of one approver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Review {
+    pub by: Party,
+    /// The approver, and the parties that stood behind them.
+    pub backers: Backers,
+    pub at: Millis,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,16 +80,26 @@ pub struct Approval {
     pub rule: RuleRef,
     /// [`crate::policy::Rule::digest`] of that rule.
     pub rule_digest: Hash,
-    /// The API keys that requested the token. None of them can approve it.
-    pub asked_by: BTreeSet<ApiKeyId>,
+    /// The action that the token allows.
+    pub details: Option<Arc<AuthorizationDetails>>,
+    /// Whether the token works once.
+    pub single_use: bool,
+    /// Those who have to approve, as the rule names them.
+    pub approvers: Approvers,
+    /// The parties that stand behind the requests for the token. None of them can be a reviewer.
+    pub requesters: Backers,
+    /// Those who have approved so far.
+    pub reviews: Vec<Review>,
+    /// The page on which a person answers.
+    pub url: String,
     /// The status. After [`Approval::expires_at`], use [`Approval::status_at`].
     pub status: ApprovalStatus,
     /// The time of the request.
     pub created_at: Millis,
     /// The time at which the approval expires unless the token was collected.
     pub expires_at: Millis,
-    /// The API key that answered.
-    pub answered_by: Option<ApiKeyId>,
+    /// The caller who denied, or gave the last review.
+    pub answered_by: Option<Party>,
     /// The time of the answer.
     pub answered_at: Option<Millis>,
     /// The issued token.
@@ -98,8 +121,31 @@ impl Approval {
         }
     }
 
+    /// Returns whether the agent asks on behalf of `party`.
+    pub fn is_on_behalf_of(&self, party: Party) -> bool {
+        let mandate = self.source.as_ref().and_then(|source| source.mandate);
+        mandate.is_some_and(|mandate| party == Party::Person(mandate.person))
+    }
+
+    /// Returns a party that stands behind both `backers` and a reviewer. A subject who confirms is none.
+    pub(super) fn reviewer_among(&self, backers: &Backers) -> Option<Party> {
+        let Approvers::Reviewers(rule) = &self.approvers else { return None };
+        self.reviews
+            .iter()
+            .find_map(|review| backers.shared_with(&review.backers, rule.allow_local))
+    }
+
     fn request(&self) -> impl Serialize + PartialEq {
-        (self.agent, &self.scope, self.ttl_s, &self.target_service, &self.intent, &self.source)
+        let action = (self.details.as_ref().map(|details| &details.json), self.single_use);
+        (
+            self.agent,
+            &self.scope,
+            self.ttl_s,
+            &self.target_service,
+            &self.intent,
+            &self.source,
+            action,
+        )
     }
 
     /// Returns a digest of the request, of the rule and of the agent. Equal requests have equal digests.
@@ -143,7 +189,7 @@ impl Record for Approval {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Approvals {
     pub(crate) table: Table<Approval>,
-    /// All but the consumed approvals, by whether they are open, and by [`Approval::digest`].
+    /// All approvals but those whose token cannot be collected again, by whether they are open, and by [`Approval::digest`].
     by_digest: OrdSet<(bool, Tenant, Hash, ApprovalId)>,
     /// Approvals that are no longer open, in the order in which the state forgets them: those of
     /// each tenant, and all under `None`.
@@ -192,8 +238,8 @@ impl Approvals {
         self.like(new, true)
     }
 
-    /// Returns the newest denied or expired approval with the digest of `new`.
-    pub(super) fn refused_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
+    /// Returns the newest approval with the digest of `new` that is no longer open.
+    pub(super) fn ended_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
         self.like(new, false).next_back()
     }
 
@@ -209,7 +255,7 @@ impl Approvals {
 
     pub(crate) fn insert(&mut self, approval: Arc<Approval>) {
         self.remove(approval.id);
-        if approval.status != ApprovalStatus::Consumed {
+        if approval.status != ApprovalStatus::Consumed || approval.single_use {
             self.by_digest.insert(entry(&approval));
         }
         if !approval.status.is_open() {

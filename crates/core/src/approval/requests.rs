@@ -4,42 +4,35 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::{Approval, ApprovalEvent, ApprovalStatus};
+use super::{Approval, ApprovalEvent, ApprovalStatus, Review};
 use crate::{
-    Decided, Decision, Event, Hash, Millis, Refusal, ResourceKind, State,
+    Decided, Decision, Event, Fact, Hash, Millis, Party, Permission, Refusal, ResourceKind, State,
     agent::Agent,
-    authority::caller::Caller,
     capacity::shares::{self, Bound},
     codec,
-    id::{ApiKeyId, ApprovalId, Tenant, TokenId},
+    id::{ApprovalId, Tenant, TokenId},
     limits,
+    policy::Approvers,
     reply::TokenReply,
+    token::{OriginStatus, TokenEvent},
 };
 
 const KIND: ResourceKind = ResourceKind::Approval(());
 
-/// Requests the pending approval `new`, or joins an equal one. An agent that asks for itself has no
-/// `requester`, the API key that cannot answer.
-pub(crate) fn request(
-    state: &State,
-    at: Millis,
-    requester: Option<ApiKeyId>,
-    new: Approval,
-) -> Decided<TokenReply> {
+/// Requests the pending approval `new`, or joins an equal one.
+pub(crate) fn request(state: &State, at: Millis, new: Approval) -> Decided<TokenReply> {
     let pending = |approval: &Arc<Approval>| TokenReply::Pending(Arc::clone(approval));
     if let Some(known) = state.approvals.get(&new.id) {
         return Decision::repeated(&pending(known), known.has_request_of(&new), KIND);
     }
     let mut equal = state.approvals.open_like(&new);
     if let Some(known) = equal.find(|known| known.status_at(at) == ApprovalStatus::Pending) {
-        let Some(requester) = requester.filter(|key| !known.asked_by.contains(key)) else {
+        let requesters = new.requesters.and(&known.requesters);
+        if requesters == known.requesters {
             return Ok(Decision::unchanged(pending(known)));
-        };
-        let most = limits::APPROVAL_ASKERS_MAX;
-        Refusal::check_room(known.asked_by.len(), most, "keys that ask for one approval")?;
-        let mut joined = Approval::clone(known);
-        joined.asked_by.insert(requester);
-        let joined = Arc::new(joined);
+        }
+        let joined =
+            Arc::new(Approval { requesters: requesters.bounded()?, ..Approval::clone(known) });
         let reply = pending(&joined);
         return Ok(Decision::one(known.tenant, ApprovalEvent::Joined(joined), reply));
     }
@@ -75,22 +68,15 @@ fn make_room(state: &State, tenant: Tenant) -> Result<Option<&Arc<Approval>>, Re
     state.approvals.oldest_ended(Some(tenant)).or_else(any).map(Some).ok_or(full)
 }
 
-/// Refuses the token to the API key that approved it. Otherwise that key could request a token
-/// through another key, and have the token to itself.
-pub(crate) fn check_collector(
-    state: &State,
-    caller: Caller<'_>,
-    id: Option<ApprovalId>,
-) -> Result<(), Refusal> {
-    let approval = id.and_then(|id| state.approvals.get(&id));
-    let approver = approval.and_then(|approval| approval.answered_by);
-    let collector = caller.api_key().map(|key| key.id);
-    if collector.is_some() && collector == approver {
-        return Err(Refusal::forbidden(
-            "the key that approved a token request cannot collect the token; another one has to",
-        ));
-    }
-    Ok(())
+/// Returns the token of an approval for single use, if it is valid and nobody has consumed it. Its response can
+/// have been lost, so the next collection replaces it.
+fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenId> {
+    let id = approval.token.filter(|_| approval.single_use && at < approval.expires_at)?;
+    let token =
+        state.tokens.get(&id).filter(|token| u64::from(token.live.expires_at) > at / 1000)?;
+    let is_unused = !state.tokens.consumed.contains_key(&id);
+    (is_unused && state.standing(token) == OriginStatus::Valid && state.reviews_stand(approval, at))
+        .then_some(id)
 }
 
 /// Returns the approval that answers `new`, because an earlier request was equal: one that a person gave,
@@ -99,13 +85,18 @@ pub(crate) fn check_collector(
 pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
     let open = || state.approvals.open_like(new);
     let with = |status| open().find(|known| known.status_at(at) == status);
-    if let Some(approved) = with(ApprovalStatus::Approved) {
+    let mut approved = open().filter(|known| known.status_at(at) == ApprovalStatus::Approved);
+    if let Some(approved) = approved.find(|known| state.reviews_stand(known, at)) {
         return Some(approved.id);
     }
     if with(ApprovalStatus::Pending).is_some() {
         return None;
     }
-    let refused = state.approvals.refused_like(new);
+    let ended = state.approvals.ended_like(new);
+    if let Some(collected) = ended.filter(|known| replaceable(state, at, known).is_some()) {
+        return Some(collected.id);
+    }
+    let refused = ended.filter(|known| known.status != ApprovalStatus::Consumed);
     // One that has expired is open until the next tick.
     let refused = with(ApprovalStatus::Expired).or(refused);
     let stands = |known: &&Arc<Approval>| {
@@ -118,7 +109,7 @@ pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<Appr
     refused.filter(stands).map(|known| known.id)
 }
 
-/// Returns the event that `token` is issued on approval `id`. The approval must be for the request
+/// Returns approval `id` once `token` is issued on it, and the events. The approval must be for the request
 /// and the rule of `requested`.
 pub(crate) fn collect(
     state: &State,
@@ -126,28 +117,63 @@ pub(crate) fn collect(
     id: ApprovalId,
     requested: &Approval,
     token: TokenId,
-) -> Result<ApprovalEvent, Refusal> {
+) -> Result<(Arc<Approval>, Vec<Fact>), Refusal> {
     let approval = state.approvals.find(requested.tenant, id).ok_or(Refusal::NotFound(KIND))?;
     if !approval.has_request_of(requested) {
         return Err(Refusal::ApprovalElsewhere(()));
     }
-    match approval.status_at(at) {
-        ApprovalStatus::Approved => {}
-        other => return Err(Refusal::ApprovalNot(other)),
+    let (status, replaced) = (approval.status_at(at), replaceable(state, at, approval));
+    if status != ApprovalStatus::Approved && replaced.is_none() {
+        return Err(Refusal::ApprovalNot(status));
+    }
+    // Otherwise a reviewer could request a token through somebody else, and have it to themselves.
+    if let Some(party) = approval.reviewer_among(&requested.requesters) {
+        return Err(Refusal::forbidden(format!(
+            "a reviewer of a token request cannot collect the token, and {party} stands behind both; \
+             another caller has to"
+        )));
     }
     let is_rule_same = approval.rule.policy == requested.rule.policy
         && approval.rule_digest == requested.rule_digest;
-    if !is_rule_same || approval.agent_digest != requested.agent_digest {
+    let is_agent_same = approval.agent_digest == requested.agent_digest;
+    if !is_rule_same || !is_agent_same || !state.reviews_stand(approval, at) {
         return Err(Refusal::ApprovalStale(()));
     }
-    Ok(ApprovalEvent::Consumed(Arc::new(Approval {
-        status: ApprovalStatus::Consumed,
-        token: Some(token),
-        ..Approval::clone(approval)
-    })))
+    let (status, token) = (ApprovalStatus::Consumed, Some(token));
+    let new = Arc::new(Approval { status, token, ..Approval::clone(approval) });
+    let revoked = replaced.map(|old| TokenEvent::Revoked(old, approval.agent, at).into());
+    let facts = revoked.into_iter().chain([ApprovalEvent::Consumed(Arc::clone(&new)).into()]);
+    Ok((new, facts.collect()))
 }
 
 impl State {
+    /// Returns whether a review still counts: the person behind it has not lost the right to give it.
+    pub(super) fn review_stands(&self, approval: &Approval, review: &Review, at: Millis) -> bool {
+        match review.by {
+            Party::Person(id) => self.people.get(&id).is_some_and(|person| {
+                let held = self.permissions_of(person, approval.tenant.environment);
+                let has_right = match &approval.approvers {
+                    Approvers::Subject(()) => true,
+                    Approvers::Reviewers(rule) => {
+                        let is_member = |groups| !self.facts_of(person).groups.is_disjoint(groups);
+                        held.contains(Permission::ApprovalsWrite)
+                            && rule.groups.as_ref().is_none_or(is_member)
+                    }
+                };
+                has_right && self.can_act(person)
+            }),
+            // A key behind which a person stands must still work.
+            Party::ApiKey(id) => {
+                review.backers.parties(true).all(|party| matches!(party, Party::ApiKey(_)))
+                    || self.api_keys.get(&id).is_some_and(|key| self.key_works(key, at))
+            }
+        }
+    }
+
+    fn reviews_stand(&self, approval: &Approval, at: Millis) -> bool {
+        approval.reviews.iter().all(|review| self.review_stands(approval, review, at))
+    }
+
     /// Returns the digest of all that an approver sees of an agent, and of all its credentials: the holder
     /// of a new one must not collect a token that a person has approved for somebody else.
     pub(crate) fn approval_digest(&self, agent: &Agent) -> Hash {

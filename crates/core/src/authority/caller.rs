@@ -1,17 +1,27 @@
 //! The caller of a command, and whether it can give the command.
 //!
-//! The API checked an older state, so the core checks again: a caller whose key stopped working
+//! The API checked an older state, so the core checks again: a caller whose key or session stopped working
 //! before the command is applied is refused.
 
 use serde::Serialize;
 
+use super::{
+    backers::{Backers, Party},
+    credential::Credential,
+};
 use crate::{
     Millis, Permission, Permissions, Refusal, State,
     agent::{Agent, AgentStatus},
     api_key::ApiKey,
+    cluster::TrustAnchor,
     codec::stored_enum,
-    id::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, Tenant},
+    id::{
+        AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, SessionId,
+        Tenant,
+    },
+    identity_provider::IdentityProvider,
     organization::OrganizationStatus,
+    session::Session,
 };
 
 stored_enum! {
@@ -25,14 +35,19 @@ stored_enum! {
         3 => Node(u64),
         /// The setup of the cluster, before there are keys.
         4 => Setup(()),
-        /// An agent that has authenticated itself.
+        /// An agent that has authenticated itself, or the client of one of its grants.
         5 => Agent(AgentId),
+        /// A person, with a session or on the way to one.
+        6 => Person(PersonId),
+        /// An identity provider that calls SCIM.
+        7 => Provider(ProviderId),
     }
 }
 
 impl Actor {
     /// The types of actors in the audit log.
-    pub const TYPES: [&'static str; 5] = ["api_key", "operator_key", "node", "setup", "agent"];
+    pub const TYPES: [&'static str; 7] =
+        ["api_key", "operator_key", "node", "setup", "agent", "person", "identity_provider"];
 
     /// Returns the form in the audit log: `{"id":…,"type":…}`.
     pub fn to_json(&self) -> impl Serialize {
@@ -41,13 +56,15 @@ impl Actor {
             id: String,
             r#type: &'static str,
         }
-        let [api_key, operator_key, node, setup, agent] = Self::TYPES;
+        let [api_key, operator_key, node, setup, agent, person, provider] = Self::TYPES;
         let (kind, id) = match self {
             Self::ApiKey(id) => (api_key, id.to_string()),
             Self::Operator(id) => (operator_key, id.to_string()),
             Self::Node(id) => (node, id.to_string()),
             Self::Setup(()) => (setup, setup.to_owned()),
             Self::Agent(id) => (agent, id.to_string()),
+            Self::Person(id) => (person, id.to_string()),
+            Self::Provider(id) => (provider, id.to_string()),
         };
         Json { id, r#type: kind }
     }
@@ -57,6 +74,11 @@ impl Actor {
 #[derive(Debug, Clone, Copy)]
 pub enum Caller<'a> {
     ApiKey(&'a ApiKey),
+    /// A person with this session, in this environment, where their roles give these permissions.
+    Person(&'a Session, Environment, Permissions),
+    /// A person whose command contains the proof of their identity.
+    SigningIn(PersonId),
+    Provider(&'a IdentityProvider),
     Agent(&'a Agent),
     Operator,
     Node(u64),
@@ -64,12 +86,14 @@ pub enum Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    /// Returns the tenant of the caller's API key, or of the agent.
+    /// Returns the tenant for which the caller acts.
     pub(crate) fn tenant(self) -> Result<Tenant, Refusal> {
         match self {
             Self::ApiKey(key) => Ok(key.tenant),
+            Self::Person(session, environment, _) => Ok(Tenant { org: session.org, environment }),
+            Self::Provider(provider) => Ok(Tenant::live(provider.org)),
             Self::Agent(agent) => Ok(agent.tenant),
-            Self::Operator | Self::Node(_) | Self::Setup => {
+            Self::SigningIn(_) | Self::Operator | Self::Node(_) | Self::Setup => {
                 Err(Refusal::forbidden("this takes an API key"))
             }
         }
@@ -93,19 +117,77 @@ impl<'a> Caller<'a> {
         if let Self::ApiKey(key) = self { Some(key) } else { None }
     }
 
-    /// Returns whether the caller has these permissions. Only API keys and agents lack any.
+    /// Returns the caller's session, if it is a person.
+    pub(crate) fn session(self) -> Option<&'a Session> {
+        if let Self::Person(session, ..) = self { Some(session) } else { None }
+    }
+
+    /// Returns the id of the person who signs in.
+    pub(crate) fn signing_in(self) -> Result<PersonId, Refusal> {
+        if let Self::SigningIn(id) = self { Ok(id) } else { Err(Refusal::CallerUnknown(())) }
+    }
+
+    /// Returns the provider that calls SCIM.
+    pub(crate) fn provider(self) -> Result<&'a IdentityProvider, Refusal> {
+        if let Self::Provider(it) = self { Ok(it) } else { Err(Refusal::CallerUnknown(())) }
+    }
+
+    /// Returns the caller if it is an API key or a person.
+    pub(crate) fn party(self) -> Option<Party> {
+        let person = || self.session().map(|session| Party::Person(session.person));
+        self.api_key().map(|key| Party::ApiKey(key.id)).or_else(person)
+    }
+
+    /// Returns the caller, and the parties that stand behind it.
+    pub(crate) fn backers(self) -> Backers {
+        self.party().into_iter().fold(self.backers_of_secret(), Backers::with)
+    }
+
+    /// Returns the parties that stand behind a secret that the caller sets: the same, except a root key.
+    pub(crate) fn backers_of_secret(self) -> Backers {
+        match (self.api_key(), self.session()) {
+            (Some(key), _) if key.created_by.is_none() => key.backers(),
+            (Some(key), _) => key.backers().with(Party::ApiKey(key.id)),
+            (_, Some(session)) => session.link_issuers.clone().with(Party::Person(session.person)),
+            (None, None) => Backers::default(),
+        }
+    }
+
+    /// Returns whether the caller has these permissions.
     pub(crate) fn holds(self, permissions: Permissions) -> bool {
         match self {
             Self::ApiKey(key) => key.permissions.covers(permissions),
-            Self::Agent(_) => false,
+            Self::Person(.., own) => own.covers(permissions),
+            Self::Agent(_) | Self::SigningIn(_) | Self::Provider(_) => false,
             Self::Operator | Self::Node(_) | Self::Setup => true,
         }
+    }
+
+    /// Returns whether the caller has this permission.
+    pub(crate) fn has(self, permission: Permission) -> bool {
+        self.holds([permission].into_iter().collect())
+    }
+
+    /// Requires a permission.
+    pub(crate) fn check_has(self, permission: Permission) -> Result<(), Refusal> {
+        let lacks =
+            || Refusal::forbidden(format!("this takes the permission {}", permission.as_str()));
+        if self.has(permission) { Ok(()) } else { Err(lacks()) }
+    }
+
+    /// Returns whether the caller has every permission in the live environment.
+    pub(crate) fn is_administrator(self) -> bool {
+        self.holds(Permissions::all()) && !self.is_of_test()
+    }
+
+    fn is_of_test(self) -> bool {
+        self.tenant().is_ok_and(|tenant| tenant.environment == Environment::Test)
     }
 
     /// Requires the permission to write agents for a value of `field` with which another party can act as an
     /// agent, or with an agent's token. A trust anchor is a credential.
     pub(crate) fn check_can_vouch_for_agents(self, field: &str) -> Result<(), Refusal> {
-        if self.holds([Permission::AgentsWrite].into_iter().collect()) {
+        if self.has(Permission::AgentsWrite) {
             return Ok(());
         }
         Err(Refusal::forbidden(format!(
@@ -123,13 +205,24 @@ impl<'a> Caller<'a> {
 /// The callers that can give a command.
 pub(crate) type Callers = &'static [Allowed];
 
-/// A kind of caller that can give a command.
+/// A kind of caller that can give a command. A person with a session counts as a key with the permissions
+/// of their roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Allowed {
     /// An API key with this permission.
     Key(Permission),
     /// An API key with both permissions.
     KeyWithBoth(Permission, Permission),
+    /// An API key of the live environment with this permission.
+    LiveKey(Permission),
+    /// An API key of the live environment with every permission.
+    KeyWithAll,
+    /// Any person with a session. The command itself checks their right.
+    Person,
+    /// A person without a session.
+    SigningIn,
+    /// An identity provider, with its secret for SCIM.
+    Provider,
     /// An agent, for itself.
     Agent,
     Operator,
@@ -137,35 +230,76 @@ pub(crate) enum Allowed {
     Setup,
 }
 
-/// Returns the caller if it is among `callers` at `at`.
+impl Allowed {
+    /// Returns the permissions that a key of this kind needs, and whether it must be a live key.
+    fn needs(self) -> Option<(Permissions, bool)> {
+        let of = |first: Permission, second| {
+            ([first, second].into_iter().collect(), first.takes_a_live_key())
+        };
+        match self {
+            Self::Key(needed) => Some(of(needed, needed)),
+            Self::KeyWithBoth(needed, second) => Some(of(needed, second)),
+            Self::LiveKey(needed) => Some((of(needed, needed).0, true)),
+            Self::KeyWithAll => Some((Permissions::all(), true)),
+            Self::Person
+            | Self::SigningIn
+            | Self::Provider
+            | Self::Agent
+            | Self::Operator
+            | Self::Node
+            | Self::Setup => None,
+        }
+    }
+}
+
+/// Returns the caller if it is among `callers` at `at`, and its session or its secret for SCIM still works.
 ///
 /// # Errors
 ///
-/// [`Refusal::CallerUnknown`] if the key does not work, [`Refusal::OrganizationSuspended`] if its
+/// [`Refusal::CallerUnknown`] if the key or the session does not work, [`Refusal::OrganizationSuspended`] if its
 /// organisation is suspended, [`Refusal::CallerSuspended`] if an operator has to lift its suspension
 /// first, [`Refusal::Forbidden`] if the caller lacks the right.
-pub(crate) fn admit(
-    state: &State,
+pub(crate) fn admit<'a>(
+    state: &'a State,
     at: Millis,
     actor: Actor,
+    credential: Option<&Credential>,
     callers: Callers,
-) -> Result<Caller<'_>, Refusal> {
-    let (kind, caller, why) = match actor {
-        Actor::ApiKey(id) => return admit_api_key(state, at, id, callers),
-        Actor::Agent(id) => return admit_agent(state, id, callers),
-        Actor::Operator(id) => {
-            if !state.operator_keys.contains(&id) {
-                return Err(Refusal::CallerUnknown(()));
-            }
-            (Allowed::Operator, Caller::Operator, "an operator key cannot do this")
+) -> Result<Caller<'a>, Refusal> {
+    let unknown = Refusal::CallerUnknown(());
+    let (kind, caller, name) = match (actor, credential) {
+        (Actor::ApiKey(id), _) => return permit(api_key(state, at, id)?, callers, "an API key"),
+        (Actor::Person(id), Some(Credential::Session((session, environment)))) => {
+            let caller = person(state, at, id, *session, *environment)?;
+            let is_for_all = callers.contains(&Allowed::Person);
+            return if is_for_all { Ok(caller) } else { permit(caller, callers, "a person") };
         }
-        Actor::Node(id) => (Allowed::Node, Caller::Node(id), "a node cannot do this"),
-        Actor::Setup(()) => (Allowed::Setup, Caller::Setup, "setup cannot do this"),
+        (Actor::Person(id), _) => {
+            (Allowed::SigningIn, Caller::SigningIn(id), "a person without a session")
+        }
+        (Actor::Provider(id), _) => {
+            (Allowed::Provider, provider(state, id, credential)?, "a provider")
+        }
+        (Actor::Agent(id), _) => {
+            let agent = state.agents.get(&id).filter(|agent| agent.status != AgentStatus::Revoked);
+            let agent = agent.ok_or(unknown)?;
+            check_organization(state, agent.tenant.org)?;
+            (Allowed::Agent, Caller::Agent(agent), "an agent")
+        }
+        (Actor::Operator(id), _) if !state.operator_keys.contains(&id) => return Err(unknown),
+        (Actor::Operator(_), _) => (Allowed::Operator, Caller::Operator, "an operator key"),
+        (Actor::Node(id), _) => (Allowed::Node, Caller::Node(id), "a node"),
+        (Actor::Setup(()), _) => (Allowed::Setup, Caller::Setup, "setup"),
     };
-    if callers.contains(&kind) { Ok(caller) } else { Err(Refusal::forbidden(why)) }
+    if callers.contains(&kind) { Ok(caller) } else { Err(cannot(name)) }
 }
 
-fn check_organization(state: &State, org: OrgId) -> Result<(), Refusal> {
+fn cannot(caller: &str) -> Refusal {
+    Refusal::forbidden(format!("{caller} cannot do this"))
+}
+
+/// Refuses the callers of an organisation that is suspended or deleted.
+pub(crate) fn check_organization(state: &State, org: OrgId) -> Result<(), Refusal> {
     match state.organizations.status(org) {
         OrganizationStatus::Active => Ok(()),
         OrganizationStatus::Suspended => Err(Refusal::OrganizationSuspended(())),
@@ -173,44 +307,59 @@ fn check_organization(state: &State, org: OrgId) -> Result<(), Refusal> {
     }
 }
 
-fn admit_agent(state: &State, id: AgentId, callers: Callers) -> Result<Caller<'_>, Refusal> {
-    let agent = state.agents.get(&id).filter(|agent| agent.status != AgentStatus::Revoked);
-    let agent = agent.ok_or(Refusal::CallerUnknown(()))?;
-    check_organization(state, agent.tenant.org)?;
-    if callers.contains(&Allowed::Agent) {
-        Ok(Caller::Agent(agent))
-    } else {
-        Err(Refusal::forbidden("an agent cannot do this"))
-    }
-}
-
-fn admit_api_key(
-    state: &State,
-    at: Millis,
-    id: ApiKeyId,
-    callers: Callers,
-) -> Result<Caller<'_>, Refusal> {
-    let key = state.api_keys.get(&id).filter(|key| state.api_keys.is_alive(key, at));
+fn api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, Refusal> {
+    let key = state.api_keys.get(&id).filter(|key| state.key_works(key, at));
     let key = key.ok_or(Refusal::CallerUnknown(()))?;
     check_organization(state, key.tenant.org)?;
     if state.api_keys.is_suspended(id) {
         return Err(Refusal::CallerSuspended(()));
     }
-    let needed = callers.iter().find_map(|allowed| match *allowed {
-        Allowed::Key(needed) => Some((needed, needed)),
-        Allowed::KeyWithBoth(needed, second) => Some((needed, second)),
-        Allowed::Agent | Allowed::Operator | Allowed::Node | Allowed::Setup => None,
+    Ok(Caller::ApiKey(key))
+}
+
+fn person(
+    state: &State,
+    at: Millis,
+    id: PersonId,
+    session: SessionId,
+    environment: Environment,
+) -> Result<Caller<'_>, Refusal> {
+    let found =
+        state.sessions.find(id, session).and_then(|it| Some((it, state.person_of(it, at)?)));
+    let (session, person) = found.ok_or(Refusal::CallerUnknown(()))?;
+    check_organization(state, person.org)?;
+    Ok(Caller::Person(session, environment, state.permissions_of(person, environment)))
+}
+
+/// A disabled provider is admitted, so that it can still report who has left.
+fn provider<'a>(
+    state: &'a State,
+    id: ProviderId,
+    credential: Option<&Credential>,
+) -> Result<Caller<'a>, Refusal> {
+    let provider = state.identity_providers.get(&id).filter(|provider| {
+        let secret = provider.scim_secret_hash.map(Credential::ScimSecret);
+        secret.is_some() && secret.as_ref() == credential
     });
-    let (needed, second) = needed.ok_or_else(|| Refusal::forbidden("an API key cannot do this"))?;
-    if let Some(missing) = [needed, second].into_iter().find(|it| !key.permissions.contains(*it)) {
-        let missing = missing.as_str();
-        return Err(Refusal::forbidden(format!("this takes the permission {missing}")));
+    let provider = provider.ok_or(Refusal::CallerUnknown(()))?;
+    check_organization(state, provider.org)?;
+    if state.is_suspended(TrustAnchor::Provider(id)) {
+        return Err(Refusal::CallerSuspended(()));
     }
-    let is_test_key = key.tenant.environment == Environment::Test;
-    if is_test_key && needed.takes_a_live_key() {
+    Ok(Caller::Provider(provider))
+}
+
+/// Checks the permissions and the environment of an API key or a person.
+fn permit<'a>(caller: Caller<'a>, callers: Callers, name: &str) -> Result<Caller<'a>, Refusal> {
+    let needs = callers.iter().find_map(|allowed| allowed.needs());
+    let (needed, takes_live) = needs.ok_or_else(|| cannot(name))?;
+    if !caller.holds(needed) {
+        needed.iter().try_for_each(|permission| caller.check_has(permission))?;
+    }
+    if takes_live && caller.is_of_test() {
         return Err(Refusal::forbidden(
             "this belongs to the whole organization: it takes a live key",
         ));
     }
-    Ok(Caller::ApiKey(key))
+    Ok(caller)
 }

@@ -4,12 +4,10 @@
 //! the command names the credential, and the core refuses it if the credential has ended since.
 //! This module must not know how a node checks a secret or a signature.
 
-use super::caller::Caller;
 use crate::{
-    Hash, Millis, Refusal, State,
-    agent::Agent,
-    api_key::{ApiKey, RotateApiKey},
+    Hash,
     codec::stored_enum,
+    id::{Environment, SessionId},
     trust::ForeignProof,
 };
 
@@ -25,66 +23,9 @@ stored_enum! {
         3 => AgentSignature(u32),
         /// The token of the platform on which the agent runs.
         4 => Workload(ForeignProof),
+        /// The session of a person, and the environment that the request names.
+        5 => Session((SessionId, Environment)),
+        /// The secret with which an identity provider calls SCIM, by its SHA-256.
+        6 => ScimSecret(Hash),
     }
-}
-
-impl Credential {
-    /// Checks that the credential of `caller` still works at `at`. `rotation` is the command, if it rotates
-    /// an API key.
-    pub(crate) fn check(
-        &self,
-        state: &State,
-        at: Millis,
-        caller: Caller<'_>,
-        rotation: Option<&RotateApiKey>,
-    ) -> Result<(), Refusal> {
-        let unknown = || Refusal::CallerUnknown(());
-        let agent = || caller.agent().and_then(|id| state.agents.get(&id)).ok_or_else(unknown);
-        match self {
-            Self::ApiKeySecret(hash) => {
-                let works = |key: &ApiKey| key.has_secret(hash, at) || has_rotated(rotation, key);
-                caller.api_key().filter(|key| works(key)).map(drop).ok_or_else(unknown)
-            }
-            Self::AgentSecret(epoch) => {
-                check_epoch(agent()?, *epoch)?;
-                check_need_not_sign(agent()?)
-            }
-            Self::AgentSignature(epoch) => check_epoch(agent()?, *epoch),
-            Self::Workload(proof) => {
-                proof.check(state, at, agent()?)?;
-                check_need_not_sign(agent()?)
-            }
-        }
-    }
-
-    /// Refuses a new secret to the old secret of a rotated API key. Otherwise a thief could use the old
-    /// secret, which expires soon, to get one that does not.
-    pub(crate) fn check_can_get_secret(
-        &self,
-        caller: Caller<'_>,
-        rotation: Option<&RotateApiKey>,
-    ) -> Result<(), Refusal> {
-        let (Self::ApiKeySecret(hash), Some(key)) = (self, caller.api_key()) else { return Ok(()) };
-        if key.secret_hash == *hash || has_rotated(rotation, key) {
-            return Ok(());
-        }
-        Err(Refusal::forbidden(
-            "this key has been rotated. The old secret is valid until its grace period ends, but \
-             cannot create or rotate API keys. Nothing was done. Use the new secret",
-        ))
-    }
-}
-
-/// Returns whether `rotation` gave `key` its secret. A node proposes a command again if the reply is lost, and
-/// a key that has rotated itself must still learn its new secret.
-fn has_rotated(rotation: Option<&RotateApiKey>, key: &ApiKey) -> bool {
-    rotation.is_some_and(|it| it.id == key.id && it.secret_hash == key.secret_hash)
-}
-
-fn check_epoch(agent: &Agent, epoch: u32) -> Result<(), Refusal> {
-    if agent.key_epoch == epoch { Ok(()) } else { Err(Refusal::AgentKeyReplaced(())) }
-}
-
-fn check_need_not_sign(agent: &Agent) -> Result<(), Refusal> {
-    if agent.require_signature { Err(Refusal::SignatureRequired(())) } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! Permissions of API keys. The tag of a permission is its bit in a stored set: never change a tag.
+//! Permissions of API keys and roles. The tag of a permission is its bit in a stored set: never change a tag.
 
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,14 @@ stored_tags! {
         20 => TrustedIssuersRead = "trusted_issuers:read",
         /// Change trusted issuers.
         21 => TrustedIssuersWrite = "trusted_issuers:write",
+        /// Read and check identity providers. A change takes every permission.
+        22 => IdentityProvidersRead = "identity_providers:read",
+        23 => PeopleRead = "people:read",
+        /// Assign roles, and suspend and erase people.
+        24 => PeopleWrite = "people:write",
+        25 => GrantsRead = "grants:read",
+        /// End the grants of other people.
+        26 => GrantsWrite = "grants:write",
     }
 }
 
@@ -52,7 +60,7 @@ impl Permission {
     /// cannot.
     pub const fn takes_a_live_key(self) -> bool {
         match self {
-            Self::DomainsWrite | Self::BillingWrite => true,
+            Self::DomainsWrite | Self::BillingWrite | Self::PeopleWrite => true,
             Self::AgentsRead
             | Self::AgentsWrite
             | Self::TokensIssue
@@ -72,7 +80,11 @@ impl Permission {
             | Self::ResourcesRead
             | Self::ResourcesWrite
             | Self::TrustedIssuersRead
-            | Self::TrustedIssuersWrite => false,
+            | Self::TrustedIssuersWrite
+            | Self::IdentityProvidersRead
+            | Self::PeopleRead
+            | Self::GrantsRead
+            | Self::GrantsWrite => false,
         }
     }
 

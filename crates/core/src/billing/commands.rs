@@ -109,7 +109,7 @@ pub(crate) fn change_plan(
         return Ok(None);
     }
     let to = state.plans.offered(plan).ok_or_else(|| unknown_plan(state))?;
-    if caller.api_key().is_some() && !to.self_service {
+    if caller.party().is_some() && !to.self_service {
         return Err(Refusal::PlanNotSelfService(to.name.clone()));
     }
     check_usage(state, at, org.id, to)?;

@@ -84,6 +84,11 @@ impl State {
             self.resources.bytes_of(org),
             self.trusted_issuers.bytes_of(org),
             self.identities.bytes_of(org),
+            self.identity_providers.bytes_of(org),
+            self.people.bytes_of(org),
+            self.sessions.bytes_of(org),
+            self.grants.bytes_of(org),
+            self.scim_users.bytes_of(org),
             self.replies.bytes_of(org),
         ];
         let all = org.tenants().into_iter().flat_map(of_tenant).chain(of_org);

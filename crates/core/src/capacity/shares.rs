@@ -5,7 +5,7 @@
 //! resources (`src/fair/`), here for replicated records. However much some tenants hold, there is room
 //! for the next.
 
-use crate::Refusal;
+use crate::{Backers, Refusal, limits};
 
 /// A limit, and its usage.
 pub(crate) struct Bound<'a> {
@@ -43,6 +43,18 @@ pub(crate) fn check(more: u64, own: &Bound<'_>, all: &Bound<'_>) -> Result<(), R
         return Err(Refusal::too_many(&what, own.used));
     }
     Ok(())
+}
+
+impl Backers {
+    /// Returns the set if a record can store it.
+    pub(crate) fn bounded(self) -> Result<Self, Refusal> {
+        let most = limits::BACKERS_MAX;
+        if self.parties(false).count() <= most {
+            return Ok(self);
+        }
+        let what = "keys and people that stand behind one credential or one request";
+        Err(Refusal::too_many(what, most as u64))
+    }
 }
 
 #[cfg(test)]

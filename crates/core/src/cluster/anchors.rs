@@ -43,6 +43,16 @@ impl State {
                 self.domains.get(&id).map(|it| (it.chain(), it.name.to_string())),
                 ResourceKind::Domain(()),
             ),
+            TrustAnchor::Provider(id) => (
+                self.identity_providers
+                    .get(&id)
+                    .map(|it| (Tenant::live(it.org), it.issuer.clone())),
+                ResourceKind::IdentityProvider(()),
+            ),
+            TrustAnchor::Person(id) => (
+                self.people.get(&id).map(|it| (it.chain(), it.name.clone().unwrap_or_default())),
+                ResourceKind::Person(()),
+            ),
             // The path and the query of the URL can hold a secret.
             TrustAnchor::Webhook(id) => (
                 self.webhooks.get(&id).map(|it| (it.tenant, host_of(&it.url).to_owned())),
@@ -94,6 +104,13 @@ impl State {
             .chain(services.map(|it| TrustAnchor::Resource(it.id)))
             .chain(self.domains.values().map(|it| TrustAnchor::Domain(it.id)))
             .chain(webhooks.map(|it| TrustAnchor::Webhook(it.id)))
+            .chain(self.identity_providers.values().map(|it| TrustAnchor::Provider(it.id)))
+            .chain(
+                self.people
+                    .values()
+                    .filter(|it| it.link.is_none())
+                    .map(|it| TrustAnchor::Person(it.id)),
+            )
     }
 
     /// Ends the suspension of `anchor`.

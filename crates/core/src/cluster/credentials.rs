@@ -26,7 +26,11 @@ credentials! {
     ApiKey = "API keys": "suspended, with their earlier secrets and the keys that they created";
     Session = "dashboard sessions": "refused while their key is suspended or deleted";
     Agent = "agents": "suspended, with their secrets, public keys and `jwks`";
-    TrustedIssuer = "trusted issuers": "suspended: their tokens identify no agent and no person";
+    TrustedIssuer = "trusted issuers": "suspended: their tokens identify no agent";
+    IdentityProvider = "identity providers": "suspended: nobody signs in, and SCIM is refused";
+    LocalPerson = "local people": "suspended: they get no sign-in link, and their keys stop";
+    PersonSession = "sessions of people and sign-in links": "ended for good";
+    Grant = "grants": "ended for good, with their codes and refresh tokens";
     Identity = "identities": "suspended: they make no workload an agent";
     Resource = "resources with an `agent_id`": "suspended: the agent is not their service";
     Domain = "domains": "suspended: no verdict shows them; verified ones are looked up again";

@@ -8,8 +8,10 @@ use crate::{
     cluster::*,
     dns_domain::*,
     idempotency::*,
+    identity_provider::*,
+    person::*,
     protected_resource::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     tests::golden_policy::an_approval,
     token::*,
     trust::*,
@@ -17,15 +19,19 @@ use crate::{
     *,
 };
 
-const SERVICE: &str = "https://r1.example";
-
 /// Returns a state in which every kind of credential works.
 fn complete() -> World {
     let mut world = World::new();
+    world.events(ALICE, new_provider(1).into());
+    world.events(ALICE, SetScimSecret { id: idp(1), secret_hash: Some(SCIM_SECRET) }.into());
+    world.events(ALICE, new_person(2, &[Role::Member]).into());
+    world.join(1, &["member"]);
     world.events(ALICE, new_issuer(1, IssuerKind::Workload).into());
-    world.events(ALICE, new_issuer(2, IssuerKind::IdentityProvider).into());
+    world.events(ALICE, new_issuer(2, IssuerKind::Workload).into());
+    world.events(ALICE, new_identity(2, 1, 2).into());
     world.events(ALICE, new_identity(1, 1, 1).into());
     world.events(ALICE, CreateResource { agent: Some(agent(1)), ..new_resource(1) }.into());
+    world.accepts(&by_person(1, new_consent(1)));
     world.events(ALICE, new_webhook(1).into());
     let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![3] };
     let once = Command { idempotency: Some(claim), ..command(ALICE, new_agent(10).into()) };
@@ -63,15 +69,24 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
             .with(|it| it.signed = signed);
         world.clone().run_as(ALICE, new.into()).is_ok()
     };
-    let new_assertion = ForeignProof { issued_s: Some(S0 + 100), ..proof(2, None, 1) };
+    let accepts = |command: Command| world.refusal(&command).is_none();
+    let single_use = ForeignProof { single_use: true, ..proof(2, 2, 1) };
     Some(match kind {
         CredentialKind::SigningKey => state.signing_keys.by_id(sig(1))?.revoked_at.is_none(),
         CredentialKind::Token => state.tokens.lists.total() > 0,
         CredentialKind::OperatorKey => state.operator_keys.by_secret(&hash(101)).is_some(),
         CredentialKind::ApiKey => world.clone().run_as(ALICE, new_agent(9).into()).is_ok(),
         CredentialKind::Agent => issue(None),
-        CredentialKind::TrustedIssuer => is_accepted(world, &new_assertion),
-        CredentialKind::Identity => is_accepted(world, &proof(1, Some(1), 1)),
+        CredentialKind::TrustedIssuer => is_accepted(world, &proof(2, 2, 1)),
+        CredentialKind::IdentityProvider => {
+            accepts(world.sign_in(1, 9, &["member"])) || accepts(by_provider(new_scim_user(1)))
+        }
+        CredentialKind::LocalPerson => accepts(command(SETUP, new_link(2, 9).into())),
+        CredentialKind::PersonSession => {
+            world.has_session(1) || accepts(sign_in_with_link(2, 2, 9))
+        }
+        CredentialKind::Grant => world.has_grant(1),
+        CredentialKind::Identity => is_accepted(world, &proof(1, 1, 1)),
         CredentialKind::Resource => {
             state.is_service_at(ALICE_TENANT, SERVICE, agent(1))
                 || state.is_service(ALICE_TENANT, agent(1))
@@ -82,7 +97,7 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
             state.approvals.values().any(|it| it.status == ApprovalStatus::Approved)
         }
         CredentialKind::Signature => issue(Some(signed(1, S0))),
-        CredentialKind::SingleUseToken => is_accepted(world, &proof(2, None, 1)),
+        CredentialKind::SingleUseToken => is_accepted(world, &single_use),
         CredentialKind::IdempotencyKey => state.replies != IdempotencyRecords::default(),
         CredentialKind::Session | CredentialKind::NodeCertificate => return None,
     })
@@ -105,6 +120,8 @@ fn each_trust_anchor_returns_only_with_its_own_suspension() {
         (TrustAnchor::Issuer(tis(2)), CredentialKind::TrustedIssuer),
         (TrustAnchor::Issuer(tis(1)), CredentialKind::Identity),
         (TrustAnchor::Identity(idn(1)), CredentialKind::Identity),
+        (TrustAnchor::Provider(idp(1)), CredentialKind::IdentityProvider),
+        (TrustAnchor::Person(usr(2)), CredentialKind::LocalPerson),
         (TrustAnchor::Resource(res(1)), CredentialKind::Resource),
         (TrustAnchor::Domain(dom(1)), CredentialKind::Domain),
         (TrustAnchor::Webhook(wh(1)), CredentialKind::Webhook),
@@ -132,9 +149,12 @@ fn what_a_tenant_ends_again_does_not_return_with_the_rest() {
     lift(&mut world, Suspension::ApiKey(key(1)));
     world.events(ALICE, UpdateWebhook { enabled: Some(false), ..update_webhook(1) }.into());
     world.events(ALICE, RemoveIdentity { agent: agent(1), id: idn(1) }.into());
+    world.events(ALICE, RemoveIdentity { agent: agent(1), id: idn(2) }.into());
     world.events(ALICE, DeleteTrustedIssuer(tis(2)).into());
     world.events(ALICE, DeleteResource(res(1)).into());
     world.events(ALICE, DeleteDomain(dom(1)).into());
+    world.events(ALICE, DeleteIdentityProvider(idp(1)).into());
+    world.events(ALICE, ErasePerson(usr(2)).into());
     assert!(world.state.suspended_anchors.iter().eq([&TrustAnchor::Issuer(tis(1))]));
     lift(&mut world, Suspension::All(()));
     assert_eq!(works(&world, CredentialKind::Webhook), Some(false));

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Hash, Millis,
     codec::stored_enum,
-    id::{DomainId, IdentityId, ResourceId, TrustedIssuerId, WebhookId},
+    id::{DomainId, IdentityId, PersonId, ProviderId, ResourceId, TrustedIssuerId, WebhookId},
 };
 
 /// The backup from which a cluster was founded.
@@ -51,7 +51,7 @@ stored_enum! {
     /// A record that is no caller itself, but gives somebody else a right. Its text is its id.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum TrustAnchor {
-        /// A trusted issuer, whose tokens identify agents or people.
+        /// A trusted issuer, whose tokens identify agents.
         1 => Issuer(TrustedIssuerId),
         /// An identity, which makes a workload an agent.
         2 => Identity(IdentityId),
@@ -61,6 +61,10 @@ stored_enum! {
         4 => Domain(DomainId),
         /// A webhook endpoint, which receives events.
         5 => Webhook(WebhookId),
+        /// An identity provider, whose tokens sign people in.
+        6 => Provider(ProviderId),
+        /// A local person, who can get a sign-in link, and whose keys work.
+        7 => Person(PersonId),
     }
 }
 
@@ -72,6 +76,8 @@ impl fmt::Display for TrustAnchor {
             Self::Resource(id) => id.fmt(f),
             Self::Domain(id) => id.fmt(f),
             Self::Webhook(id) => id.fmt(f),
+            Self::Provider(id) => id.fmt(f),
+            Self::Person(id) => id.fmt(f),
         }
     }
 }
@@ -85,6 +91,8 @@ impl FromStr for TrustAnchor {
             .or_else(|_| id.parse().map(Self::Resource))
             .or_else(|_| id.parse().map(Self::Domain))
             .or_else(|_| id.parse().map(Self::Webhook))
+            .or_else(|_| id.parse().map(Self::Provider))
+            .or_else(|_| id.parse().map(Self::Person))
             .map_err(drop)
     }
 }

@@ -20,6 +20,7 @@ use crate::{
     id::{AgentId, ApiKeyId, Tenant},
     idempotency::IdempotencyRecords,
     operator_key::{CreateOperatorKey, OperatorKeyEvent},
+    person::Person,
     reply::SuspensionsLifted,
     signing_key::{SigningKey, SigningKeyEvent},
     webhook::{DisabledReason, Webhook},
@@ -158,6 +159,9 @@ impl State {
             agents,
             replies,
             restored,
+            sessions,
+            grants,
+            people,
             // The further events of the command end these.
             signing_keys: _,
             tokens: _,
@@ -166,6 +170,7 @@ impl State {
             approvals: _,
             trusted_issuers: _,
             identities: _,
+            identity_providers: _,
             resources: _,
             domains: _,
             webhooks: _,
@@ -182,13 +187,17 @@ impl State {
             retired_secrets: _,
             policies: _,
             denials: _,
-            persons: _,
+            scim_users: _,
             recent_operations: _,
         } = self;
         api_keys.suspended = api_keys.values().map(|key| key.id).collect();
         let active = agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
         agents.suspended = active.map(|agent| agent.id).collect();
         *replies = IdempotencyRecords::default();
+        (*sessions, *grants) = Default::default();
+        for person in people.clone().values().filter(|it| it.sign_in_link.is_some()) {
+            people.insert(Arc::new(Person { sign_in_link: None, ..Person::clone(person) }));
+        }
         *restored = Some(Arc::clone(restoration));
         self.suspended_anchors = self.anchors().collect();
         self.expire_approvals();

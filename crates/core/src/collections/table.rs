@@ -123,7 +123,10 @@ impl<R: Record> Table<R> {
     }
 
     /// Returns the records of `list`, the oldest first.
-    pub fn list(&self, list: &R::List) -> impl DoubleEndedIterator<Item = &Arc<R>> {
+    pub fn list<'a>(
+        &'a self,
+        list: &R::List,
+    ) -> impl DoubleEndedIterator<Item = &'a Arc<R>> + use<'a, R> {
         let ids = self.lists.get(list).into_iter().flat_map(OrdSet::iter);
         ids.filter_map(|id| self.records.get(id))
     }

@@ -22,7 +22,7 @@ pub(crate) fn decide_once(
     claim: &IdempotencyClaim,
     decide: impl FnOnce() -> Decided<Outcome>,
 ) -> Decided<Outcome> {
-    let org = caller.api_key().map_or(OrgId::SYSTEM, |key| key.tenant.org);
+    let org = caller.tenant().map_or(OrgId::SYSTEM, |tenant| tenant.org);
     if let Some(known) = state.replies.get(&claim.record).filter(|known| at < known.expires_at) {
         let replayed = match known.request == claim.request && known.org == org {
             true => Ok(Decision::unchanged(Outcome::Replayed(known.reply.clone()))),

@@ -97,7 +97,7 @@ impl Decide for UpdateOrganization {
 }
 
 /// Changes the settings of the caller's environment. `None` leaves a field as it is.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateSettings {
     /// The effect on a token request that no policy matches.
     pub default_effect: Option<DefaultEffect>,
@@ -105,6 +105,10 @@ pub struct UpdateSettings {
     pub verify_requires_target: Option<bool>,
     /// Whether agents get OAuth tokens only for registered resources.
     pub registered_resources_only: Option<bool>,
+    /// See [`super::Clients`]. `Some(None)` restores the default.
+    pub documents: Option<Option<Vec<String>>>,
+    pub dynamic_registration: Option<bool>,
+    pub redirects: Option<Option<Vec<String>>>,
 }
 
 impl UpdateSettings {
@@ -113,6 +117,12 @@ impl UpdateSettings {
         self.default_effect == Some(DefaultEffect::Allow)
             || self.verify_requires_target == Some(false)
             || self.registered_resources_only == Some(false)
+            || self.dynamic_registration == Some(true)
+    }
+
+    /// Returns whether the command replaces a list of clients. Only the state shows whether it is shorter.
+    pub(crate) const fn sets_lists(&self) -> bool {
+        self.documents.is_some() || self.redirects.is_some()
     }
 }
 
@@ -121,17 +131,24 @@ impl Decide for UpdateSettings {
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Settings> {
         let tenant = caller.tenant()?;
-        let mut new = state.organizations.settings(tenant);
+        let mut new = state.organizations.settings(tenant).clone();
         let mut changed = Vec::new();
         set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
         let target = &mut new.verify_requires_target;
         set(target, &self.verify_requires_target, "verify_requires_target", &mut changed);
         let resources = &mut new.registered_resources_only;
         set(resources, &self.registered_resources_only, "registered_resources_only", &mut changed);
+        let clients = &mut new.clients;
+        set(&mut clients.documents, &self.documents, "clients", &mut changed);
+        set(&mut clients.dynamic_registration, &self.dynamic_registration, "clients", &mut changed);
+        set(&mut clients.redirects, &self.redirects, "clients", &mut changed);
+        for list in clients.documents.iter().chain(&clients.redirects) {
+            text::list("clients", list, limits::CLIENT_RULES_MAX, limits::CLIENT_URL_MAX_CHARS)?;
+        }
         if changed.is_empty() {
             return Ok(Decision::unchanged(new));
         }
-        Ok(Decision::one(tenant, OrganizationEvent::Configured(tenant, new, changed), new))
+        Ok(Decision::one(tenant, OrganizationEvent::Configured(tenant, new.clone(), changed), new))
     }
 }
 

@@ -22,7 +22,7 @@ events! {
             "organization.updated", only(data(org), changed, "organization_id");
         /// The named settings of an environment were changed.
         Configured(tenant: Tenant, settings: Settings, changed: Vec<&'static str>) =
-            "settings.updated", only(settings_data(*tenant, *settings), changed, "environment");
+            "settings.updated", only(settings_data(*tenant, settings), changed, "environment");
         /// An operator suspended the organisation.
         Suspended(org: Arc<Organization>) = "organization.suspended", name(org);
         /// An operator ended the suspension of the organisation.
@@ -41,12 +41,17 @@ fn data(org: &Organization) -> Data {
     }))
 }
 
-fn settings_data(tenant: Tenant, settings: Settings) -> Data {
+fn settings_data(tenant: Tenant, settings: &Settings) -> Data {
     object(json!({
         "environment": tenant.environment.as_str(),
         "default_effect": settings.default_effect.as_str(),
         "verify_requires_target": settings.verify_requires_target,
         "registered_resources_only": settings.registered_resources_only,
+        "clients": {
+            "documents": settings.clients.documents,
+            "dynamic_registration": settings.clients.dynamic_registration,
+            "redirects": settings.clients.redirects,
+        },
     }))
 }
 
@@ -58,10 +63,8 @@ impl OrganizationEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(org) | Self::Updated(org, ..) => Size::uncounted("name", org),
-            Self::Configured(..)
-            | Self::Suspended(..)
-            | Self::Activated(..)
-            | Self::Deleted(..) => None,
+            Self::Configured(_, settings, _) => Size::uncounted("clients", settings),
+            Self::Suspended(..) | Self::Activated(..) | Self::Deleted(..) => None,
         }
     }
 
@@ -75,7 +78,7 @@ impl OrganizationEvent {
                 state.organizations.insert(Arc::clone(org));
             }
             Self::Configured(tenant, settings, changed) => {
-                state.organizations.configure(*tenant, *settings);
+                state.organizations.configure(*tenant, settings.clone());
                 if changed.contains(&"default_effect") {
                     state.policies.advance_epoch(*tenant);
                 }

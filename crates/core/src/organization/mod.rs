@@ -9,4 +9,6 @@ mod tests;
 
 pub use commands::{CreateOrganization, DeleteOrganization, UpdateOrganization, UpdateSettings};
 pub use events::OrganizationEvent;
-pub use records::{DefaultEffect, Organization, OrganizationStatus, Organizations, Settings};
+pub use records::{
+    Clients, DefaultEffect, Organization, OrganizationStatus, Organizations, Settings,
+};

@@ -1,6 +1,6 @@
 //! Organisations as the state keeps them.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -61,7 +61,7 @@ pub struct Organization {
 }
 
 /// The settings that an organisation has chosen for one of its environments.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// The effect on a token request that no policy matches.
     pub default_effect: DefaultEffect,
@@ -69,6 +69,24 @@ pub struct Settings {
     pub verify_requires_target: bool,
     /// Whether agents get OAuth tokens only for registered resources.
     pub registered_resources_only: bool,
+    pub clients: Clients,
+}
+
+/// The clients to which people can consent, in addition to agents. A list that is `None` has its default.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Clients {
+    /// The URLs at or below which the metadata documents of clients can be.
+    pub documents: Option<Vec<String>>,
+    /// Whether clients can register themselves (RFC 7591).
+    pub dynamic_registration: bool,
+    /// The URLs at or below which the redirects of registered clients can be.
+    pub redirects: Option<Vec<String>>,
+}
+
+impl Default for Clients {
+    fn default() -> Self {
+        Self { documents: None, dynamic_registration: true, redirects: None }
+    }
 }
 
 impl Record for Organization {
@@ -117,8 +135,9 @@ impl Organizations {
     }
 
     /// Returns the settings of an environment.
-    pub fn settings(&self, tenant: Tenant) -> Settings {
-        self.configured.get(&tenant).copied().unwrap_or_default()
+    pub fn settings(&self, tenant: Tenant) -> &Settings {
+        static DEFAULT: LazyLock<Settings> = LazyLock::new(Settings::default);
+        self.configured.get(&tenant).unwrap_or(&DEFAULT)
     }
 
     /// Replaces the settings of an environment.

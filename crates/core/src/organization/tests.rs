@@ -107,10 +107,11 @@ fn all_fields_of_an_organization_change_together_or_not_at_all() {
 fn settings_belong_to_one_environment_and_their_event_shows_the_change() {
     let mut world = World::new();
     let change = UpdateSettings { verify_requires_target: Some(false), ..deny_by_default() };
-    let decision = world.state.decide(T0, &command(ALICE, change.into())).expect("accepted");
+    let decision =
+        world.state.decide(T0, &command(ALICE, change.clone().into())).expect("accepted");
     let data = data_of(&decision.events[0].fact);
     assert_eq!(data, json!({"environment": "live", "default_effect": "deny"}));
-    assert_eq!(world.events(ALICE, change.into()), ["settings.updated"]);
+    assert_eq!(world.events(ALICE, change.clone().into()), ["settings.updated"]);
     assert_eq!(world.events(ALICE, change.into()), [""; 0]);
     let effects = org(1).tenants().map(|it| world.state.organizations.settings(it).default_effect);
     assert_eq!(effects, [DefaultEffect::Deny, DefaultEffect::Allow]);
@@ -118,21 +119,26 @@ fn settings_belong_to_one_environment_and_their_event_shows_the_change() {
 
 #[test]
 fn a_command_that_lifts_a_restriction_is_never_proposed_again() {
-    let strict = deny_by_default();
+    let strict = deny_by_default;
     for (action, expected) in [
         (restrict_org(1, Some(true)), Repeat::Harmless),
         (restrict_org(1, Some(false)), Repeat::RestoresRight),
-        (strict.into(), Repeat::Harmless),
+        (strict().into(), Repeat::Harmless),
         (
-            UpdateSettings { default_effect: Some(DefaultEffect::Allow), ..strict }.into(),
+            UpdateSettings { dynamic_registration: Some(true), ..strict() }.into(),
+            Repeat::RestoresRight,
+        ),
+        (UpdateSettings { documents: Some(None), ..strict() }.into(), Repeat::RestoresRight),
+        (
+            UpdateSettings { default_effect: Some(DefaultEffect::Allow), ..strict() }.into(),
             Repeat::RestoresRight,
         ),
         (
-            UpdateSettings { verify_requires_target: Some(false), ..strict }.into(),
+            UpdateSettings { verify_requires_target: Some(false), ..strict() }.into(),
             Repeat::RestoresRight,
         ),
         (
-            UpdateSettings { registered_resources_only: Some(false), ..strict }.into(),
+            UpdateSettings { registered_resources_only: Some(false), ..strict() }.into(),
             Repeat::RestoresRight,
         ),
     ] {

@@ -1,44 +1,94 @@
-//! Events of people.
+//! Events of people. Their data has ids and roles, and never a name, an address, a subject or a hash of one.
+
+use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{KnownPerson, PersonId};
+use super::Person;
 use crate::{
-    State,
-    audited::{events, object, time},
+    Data, Roles, State,
+    audited::{events, object},
     capacity::stored::Size,
-    id::Tenant,
+    cluster::TrustAnchor,
+    id::PersonId,
 };
 
 events! {
+    /// An event of a person, whom it holds as they are after the event.
     pub enum PersonEvent {
-        /// All tokens on behalf of the person were revoked.
-        Revoked(tenant: Tenant, id: PersonId, known: KnownPerson) = "subject.revoked",
-            object(json!({
-                "subject": id.to_string(),
-                "revoked_at": time(known.revoked_through),
-            }));
+        /// The organisation has a new person, with these roles.
+        Created(person: Arc<Person>, roles: Roles) = "person.created", data(person, roles);
+        /// The assigned roles or the groups have changed, and the person now has these roles.
+        Updated(person: Arc<Person>, roles: Roles) = "person.updated", data(person, roles);
+        /// The local person has a new sign-in link.
+        LinkCreated(person: Arc<Person>) = "person.link_created", id(person.id);
+        /// The person was suspended.
+        Suspended(person: Arc<Person>) = "person.suspended", id(person.id);
+        /// The suspension was lifted.
+        Reactivated(person: Arc<Person>) = "person.reactivated", id(person.id);
+        /// All sessions, grants and tokens of the person were ended.
+        TokensRevoked(person: Arc<Person>) = "person.tokens_revoked", id(person.id);
+        /// The data of the person was erased.
+        Erased(person: Arc<Person>) = "person.erased", id(person.id);
+        /// The account of an erased person can sign in again.
+        Unblocked(person: PersonId) = "person.unblocked", id(*person);
     }
     bookkeeping {
-        /// The last token on behalf of the person has expired.
-        Forgotten(Tenant, PersonId);
+        /// The record has changed in a way that gives no right, such as a new name.
+        Renewed(Arc<Person>);
     }
 }
 
+fn id(person: PersonId) -> Data {
+    object(json!({ "person_id": person.to_string() }))
+}
+
+fn data(person: &Person, roles: &Roles) -> Data {
+    let names = |roles: &Roles| roles.iter().map(|role| role.as_str()).collect::<Vec<_>>();
+    object(json!({
+        "person_id": person.id.to_string(),
+        "identity_provider_id": person.link.as_ref().map(|link| link.provider.to_string()),
+        "roles": names(roles),
+        "assigned_roles": names(&person.roles),
+    }))
+}
+
 impl PersonEvent {
-    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
-            Self::Revoked(..) | Self::Forgotten(..) => None,
+            Self::Created(person, _)
+            | Self::Updated(person, _)
+            | Self::LinkCreated(person)
+            | Self::Renewed(person) => {
+                Size::changed("groups", person, state.people.get(&person.id))
+            }
+            Self::Suspended(_)
+            | Self::Reactivated(_)
+            | Self::TokensRevoked(_)
+            | Self::Erased(_)
+            | Self::Unblocked(_) => None,
         }
     }
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Revoked(tenant, id, known) => {
-                state.persons.known.insert((*tenant, *id), *known);
+            // A local person has no account that could sign in again.
+            Self::Erased(person) if person.link.is_none() => {
+                state.people.remove(&person.id);
+                state.suspended_anchors.remove(&TrustAnchor::Person(person.id));
             }
-            Self::Forgotten(tenant, id) => {
-                state.persons.known.remove(&(*tenant, *id));
+            Self::Created(person, _)
+            | Self::Updated(person, _)
+            | Self::LinkCreated(person)
+            | Self::Suspended(person)
+            | Self::Reactivated(person)
+            | Self::TokensRevoked(person)
+            | Self::Erased(person)
+            | Self::Renewed(person) => {
+                state.people.insert(Arc::clone(person));
+            }
+            Self::Unblocked(id) => {
+                state.people.remove(id);
             }
         }
     }

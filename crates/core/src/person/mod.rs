@@ -1,16 +1,24 @@
-//! People on whose behalf agents hold tokens.
+//! People: those who sign in, and on whose behalf agents hold tokens.
 //!
-//! An identity provider vouches for a person, and the state knows the person while such a token can
-//! live. One command invalidates all tokens on behalf of a person at once: each token has the time at
-//! which it was granted, and the record of the person has the time of the last revocation. This
-//! module must not know how a person is identified.
+//! A person belongs to an identity provider, or is local and signs in with links. Each session, grant
+//! and token carries the epoch of its person, so one command ends them all, and nothing is propagated
+//! (`standing`). Events name a person only by the id, so that a person can be erased without a change
+//! of the audit chain. This module must not know how a node checks the token of a provider.
 
+mod account;
 mod commands;
 mod events;
 mod records;
+mod standing;
 #[cfg(test)]
 mod tests;
 
-pub use commands::RevokePerson;
+pub use account::{Account, AdmitPerson};
+pub(crate) use account::{admit, refused};
+pub(crate) use commands::set_suspended;
+pub use commands::{
+    CreatePerson, CreateSignInLink, ErasePerson, RevokePersonTokens, UnblockPerson, UpdatePerson,
+};
 pub use events::PersonEvent;
-pub use records::{KnownPerson, Person, PersonId, Persons};
+pub use records::{Mandate, People, Person, PersonStatus, ProviderLink, SignInLink};
+pub use standing::PersonFacts;

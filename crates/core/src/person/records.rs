@@ -1,132 +1,153 @@
 //! People as the state keeps them.
 
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeSet, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::{
-    Millis, Seconds,
-    collections::{Expires, Expiring},
-    id::Tenant,
+    Backers, Hash, Millis, Party, Roles,
+    codec::{self, stored_tags},
+    collections::{Record, Table},
+    id::{GrantId, OrgId, PersonId, ProviderId, Tenant},
     limits,
 };
 
-/// The alphabet of RFC 4648, section 6, in lower case.
-const BASE32: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
-const PREFIX: &str = "usr_";
-
-/// The id of a person: `usr_` and 26 characters, which follow from the issuer and the subject.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct PersonId([u8; 26]);
-
-impl PersonId {
-    /// Returns the id of the person whom `issuer` calls `subject`.
-    pub fn of(issuer: &str, subject: &str) -> Self {
-        let digest = Sha256::digest(format!("{issuer}\n{subject}"));
-        // Each character has 5 bits.
-        Self(std::array::from_fn(|place| {
-            let (byte, bit) = (place * 5 / 8, place * 5 % 8);
-            let pair = u16::from_be_bytes([digest[byte], digest[byte + 1]]);
-            BASE32[usize::from(pair >> (11 - bit) & 31)]
-        }))
+stored_tags! {
+    /// Whether a person can act.
+    pub enum PersonStatus {
+        1 => Active = "active",
+        /// The person cannot sign in, and nothing acts on their behalf.
+        2 => Suspended = "suspended",
+        /// The personal data is gone. The record only keeps the person from signing in again.
+        3 => Erased = "erased",
     }
 }
 
-impl fmt::Display for PersonId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(PREFIX)?;
-        f.write_str(std::str::from_utf8(&self.0).unwrap_or_default())
-    }
+/// The right of a token to act on behalf of a person.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Mandate {
+    pub person: PersonId,
+    /// The epoch of the person when the right was given.
+    pub epoch: u64,
+    /// The grant in which the person has consented; `None` if a provider has asserted the person.
+    pub grant: Option<GrantId>,
 }
 
-impl fmt::Debug for PersonId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
+/// The identity of a person at a provider.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProviderLink {
+    pub provider: ProviderId,
+    /// The value of the provider's subject claim; empty once the person is erased.
+    pub subject: String,
+    /// A MAC of provider and subject under the key file, by which the person is found.
+    pub mac: Hash,
+    /// The revision of the provider when the record was written last.
+    pub revision: u64,
 }
 
-impl FromStr for PersonId {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Self, ()> {
-        let id: [u8; 26] =
-            text.strip_prefix(PREFIX).ok_or(())?.as_bytes().try_into().map_err(|_| ())?;
-        if id.iter().all(|byte| BASE32.contains(byte)) { Ok(Self(id)) } else { Err(()) }
-    }
+/// A link with which a local person can sign in once.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignInLink {
+    /// SHA-256 of the secret.
+    pub secret_hash: Hash,
+    /// The caller that has created the link; `None` for the setup. The link works only while it is an administrator.
+    pub created_by: Option<Party>,
+    /// The parties that have seen the secret.
+    pub issuers: Backers,
+    pub expires_at: Millis,
 }
 
-/// A person, as an identity provider names them (RFC 9493, section 3.2.4).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     pub id: PersonId,
-    /// The URL of the identity provider.
-    pub issuer: String,
-    /// The `sub` there.
-    pub subject: String,
+    pub org: OrgId,
+    /// `None` for a local person.
+    pub link: Option<ProviderLink>,
+    pub name: Option<String>,
+    /// For display only. It never links two accounts.
+    pub email: Option<String>,
+    /// The groups of the latest sign-in, as far as the provider's record named them then.
+    pub groups: BTreeSet<String>,
+    /// The roles that were assigned directly. [`crate::State::roles_of`] adds those of the groups.
+    pub roles: Roles,
+    pub status: PersonStatus,
+    /// Whether SCIM caused the suspension, and so can lift it.
+    pub is_suspended_by_scim: bool,
+    /// A session, a grant or a token has ended unless it has this epoch.
+    pub epoch: u64,
+    /// The newest sign-in link, until it is used.
+    pub sign_in_link: Option<SignInLink>,
+    pub last_sign_in_at: Option<Millis>,
+    pub created_at: Millis,
+    pub updated_at: Millis,
 }
 
 impl Person {
-    /// Returns the person whom `issuer` calls `subject`.
-    pub fn new(issuer: &str, subject: &str) -> Self {
-        let id = PersonId::of(issuer, subject);
-        Self { id, issuer: issuer.to_owned(), subject: subject.to_owned() }
+    /// Returns an active local person without data and without roles.
+    pub(super) const fn new(id: PersonId, org: OrgId, at: Millis) -> Self {
+        Self {
+            id,
+            org,
+            link: None,
+            name: None,
+            email: None,
+            groups: BTreeSet::new(),
+            roles: Roles::new(),
+            status: PersonStatus::Active,
+            is_suspended_by_scim: false,
+            epoch: 0,
+            sign_in_link: None,
+            last_sign_in_at: None,
+            created_at: at,
+            updated_at: at,
+        }
+    }
+
+    /// Returns the audit chain with the events of the person.
+    pub(crate) const fn chain(&self) -> Tenant {
+        Tenant::live(self.org)
+    }
+
+    /// Ends all sessions, grants and tokens of the person, and the sign-in link.
+    pub(super) fn end_mandates(&mut self) {
+        self.epoch = self.epoch.saturating_add(1);
+        self.sign_in_link = None;
     }
 }
 
-/// The state's memory of a person.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KnownPerson {
-    /// The end of this memory, after the last token on behalf of the person.
-    pub until: Millis,
-    /// The time of the last grant on behalf of the person.
-    pub granted_at: Millis,
-    /// Tokens that were granted at this time or earlier are revoked; 0 if none are.
-    pub revoked_through: Millis,
-}
+impl Record for Person {
+    type Id = PersonId;
+    type List = (OrgId, PersonStatus);
 
-impl Expires for KnownPerson {
-    fn expires_at(&self) -> Millis {
-        self.until
+    fn place(&self) -> (Self::List, Self::Id) {
+        ((self.org, self.status), self.id)
+    }
+
+    fn secrets(&self) -> [Option<Hash>; 2] {
+        [self.link.as_ref().map(|it| it.mac), self.sign_in_link.as_ref().map(|it| it.secret_hash)]
+    }
+
+    fn quota(&self) -> (OrgId, u64) {
+        (self.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
     }
 }
 
-/// The people on whose behalf agents hold tokens.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Persons {
-    pub known: Expiring<(Tenant, PersonId), KnownPerson>,
-}
+pub type People = Table<Person>;
 
-impl Persons {
-    /// Returns whether a token that was granted at `granted_at` on behalf of the person is revoked.
-    pub fn is_revoked(&self, tenant: Tenant, id: PersonId, granted_at: Millis) -> bool {
-        self.known.get(&(tenant, id)).is_some_and(|known| granted_at <= known.revoked_through)
+impl People {
+    /// Returns the person of `org` with this id, unless the person is erased.
+    pub fn of(&self, org: OrgId, id: PersonId) -> Option<&Arc<Person>> {
+        self.get(&id).filter(|person| person.org == org && person.status != PersonStatus::Erased)
     }
 
-    /// Returns the time of a grant at `at`. It is later than every revocation, even if one has the
-    /// same timestamp.
-    pub(crate) fn grant_time(&self, tenant: Tenant, id: PersonId, at: Millis) -> Millis {
-        let known = self.known.get(&(tenant, id));
-        at.max(known.map_or(0, |known| known.revoked_through.saturating_add(1)))
+    /// Returns the person of `provider` whose link has this MAC, erased or not.
+    pub fn linked(&self, provider: ProviderId, mac: &Hash) -> Option<&Arc<Person>> {
+        let is_linked = |link: &ProviderLink| link.provider == provider;
+        self.by_secret(mac).filter(|person| person.link.as_ref().is_some_and(is_linked))
     }
 
-    /// Remembers a person until a margin after the expiry of a token that was granted at
-    /// `granted_at`.
-    pub(crate) fn note(
-        &mut self,
-        tenant: Tenant,
-        id: PersonId,
-        granted_at: Millis,
-        expires_at: Seconds,
-    ) {
-        let until = expires_at.saturating_add(limits::EXPIRY_MARGIN_S).saturating_mul(1000);
-        let known = self.known.get(&(tenant, id)).copied();
-        let known = known.unwrap_or(KnownPerson { until, granted_at, revoked_through: 0 });
-        let new = KnownPerson {
-            until: known.until.max(until),
-            granted_at: known.granted_at.max(granted_at),
-            ..known
-        };
-        self.known.insert((tenant, id), new);
+    /// Returns the number of records of `org`, erased ones included.
+    pub(super) fn count_all(&self, org: OrgId) -> usize {
+        PersonStatus::ALL.iter().map(|status| self.count(&(org, *status))).sum()
     }
 }

@@ -1,63 +1,246 @@
-//! Tests of people.
+//! Tests of people: their creation, their roles, the end of their rights, and their keys.
+
+use std::sync::Arc;
 
 use crate::{
+    api_key::*,
+    grant::*,
+    id::*,
     person::*,
-    testing::{client_samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, world::*},
     token::*,
-    trust::*,
     *,
 };
 
-/// Returns a world in which Alice's tenant trusts an identity provider, and a token on behalf of a person.
-fn world_with_person() -> (World, PersonId) {
-    let mut world = World::new();
-    world.events(ALICE, new_issuer(1, IssuerKind::IdentityProvider).into());
-    world.events(ALICE, for_person(2, 300).into());
-    (world, PersonId::of("https://i1.example", "job"))
+const KIND: ResourceKind = ResourceKind::Person(());
+
+/// Returns a world in which person 1 has a session, a grant with token 2, token 3 from an ID-JAG, and token 4
+/// that derives from it.
+fn world() -> World {
+    let mut world = World::with_people();
+    world.accepts(&by_person(1, new_consent(1)));
+    world.accepts(&by_holder(world.grant_token(2, 1, Presented::Code(()))));
+    world.accepts(&by_holder(world.asserted_token(3, 1)));
+    world.accepts(&by_holder(exchanged(world.service_token(4, 1), tok(3))));
+    world
 }
 
-fn for_person(n: u8, ttl: Seconds) -> IssueToken {
-    let person = Some(proof(1, None, n));
-    let token = new_token(n.into(), 1, S0, ttl);
-    token.with(|it| it.source = TokenSource { person, ..source() })
+fn rights(world: &World) -> [bool; 5] {
+    [
+        world.has_session(1),
+        world.has_grant(1),
+        world.is_valid(2),
+        world.is_valid(3),
+        world.is_valid(4),
+    ]
 }
 
-fn standing(world: &World, n: u128) -> OriginStatus {
-    world.state.standing(world.state.tokens.get(&tok(n)).expect("a record"))
-}
-
-#[test]
-fn revoking_a_person_ends_every_token_on_their_behalf_but_no_later_one() {
-    let (mut world, person) = world_with_person();
-    let parent = tok(2);
-    world.events(ALICE, exchanged(new_token(3, 1, S0, 300), parent).into());
-    assert_eq!(world.events(ALICE, RevokePerson(person).into()), ["subject.revoked"]);
-    assert_eq!([2, 3].map(|n| standing(&world, n)), [OriginStatus::Ended; 2]);
-    assert_eq!(standing(&world, 1), OriginStatus::Valid);
-    // In the same millisecond as the revocation.
-    world.events(ALICE, for_person(4, 300).into());
-    assert_eq!(standing(&world, 4), OriginStatus::Valid);
-    assert_eq!(world.events(ALICE, RevokePerson(person).into()), ["subject.revoked"]);
-    assert_eq!(standing(&world, 4), OriginStatus::Ended);
-    assert_eq!(world.events(ALICE, RevokePerson(person).into()), [""; 0]);
+fn is_forbidden(world: &World, command: &Command) -> bool {
+    matches!(world.refusal(command), Some(Refusal::Forbidden(_)))
 }
 
 #[test]
-fn another_organization_cannot_revoke_the_person() {
-    let (mut world, person) = world_with_person();
-    assert_eq!(world.events(BOB, RevokePerson(person).into()), [""; 0]);
-    assert_eq!(standing(&world, 2), OriginStatus::Valid);
+fn one_event_ends_all_rights_of_a_person_and_no_others() {
+    for (end, event) in [
+        (suspend_person(1, true), "person.suspended"),
+        (RevokePersonTokens(usr(1)).into(), "person.tokens_revoked"),
+        (ErasePerson(usr(1)).into(), "person.erased"),
+    ] {
+        let mut world = world();
+        world.join(5, &["member"]);
+        world.refuses("other organisation", BOB, end.clone(), Refusal::NotFound(KIND));
+        let in_flight = by_holder(world.asserted_token(9, 1));
+        assert_eq!(rights(&world), [true; 5]);
+        assert_eq!(world.events(ALICE, end), [event]);
+        assert_eq!(rights(&world), [false; 5], "{event}");
+        assert_eq!(world.refusal(&in_flight), Some(Refusal::ProofRefused(())));
+        assert_eq!(world.tokens(None, 0, 9), (vec![tok(1)], 1));
+        assert!(world.has_session(5));
+    }
 }
 
 #[test]
-fn a_person_is_forgotten_after_the_last_token() {
-    let (mut world, person) = world_with_person();
-    world.events(ALICE, RevokePerson(person).into());
-    world.state.clock = T0 + 299_000;
-    world.events(NODE, Tick.into());
-    assert_eq!(world.state.persons.known.len(), 1);
-    world.state.clock = T0 + 3_600_000;
-    world.events(NODE, Tick.into());
-    assert_eq!(world.state.persons.known.len(), 0);
-    assert!(world.state.tokens.get(&tok(2)).is_none(), "the revocation was forgotten early");
+fn a_suspended_person_gets_nothing_and_a_reactivated_one_only_new_rights() {
+    let mut world = world();
+    world.events(ALICE, suspend_person(1, true));
+    assert_eq!(world.events(ALICE, suspend_person(1, true)), [""; 0]);
+    for command in [world.sign_in(1, 2, &["admin"]), world.admit(1)] {
+        assert_eq!(world.refusal(&command), Some(refused(PersonRefusal::Suspended)));
+    }
+    assert!(world.refusal(&by_holder(world.asserted_token(9, 1))).is_some());
+    assert_eq!(world.events(ALICE, suspend_person(1, false)), ["person.reactivated"]);
+    world.accepts(&world.sign_in(1, 2, &["member"]));
+    world.accepts(&by_holder(world.asserted_token(9, 1)));
+    assert_eq!(rights(&world), [false; 5]);
+    assert!(world.has_session(2) && world.is_valid(9));
+}
+
+#[test]
+fn an_erased_person_cannot_sign_in_until_the_block_is_removed() {
+    let mut world = world();
+    world.refuses("not erased", ALICE, UnblockPerson(usr(1)).into(), Refusal::NotFound(KIND));
+    world.events(ALICE, ErasePerson(usr(1)).into());
+    world.refuses("reactivate", ALICE, suspend_person(1, false), Refusal::NotFound(KIND));
+    world.refuses("other organisation", BOB, UnblockPerson(usr(1)).into(), Refusal::NotFound(KIND));
+    let again = Command { actor: Actor::Person(usr(2)), ..world.sign_in(1, 2, &["member"]) };
+    assert_eq!(world.refusal(&again), Some(refused(PersonRefusal::Erased)));
+    assert_eq!(world.events(ALICE, UnblockPerson(usr(1)).into()), ["person.unblocked"]);
+    assert_eq!(world.accepts(&again), ["person.created", "person.signed_in"]);
+    assert_eq!(rights(&world), [false; 5]);
+}
+
+#[test]
+fn an_id_jag_creates_a_person_only_with_a_role_and_never_changes_groups() {
+    let mut world = World::with_people();
+    assert_eq!(world.refusal(&world.admit(2)), Some(refused(PersonRefusal::NoRole)));
+    world.events(ALICE, update_provider(1, |it| it.default_role = Some(Some(Role::Member))));
+    assert_eq!(world.accepts(&world.admit(2)), ["person.created"]);
+    assert_eq!(world.accepts(&world.admit(1)), [""; 0]);
+    assert_eq!(world.state.people[&usr(1)].groups, texts(&["member"]));
+    let changed = Some(refused(PersonRefusal::ProviderChanged));
+    assert_eq!(
+        world.refusal(&Command { actor: Actor::Agent(agent(3)), ..world.admit(1) }),
+        changed
+    );
+    world.events(ALICE, update_provider(1, |it| it.accept_id_jag = Some(false)));
+    assert_eq!(world.refusal(&world.admit(1)), changed);
+    assert_eq!(
+        world.refusal(&by_holder(world.asserted_token(9, 1))),
+        Some(Refusal::ProofRefused(()))
+    );
+}
+
+#[test]
+fn an_id_jag_works_once_and_only_for_a_person_of_its_provider_and_organization() {
+    let mut world = world();
+    world.events(ALICE, new_person(5, &[Role::Admin]).into());
+    let with_proof =
+        |token: IssueToken, of: IssueToken| token.with(|it| it.source = of.request.source);
+    for (case, token) in [
+        ("used", with_proof(world.service_token(9, 1), world.asserted_token(3, 1))),
+        ("other organisation", with_proof(world.service_token(9, 3), world.asserted_token(9, 1))),
+        ("local person", world.asserted_token(9, 5)),
+        ("unknown person", world.asserted_token(9, 6)),
+    ] {
+        assert_eq!(world.refusal(&by_holder(token)), Some(Refusal::ProofRefused(())), "{case}");
+    }
+}
+
+#[test]
+fn a_caller_gives_only_roles_whose_permissions_it_holds() {
+    let mut world = World::with_people();
+    let of_approver = Permissions::of_roles(&[Role::Approver].into(), Environment::Live);
+    let permissions = of_approver.iter().chain([Permission::PeopleWrite]).collect();
+    world.events(ALICE, CreateApiKey { permissions, ..new_key(9, 1, Environment::Live) }.into());
+    let by_key = |action| command(Actor::ApiKey(key(9)), action);
+    for role in Role::ALL {
+        let is_held = [Role::Member, Role::Approver].contains(&role);
+        assert_eq!(is_forbidden(&world, &by_key(assign_roles(1, &[role]))), !is_held, "{role:?}");
+    }
+    world.join(2, &["admin"]);
+    world.accepts(&by_key(suspend_person(2, true)));
+    assert!(is_forbidden(&world, &by_key(suspend_person(2, false))), "it would give the role back");
+}
+
+#[test]
+fn a_person_without_a_role_loses_all_rights_for_good() {
+    let mut world = world();
+    world.events(ALICE, assign_roles(1, &[Role::Auditor]));
+    world.accepts(&world.sign_in(1, 2, &[]));
+    assert_eq!(rights(&world), [true; 5]);
+    assert_eq!(world.events(ALICE, assign_roles(1, &[])), ["person.updated"]);
+    assert_eq!(rights(&world), [false; 5]);
+    world.events(ALICE, assign_roles(1, &[Role::Auditor]));
+    assert_eq!(rights(&world), [false; 5]);
+}
+
+#[test]
+fn an_organization_has_a_limited_number_of_people() {
+    let mut world = World::with_people();
+    for n in 2..=limits::PEOPLE_PER_ORGANIZATION_MAX as u128 {
+        world.state.people.insert(Arc::new(Person::new(usr(n), org(1), T0)));
+    }
+    for new in
+        [world.sign_in(0, 2, &["member"]), command(ALICE, new_person(0, &[Role::Member]).into())]
+    {
+        assert!(matches!(world.refusal(&new), Some(Refusal::TooMany(_))));
+    }
+    world.accepts(&world.sign_in(1, 2, &["member"]));
+}
+
+/// Returns a world in which person 2, an administrator, has created key 9, and that key has created key 10.
+fn world_with_keys() -> World {
+    let mut world = World::with_people();
+    world.join(2, &["admin"]);
+    world.accepts(&by_person(2, new_key(9, 1, Environment::Live)));
+    world.events(Actor::ApiKey(key(9)), new_key(10, 1, Environment::Live).into());
+    world
+}
+
+fn keys_work(world: &World) -> [bool; 2] {
+    [9, 10].map(|n| {
+        let gives_commands =
+            world.refusal(&command(Actor::ApiKey(key(n.into())), new_agent(9).into()));
+        let works = world.state.authenticate_key(&hash(n), T0).is_some();
+        assert_eq!(works, gives_commands.is_none());
+        works
+    })
+}
+
+#[test]
+fn a_key_works_while_its_person_is_active_and_holds_its_permissions_or_once_it_is_adopted() {
+    let world = world_with_keys();
+    for end in [
+        command(ALICE, suspend_person(2, true)),
+        command(ALICE, ErasePerson(usr(2)).into()),
+        command(ALICE, update_provider(1, |it| it.enabled = Some(false))),
+        command(ALICE, update_provider(1, |it| it.role_mappings = Some(mappings(&[])))),
+        world.sign_in(2, 3, &["developer"]),
+    ] {
+        for (adopted, expected) in
+            [(None, [false; 2]), (Some(9), [true; 2]), (Some(10), [false, true])]
+        {
+            let mut world = world.clone();
+            if let Some(n) = adopted {
+                assert_eq!(world.events(ALICE, AdoptApiKey(key(n)).into()), ["api_key.updated"]);
+            }
+            assert_eq!(keys_work(&world), [true; 2]);
+            world.accepts(&end);
+            assert_eq!(keys_work(&world), expected, "{end:?}");
+        }
+    }
+    assert!(is_forbidden(&world, &command(ALICE, AdoptApiKey(key(4)).into())), "a key of a key");
+}
+
+#[test]
+fn a_developer_gets_no_live_key_and_no_secret_of_another_key() {
+    let mut world = world_with_keys();
+    world.join(3, &["developer"]);
+    let in_test = |action: Action| in_session(3, 3, Environment::Test, action);
+    let permissions = [Permission::AgentsWrite].into_iter().collect();
+    let new = |environment| CreateApiKey { permissions, ..new_key(11, 1, environment) }.into();
+    for refused in [
+        by_person(3, new(Environment::Test)),
+        in_test(new(Environment::Live)),
+        in_test(new_key(11, 1, Environment::Test).into()),
+        in_test(rotate_key(2, 50, 0)),
+    ] {
+        assert!(is_forbidden(&world, &refused), "{refused:?}");
+    }
+    world.accepts(&in_test(new(Environment::Test)));
+    world.accepts(&in_test(rotate_key(11, 50, 0)));
+}
+
+#[test]
+fn the_state_knows_the_agents_whose_secret_a_person_has_seen() {
+    let mut world = world_with_keys();
+    world.accepts(&by_person(2, new_agent(8)));
+    world.events(Actor::ApiKey(key(10)), new_agent(9).into());
+    let seen =
+        |world: &World| world.state.agents.seen_by(usr(2)).map(|it| it.id).collect::<Vec<_>>();
+    assert_eq!(seen(&world), [agent(8), agent(9)]);
+    let rotate =
+        agent::RotateAgentKey { id: agent(8), public_key: [50; 32], secret_hash: [50; 32] };
+    world.events(ALICE, rotate.into());
+    assert_eq!(seen(&world), [agent(9)]);
 }

@@ -14,6 +14,7 @@ use crate::{
     authority::caller::Caller,
     id::{PolicyId, Tenant},
     limits,
+    policy::{Approvers, Effect, RequireApproval},
     reply::Deleted,
     text::{self, invalid},
 };
@@ -123,13 +124,25 @@ fn is_bounded(rule: &Rule) -> bool {
         &rule.model_providers,
         &rule.model_names,
         &rule.frameworks,
+        &rule.groups,
     ];
     let lists_fit = lists.into_iter().flatten().all(|list| {
         list.len() <= limits::PATTERNS_MAX
             && list.iter().all(|pattern| pattern.len() <= limits::PATTERN_MAX_BYTES)
     });
     let condition = rule.condition.as_ref().map_or(0, String::len);
-    lists_fit && condition <= limits::CONDITION_MAX_BYTES
+    let approvers_fit = match &rule.effect {
+        Effect::RequireApproval(RequireApproval {
+            approvers: Approvers::Reviewers(it), ..
+        }) => {
+            (1..=limits::REVIEWERS_MAX).contains(&it.count)
+                && text::groups("groups", it.groups.iter().flatten()).is_ok()
+        }
+        Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) | Effect::Throttle(_) => {
+            true
+        }
+    };
+    lists_fit && approvers_fit && condition <= limits::CONDITION_MAX_BYTES
 }
 
 /// Limits the stored form of the whole policy.

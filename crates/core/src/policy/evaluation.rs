@@ -34,6 +34,8 @@ pub struct Evaluation {
     pub policy_epoch: u64,
     /// [`crate::agent::Agent::policy_digest`] of the agent.
     pub agent: Hash,
+    /// [`crate::person::PersonFacts::digest`] of the person on whose behalf the agent acts.
+    pub person: Option<Hash>,
     /// The time of the result. The core refuses an old one.
     pub at: Millis,
 }

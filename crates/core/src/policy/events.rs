@@ -71,10 +71,11 @@ fn rule_data(rule: &Rule) -> Value {
         "model_providers": rule.model_providers,
         "model_names": rule.model_names,
         "frameworks": rule.frameworks,
+        "groups": rule.groups,
         "signed": rule.signed,
         "condition": rule.condition,
     }));
-    members.extend(object(match rule.effect {
+    members.extend(object(match &rule.effect {
         Effect::Allow(allow) => json!({ "max_ttl": allow.max_ttl_s }),
         Effect::Deny(()) => json!({}),
         Effect::Throttle(throttle) => json!({
@@ -82,7 +83,11 @@ fn rule_data(rule: &Rule) -> Value {
             "window_seconds": throttle.window_s,
             "per": throttle.per.as_str(),
         }),
-        Effect::RequireApproval(approval) => json!({ "approval_ttl": approval.approval_ttl_s }),
+        Effect::RequireApproval(approval) => json!({
+            "approval_ttl": approval.approval_ttl_s,
+            "single_use": approval.single_use,
+            "approvers": approval.approvers.to_json(),
+        }),
     }));
     members.retain(|_, value| !value.is_null());
     Value::Object(members)

@@ -24,7 +24,8 @@ pub use evaluation::{Evaluation, PolicyDecision, PolicyResult};
 pub use events::PolicyEvent;
 pub use records::{Policies, Policy};
 pub use rules::{
-    Allow, CheckedRules, Effect, Per, RequireApproval, Rule, RuleRef, Rules, Throttle,
+    Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Reviewers, Rule, RuleRef, Rules,
+    Throttle,
 };
 pub(crate) use throttles::{ThrottleCheck, check as check_throttles};
 pub use windows::{Counted, ThrottleKey, Window};

@@ -1,6 +1,6 @@
 //! Rules, and their stored form.
 
-use std::{ops::Deref, sync::Arc};
+use std::{collections::BTreeSet, ops::Deref, sync::Arc};
 
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
@@ -43,15 +43,85 @@ pub struct Throttle {
 }
 
 /// Parameters of [`Effect::RequireApproval`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequireApproval {
     /// The lifetime of an approval, in which it is answered and the token is collected.
     pub approval_ttl_s: Seconds,
+    /// Whether the token works once, whatever its request says.
+    pub single_use: bool,
+    pub approvers: Approvers,
+}
+
+stored_enum! {
+    /// Those who have to approve a request.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum Approvers {
+        1 => Reviewers(Reviewers),
+        /// The person on whose behalf the agent acts. Without one, the rule denies.
+        2 => Subject(()),
+    }
+}
+
+/// Callers with the permission to answer approvals, independent of the request and of each other.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reviewers {
+    /// The groups of which each must be in one; `None` for any person or key.
+    pub groups: Option<BTreeSet<String>>,
+    /// 1 to [`limits::REVIEWERS_MAX`].
+    pub count: u8,
+    /// Whether a local person is independent of the issuer of their sign-in link.
+    pub allow_local: bool,
+}
+
+impl RequireApproval {
+    /// Returns whether every approval on these terms also meets those of `other`.
+    pub fn satisfies(&self, other: &Self) -> bool {
+        let has_approvers = match (&self.approvers, &other.approvers) {
+            (Approvers::Reviewers(own), Approvers::Reviewers(other)) => {
+                let is_within = |wanted| own.groups.as_ref().is_some_and(|it| it.is_subset(wanted));
+                own.count >= other.count
+                    && own.allow_local <= other.allow_local
+                    && other.groups.as_ref().is_none_or(is_within)
+            }
+            (own, other) => own == other,
+        };
+        has_approvers && self.single_use >= other.single_use
+    }
+}
+
+impl Default for Approvers {
+    fn default() -> Self {
+        Self::Reviewers(Reviewers { groups: None, count: 1, allow_local: false })
+    }
+}
+
+impl Approvers {
+    /// Returns the number of those who have to approve.
+    pub fn count(&self) -> usize {
+        match self {
+            Self::Reviewers(reviewers) => reviewers.count.into(),
+            Self::Subject(()) => 1,
+        }
+    }
+
+    /// Returns the form in requests, responses and events.
+    pub fn to_json(&self) -> serde_json::Value {
+        match self {
+            Self::Subject(()) => serde_json::json!({ "subject": true }),
+            Self::Reviewers(Reviewers { groups, count, allow_local }) => {
+                let mut members = serde_json::json!({ "count": count, "allow_local": allow_local });
+                if let Some(groups) = groups {
+                    members["groups"] = serde_json::json!(groups);
+                }
+                members
+            }
+        }
+    }
 }
 
 stored_enum! {
     /// The effect of a rule on a request that it matches.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum Effect {
         /// Grants the token.
         1 => Allow(Allow),
@@ -69,7 +139,7 @@ impl Effect {
     pub const NAMES: [&'static str; 4] = ["allow", "deny", "throttle", "require_approval"];
 
     /// Returns the name in the API.
-    pub const fn as_str(self) -> &'static str {
+    pub const fn as_str(&self) -> &'static str {
         let [allow, deny, throttle, require_approval] = Self::NAMES;
         match self {
             Self::Allow(_) => allow,
@@ -81,7 +151,7 @@ impl Effect {
 
     /// Returns the rank. Of two matching rules with the same priority, the one with the smaller
     /// rank decides.
-    pub const fn rank(self) -> u8 {
+    pub const fn rank(&self) -> u8 {
         match self {
             Self::Deny(()) => 0,
             Self::RequireApproval(_) => 1,
@@ -110,6 +180,8 @@ pub struct Rule {
     pub model_names: Option<Vec<String>>,
     /// Frameworks of agents.
     pub frameworks: Option<Vec<String>>,
+    /// Groups of the person on whose behalf the agent acts.
+    pub groups: Option<Vec<String>>,
     /// Whether the agent must have signed the request, or must not.
     pub signed: Option<bool>,
     /// A CEL expression.

@@ -1,13 +1,13 @@
 //! Commands on protected resources.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_token::scope;
 use serde::{Deserialize, Serialize};
 
-use super::{ProtectedResource, ProtectedResourceEvent, ResourceScope, TokenFormat};
+use super::{PersonClaim, ProtectedResource, ProtectedResourceEvent, ResourceScope, TokenFormat};
 use crate::{
-    Decide, Decided, Decision, Millis, Refusal, ResourceKind, State, agent,
+    Decide, Decided, Decision, Millis, Refusal, ResourceKind, Seconds, State, agent,
     audited::set,
     authority::caller::Caller,
     id::{AgentId, ResourceId},
@@ -38,6 +38,12 @@ pub struct CreateResource {
     pub agent: Option<AgentId>,
     /// The URL of a page for developers.
     pub documentation: Option<String>,
+    /// The lifetime of the tokens of its grants.
+    pub token_ttl_s: Seconds,
+    /// The facts about a person that its tokens, introspection and forward auth reveal.
+    pub person_claims: BTreeSet<PersonClaim>,
+    /// The types of authorization details that its tokens can have; `None` for all.
+    pub detail_types: Option<Vec<String>>,
 }
 
 impl Decide for CreateResource {
@@ -58,6 +64,9 @@ impl Decide for CreateResource {
             token_format: self.token_format,
             agent: self.agent,
             documentation: self.documentation.clone(),
+            token_ttl_s: self.token_ttl_s,
+            person_claims: self.person_claims.clone(),
+            detail_types: self.detail_types.clone(),
             created_at,
             updated_at: created_at,
         };
@@ -108,6 +117,11 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
     if let Some(page) = &resource.documentation {
         text::filled("documentation", page, limits::DOCUMENTATION_URL_MAX_CHARS)?;
     }
+    if !(1..=limits::TTL_MAX_S).contains(&resource.token_ttl_s) {
+        return Err(invalid("token_ttl", format!("must be between 1 and {}", limits::TTL_MAX_S)));
+    }
+    let types = resource.detail_types.iter().flatten();
+    text::list("detail_types", types, limits::DETAIL_TYPES_MAX, limits::TARGET_SERVICE_MAX_CHARS)?;
     // The agent that the resource has already can be revoked and forgotten by now.
     let known = state.resources.get(&resource.id).and_then(|known| known.agent);
     match resource.agent.filter(|agent| known != Some(*agent)) {
@@ -131,16 +145,22 @@ pub struct UpdateResource {
     pub agent: Option<Option<AgentId>>,
     /// Another page for developers.
     pub documentation: Option<Option<String>>,
+    pub token_ttl_s: Option<Seconds>,
+    pub person_claims: Option<BTreeSet<PersonClaim>>,
+    pub detail_types: Option<Option<Vec<String>>>,
 }
 
 impl UpdateResource {
-    /// Returns whether the command changes only the scopes or the agent of the resource.
+    /// Returns whether the command changes only the agent of the resource, or limits on its tokens.
     pub(crate) fn only_sets_limits(&self) -> bool {
         let Self {
             id: _,
             scopes: _,
             default_scope: _,
             agent: _,
+            token_ttl_s: _,
+            person_claims: _,
+            detail_types: _,
             name,
             token_format,
             documentation,
@@ -162,6 +182,9 @@ impl Decide for UpdateResource {
         set(&mut new.token_format, &self.token_format, "token_format", &mut changed);
         set(&mut new.agent, &self.agent, "agent_id", &mut changed);
         set(&mut new.documentation, &self.documentation, "documentation", &mut changed);
+        set(&mut new.token_ttl_s, &self.token_ttl_s, "token_ttl", &mut changed);
+        set(&mut new.person_claims, &self.person_claims, "person_claims", &mut changed);
+        set(&mut new.detail_types, &self.detail_types, "detail_types", &mut changed);
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }

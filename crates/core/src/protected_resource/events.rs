@@ -37,6 +37,9 @@ fn data(resource: &ProtectedResource) -> Data {
         "scopes": scopes.collect::<Vec<_>>(),
         "default_scope": resource.default_scope,
         "token_format": resource.token_format.as_str(),
+        "token_ttl": resource.token_ttl_s,
+        "person_claims": resource.person_claims.iter().map(|it| it.as_str()).collect::<Vec<_>>(),
+        "detail_types": resource.detail_types,
         "agent_id": resource.agent.map(|agent| agent.to_string()),
         "documentation": resource.documentation.as_deref().map(without_secrets),
     }))

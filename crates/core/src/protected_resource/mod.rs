@@ -12,4 +12,4 @@ mod tests;
 
 pub use commands::{CreateResource, DeleteResource, UpdateResource};
 pub use events::ProtectedResourceEvent;
-pub use records::{ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};
+pub use records::{PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};

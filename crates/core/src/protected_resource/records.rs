@@ -1,12 +1,12 @@
 //! Protected resources as the state keeps them.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis,
+    Millis, Seconds,
     codec::{self, stored_tags},
     collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, OrgId, ResourceId, Tenant},
@@ -20,6 +20,17 @@ stored_tags! {
         1 => Jwt = "jwt",
         /// A JWT after `rai_live_` or `rai_test_`, which scanners for leaked secrets find.
         2 => Prefixed = "prefixed",
+    }
+}
+
+stored_tags! {
+    /// A fact about a person that a service can get.
+    pub enum PersonClaim {
+        1 => Email = "email",
+        2 => Name = "name",
+        3 => Groups = "groups",
+        /// The issuer and the subject at the identity provider.
+        4 => SubId = "sub_id",
     }
 }
 
@@ -51,6 +62,12 @@ pub struct ProtectedResource {
     pub agent: Option<AgentId>,
     /// The URL of a page for developers.
     pub documentation: Option<String>,
+    /// The lifetime of the tokens of its grants.
+    pub token_ttl_s: Seconds,
+    /// The facts about a person that its tokens, introspection and forward auth reveal.
+    pub person_claims: BTreeSet<PersonClaim>,
+    /// The types of authorization details that its tokens can have; `None` for all.
+    pub detail_types: Option<Vec<String>>,
     /// The time of creation.
     pub created_at: Millis,
     /// The time of the last change.

@@ -16,14 +16,19 @@ use crate::{
     billing::{EventDay, Plan, TokenCount},
     cluster::{Restoration, TrustAnchor},
     codec::stored_enum,
+    collections::Record as _,
     dns_domain::{DnsDomain, DomainStatus},
+    grant::Grant,
     id::{AgentId, ApiKeyId, OrgId, Tenant, TokenId, WebhookId},
     idempotency::IdempotencyRecord,
+    identity_provider::IdentityProvider,
     operator_key::OperatorKey,
     organization::{Organization, Settings},
-    person::{KnownPerson, PersonId},
+    person::Person,
     policy::{Policy, ThrottleKey, Window},
     protected_resource::ProtectedResource,
+    scim_user::ScimUser,
+    session::Session,
     signing_key::SigningKey,
     token::{DenialReason, LiveToken, Origin, RequestId, TokenDetails},
     trust::{Identity, TrustedIssuer},
@@ -180,6 +185,10 @@ contents! { state, no_other;
         id.0, state.restore_origin(id, origin),
         needs state.tokens.get(id).is_some_and(|token| state.tokens.lists.contains(&token.live)),
         "the origin of a token that is not listed";
+    14 TokenConsumed((id, attempt) => (TokenId, Hash)):
+        state.tokens.consumed.iter().map(|(id, attempt)| (*id, *attempt)),
+        id.0, state.tokens.consumed.insert(id, attempt),
+        needs state.tokens.get(id).is_some(), "the consumption of an unknown token";
     20 Policy(policy => Arc<Policy>): state.policies.values().cloned(),
         policy.id.0, state.policies.insert(policy),
         needs state.organizations.contains(&policy.tenant.org),
@@ -271,16 +280,42 @@ contents! { state, no_other;
         identity.id.0, state.identities.insert(identity),
         needs state.agents.tenant_of(identity.agent) == Some(identity.tenant),
         "an identity of an unknown agent";
-    74 Person((tenant, id, known) => (Tenant, PersonId, KnownPerson)):
-        state.persons.known.iter().map(|((tenant, id), known)| (*tenant, *id, *known)),
-        [tenant.chain_key(), id.to_string().into_bytes()].concat(),
-        state.persons.known.insert((tenant, id), known),
-        needs state.organizations.contains(&tenant.org), "a person of an unknown organisation";
     76 Settings((tenant, settings) => (Tenant, Settings)):
-        state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, *settings)),
+        state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, settings.clone())),
         tenant.chain_key(), state.organizations.configure(tenant, settings),
         needs state.organizations.contains(&tenant.org) && *settings != Settings::default(),
         "settings of an unknown organisation, or the default ones";
+    80 IdentityProvider(provider => Arc<IdentityProvider>): state.identity_providers.values().cloned(),
+        provider.id.0, state.identity_providers.insert(provider),
+        needs state.organizations.contains(&provider.org),
+        "an identity provider of an unknown organisation";
+    81 Person(person => Arc<Person>): state.people.values().cloned(),
+        person.id.0, state.people.insert(person),
+        needs state.organizations.contains(&person.org), "a person of an unknown organisation",
+        unique person.secrets().iter().flatten().all(|secret| {
+            no_other(state.people.by_secret(secret).map(|found| found.id == person.id))
+        }), "two people with the same link";
+    82 Session(session => Arc<Session>): state.sessions.values().cloned(),
+        session.id.0, state.sessions.insert(session),
+        needs state.organizations.contains(&session.org), "a session of an unknown organisation",
+        unique no_other(state.sessions.by_secret(&session.secret_hash).map(|it| it.id == session.id)),
+        "two sessions with the same secret";
+    83 Grant(grant => Arc<Grant>): state.grants.values().cloned(),
+        grant.id.0, state.grants.insert(grant),
+        needs state.organizations.contains(&grant.tenant.org), "a grant of an unknown organisation";
+    84 ScimUser(user => Arc<ScimUser>): state.scim_users.values().cloned(),
+        user.id.0, {
+            let provider = user.provider;
+            state.scim_users.insert(user);
+            if !state.identity_providers.contains(&provider) {
+                state.scim_users.orphan(provider);
+            }
+        },
+        needs state.organizations.contains(&user.org), "a SCIM user of an unknown organisation",
+        unique user.link.iter().map(|link| state.scim_users.by_secret(link))
+            .chain(user.keys().map(|key| state.scim_users.with(user.provider, key)))
+            .all(|found| no_other(found.map(|it| it.id == user.id))),
+        "two SCIM users with the same name or link";
     190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),
         crate::codec::encode(anchor), state.suspended_anchors.insert(anchor),
         needs state.restored.is_some(), "a suspended trust anchor without a restoration";

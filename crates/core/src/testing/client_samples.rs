@@ -1,11 +1,13 @@
 //! Samples of OAuth clients, protected resources and trusted issuers, and of tokens that derive from
 //! others.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_token::{Algorithm, NamedKey, PublicKey};
 
-use crate::{agent::*, id::*, protected_resource::*, testing::world::*, token::*, trust::*};
+use crate::{
+    agent::*, id::*, limits, protected_resource::*, testing::world::*, token::*, trust::*,
+};
 
 pub fn res(n: u128) -> ResourceId {
     ResourceId::from_ulid(n)
@@ -45,6 +47,9 @@ pub fn new_resource(n: u8) -> CreateResource {
         token_format: TokenFormat::Jwt,
         agent: None,
         documentation: None,
+        token_ttl_s: limits::GRANT_TOKEN_TTL_DEFAULT_S,
+        person_claims: BTreeSet::new(),
+        detail_types: None,
     }
 }
 
@@ -57,6 +62,9 @@ pub fn update_resource(n: u128) -> UpdateResource {
         token_format: None,
         agent: None,
         documentation: None,
+        token_ttl_s: None,
+        person_claims: None,
+        detail_types: None,
     }
 }
 
@@ -107,11 +115,11 @@ pub fn new_identity(n: u128, of: u128, issuer: u128) -> AddIdentity {
 }
 
 /// Returns the proof that a token of an unchanged issuer is valid.
-pub fn proof(issuer: u128, identity: Option<u128>, nonce: u8) -> ForeignProof {
+pub fn proof(issuer: u128, identity: u128, nonce: u8) -> ForeignProof {
     ForeignProof {
         issuer: tis(issuer),
         epoch: 0,
-        identity: identity.map(idn),
+        identity: idn(identity),
         subject: "job".into(),
         nonce: hash(nonce),
         issued_s: Some(S0),

@@ -2,6 +2,7 @@
 //! the feature `testing`.
 
 pub mod client_samples;
+pub mod people_samples;
 pub mod samples;
 mod shortcuts;
 pub mod world;

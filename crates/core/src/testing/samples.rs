@@ -27,6 +27,7 @@ pub fn rule(effect: Effect) -> Rule {
         model_providers: None,
         model_names: None,
         frameworks: None,
+        groups: None,
         signed: None,
         condition: None,
     }
@@ -37,7 +38,12 @@ pub fn throttle(limit: u64, per: Per) -> Rule {
 }
 
 pub fn approval_rule() -> Rule {
-    rule(Effect::RequireApproval(RequireApproval { approval_ttl_s: 60 }))
+    rule(Effect::RequireApproval(require_approval(60)))
+}
+
+/// Returns the parameters of a rule that requires one reviewer.
+pub fn require_approval(approval_ttl_s: Seconds) -> RequireApproval {
+    RequireApproval { approval_ttl_s, single_use: false, approvers: Approvers::default() }
 }
 
 pub fn new_policy(n: u128, rules: Vec<Rule>) -> CreatePolicy {
@@ -70,7 +76,8 @@ pub fn apply_policies(commands: impl IntoIterator<Item = ChangeOfPolicy>) -> Act
 
 /// Returns the command for a request of agent `of` that the policies do not grant.
 pub fn deny_token(n: u128, of: u128, evaluation: Evaluation) -> DenyToken {
-    DenyToken { request: new_request(of, 300), evaluation, id: apr(n) }
+    let public_url = "https://auth.example".into();
+    DenyToken { request: new_request(of, 300), evaluation, id: apr(n), public_url }
 }
 
 pub fn wh(n: u128) -> WebhookId {

@@ -157,6 +157,8 @@ pub fn new_request(of: u128, ttl_s: Seconds) -> TokenRequest {
         ttl_s,
         target_service: "any".into(),
         intent: None,
+        details: None,
+        single_use: false,
         approval: None,
         signed: None,
         has_prefix: true,
@@ -205,6 +207,7 @@ pub fn evaluation(of: u128, at: Seconds, decision: PolicyDecision) -> Evaluation
         result: PolicyResult { throttles: Vec::new(), decision },
         policy_epoch: 0,
         agent: hash(of as u8),
+        person: None,
         at: at.saturating_mul(1000),
     }
 }
@@ -304,6 +307,7 @@ impl World {
             result: PolicyResult { throttles, decision },
             policy_epoch: self.state.policies.epoch(agent.tenant),
             agent: agent.policy_digest(),
+            person: None,
             at: self.state.clock,
         }
     }

@@ -10,14 +10,18 @@ use crate::{
     billing::*,
     cluster::*,
     dns_domain::*,
+    grant::*,
     id::*,
+    identity_provider::*,
     operator_key::*,
     organization::*,
     person::*,
     policy::*,
     protected_resource::*,
+    scim_user::*,
+    session::*,
     signing_key::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     trust::*,
     webhook::*,
@@ -34,6 +38,19 @@ struct Row {
 }
 
 const AGENT: Actor = Actor::Agent(AgentId::from_ulid(1));
+/// Person 1 without a session.
+const SIGNING_IN: Actor = Actor::Person(PersonId::from_ulid(1));
+/// Provider 1, with its secret for SCIM.
+const PROVIDER: Actor = Actor::Provider(ProviderId::from_ulid(1));
+/// Any person with a session, whatever their roles are. Person 2 stands for them.
+const PERSON: Actor = Actor::Person(PersonId::from_ulid(2));
+
+/// Returns a state in which all these callers exist.
+fn world() -> World {
+    let mut world = World::with_people();
+    world.join(2, &["member"]);
+    world
+}
 
 fn row(
     command: impl Into<Action>,
@@ -72,7 +89,11 @@ fn rows() -> Vec<Row> {
         row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),
         row(RevokeToken(TokenRef::Id(tok(1))), &[TokensRevoke], &[AGENT]),
         row(deny_token(1, 1, denied), &[TokensIssue], &[AGENT]),
-        row(RevokePerson(PersonId::of("i", "s")), &[TokensRevoke], &[]),
+        row(
+            ConsumeToken { token: new_token(9, 1, S0, 300).fingerprint(), attempt: hash(1) },
+            &[],
+            &[NODE],
+        ),
         row(UseAssertion(signed(1, S0)), &[], &[AGENT]),
         row(new_resource(1), &[ResourcesWrite], &[]),
         row(update_resource(1), &[ResourcesWrite], &[]),
@@ -94,8 +115,8 @@ fn rows() -> Vec<Row> {
         row(update_policy(1), &[PoliciesWrite], &[]),
         row(DeletePolicy(pol(1)), &[PoliciesWrite], &[]),
         row(apply_policies([]), &[PoliciesWrite], &[]),
-        row(Approve(apr(1)), &[ApprovalsWrite], &[]),
-        row(DenyApproval { id: apr(1), reason: None }, &[ApprovalsWrite], &[]),
+        row(Approve(apr(1)), &[ApprovalsWrite], &[PERSON]),
+        row(DenyApproval { id: apr(1), reason: None }, &[ApprovalsWrite], &[PERSON]),
         row(new_webhook(1), &[WebhooksWrite, AuditRead], &[]),
         row(update_webhook(1), &[WebhooksWrite, AuditRead], &[]),
         row(DeleteWebhook(wh(1)), &[WebhooksWrite], &[]),
@@ -116,6 +137,47 @@ fn rows() -> Vec<Row> {
         row(an_operation(ClusterOperation::BackupOrdered(2)), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::KeyFileGiven(2)), &[], &[NODE]),
     ]
+    .into_iter()
+    .chain(rows_of_people())
+    .collect()
+}
+
+fn rows_of_people() -> Vec<Row> {
+    use Permission::{GrantsWrite, PeopleWrite, TokensRevoke};
+    const ALL: &[Permission] = &Permission::ALL;
+    let sign_in = SignIn { account: account(1), groups: BTreeSet::new(), session: new_session(9) };
+    vec![
+        row(AdoptApiKey(key(2)), ALL, &[]),
+        row(new_provider(9), ALL, &[]),
+        row(update_provider(1, |it| it.enabled = Some(false)), ALL, &[]),
+        row(SetScimSecret { id: idp(1), secret_hash: None }, ALL, &[]),
+        row(DeleteIdentityProvider(idp(1)), ALL, &[]),
+        row(new_person(9, &[Role::Member]), ALL, &[SETUP]),
+        row(new_link(9, 9), ALL, &[SETUP]),
+        row(suspend_person(1, true), &[PeopleWrite], &[]),
+        row(RevokePersonTokens(usr(1)), &[TokensRevoke], &[]),
+        row(ErasePerson(usr(1)), &[PeopleWrite], &[]),
+        row(UnblockPerson(usr(1)), ALL, &[]),
+        row(AdmitPerson { id: usr(1), account: account(1) }, &[], &[AGENT]),
+        row(sign_in, &[], &[SIGNING_IN]),
+        row(sign_in_with_link(1, 1, 9).action, &[], &[SIGNING_IN]),
+        row(EndSession(ses(1)), &[], &[PERSON]),
+        row(new_scim_user(1), &[], &[PROVIDER]),
+        row(EndScimUser { id: scim(1), deletes: true }, &[], &[PROVIDER]),
+        row(new_consent(1), &[], &[PERSON]),
+        row(EndGrant(grt(1)), &[GrantsWrite], &[PERSON]),
+        row(RevokeRefreshToken(grt(1)), &[TokensRevoke], &[AGENT]),
+        row(ReportReuse(GrantUse { grant: grt(1), presented: Presented::Code(()) }), &[], &[AGENT]),
+    ]
+}
+
+impl Row {
+    /// Returns whether the command changes what both environments share.
+    fn is_organization_wide(&self) -> bool {
+        let wide = [Permission::DomainsWrite, Permission::BillingWrite, Permission::PeopleWrite];
+        self.permissions.iter().any(|permission| wide.contains(permission))
+            || matches!(self.command, Action::RevokePersonTokens(_))
+    }
 }
 
 fn rotate_webhook_secret() -> RotateWebhookSecret {
@@ -139,7 +201,17 @@ fn domain_check() -> RecordDomainCheck {
 
 /// Checks the caller of a command, but not the command.
 fn check_caller(world: &World, actor: Actor, command: &Action) -> Result<(), Refusal> {
-    admit(&world.state, world.state.clock, actor, command.rules().callers).map(|_| ())
+    let credential = match actor {
+        PERSON => Some(Credential::Session((ses(2), Environment::Live))),
+        PROVIDER => Some(Credential::ScimSecret(SCIM_SECRET)),
+        _ => None,
+    };
+    check(world, &Command { credential, ..crate::testing::world::command(actor, command.clone()) })
+}
+
+fn check(world: &World, command: &Command) -> Result<(), Refusal> {
+    let (state, callers) = (&world.state, command.action.rules().callers);
+    admit(state, state.clock, command.actor, command.credential.as_ref(), callers).map(drop)
 }
 
 fn is_forbidden(result: &Result<(), Refusal>) -> bool {
@@ -167,9 +239,9 @@ fn the_table_has_a_row_for_every_command() {
 
 #[test]
 fn a_command_needs_exactly_the_rights_in_its_row() {
-    let world = World::new();
+    let world = world();
     for Row { command, permissions, others } in rows() {
-        for actor in [AGENT, OPERATOR, NODE, SETUP] {
+        for actor in [AGENT, OPERATOR, NODE, SETUP, SIGNING_IN, PROVIDER, PERSON] {
             let result = check_caller(&world, actor, &command);
             let is_allowed = others.contains(&actor);
             assert_eq!(result.is_ok(), is_allowed, "{actor:?}: {command:?}");
@@ -195,17 +267,77 @@ fn a_command_needs_exactly_the_rights_in_its_row() {
 fn a_test_key_cannot_change_resources_of_the_whole_organization() {
     let world = World::new();
     let mut organization_wide = 0;
-    for Row { command, permissions, .. } in rows() {
-        let is_organization_wide = permissions.iter().any(|permission| {
-            [Permission::DomainsWrite, Permission::BillingWrite].contains(permission)
-        });
+    for row in rows() {
+        let (is_organization_wide, Row { command, permissions, .. }) =
+            (row.is_organization_wide(), row);
         organization_wide += usize::from(is_organization_wide);
         let result = check_caller(&world, ALICE_TEST, &command);
         let is_allowed = !permissions.is_empty() && !is_organization_wide;
         assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
     }
-    assert_eq!(organization_wide, 4);
+    assert_eq!(organization_wide, 15);
+}
+
+/// Returns whether a role gives a permission, as the documentation lists it.
+fn gives(role: Role, environment: Environment, permission: Permission) -> bool {
+    let name = permission.as_str();
+    let is_for_test_keys = !["domains:write", "billing:write", "people:write"].contains(&name);
+    match role {
+        Role::Member => false,
+        Role::Approver => ["approvals:read", "approvals:write", "agents:read"].contains(&name),
+        Role::Developer if environment == Environment::Test => is_for_test_keys,
+        Role::Auditor | Role::Developer => name.ends_with(":read"),
+        Role::Admin => true,
+    }
+}
+
+#[test]
+fn a_person_can_give_the_commands_of_a_key_with_the_permissions_of_their_role() {
+    for (role, environment) in
+        Role::ALL.into_iter().flat_map(|it| Environment::ALL.map(|env| (it, env)))
+    {
+        let mut world = world();
+        world.join(3, &[role.as_str()]);
+        let has = |permission: &Permission| gives(role, environment, *permission);
+        let held = world.state.permissions_of(&world.state.people[&usr(3)], environment);
+        assert_eq!(held, Permission::ALL.into_iter().filter(has).collect(), "{role:?}");
+        for row in rows() {
+            let is_permitted = !row.permissions.is_empty()
+                && row.permissions.iter().all(has)
+                && (environment == Environment::Live || !row.is_organization_wide());
+            let is_allowed = is_permitted || row.others.contains(&PERSON);
+            let result = check(&world, &in_session(3, 3, environment, row.command.clone()));
+            let found = (result.is_ok(), is_forbidden(&result));
+            assert_eq!(
+                found,
+                (is_allowed, !is_allowed),
+                "{role:?} {environment:?}: {:?}",
+                row.command
+            );
+        }
+    }
+}
+
+#[test]
+fn a_session_or_a_secret_for_scim_works_only_for_its_holder() {
+    let mut world = world();
+    world.events(ALICE, new_provider(2).into());
+    let session = |n| Some(Credential::Session((ses(n), Environment::Live)));
+    for (actor, credential) in [
+        (PERSON, session(1)),
+        (PERSON, session(9)),
+        (PROVIDER, None),
+        (PROVIDER, session(2)),
+        (PROVIDER, Some(Credential::ScimSecret(hash(1)))),
+        (Actor::Provider(idp(2)), None),
+        (Actor::Provider(idp(2)), Some(Credential::ScimSecret(SCIM_SECRET))),
+    ] {
+        for row in rows() {
+            let command = Command { credential: credential.clone(), ..command(actor, row.command) };
+            assert_eq!(check(&world, &command), Err(Refusal::CallerUnknown(())), "{command:?}");
+        }
+    }
 }
 
 /// Returns callers without a working key: the reason, the state, and the caller.
@@ -258,11 +390,11 @@ fn a_caller_without_a_working_key_can_give_no_command() {
 }
 
 #[test]
-fn the_keys_of_a_suspended_organization_can_give_no_command() {
-    let mut world = World::new();
+fn the_callers_of_a_suspended_organization_can_give_no_command() {
+    let mut world = world();
     world.events(OPERATOR, restrict_org(1, Some(true)));
     for Row { command, permissions, .. } in rows() {
-        for actor in [ALICE, ALICE_TEST] {
+        for actor in [ALICE, ALICE_TEST, PERSON, PROVIDER] {
             let result = check_caller(&world, actor, &command);
             assert_eq!(result, Err(Refusal::OrganizationSuspended(())), "{command:?}");
         }

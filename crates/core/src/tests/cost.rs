@@ -8,6 +8,7 @@
 mod batches;
 mod clients;
 mod large_items;
+mod people;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -23,7 +24,6 @@ use crate::{
     limits,
     operator_key::*,
     organization::*,
-    person::*,
     policy::*,
     protected_resource::*,
     signing_key::*,
@@ -70,7 +70,6 @@ fn small() -> World {
         (ALICE, new_domain(1, "a.example")),
         (ALICE, new_client(4).into()),
         (ALICE, new_issuer(1, IssuerKind::Workload).into()),
-        (ALICE, new_issuer(2, IssuerKind::IdentityProvider).into()),
         (ALICE, new_identity(1, 4, 1).into()),
         (ALICE, new_resource(1).into()),
         (OPERATOR, Action::CreateOperatorKey(new_operator(2))),
@@ -80,6 +79,7 @@ fn small() -> World {
         world.run_as(actor, action).expect("accepted");
     }
     clients::add_chain(&mut world);
+    people::add(&mut world);
     add_current_approval(&mut world);
     let outbox = world.state.webhooks.outboxes.get_mut(&wh(1)).expect("created");
     Arc::make_mut(outbox).log.push_back(delivery(1));
@@ -100,6 +100,9 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
         status: ApprovalStatus::Pending,
         created_at: T0,
         expires_at: T0 + 600_000,
+        details: None,
+        single_use: false,
+        reviews: Vec::new(),
         answered_by: None,
         answered_at: None,
         token: None,
@@ -192,6 +195,7 @@ fn large() -> World {
         state.retired_secrets.insert(hash_of(n + MANY), org(2), T0 + 9);
     }
     clients::fill(state);
+    people::fill(state);
     // Approvals up to the limit: the state forgets one to make room for the next.
     for n in 2 * MANY..limits::APPROVALS_PER_TENANT_MAX as u128 {
         state.approvals.insert(denied(new_id(n), agent(1)));
@@ -233,7 +237,7 @@ fn large() -> World {
 }
 
 /// Returns each command except [`UNMEASURED`], such that both states accept it.
-fn commands(world: &World) -> Vec<(Actor, Action)> {
+fn commands(world: &World) -> Vec<Command> {
     let most = limits::THROTTLES_PER_EVALUATION_MAX as u16;
     let rule = |rule| RuleRef { policy: pol(1), rule };
     let evaluation = |decision| world.evaluate(1, (0..most).map(rule).collect(), decision);
@@ -315,6 +319,8 @@ fn commands(world: &World) -> Vec<(Actor, Action)> {
     ]
     .into_iter()
     .chain(clients::commands(world))
+    .map(|(actor, action)| command(actor, action))
+    .chain(people::commands(world))
     .collect()
 }
 
@@ -343,8 +349,7 @@ fn time(world: &World, command: &Command) -> Duration {
 
 /// Returns the median time of all commands in the small state.
 fn median_time(small: &World) -> Duration {
-    let commands = commands(small).into_iter();
-    median(commands.map(|(actor, action)| time(small, &command(actor, action))).collect())
+    median(commands(small).iter().map(|command| time(small, command)).collect())
 }
 
 fn median(mut times: Vec<Duration>) -> Duration {
@@ -356,19 +361,16 @@ fn median(mut times: Vec<Duration>) -> Duration {
 fn the_cost_of_a_command_does_not_grow_with_the_state() {
     let (small, large) = (small(), large());
     let (small_commands, large_commands) = (commands(&small), commands(&large));
-    let names = small_commands.iter().map(|(_, action)| action.variant()).chain([UNMEASURED]);
+    let names = small_commands.iter().map(|it| it.action.variant()).chain([UNMEASURED]);
     assert_eq!(names.collect::<BTreeSet<_>>(), BTreeSet::from(Action::VARIANTS));
-    let time_of = |world: &World, (actor, action): &(Actor, Action)| {
-        time(world, &command(*actor, action.clone()))
-    };
     let small_times: Vec<Duration> =
-        small_commands.iter().map(|command| time_of(&small, command)).collect();
+        small_commands.iter().map(|command| time(&small, command)).collect();
     let median = median(small_times.clone());
     let mut slow = Vec::new();
     for (command, small_time) in large_commands.iter().zip(&small_times) {
-        let large_time = time_of(&large, command);
+        let large_time = time(&large, command);
         if large_time > median.max(*small_time) * BUDGET {
-            slow.push(format!("{:?}: {small_time:?}, then {large_time:?}", command.1));
+            slow.push(format!("{:?}: {small_time:?}, then {large_time:?}", command.action));
         }
     }
     assert!(slow.is_empty(), "more than {BUDGET} times {median:?}:\n{}", slow.join("\n"));

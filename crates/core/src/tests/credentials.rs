@@ -6,9 +6,12 @@ use crate::{
     agent::*,
     api_key::*,
     id::*,
+    identity_provider::*,
     organization::*,
+    person::*,
     policy::*,
-    testing::{client_samples::*, samples::*, world::*},
+    session::*,
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     trust::*,
     *,
@@ -22,11 +25,13 @@ const AGENT_KEYS: &[&str] = &["AgentSecret", "AgentSignature"];
 const UNSIGNED: &[&str] = &["AgentSecret", "Workload"];
 const WORKLOAD: &[&str] = &["Workload"];
 const OF_AGENT: &[&str] = &["AgentSecret", "AgentSignature", "Workload"];
-const ALL: &[&str] = &["ApiKeySecret", "AgentSecret", "AgentSignature", "Workload"];
+const SESSION: &[&str] = &["Session"];
+const SCIM: &[&str] = &["ScimSecret"];
+const ALL: &[&str] = &Credential::VARIANTS;
 
 /// Returns a world with API key 9, which Alice has created, and in which agent 1 runs as a workload.
 fn world() -> World {
-    let mut world = World::new();
+    let mut world = World::with_people();
     world.events(ALICE, new_key(9, 1, Environment::Live).into());
     world.events(ALICE, new_issuer(1, IssuerKind::Workload).into());
     world.events(ALICE, new_identity(1, 1, 1).into());
@@ -65,9 +70,15 @@ fn in_flight() -> Vec<Command> {
     let of_agents = [
         Credential::AgentSecret(0),
         Credential::AgentSignature(0),
-        Credential::Workload(proof(1, Some(1), 1)),
+        Credential::Workload(proof(1, 1, 1)),
     ];
-    of_keys.into_iter().map(of_key).chain(of_agents.iter().flat_map(of_agent)).collect()
+    let others = [by_person(1, EndSession(ses(1))), by_provider(new_scim_user(1))];
+    of_keys
+        .into_iter()
+        .map(of_key)
+        .chain(of_agents.iter().flat_map(of_agent))
+        .chain(others)
+        .collect()
 }
 
 /// Returns changes, each with its author and with the credentials that it ends.
@@ -94,6 +105,15 @@ fn changes() -> Vec<(Actor, Action, &'static [&'static str])> {
         (ALICE, other_keys.into(), WORKLOAD),
         (ALICE, UpdateTrustedIssuer { enabled: Some(false), ..update_issuer(1) }.into(), WORKLOAD),
         (ALICE, DeleteTrustedIssuer(tis(1)).into(), WORKLOAD),
+        (ALICE, suspend_person(1, true), SESSION),
+        (ALICE, RevokePersonTokens(usr(1)).into(), SESSION),
+        (ALICE, ErasePerson(usr(1)).into(), SESSION),
+        (ALICE, update_provider(1, |it| it.role_mappings = Some(mappings(&[]))), SESSION),
+        // A disabled provider can still report who has left.
+        (ALICE, update_provider(1, |it| it.enabled = Some(false)), SESSION),
+        (ALICE, SetScimSecret { id: idp(1), secret_hash: Some(hash(1)) }.into(), SCIM),
+        (ALICE, SetScimSecret { id: idp(1), secret_hash: None }.into(), SCIM),
+        (ALICE, DeleteIdentityProvider(idp(1)).into(), &["Session", "ScimSecret"]),
         (OPERATOR, restrict_org(1, Some(true)), ALL),
         (OPERATOR, DeleteOrganization(org(1)).into(), ALL),
     ]
@@ -122,10 +142,20 @@ fn a_credential_that_has_ended_causes_no_command_that_was_on_its_way() {
 fn the_old_secret_of_an_api_key_gets_no_new_one_and_ends_with_its_grace_period() {
     let mut world = world();
     world.events(ALICE, rotate_key(9, 50, 10));
-    for action in [new_key(10, 1, Environment::Live).into(), rotate_key(9, 51, 0)] {
+    world.events(ALICE, new_person(8, &[Role::Admin]).into());
+    for action in [
+        new_key(10, 1, Environment::Live).into(),
+        rotate_key(9, 51, 0),
+        new_person(9, &[Role::Admin]).into(),
+        new_link(8, 9).into(),
+        new_provider(2).into(),
+        update_provider(1, |it| it.default_role = Some(Some(Role::Admin))),
+        SetScimSecret { id: idp(1), secret_hash: Some(hash(1)) }.into(),
+    ] {
         let refused = world.state.decide(T0, &of_key(action));
         assert!(matches!(refused, Err(Refusal::Forbidden(_))), "{refused:?}");
     }
+    assert!(is_accepted(&world, &of_key(update_provider(1, |it| it.enabled = Some(false)))));
     let other = of_key(new_agent(9).into());
     assert!(world.state.decide(T0 + 9_999, &other).is_ok());
     assert_eq!(world.state.decide(T0 + 10_000, &other), Err(Refusal::CallerUnknown(())));

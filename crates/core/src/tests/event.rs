@@ -2,7 +2,15 @@
 
 use serde_json::json;
 
-use crate::{agent::*, api_key::*, id::*, signing_key::*, testing::world::*, token::*, *};
+use crate::{
+    agent::*,
+    api_key::*,
+    id::*,
+    signing_key::*,
+    testing::{people_samples::*, world::*},
+    token::*,
+    *,
+};
 
 /// Runs an action, and returns the names and data of its audited events.
 fn audited(
@@ -111,6 +119,8 @@ fn an_actor_has_a_type_and_an_id_in_json() {
         (ALICE, json!({ "type": "api_key", "id": key(1).to_string() })),
         (OPERATOR, json!({ "type": "operator_key", "id": op(1).to_string() })),
         (Actor::Node(u64::MAX), json!({ "type": "node", "id": "18446744073709551615" })),
+        (Actor::Person(usr(1)), json!({ "type": "person", "id": usr(1).to_string() })),
+        (Actor::Provider(idp(1)), json!({ "type": "identity_provider", "id": idp(1).to_string() })),
         (SETUP, json!({ "type": "setup", "id": "setup" })),
         (Actor::Agent(agent(1)), json!({ "type": "agent", "id": agent(1).to_string() })),
     ] {

@@ -4,7 +4,16 @@ use std::sync::Arc;
 
 use super::golden_policy::an_approval;
 use crate::{
-    api_key::*, approval::*, id::*, limits, signing_key::*, testing::world::*, token::*, *,
+    api_key::*,
+    approval::*,
+    grant::*,
+    id::*,
+    identity_provider::*,
+    limits,
+    signing_key::*,
+    testing::{people_samples::*, world::*},
+    token::*,
+    *,
 };
 
 const MARGIN_MS: Millis = limits::EXPIRY_MARGIN_S * 1000;
@@ -113,4 +122,43 @@ fn old_secrets_are_forgotten_after_their_grace_period() {
     assert_eq!(world.state.api_keys[&key(3)].previous, None);
     assert!(world.state.api_keys.by_secret(&hash(3)).is_none());
     assert!(world.state.api_keys.by_secret(&hash(50)).is_some());
+}
+
+#[test]
+fn a_session_is_forgotten_when_it_expires_and_a_grant_after_its_last_token() {
+    let mut world = World::with_people();
+    world.accepts(&by_person(1, new_consent(1)));
+    world.accepts(&by_person(1, new_consent(2)));
+    world.accepts(&by_holder(world.grant_token(2, 2, Presented::Code(()))));
+    let (code_end, session_end, grant_end) = (T0 + 60_000, T0 + 43_200_000, T0 + 86_400_000);
+    for (at, sessions, grants) in [
+        (code_end + 2 * MARGIN_MS - 1, 1, 2),
+        (code_end + 2 * MARGIN_MS, 1, 1),
+        (session_end - 1, 1, 1),
+        (session_end, 0, 1),
+        (grant_end + 2 * MARGIN_MS - 1, 0, 1),
+        (grant_end + 2 * MARGIN_MS, 0, 0),
+    ] {
+        tick(&mut world, at);
+        assert_eq!(
+            (world.state.sessions.len(), world.state.grants.len()),
+            (sessions, grants),
+            "{at}"
+        );
+    }
+    assert_eq!(world.state.grants, Grants::default());
+}
+
+#[test]
+fn ticks_remove_the_scim_users_of_a_deleted_provider() {
+    let (mut world, most) = (World::with_people(), limits::PRUNE_BATCH_LARGE_MAX);
+    for n in 0..=most as u128 {
+        world.accepts(&by_provider(new_scim_user(n)));
+    }
+    assert_eq!(tick(&mut world, T0), 0);
+    world.events(ALICE, DeleteIdentityProvider(idp(1)).into());
+    let taken = Refusal::IdTaken(ResourceKind::IdentityProvider(()));
+    world.refuses("the users would return", ALICE, new_provider(1).into(), taken);
+    assert_eq!([(); 3].map(|()| tick(&mut world, T0)), [most, 1, 0]);
+    assert_eq!(world.state.scim_users, scim_user::ScimUsers::default());
 }

@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use authrai_token::{Algorithm, NamedKey, Point, PublicKey, RsaKey, SkippedKey};
 
-use super::golden::check;
+use super::{
+    golden::check,
+    golden_people::{a_mandate, some_backers},
+};
 use crate::{
     agent::*,
     approval::*,
-    person::*,
+    grant::*,
     policy::*,
     protected_resource::*,
     reply::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     trust::*,
     *,
@@ -29,6 +32,9 @@ pub(crate) fn client_settings() -> ClientSettings {
         allowed_scope: Some(vec!["a".into()]),
         default_scope: None,
         max_delegation_depth: 7,
+        redirect_uris: vec!["b".into()],
+        public_client: true,
+        metadata_url: Some("c".into()),
     }
 }
 
@@ -44,6 +50,9 @@ pub(crate) fn a_resource() -> ProtectedResource {
         token_format: TokenFormat::Prefixed,
         agent: Some(agent(1)),
         documentation: Some("f".into()),
+        token_ttl_s: 4,
+        person_claims: PersonClaim::ALL.into(),
+        detail_types: Some(vec!["g".into()]),
         created_at: 2,
         updated_at: 3,
     }
@@ -68,6 +77,7 @@ pub(crate) fn a_trusted_issuer() -> TrustedIssuer {
         updated_at: 6,
         dedicated: true,
         skipped_keys: vec![SkippedKey { id: None, reason: "e".into() }],
+        set_by: some_backers(),
     }
 }
 
@@ -78,12 +88,9 @@ pub(crate) fn an_identity() -> Identity {
         agent: agent(1),
         issuer: tis(1),
         claims: new_identity(1, 1, 1).claims,
+        set_by: some_backers(),
         created_at: 2,
     }
-}
-
-pub(crate) fn a_known_person() -> KnownPerson {
-    KnownPerson { until: 1, granted_at: 2, revoked_through: 3 }
 }
 
 pub(crate) fn an_origin() -> Origin {
@@ -91,12 +98,19 @@ pub(crate) fn an_origin() -> Origin {
         parent: Some(tok(1)),
         root: Some(tok(2)),
         may_act: Some(agent(3)),
-        person: Some((Arc::new(Person::new("a", "b")), 4)),
+        mandate: Some(a_mandate()),
+        details: details("[]", 4),
+        single_use: true,
     }
 }
 
 pub(crate) fn an_approval_source() -> ApprovalSource {
-    ApprovalSource { parent: Some(tok(1)), subject: "a".into(), may_act: Some(agent(2)) }
+    ApprovalSource {
+        parent: Some(tok(1)),
+        mandate: Some(a_mandate()),
+        subject: "a".into(),
+        may_act: Some(agent(2)),
+    }
 }
 
 #[test]
@@ -106,14 +120,19 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
         allowed_scope: Some(None),
         default_scope: Some(Some(vec!["a".into()])),
         max_delegation_depth: Some(2),
+        redirect_uris: Some(vec!["b".into()]),
+        public_client: Some(true),
     };
     let full = TokenSource {
         grant: GrantType::JwtBearer,
         client_auth: ClientAuth::Workload,
         parent: Some(tok(1)),
         may_act: Some(agent(2)),
-        workload: Some(proof(1, Some(2), 3)),
-        person: Some(proof(1, None, 4)),
+        workload: Some(proof(1, 2, 3)),
+        person: Some(Box::new(PersonProof::Grant(GrantUse {
+            grant: grt(4),
+            presented: Presented::Code(()),
+        }))),
         ..source()
     };
     let denied = evaluation(1, 2, PolicyDecision::Deny(None));
@@ -121,23 +140,19 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
     check::<Action>(&[
         (
             new_client(1).into(),
-            "011400000000000000000000000000000001074167656e7420310b656e67696e656572696e670001066f70656e6169000001047465616d04626c756501010101010101010101010101010101010101010101010101010101010101010001010101010101010101010101010101010101010101010101010101010101010100000008",
+            "011400000000000000000000000000000001074167656e7420310b656e67696e656572696e670001066f70656e6169000001047465616d04626c756501010101010101010101010101010101010101010101010101010101010101010001010101010101010101010101010101010101010101010101010101010101010100000008000000",
         ),
         (
             update_client(1, client).into(),
-            "011500000000000000000000000000000001000000000000000000010101026b31010101010101010101010101010101010101010101010101010101010101010101010001010101610102",
+            "011500000000000000000000000000000001000000000000000000010101026b31010101010101010101010101010101010101010101010101010101010101010101010001010101610102010101620101",
         ),
         (
             exchanged(new_token(1, 1, S0, 300), tok(1)).into(),
-            "011e00000000000000000000000000000001020764622e72656164066d61696c2e2afb2c0103616e790000000103021468747470733a2f2f617574682e6578616d706c65010000000000000000000000000000000100000000000100000101010101010101010101010101010101010101010101010101010101010101fd00bffa1d9f010000000000000000000000000000000000014ed3a29344b4a7eda454db8ab267177c17d1c1f75f0b28a4976ec3531a0fd35f00000000000000000000000000000001fc601d456afc8c1e456a",
+            "011e00000000000000000000000000000001020764622e72656164066d61696c2e2afb2c0103616e7900000000000103021468747470733a2f2f617574682e6578616d706c6501000000000000000000000000000000010000000000010000010101010101010101010101010101010101010101010101010101010101010100fd00bffa1d9f0100000000000000000000000000000000000176d46931087378d9a670ad475293b8adcc7d579287b4f2ac0c1ee967f3a191ea00000000000000000000000000000001fc601d456afc8c1e456a",
         ),
         (
             request.with(|it| it.source = full).into(),
-            "012000000000000000000000000000000001020764622e72656164066d61696c2e2afb2c0103616e790000000104041468747470733a2f2f617574682e6578616d706c65010000000000000000000000000000000101000000000000000000000000000000020100000000000000000000000000000001000100000000000000000000000000000002036a6f62030303030303030303030303030303030303030303030303030303030303030301fc601d456afc8c1e456a0001000000000000000000000000000000010000036a6f62040404040404040404040404040404040404040404040404040404040404040401fc601d456afc8c1e456a0000000200000101010101010101010101010101010101010101010101010101010101010101fbd00700000000000000000000000000000001",
-        ),
-        (
-            RevokePerson(PersonId::of("a", "b")).into(),
-            "012370796d706f6e7a72646d7734686d78736e686f78716f6c6c616e",
+            "012000000000000000000000000000000001020764622e72656164066d61696c2e2afb2c0103616e7900000000000104041468747470733a2f2f617574682e6578616d706c650100000000000000000000000000000001010000000000000000000000000000000201000000000000000000000000000000010000000000000000000000000000000002036a6f62030303030303030303030303030303030303030303030303030303030303030301fc601d456afc8c1e456a00010200000000000000000000000000000004010000020000010101010101010101010101010101010101010101010101010101010101010100fbd007000000000000000000000000000000011468747470733a2f2f617574682e6578616d706c65",
         ),
         (
             UseAssertion(signed(1, S0)).into(),
@@ -145,11 +160,11 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
         ),
         (
             new_resource(1).into(),
-            "01a0000000000000000000000000000000011368747470733a2f2f52312e6578616d706c652f1268747470733a2f2f72312e6578616d706c650a5265736f757263652031020764622e72656164000864622e77726974650000010000",
+            "01a0000000000000000000000000000000011368747470733a2f2f52312e6578616d706c652f1268747470733a2f2f72312e6578616d706c650a5265736f757263652031020764622e72656164000864622e77726974650000010000fb84030000",
         ),
         (
             UpdateResource { agent: Some(None), ..update_resource(1) }.into(),
-            "01a10000000000000000000000000000000100000000010000",
+            "01a10000000000000000000000000000000100000000010000000000",
         ),
         (DeleteResource(res(1)).into(), "01a200000000000000000000000000000001"),
         (
@@ -177,19 +192,15 @@ fn every_stored_outcome_of_clients_keeps_its_meaning() {
     check(&[
         (
             Outcome::Resource(Arc::new(a_resource())),
-            "013c000000000000000000000000000000010000000000000000000000000000000101016101620163010164010165010101640201000000000000000000000000000000010101660203",
+            "013c00000000000000000000000000000001000000000000000000000000000000010101610162016301016401016501010164020100000000000000000000000000000001010166040401020304010101670203",
         ),
         (
             Outcome::TrustedIssuer(Arc::new(a_trusted_issuer())),
-            "013d00000000000000000000000000000001000000000000000000000000000000010101610201620101630101026b32010202020202020202020202020202020202020202020202020202020202020202010164090102030405060708090301000405060101000165",
+            "013d00000000000000000000000000000001000000000000000000000000000000010101610201620101630101026b32010202020202020202020202020202020202020202020202020202020202020202010164090102030405060708090301000405060101000165010100000000000000000000000000000001010200000000000000000000000000000002",
         ),
         (
             Outcome::Identity(Arc::new(an_identity())),
-            "013e0000000000000000000000000000000100000000000000000000000000000001010000000000000000000000000000000100000000000000000000000000000001020372756e020e0373756201036a6f6202",
-        ),
-        (
-            Outcome::PersonRevoked(PersonRevoked { id: PersonId::of("a", "b"), at: 1 }),
-            "013f70796d706f6e7a72646d7734686d78736e686f78716f6c6c616e01",
+            "013e0000000000000000000000000000000100000000000000000000000000000001010000000000000000000000000000000100000000000000000000000000000001020372756e020e0373756201036a6f6201010000000000000000000000000000000101020000000000000000000000000000000202",
         ),
     ]);
     check(&[
@@ -204,12 +215,4 @@ fn every_stored_outcome_of_clients_keeps_its_meaning() {
 fn a_stored_point_of_p384_and_a_stored_boolean_keep_their_meaning() {
     check(&[(PublicKey::P384(Point { x: vec![5], y: vec![6] }), "010401050106")]);
     check(&[(ClaimValue::Boolean(true), "010301")]);
-}
-
-#[test]
-fn a_person_has_the_id_that_the_documentation_derives() {
-    // printf 'https://idp.example\nalice' | sha256sum | xxd -r -p | base32 | head -c 26
-    let id = PersonId::of("https://idp.example", "alice").to_string();
-    assert_eq!(id, "usr_tlbo3nnigc6j7fdkcmeetdrxyh");
-    assert_eq!(id.parse(), Ok(PersonId::of("https://idp.example", "alice")));
 }

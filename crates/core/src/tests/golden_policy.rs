@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{golden::check, golden_clients::an_approval_source};
+use super::{golden::check, golden_clients::an_approval_source, golden_people::some_backers};
 use crate::{
     approval::*,
     id::*,
     organization::*,
     policy::*,
     reply::*,
-    testing::{client_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     *,
 };
@@ -17,6 +17,7 @@ use crate::{
 pub(crate) fn a_rule() -> Rule {
     Rule {
         scopes: Some(vec!["a".into()]),
+        groups: Some(vec!["c".into()]),
         signed: Some(true),
         condition: Some("b".into()),
         ..rule(Effect::Throttle(Throttle { limit: 1, window_s: 2, per: Per::Owner }))
@@ -48,6 +49,11 @@ pub(crate) fn some_settings() -> Settings {
         default_effect: DefaultEffect::Deny,
         verify_requires_target: true,
         registered_resources_only: false,
+        clients: Clients {
+            documents: Some(vec!["a".into()]),
+            dynamic_registration: false,
+            redirects: None,
+        },
     }
 }
 
@@ -62,11 +68,16 @@ pub(crate) fn an_approval() -> Approval {
         intent: None,
         rule: a_rule_ref(),
         rule_digest: hash(3),
-        asked_by: [key(1)].into(),
+        details: details("[]", 8),
+        single_use: true,
+        approvers: Approvers::default(),
+        requesters: some_backers(),
+        reviews: vec![Review { by: Party::ApiKey(key(2)), backers: Backers::default(), at: 9 }],
+        url: "c".into(),
         status: ApprovalStatus::Consumed,
         created_at: 4,
         expires_at: 5,
-        answered_by: Some(key(2)),
+        answered_by: Some(Party::ApiKey(key(2))),
         answered_at: Some(6),
         token: Some(tok(1)),
         reason: None,
@@ -109,6 +120,8 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
             ttl_s: 3,
             target_service: "b".into(),
             intent: None,
+            details: None,
+            single_use: false,
             signed: None,
             source: source(),
             approval: None,
@@ -116,19 +129,20 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
         },
         id: ApprovalId::from_ulid(1),
         evaluation: evaluation(1, 2, PolicyDecision::RequireApproval(a_rule_ref())),
+        public_url: "c".into(),
     };
     check(&[
         (
             Action::DenyToken(deny),
-            "0120000000000000000000000000000000020101610301620000000102021468747470733a2f2f617574682e6578616d706c65000000000000030000000000000000000000000000000102000101010101010101010101010101010101010101010101010101010101010101fbd00700000000000000000000000000000001",
+            "01200000000000000000000000000000000201016103016200000000000102021468747470733a2f2f617574682e6578616d706c6500000000000003000000000000000000000000000000010200010101010101010101010101010101010101010101010101010101010101010100fbd007000000000000000000000000000000010163",
         ),
         (
             Action::CreatePolicy(create),
-            "01460000000000000000000000000000000101610101626401030102020101016100000000000001010101620301",
+            "0146000000000000000000000000000000010161010162640103010202010101610000000000000101016301010101620301",
         ),
         (
             Action::UpdatePolicy(update),
-            "0147000000000000000000000000000000010001000107010103010202010101610000000000000101010162030100",
+            "014700000000000000000000000000000001000100010701010301020201010161000000000000010101630101010162030100",
         ),
         (DeletePolicy(PolicyId::from_ulid(1)).into(), "014800000000000000000000000000000001"),
         (
@@ -147,8 +161,15 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
             "014902010000000000000000000000000000000101700064000101000200000000000000000000000000000002000000000000",
         ),
         (
-            UpdateSettings { registered_resources_only: Some(true), ..deny_by_default() }.into(),
-            "01040102000101",
+            UpdateSettings {
+                registered_resources_only: Some(true),
+                documents: Some(None),
+                dynamic_registration: Some(false),
+                redirects: Some(Some(vec!["a".into()])),
+                ..deny_by_default()
+            }
+            .into(),
+            "01040102000101010001000101010161",
         ),
         (Approve(ApprovalId::from_ulid(1)).into(), "015000000000000000000000000000000001"),
         (
@@ -163,14 +184,14 @@ fn every_stored_outcome_of_policies_keeps_its_meaning() {
     check(&[
         (
             Outcome::Policy(Arc::new(a_policy())),
-            "010b0000000000000000000000000000000100000000000000000000000000000001010161006401030102020101016100000000000001010101620201030405",
+            "010b000000000000000000000000000000010000000000000000000000000000000101016100640103010202010101610000000000000101016301010101620201030405",
         ),
         (
             Outcome::Approval(Arc::new(an_approval())),
-            "010c000000000000000000000000000000010000000000000000000000000000000101000000000000000000000000000000010101610201620000000000000000000000000000000001020303030303030303030303030303030303030303030303030303030303030303010000000000000000000000000000000105040501000000000000000000000000000000020106010000000000000000000000000000000100070707070707070707070707070707070707070707070707070707070707070700",
+            "010c00000000000000000000000000000001000000000000000000000000000000010100000000000000000000000000000001010161020162000000000000000000000000000000000102030303030303030303030303030303030303030303030303030303030303030301025b5d08080808080808080808080808080808010100010001010000000000000000000000000000000101020000000000000000000000000000000201010000000000000000000000000000000200000901630504050101000000000000000000000000000000020106010000000000000000000000000000000100070707070707070707070707070707070707070707070707070707070707070700",
         ),
         (Outcome::TokenDenied(Some(a_rule_ref())), "010d010000000000000000000000000000000102"),
-        (Outcome::Settings(some_settings()), "0111020100"),
+        (Outcome::Settings(some_settings()), "0111020100010101610000"),
         (
             Outcome::PoliciesApplied(PoliciesApplied(vec![(pol(1), Some(2))])),
             "011201000000000000000000000000000000010102",
@@ -182,7 +203,7 @@ fn every_stored_outcome_of_policies_keeps_its_meaning() {
                 source: Some(an_approval_source()),
                 ..an_approval()
             })),
-            "010f000000000000000000000000000000010000000000000000000000000000000101000000000000000000000000000000010101610201620000000000000000000000000000000001020303030303030303030303030303030303030303030303030303030303030303010000000000000000000000000000000105040501000000000000000000000000000000020106010000000000000000000000000000000100070707070707070707070707070707070707070707070707070707070707070701010000000000000000000000000000000101610100000000000000000000000000000002",
+            "010f00000000000000000000000000000001000000000000000000000000000000010100000000000000000000000000000001010161020162000000000000000000000000000000000102030303030303030303030303030303030303030303030303030303030303030301025b5d080808080808080808080808080808080101000100010100000000000000000000000000000001010200000000000000000000000000000002010100000000000000000000000000000002000009016305040501010000000000000000000000000000000201060100000000000000000000000000000001000707070707070707070707070707070707070707070707070707070707070707010100000000000000000000000000000001010000000000000000000000000000000102010000000000000000000000000000000301610100000000000000000000000000000002",
         ),
         (Outcome::Refused(Refusal::NonceUsed(())), "011010"),
     ]);
@@ -213,6 +234,16 @@ fn every_stored_effect_keeps_its_meaning() {
             Effect::Throttle(Throttle { limit: 1, window_s: 2, per: Per::Organization }),
             "0103010203",
         ),
-        (Effect::RequireApproval(RequireApproval { approval_ttl_s: 1 }), "010401"),
+        (Effect::RequireApproval(require_approval(1)), "0104010001000100"),
+        (
+            Effect::RequireApproval(RequireApproval {
+                approval_ttl_s: 1,
+                single_use: true,
+                approvers: Approvers::Subject(()),
+            }),
+            "0104010102",
+        ),
     ]);
+    let reviewers = Reviewers { groups: Some(texts(&["a"])), count: 2, allow_local: true };
+    check(&[(Approvers::Reviewers(reviewers), "0101010101610201")]);
 }

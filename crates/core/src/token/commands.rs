@@ -5,19 +5,20 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    LiveToken, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
-    granting::{Granting, check_active, check_ttl},
+    LiveToken, Origin, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
+    checked::Checked,
+    granting::{Granting, check_ttl},
     signatures,
-    source::Checked,
 };
 use crate::{
     Decide, Decided, Decision, Event, Hash, Millis, Refusal, ResourceKind, Seconds, State,
-    agent::{self, Agent},
+    agent::{self, Agent, check_active},
     approval,
     authority::caller::Caller,
     billing::{self, Quota},
     capacity::shares::{self, Bound},
     codec::stored_enum,
+    grant::GrantEvent,
     id::{ApprovalId, SigningKeyId, Tenant, TokenId},
     limits,
     policy::{Evaluation, PolicyDecision},
@@ -60,7 +61,7 @@ impl Decide for IssueToken {
         if let Some(reply) = state.denials.reply_to(&self.id.0) {
             return Ok(Decision::unchanged(reply));
         }
-        let mut granting = self.granting(agent);
+        let granting = self.granting(agent, caller);
         let nonce = granting.admit(state, at)?;
         let expires_at = self.check_times(at / 1000)?;
         granting.check_evaluation(state, at)?;
@@ -75,38 +76,33 @@ impl Decide for IssueToken {
             expires_at,
             revoked: false,
         };
-        let granted =
-            approval::check_collector(state, caller, self.request.approval).and_then(|()| {
-                let checked = self.request.source.check(state, at, agent)?;
-                self.check_source(&checked)?;
-                if !checked.nonces.is_empty() {
-                    signatures::check_room(state, agent)?;
-                }
-                granting.source = checked.approval_source();
-                self.grant(state, at, &granting, live, checked)
-            });
+        let checked = match granting.check_source(state, at) {
+            // The node tries again with the same nonce.
+            Err(stale @ Refusal::Stale(())) => return Err(stale),
+            checked => checked,
+        };
+        let granted = checked.and_then(|checked| {
+            if self.expires_at
+                > self.issued_at.saturating_add(self.request.ttl_s).min(checked.expires_by())
+            {
+                return Err(invalid(
+                    "ttl",
+                    "exceeds the request, or the life of the subject token",
+                ));
+            }
+            if !checked.nonces.is_empty() {
+                signatures::check_room(state, agent)?;
+            }
+            self.grant(state, at, &granting, live, checked)
+        });
         Decision::with_nonce(nonce, granted)
     }
 }
 
 impl IssueToken {
-    /// Checks that the token does not exceed the requested lifetime, or the token from which it
-    /// derives.
-    fn check_source(&self, checked: &Checked<'_>) -> Result<(), Refusal> {
-        let most = self.issued_at.saturating_add(self.request.ttl_s);
-        let parent = checked.exchange.as_ref();
-        let most = parent.map_or(most, |parent| most.min(parent.token.live.expires_at.into()));
-        if self.expires_at > most {
-            return Err(invalid("ttl", "exceeds the request, or the life of the subject token"));
-        }
-        parent.map_or(Ok(()), |parent| {
-            parent.check(&self.request.scope, &self.request.target_service)
-        })
-    }
-
-    fn granting<'a>(&'a self, agent: &'a Arc<Agent>) -> Granting<'a> {
+    fn granting<'a>(&'a self, agent: &'a Arc<Agent>, caller: Caller<'a>) -> Granting<'a> {
         let Self { request, evaluation, id, .. } = self;
-        Granting { request, agent, evaluation, id: id.0, source: None }
+        Granting { request, agent, evaluation, id: id.0, caller }
     }
 
     fn details(&self) -> TokenDetails {
@@ -166,19 +162,22 @@ impl IssueToken {
         let tenant = granting.agent.tenant;
         check_room(state, tenant)?;
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
-        let Checked { origin, provenance, nonces, .. } = checked;
-        let decided = granting.grant(state, at, self.id, || {
+        let decided = granting.grant(state, at, self.id, &checked, |bound| {
             let details = Arc::new(self.details());
             let count = state.usage.with_one_more_token(tenant.org, at);
-            let known = Arc::clone(&details);
-            let event = TokenEvent::Issued(known, live, count, origin, Arc::new(provenance));
+            let origin =
+                checked.origin().map(|origin| Arc::new(Origin { details: bound, ..origin }));
+            let provenance = Arc::clone(&checked.provenance);
+            let event = TokenEvent::Issued(Arc::clone(&details), live, count, origin, provenance);
             (event, TokenReply::Issued(details))
         });
         let mut decision = decided?;
-        // A request that is refused does not use up a foreign token, because the agent sends it again
+        // A request that is refused does not use up a code or a foreign token, because the agent sends it again
         // while a person has to approve the request.
         if matches!(decision.reply, Ok(TokenReply::Issued(_))) {
-            decision.events.extend(nonces.into_iter().map(|(nonce, until)| {
+            let used = checked.grant.map(|grant| GrantEvent::Used(Arc::new(grant)));
+            decision.events.extend(used.map(|used| Event::new(tenant, used)));
+            decision.events.extend(checked.nonces.into_iter().map(|(nonce, until)| {
                 let used = TokenEvent::NonceUsed(self.request.agent, nonce, until);
                 Event { chain: tenant, fact: used.into() }
             }));
@@ -220,12 +219,14 @@ pub struct DenyToken {
     pub evaluation: Evaluation,
     /// A new id, which a requested approval gets.
     pub id: ApprovalId,
+    /// The URL at which people reach the cluster, without a final slash, for the page of that approval.
+    pub public_url: Arc<str>,
 }
 
 impl DenyToken {
-    fn granting<'a>(&'a self, agent: &'a Arc<Agent>) -> Granting<'a> {
+    fn granting<'a>(&'a self, agent: &'a Arc<Agent>, caller: Caller<'a>) -> Granting<'a> {
         let Self { request, evaluation, id, .. } = self;
-        Granting { request, agent, evaluation, id: id.0, source: None }
+        Granting { request, agent, evaluation, id: id.0, caller }
     }
 
     /// Returns the approval that answers this request, because an earlier one was equal, if the policies
@@ -235,8 +236,9 @@ impl DenyToken {
             return None;
         };
         let agent = state.agents.get(&self.request.agent)?;
-        let source = self.request.source.check(state, at, agent).ok()?.approval_source();
-        let new = Granting { source, ..self.granting(agent) }.approval(state, at, self.id, rule);
+        let granting = self.granting(agent, Caller::Agent(agent));
+        let new =
+            granting.approval(state, at, self.id, rule, &granting.check_source(state, at).ok()?);
         approval::answered(state, at, &new.ok()?)
     }
 }
@@ -247,23 +249,20 @@ impl Decide for DenyToken {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
         let agent = agent::find(state, caller, self.request.agent)?;
         caller.check_acts_for(self.request.agent)?;
-        let requester = caller.api_key().map(|key| key.id);
+
         if let Some(known) = state.approvals.find(agent.tenant, self.id) {
             return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(known))));
         }
         if let Some(reply) = state.denials.reply_to(&self.id.0) {
             return Ok(Decision::unchanged(reply));
         }
-        let mut granting = self.granting(agent);
+        let granting = self.granting(agent, caller);
         let nonce = granting.admit(state, at)?;
         granting.check_evaluation(state, at)?;
-        let declined = self.request.source.check(state, at, agent).and_then(|checked| {
-            if let Some(exchange) = &checked.exchange {
-                exchange.check(&self.request.scope, &self.request.target_service)?;
-            }
-            granting.source = checked.approval_source();
-            granting.decline(state, at, requester)
-        });
+        let declined = match granting.check_source(state, at) {
+            Err(stale @ Refusal::Stale(())) => return Err(stale),
+            checked => checked.and_then(|it| granting.decline(state, at, &it, &self.public_url)),
+        };
         Decision::with_nonce(nonce, declined)
     }
 }

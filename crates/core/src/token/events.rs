@@ -15,7 +15,7 @@ use crate::{
     audited::{SortedFields, Text, events, object, time, without_secrets},
     billing::TokenCount,
     capacity::stored::Size,
-    id::{AgentId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
+    id::{AgentId, GrantId, ProviderId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
     rfc3339,
 };
 
@@ -30,10 +30,13 @@ events! {
             count: TokenCount,
             origin: Option<Arc<Origin>>,
             provenance: Arc<Provenance>
-        ) = "token.issued" about token(details.id, details.agent), IssuedData::new(details, provenance);
+        ) = "token.issued" about token(details.id, details.agent), IssuedData::new(details, origin.as_deref(), provenance);
         /// The token of this agent was revoked at this time.
         Revoked(id: TokenId, agent: AgentId, at: Millis) =
             "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
+        /// This attempt has used up the token for single use of this agent.
+        Consumed(id: TokenId, agent: AgentId, attempt: Hash) =
+            "token.consumed" about token(*id, *agent), Data::new();
         /// The policies denied a request.
         Denied(denial: Arc<Denial>) = "token.denied" about denied(denial), denial_data(denial);
     }
@@ -57,15 +60,21 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
 }
 
 /// The data of `token.issued`, which is almost every event. It has the same fields for every token. Those
-/// that do not apply are null.
+/// that do not apply are null, or absent if only people and single actions have them.
 #[derive(Serialize)]
 struct IssuedData<'a> {
     /// A `Value` sorts the nested fields. For most tokens it is null, and allocates nothing.
     act: Value,
     client_auth: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    details_hash: Option<String>,
     expires_at: String,
     external_subject: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    grant_id: Option<Text<GrantId>>,
     grant_type: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    identity_provider_id: Option<Text<ProviderId>>,
     intent: Option<&'a str>,
     issuer: &'a str,
     kid: Text<SigningKeyId>,
@@ -73,6 +82,8 @@ struct IssuedData<'a> {
     parent_token_id: Option<Text<TokenId>>,
     root_token_id: Option<Text<TokenId>>,
     scope: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    single_use: Option<bool>,
     subject: String,
     target_service: String,
     trusted_issuer_id: Option<Text<TrustedIssuerId>>,
@@ -82,11 +93,14 @@ struct IssuedData<'a> {
 impl SortedFields for IssuedData<'_> {}
 
 impl<'a> IssuedData<'a> {
-    fn new(details: &'a TokenDetails, from: &'a Provenance) -> Self {
-        let Provenance { grant, client_auth, issuer, foreign, lineage, may_act } = from;
-        // The token of a person comes last, and says more than that of a platform.
-        let foreign = foreign.last();
+    fn new(details: &'a TokenDetails, origin: Option<&Origin>, from: &'a Provenance) -> Self {
+        let Provenance { grant, client_auth, issuer, workload, provider, lineage, may_act } = from;
+        let foreign = workload.as_ref();
         Self {
+            details_hash: origin.and_then(|it| Some(it.details.as_ref()?.hash())),
+            grant_id: lineage.grant().map(Text),
+            identity_provider_id: provider.map(Text),
+            single_use: origin.and_then(|it| it.single_use.then_some(true)),
             act: json!(Actor::chain(lineage.actors())),
             client_auth: client_auth.as_str(),
             expires_at: rfc3339::seconds(details.expires_at),
@@ -138,6 +152,7 @@ impl TokenEvent {
                 Size::uncounted("scope", &kept)
             }
             Self::Revoked(..)
+            | Self::Consumed(..)
             | Self::NonceUsed(..)
             | Self::NonceForgotten(..)
             | Self::DenialForgotten(_)
@@ -154,6 +169,11 @@ impl TokenEvent {
             Self::Revoked(id, agent, at) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {
                     state.tokens.revoke(tenant, *id, *at);
+                }
+            }
+            Self::Consumed(id, _, attempt) => {
+                if state.tokens.get(id).is_some() {
+                    state.tokens.consumed.insert(*id, *attempt);
                 }
             }
             Self::Denied(denial) => {
@@ -198,9 +218,6 @@ impl State {
         // The event of a token follows that of its agent.
         let Some(tenant) = self.agents.tenant_of(details.agent) else { return };
         self.usage.tokens.insert(tenant.org, count);
-        if let Some((person, granted_at)) = origin.and_then(|origin| origin.person.as_ref()) {
-            self.persons.note(tenant, person.id, *granted_at, details.expires_at);
-        }
         self.tokens.insert(tenant, details.hash, live);
         if let Some(origin) = origin {
             self.tokens.set_origin(tenant, details.id, Arc::clone(origin));

@@ -24,6 +24,9 @@ pub struct Exchange<'a> {
     /// Whether the agent is the service for which the token is intended, and got it from another
     /// party.
     pub is_service: bool,
+    /// The scopes beyond the old token that the person has allowed for each call that is approved. Only a token
+    /// that comes straight from a grant has any.
+    pub on_approval: &'a [String],
 }
 
 impl State {
@@ -45,6 +48,9 @@ impl State {
             && u64::from(token.live.expires_at) > now
             && self.standing(token) == OriginStatus::Valid;
         let access = token.access.as_ref().filter(|_| is_valid).ok_or_else(not_valid)?;
+        if token.is_single_use() {
+            return Err(invalid(SUBJECT_TOKEN, "is for single use, and cannot be exchanged"));
+        }
         let target = &*access.target_service;
         let is_holder = token.live.agent == client.id;
         let is_target =
@@ -58,7 +64,10 @@ impl State {
         }
         let lineage = self.lineage(token);
         self.check_depth(token, client)?;
-        Ok(Exchange { token, access, lineage, is_service: is_target && !is_holder })
+        let grant = lineage.grant().filter(|_| lineage.ancestors.is_empty());
+        let on_approval =
+            grant.and_then(|id| self.grants.get(&id)).map_or(&[][..], |it| &it.on_approval);
+        Ok(Exchange { token, access, lineage, is_service: is_target && !is_holder, on_approval })
     }
 
     /// Checks the length of the chain, and the number of times that the token of each agent in it can
@@ -90,15 +99,22 @@ impl Exchange<'_> {
         invalid(SUBJECT_TOKEN, "is not a valid token of this organisation")
     }
 
-    /// Checks that the new token gives no more than the old one.
+    fn covers(&self, requested: &str) -> bool {
+        self.access.scope.iter().any(|own| scope::covers(own, requested))
+    }
+
+    /// Returns whether one of the scopes is beyond the old token, so that only an approval can give it.
+    pub fn needs_approval(&self, requested: &[String]) -> bool {
+        !requested.iter().all(|one| self.covers(one))
+    }
+
+    /// Checks that the new token gives no more than the old one and [`Exchange::on_approval`].
     ///
     /// # Errors
     ///
     /// [`Refusal::Invalid`] names `scope` or `target_service`.
     pub fn check(&self, requested: &[String], target: &str) -> Result<(), Refusal> {
-        let granted = &self.access.scope;
-        let is_granted = |one: &String| granted.iter().any(|other| scope::covers(other, one));
-        if !requested.iter().all(is_granted) {
+        if !requested.iter().all(|one| self.covers(one) || self.on_approval.contains(one)) {
             return Err(invalid("scope", "exceeds that of the subject token"));
         }
         let old = &*self.access.target_service;
@@ -111,6 +127,8 @@ impl Exchange<'_> {
                 Err(invalid("target_service", message))
             }
             (false, true) if !is_same && target != ANY_TARGET => Ok(()),
+            // The service asks for one call of its own.
+            (false, true) if is_same && self.needs_approval(requested) => Ok(()),
             // A service that passed on what it received would let the next one act as its client.
             (false, true) => {
                 Err(invalid("target_service", "must name the next service, and not this one"))

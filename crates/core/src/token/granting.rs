@@ -1,19 +1,24 @@
 //! Granting and denying token requests.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use authrai_token::scope;
 
-use super::{Denial, DenialReason, RequestId, TokenEvent, TokenRequest, signatures};
+use super::{
+    AuthorizationDetails, Denial, DenialReason, RequestId, TokenEvent, TokenRequest,
+    checked::Checked, signatures,
+};
 use crate::{
     Decided, Decision, Event, Fact, Millis, Refusal, Seconds, State,
-    agent::{Agent, AgentStatus},
-    approval::{self, Approval, ApprovalSource, ApprovalStatus},
+    agent::{Agent, check_active},
+    approval::{self, Approval, ApprovalStatus},
+    authority::caller::Caller,
     capacity::shares::{self, Bound},
-    id::{ApiKeyId, ApprovalId, Tenant, TokenId},
+    id::{ApprovalId, Tenant, TokenId},
     limits,
     policy::{
-        Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck, check_throttles,
+        Approvers, Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck,
+        check_throttles,
     },
     reply::TokenReply,
     text::{self, invalid},
@@ -25,8 +30,7 @@ pub(super) struct Granting<'a> {
     pub(super) agent: &'a Arc<Agent>,
     pub(super) evaluation: &'a Evaluation,
     pub(super) id: RequestId,
-    /// The source that an approval is bound to.
-    pub(super) source: Option<ApprovalSource>,
+    pub(super) caller: Caller<'a>,
 }
 
 impl Granting<'_> {
@@ -45,6 +49,23 @@ impl Granting<'_> {
             && (state.policies.count(&tenant) == 0
                 || self.evaluation.agent == state.agents.policy_digest_of(self.agent));
         if is_current { Ok(()) } else { Err(Refusal::Stale(())) }
+    }
+
+    /// Checks all that the request relies on.
+    ///
+    /// # Errors
+    ///
+    /// Also [`Refusal::Stale`] if the roles or groups of the person have changed since the evaluation.
+    pub(super) fn check_source<'a>(
+        &self,
+        state: &'a State,
+        at: Millis,
+    ) -> Result<Checked<'a>, Refusal> {
+        let checked = self.request.check(state, at, self.agent, self.evaluation)?;
+        let person = checked.provenance.lineage.mandate.and_then(|it| state.people.get(&it.person));
+        let is_current = state.policies.count(&self.agent.tenant) == 0
+            || self.evaluation.person == person.map(|person| state.facts_of(person).digest());
+        if is_current { Ok(checked) } else { Err(Refusal::Stale(())) }
     }
 
     /// Checks that the agent can get tokens, and the fields of the request.
@@ -77,10 +98,11 @@ impl Granting<'_> {
         at: Millis,
         id: ApprovalId,
         place: RuleRef,
+        checked: &Checked<'_>,
     ) -> Result<Approval, Refusal> {
         let tenant = self.agent.tenant;
         let (rule, rule_digest) = state.policies.rule(tenant, place).ok_or(Refusal::Stale(()))?;
-        let Effect::RequireApproval(effect) = rule.effect else { return Err(Refusal::Stale(())) };
+        let Effect::RequireApproval(effect) = &rule.effect else { return Err(Refusal::Stale(())) };
         Ok(Approval {
             id,
             tenant,
@@ -91,7 +113,12 @@ impl Granting<'_> {
             intent: self.request.intent.clone(),
             rule: place,
             rule_digest,
-            asked_by: BTreeSet::new(),
+            details: checked.details.clone(),
+            single_use: checked.single_use,
+            approvers: effect.approvers.clone(),
+            requesters: checked.requesters(state, self.caller, self.request),
+            reviews: Vec::new(),
+            url: String::new(),
             status: ApprovalStatus::Pending,
             created_at: at,
             expires_at: at.saturating_add(effect.approval_ttl_s.saturating_mul(1000)),
@@ -100,18 +127,19 @@ impl Granting<'_> {
             reason: None,
             token: None,
             agent_digest: state.approval_digest(self.agent),
-            source: self.source.clone(),
+            source: checked.approval_source(),
         })
     }
 
     /// Grants the request as `token`, unless a throttle is exceeded. `issue` returns the event that
-    /// issues the token, and the reply.
+    /// issues the token with the details given, and the reply.
     pub(super) fn grant(
         &self,
         state: &State,
         at: Millis,
         token: TokenId,
-        issue: impl FnOnce() -> (TokenEvent, TokenReply),
+        checked: &Checked<'_>,
+        issue: impl FnOnce(Option<Arc<AuthorizationDetails>>) -> (TokenEvent, TokenReply),
     ) -> Decided<TokenReply> {
         let counted = match check_throttles(state, at, self.agent, &self.evaluation.result)? {
             ThrottleCheck::Passed(counted) => counted,
@@ -122,19 +150,33 @@ impl Granting<'_> {
         let counted = counted.into_iter();
         let mut facts: Vec<Fact> =
             counted.map(|(key, window)| PolicyEvent::ThrottleCounted(key, window).into()).collect();
+        let mut details = checked.details.clone();
+        let exchange = checked.exchange.as_ref();
         match (self.evaluation.result.decision, self.request.approval) {
+            (PolicyDecision::Allow(_), _)
+                if exchange.is_some_and(|it| it.needs_approval(&self.request.scope)) =>
+            {
+                return Err(invalid(
+                    "scope",
+                    "is allowed by the person only with an approval for each call, and no policy requires \
+                     one of this agent; add such a rule, or let the person connect the host again",
+                ));
+            }
             (PolicyDecision::Allow(_), None) => {}
             // The rule that required the approval no longer applies.
             (PolicyDecision::Allow(_), Some(_)) => return Err(Refusal::ApprovalStale(())),
             (PolicyDecision::RequireApproval(rule), Some(id)) => {
-                let requested = self.approval(state, at, id, rule)?;
-                facts.push(approval::collect(state, at, id, &requested, token)?.into());
+                let requested = self.approval(state, at, id, rule, checked)?;
+                let (approval, collected) = approval::collect(state, at, id, &requested, token)?;
+                // The salt of the approval gives the events of both the same hash.
+                details.clone_from(&approval.details);
+                facts.extend(collected);
             }
             (PolicyDecision::RequireApproval(_), None) | (PolicyDecision::Deny(_), _) => {
                 return Err(invalid("judged", "does not grant the request"));
             }
         }
-        let (issued, reply) = issue();
+        let (issued, reply) = issue(details);
         facts.push(issued.into());
         Ok(Decision::all(self.agent.tenant, facts, reply))
     }
@@ -144,7 +186,8 @@ impl Granting<'_> {
         &self,
         state: &State,
         at: Millis,
-        requester: Option<ApiKeyId>,
+        checked: &Checked<'_>,
+        public_url: &str,
     ) -> Decided<TokenReply> {
         self.check(state)?;
         check_ttl(self.request.ttl_s)?;
@@ -156,9 +199,15 @@ impl Granting<'_> {
             PolicyDecision::Allow(_) => Err(invalid("judged", "grants the request")),
             PolicyDecision::Deny(rule) => self.deny(state, at, DenialReason::Policy(rule)),
             PolicyDecision::RequireApproval(rule) => {
-                let mut new = self.approval(state, at, ApprovalId(self.id), rule)?;
-                new.asked_by.extend(requester);
-                approval::request(state, at, requester, new)
+                let new = self.approval(state, at, ApprovalId(self.id), rule, checked)?;
+                if new.approvers == Approvers::Subject(())
+                    && checked.provenance.lineage.mandate.is_none()
+                {
+                    return self.deny(state, at, DenialReason::Policy(Some(rule)));
+                }
+                text::filled("public_url", public_url, limits::ISSUER_MAX_CHARS)?;
+                let url = format!("{public_url}/approvals/{}", new.id);
+                approval::request(state, at, Approval { url, ..new })
             }
         }
     }
@@ -176,17 +225,6 @@ impl Granting<'_> {
             remembered_until: at.saturating_add(limits::DENIAL_MEMORY_S * 1000),
         }));
         Ok(Decision::one(self.agent.tenant, event, reason.into()))
-    }
-}
-
-/// Refuses an agent that is suspended, paused or revoked.
-pub(super) fn check_active(state: &State, agent: &Agent) -> Result<(), Refusal> {
-    if state.agents.suspended.contains(&agent.id) {
-        return Err(Refusal::AgentSuspended(()));
-    }
-    match agent.status {
-        AgentStatus::Active => Ok(()),
-        AgentStatus::Paused | AgentStatus::Revoked => Err(Refusal::AgentNotActive(agent.status)),
     }
 }
 

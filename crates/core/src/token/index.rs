@@ -32,6 +32,8 @@ pub struct Tokens {
     pub(super) accesses: OrdMap<Arc<TokenAccess>, u64>,
     /// The time of revocation of each token that was revoked on its own.
     pub(crate) revoked_at: OrdMap<TokenId, Millis>,
+    /// The attempt that has consumed each token for single use.
+    pub(crate) consumed: OrdMap<TokenId, Hash>,
     /// Records in the order of their expiry.
     pub(super) by_expiry: Tree<(u32, TokenId)>,
     /// The last token in that order that was removed from its list because it had expired.
@@ -161,6 +163,7 @@ impl Tokens {
             self.kin.remove(tenant, id, &origin);
         }
         self.revoked_at.remove(&id);
+        self.consumed.remove(&id);
         self.by_expiry.remove(&(live.expires_at, id));
         self.counts.subtract(tenant, 1);
         if let Some(access) = access {
@@ -189,6 +192,7 @@ impl PartialEq for Tokens {
         let state = |record: &TokenRecord| (record.hash, record.live);
         self.iter().map(state).eq(other.iter().map(state))
             && self.revoked_at == other.revoked_at
+            && self.consumed == other.consumed
             && self.expired_through == other.expired_through
             && self.counts == other.counts
             && self.lists == other.lists

@@ -7,8 +7,7 @@
 use super::Origin;
 use crate::{
     collections::Tree,
-    id::{Tenant, TokenId},
-    person::PersonId,
+    id::{GrantId, PersonId, Tenant, TokenId},
 };
 
 /// A relation to other tokens.
@@ -20,6 +19,8 @@ pub enum Kin {
     Root(TokenId),
     /// The tokens of a tenant on behalf of this person.
     Person(Tenant, PersonId),
+    /// The tokens that derive from this grant.
+    Grant(GrantId),
 }
 
 /// The tokens with an origin, by their relations.
@@ -27,8 +28,9 @@ pub enum Kin {
 pub(super) struct KinIndex(Tree<(Kin, TokenId)>);
 
 fn relations(tenant: Tenant, origin: &Origin) -> impl Iterator<Item = Kin> {
-    let person = origin.person.as_ref().map(|(person, _)| Kin::Person(tenant, person.id));
-    let relations = [origin.parent.map(Kin::Parent), origin.root.map(Kin::Root), person];
+    let person = origin.mandate.map(|it| Kin::Person(tenant, it.person));
+    let grant = origin.mandate.and_then(|it| it.grant).map(Kin::Grant);
+    let relations = [origin.parent.map(Kin::Parent), origin.root.map(Kin::Root), person, grant];
     relations.into_iter().flatten()
 }
 

@@ -19,10 +19,9 @@ use super::{
     live_ids::{self, LiveIds},
 };
 use crate::{
-    Millis,
     collections::{Counts, merge},
     id::{AgentId, Tenant, TokenId},
-    person::PersonId,
+    person::Mandate,
 };
 
 /// The live tokens of an agent that one key signed, and the bytes that count towards the quota.
@@ -37,15 +36,14 @@ struct List {
 pub(super) struct Dependency {
     /// The token from which they derive.
     pub(super) parent: Option<TokenId>,
-    /// The person on whose behalf they act, and the time of that grant.
-    pub(super) person: Option<(PersonId, Millis)>,
+    /// Their right to act on behalf of a person.
+    pub(super) mandate: Option<Mandate>,
 }
 
 impl Dependency {
     fn of(origin: Option<&Origin>) -> Option<Self> {
-        let Origin { parent, person, .. } = origin?;
-        let person = person.as_ref().map(|(person, granted_at)| (person.id, *granted_at));
-        (parent.is_some() || person.is_some()).then_some(Self { parent: *parent, person })
+        let Origin { parent, mandate, .. } = *origin?;
+        (parent.is_some() || mandate.is_some()).then_some(Self { parent, mandate })
     }
 }
 

@@ -8,8 +8,11 @@
 
 #[cfg(test)]
 mod chain_tests;
+mod checked;
 mod commands;
+mod consume;
 mod denials;
+mod details;
 mod events;
 mod exchange;
 mod granting;
@@ -29,7 +32,9 @@ mod source;
 mod tests;
 
 pub use commands::{DenyToken, IssueToken, RevokeToken, TokenRef, UseAssertion};
+pub use consume::ConsumeToken;
 pub use denials::{Denial, DenialReason, Denials, RequestId};
+pub use details::AuthorizationDetails;
 pub use events::TokenEvent;
 pub use exchange::Exchange;
 pub use index::Tokens;
@@ -42,4 +47,4 @@ pub use records::{
 pub use request::{Parties, TokenRequest};
 pub(crate) use restored::RestoredTokens;
 pub use search::{TokenSearch, TokenSubject};
-pub use source::{ClientAuth, GrantType, Provenance, TokenSource};
+pub use source::{AssertedPerson, ClientAuth, GrantType, PersonProof, Provenance, TokenSource};

@@ -5,17 +5,17 @@
 //! never outlives the one from which it derives, so every record on the way is present. This module
 //! must not know the rules by which a token can derive from another.
 
-use std::{iter, sync::Arc};
+use std::iter;
 
-use authrai_token::{Actor, OriginClaims, SubjectId};
+use authrai_token::{Actor, OriginClaims, PersonClaims};
 
 use super::{LiveToken, TokenRecord, Tokens};
 use crate::{
     Seconds, State,
     agent::AgentStatus,
-    id::{AgentId, TokenId},
+    id::{AgentId, GrantId, TokenId},
     limits,
-    person::Person,
+    person::Mandate,
 };
 
 /// Whether a token is valid, as far as that depends on its origin.
@@ -25,15 +25,15 @@ pub enum OriginStatus {
     Valid,
     /// An agent from whose token this one derives is paused.
     Paused,
-    /// A token from which this one derives is revoked, or those on behalf of the person are.
+    /// A token from which this one derives is revoked, or the right to act for the person has ended.
     Ended,
 }
 
 /// The parties of a token, and the tokens from which it derives.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lineage {
-    /// The person on whose behalf the token acts.
-    pub person: Option<Arc<Person>>,
+    /// The right to act on behalf of a person.
+    pub mandate: Option<Mandate>,
     /// The agents that have held a token of the chain, the first one first. None is there twice in a
     /// row.
     pub holders: Vec<AgentId>,
@@ -58,28 +58,31 @@ impl Lineage {
 
     /// Returns the party on whose behalf the token acts: the `sub` of the token.
     pub fn subject(&self) -> String {
-        match (&self.person, self.holders.first()) {
-            (Some(person), _) => person.id.to_string(),
+        match (&self.mandate, self.holders.first()) {
+            (Some(mandate), _) => mandate.person.to_string(),
             (None, agent) => agent.map_or_else(String::new, ToString::to_string),
         }
     }
 
     /// Returns the agents that act on behalf of the subject, the first one first.
     pub fn actors(&self) -> &[AgentId] {
-        let own = usize::from(self.person.is_none());
+        let own = usize::from(self.mandate.is_none());
         self.holders.get(own..).unwrap_or_default()
     }
 
-    /// Returns the claims that show the lineage, and the agent that can exchange the token.
-    pub fn claims(&self, may_act: Option<AgentId>) -> OriginClaims {
+    /// Returns the grant from which the token derives.
+    pub fn grant(&self) -> Option<GrantId> {
+        self.mandate?.grant
+    }
+
+    /// Returns the claims that show the lineage, the agent that can exchange the token, and the facts about
+    /// the person from [`State::revealed`].
+    pub fn claims(&self, may_act: Option<AgentId>, person: PersonClaims) -> OriginClaims {
         OriginClaims {
             act: Actor::chain(self.actors()),
             may_act: Actor::chain(may_act.as_slice()),
-            sub_id: self.person.as_ref().map(|person| SubjectId {
-                format: "iss_sub",
-                iss: person.issuer.clone(),
-                sub: person.subject.clone(),
-            }),
+            grant_id: self.grant().map(|id| id.to_string()),
+            person,
             anc: self.ancestors.iter().map(ToString::to_string).collect(),
         }
     }
@@ -107,11 +110,8 @@ impl State {
     /// Returns whether a token is valid, as far as that depends on its origin.
     pub fn origin_status(&self, token: &TokenRecord) -> OriginStatus {
         let Some(origin) = &token.origin else { return OriginStatus::Valid };
-        if let Some((person, granted_at)) = &origin.person {
-            let tenant = self.agents.tenant_of(token.live.agent);
-            if tenant.is_none_or(|it| self.persons.is_revoked(it, person.id, *granted_at)) {
-                return OriginStatus::Ended;
-            }
+        if origin.mandate.is_some_and(|mandate| !self.holds(&mandate)) {
+            return OriginStatus::Ended;
         }
         let status = |ancestor: Option<&TokenRecord>| {
             ancestor.map_or(OriginStatus::Ended, |ancestor| self.status_apart(&ancestor.live))
@@ -150,12 +150,12 @@ impl State {
     pub fn lineage(&self, token: &TokenRecord) -> Lineage {
         let mut chain: Vec<&TokenRecord> = self.tokens.ancestors(token).flatten().collect();
         chain.reverse();
-        let person = token.origin.as_ref().and_then(|origin| origin.person.as_ref());
+
         let mut holders: Vec<AgentId> =
             chain.iter().copied().chain([token]).map(|token| token.live.agent).collect();
         holders.dedup();
         Lineage {
-            person: person.map(|(person, _)| Arc::clone(person)),
+            mandate: token.origin.as_ref().and_then(|origin| origin.mandate),
             holders,
             ancestors: chain.iter().map(|token| token.live.id).collect(),
         }

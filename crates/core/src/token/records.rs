@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::AuthorizationDetails;
 use crate::{
-    Hash, Millis, Seconds,
+    Hash, Seconds,
     id::{AgentId, SigningKeyId, TokenId},
-    person::Person,
+    person::Mandate,
 };
 
 /// The `target_service` of a token that every service accepts.
@@ -74,7 +75,7 @@ pub struct TokenRecord {
 }
 
 /// The origin of a token that is more than a token of its agent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// The token from which this one derives.
     pub parent: Option<TokenId>,
@@ -82,8 +83,12 @@ pub struct Origin {
     pub root: Option<TokenId>,
     /// An agent that can exchange the token, although it does not hold it.
     pub may_act: Option<AgentId>,
-    /// The person on whose behalf the token acts, and the time of that grant.
-    pub person: Option<(Arc<Person>, Millis)>,
+    /// The right to act on behalf of a person.
+    pub mandate: Option<Mandate>,
+    /// The one action that the token allows.
+    pub details: Option<Arc<AuthorizationDetails>>,
+    /// Whether only one consumption accepts the token.
+    pub single_use: bool,
 }
 
 /// The data that the API shows of a live token.
@@ -112,6 +117,16 @@ impl TokenRecord {
     /// Returns the record of a token without its details.
     pub(super) fn new(hash: Hash, live: LiveToken) -> Self {
         Self { live, hash, issued_at: 0, access: None, intent: None, origin: None }
+    }
+
+    /// Returns the authorization details to which the token is bound.
+    pub fn details_bound(&self) -> Option<&Arc<AuthorizationDetails>> {
+        self.origin.as_ref()?.details.as_ref()
+    }
+
+    /// Returns whether only one consumption accepts the token.
+    pub fn is_single_use(&self) -> bool {
+        self.origin.as_ref().is_some_and(|origin| origin.single_use)
     }
 
     /// Returns the data that the API shows. `None` if the record has no `access`.

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use authrai_token::{Claims, Prefix};
+use authrai_token::{Claims, PersonClaims, Prefix};
 use serde::{Deserialize, Serialize};
 
-use super::{Lineage, LiveToken, SignedRequest, TokenSource};
+use super::{AuthorizationDetails, Lineage, PersonProof, SignedRequest, TokenSource};
 use crate::{
     Refusal, ResourceKind, Seconds, State,
     agent::Agent,
     codec,
-    id::{AgentId, ApprovalId, Environment, SigningKeyId, TokenId},
-    person::Person,
+    id::{AgentId, ApprovalId, Environment, SigningKeyId, Tenant, TokenId},
+    identity_provider::IdentityProvider,
+    person::{Mandate, PersonFacts},
+    policy::{Effect, Evaluation, PolicyDecision},
     text::invalid,
     trust::TrustedIssuer,
 };
@@ -33,6 +35,10 @@ pub struct TokenRequest {
     pub target_service: String,
     /// The stated purpose.
     pub intent: Option<String>,
+    /// The one action that the token is to allow. A derived token has that of its parent.
+    pub details: Option<Arc<AuthorizationDetails>>,
+    /// Whether the token is to work once. A rule can demand that too.
+    pub single_use: bool,
     /// The approval that a person gave to an earlier request for this token.
     pub approval: Option<ApprovalId>,
     /// The agent's verified signature on the request, if there is one.
@@ -50,10 +56,45 @@ pub struct Parties {
     pub agent: Arc<Agent>,
     /// The lineage that the token would have.
     pub lineage: Lineage,
-    /// The token to exchange.
-    pub parent: Option<LiveToken>,
-    /// The issuer that vouches for the person, or else for the agent.
+    /// The holder of the token to exchange.
+    pub parent_agent: Option<AgentId>,
+    /// The latest expiry of the token: that of its parent, or of its grant.
+    pub expires_by: Seconds,
+    /// The issuer that vouches for the agent.
     pub trusted_issuer: Option<Arc<TrustedIssuer>>,
+    /// The provider that has asserted the person in this request.
+    pub provider: Option<Arc<IdentityProvider>>,
+    /// The person on whose behalf the token would act.
+    pub person: Option<Box<PersonFacts>>,
+    /// The facts about that person that the token would show.
+    pub revealed: Option<Box<PersonClaims>>,
+    /// The details of the request, or of the token to exchange.
+    pub details: Option<Arc<AuthorizationDetails>>,
+}
+
+impl Parties {
+    /// Returns the parties of a token that an agent gets for itself.
+    pub fn of_agent(agent: Arc<Agent>) -> Self {
+        let lineage = Lineage::of_agent(agent.id);
+        Self {
+            agent,
+            lineage,
+            parent_agent: None,
+            expires_by: Seconds::MAX,
+            trusted_issuer: None,
+            provider: None,
+            person: None,
+            revealed: None,
+            details: None,
+        }
+    }
+
+    /// Returns the parties of the tokens that `agent` would get if the person consented.
+    pub fn of_consent(agent: Arc<Agent>, person: PersonFacts) -> Self {
+        let mut parties = Self::of_agent(agent);
+        parties.lineage.mandate = Some(Mandate { person: person.id, epoch: 0, grant: None });
+        Self { person: Some(Box::new(person)), ..parties }
+    }
 }
 
 impl TokenRequest {
@@ -64,27 +105,67 @@ impl TokenRequest {
     ///
     /// [`Refusal::NotFound`] if the agent does not exist.
     pub fn parties(&self, state: &State) -> Result<Parties, Refusal> {
-        let TokenSource { parent, workload, person, .. } = &self.source;
         let agent = state.agents.get(&self.agent);
         let agent = Arc::clone(agent.ok_or(Refusal::NotFound(ResourceKind::Agent(())))?);
-        let proof = person.as_ref().or(workload.as_ref());
-        let trusted_issuer = proof.and_then(|it| state.trusted_issuers.get(&it.issuer)).cloned();
-        let parent = parent.and_then(|id| state.tokens.get(&id));
-        let lineage = match parent {
-            Some(parent) => state.lineage(parent).extended(parent.live.id, agent.id),
-            None => {
-                let person = person.as_ref().zip(trusted_issuer.as_ref());
-                let person = person.map(|(proof, by)| Person::new(&by.issuer, &proof.subject));
-                Lineage { person: person.map(Arc::new), ..Lineage::of_agent(agent.id) }
+        let mut parties = Parties { details: self.details.clone(), ..Parties::of_agent(agent) };
+        let workload = self.source.workload.as_ref();
+        parties.trusted_issuer =
+            workload.and_then(|it| state.trusted_issuers.get(&it.issuer)).cloned();
+        match self.source.person.as_deref() {
+            Some(PersonProof::Assertion(it)) => {
+                parties.provider = state.identity_providers.get(&it.provider).cloned();
             }
+            Some(PersonProof::Grant(it)) => {
+                parties.expires_by =
+                    state.grants.get(&it.grant).map_or(Seconds::MAX, |it| it.expires_at / 1000);
+            }
+            None => {}
+        }
+        if let Some(parent) = self.source.parent.and_then(|id| state.tokens.get(&id)) {
+            parties.lineage = state.lineage(parent).extended(parent.live.id, self.agent);
+            parties.parent_agent = Some(parent.live.agent);
+            parties.expires_by = parent.live.expires_at.into();
+            parties.details = parent.details_bound().cloned().or(parties.details);
+        }
+        let mandate = self.mandate(state);
+        parties.lineage.mandate = mandate;
+        let person = mandate.and_then(|it| state.people.get(&it.person));
+        parties.person = person.map(|person| Box::new(state.facts_of(person)));
+        let revealed =
+            |_| Box::new(state.revealed(parties.agent.tenant, &self.target_service, mandate));
+        parties.revealed = person.map(revealed);
+        Ok(parties)
+    }
+
+    /// Returns the right to act for a person on which the request relies, without checking it.
+    fn mandate(&self, state: &State) -> Option<Mandate> {
+        match self.source.person.as_deref() {
+            Some(PersonProof::Assertion(it)) => {
+                Some(Mandate { person: it.person, epoch: it.epoch, grant: None })
+            }
+            Some(PersonProof::Grant(it)) => Some(state.grants.get(&it.grant)?.mandate()),
+            None => state.tokens.get(&self.source.parent?)?.origin.as_ref()?.mandate,
+        }
+    }
+
+    /// Returns whether the token works once: the request says so, or the rule that requires its approval.
+    pub fn is_single_use(&self, state: &State, tenant: Tenant, evaluation: &Evaluation) -> bool {
+        let PolicyDecision::RequireApproval(place) = evaluation.result.decision else {
+            return self.single_use;
         };
-        Ok(Parties { agent, lineage, parent: parent.map(|it| it.live), trusted_issuer })
+        let effect = state.policies.rule(tenant, place).map(|(rule, _)| &rule.effect);
+        self.single_use || matches!(effect, Some(Effect::RequireApproval(it)) if it.single_use)
+    }
+
+    /// Returns whether the token must have a form that no offline check accepts.
+    pub fn is_opaque(&self, state: &State, parties: &Parties, evaluation: &Evaluation) -> bool {
+        parties.details.is_some() || self.is_single_use(state, parties.agent.tenant, evaluation)
     }
 
     /// Returns the claims of the token that is issued as `id` at `issued_at`.
     pub fn claims(&self, parties: &Parties, id: TokenId, issued_at: Seconds) -> Claims<'_> {
-        let Parties { agent, lineage, parent, .. } = parties;
-        let expires_by = parent.map_or(Seconds::MAX, |parent| parent.expires_at.into());
+        let Parties { agent, lineage, expires_by, revealed, .. } = parties;
+        let revealed = revealed.as_deref().cloned().unwrap_or_default();
         Claims {
             jti: id.to_string().into(),
             iss: self.source.issuer.as_str().into(),
@@ -93,11 +174,11 @@ impl TokenRequest {
             aud: self.target_service.as_str().into(),
             scope: self.scope.join(" ").into(),
             iat: issued_at,
-            exp: issued_at.saturating_add(self.ttl_s).min(expires_by),
+            exp: issued_at.saturating_add(self.ttl_s).min(*expires_by),
             org: agent.tenant.org.to_string().into(),
             env: agent.tenant.environment.as_str().into(),
             intent: self.intent.as_deref().map(Into::into),
-            origin: Some(Box::new(lineage.claims(self.source.may_act))),
+            origin: Some(Box::new(lineage.claims(self.source.may_act, revealed))),
         }
     }
 

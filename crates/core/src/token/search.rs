@@ -7,9 +7,8 @@ use crate::{
     Seconds, State,
     agent::Agent,
     collections::{Found, Span},
-    id::{AgentId, Tenant, TokenId},
+    id::{AgentId, GrantId, PersonId, Tenant, TokenId},
     limits,
-    person::PersonId,
 };
 
 /// The party on whose behalf a token acts: the `sub` of the token.
@@ -24,7 +23,7 @@ impl FromStr for TokenSubject {
 
     fn from_str(text: &str) -> Result<Self, ()> {
         let agent = text.parse().map(Self::Agent);
-        agent.or_else(|_| text.parse().map(Self::Person))
+        agent.or_else(|_| text.parse().map(Self::Person)).map_err(drop)
     }
 }
 
@@ -39,6 +38,8 @@ pub struct TokenSearch {
     pub root: Option<TokenId>,
     /// The party on whose behalf it acts.
     pub subject: Option<TokenSubject>,
+    /// The grant from which it derives.
+    pub grant: Option<GrantId>,
 }
 
 impl State {
@@ -89,10 +90,9 @@ impl State {
         now: Seconds,
         most: usize,
     ) -> (u64, bool) {
-        let has_ended = |Dependency { parent, person }: &Dependency| {
+        let has_ended = |Dependency { parent, mandate }: &Dependency| {
             let is_gone = |id| self.tokens.get(&id).is_none_or(|it| self.has_ended(it, now));
-            person.is_some_and(|(id, granted_at)| self.persons.is_revoked(tenant, id, granted_at))
-                || parent.is_some_and(is_gone)
+            mandate.is_some_and(|mandate| !self.holds(&mandate)) || parent.is_some_and(is_gone)
         };
         let mut all = self.tokens.lists.dependencies(tenant, agent);
         let ended = all.by_ref().take(most).filter(|(dependency, _)| has_ended(dependency));
@@ -106,11 +106,12 @@ impl State {
         search: &TokenSearch,
         after: Option<TokenId>,
     ) -> Box<dyn Iterator<Item = TokenId> + '_> {
-        let relation = match (search.parent, search.root, search.subject) {
+        let relation = match (search.parent, search.root, search.grant, search.subject) {
             (Some(parent), ..) => Kin::Parent(parent),
-            (None, Some(root), _) => Kin::Root(root),
-            (None, None, Some(TokenSubject::Person(id))) => Kin::Person(tenant, id),
-            (None, None, Some(TokenSubject::Agent(_)) | None) => {
+            (None, Some(root), ..) => Kin::Root(root),
+            (None, None, Some(grant), _) => Kin::Grant(grant),
+            (None, None, None, Some(TokenSubject::Person(id))) => Kin::Person(tenant, id),
+            (None, None, None, Some(TokenSubject::Agent(_)) | None) => {
                 return Box::new(self.tokens.lists.newest(tenant, search.agent, after, 0));
             }
         };
@@ -126,13 +127,14 @@ impl State {
         let is_for = match search.subject {
             None => true,
             Some(TokenSubject::Person(id)) => {
-                lineage.person.as_ref().is_some_and(|person| person.id == id)
+                lineage.mandate.is_some_and(|mandate| mandate.person == id)
             }
             Some(TokenSubject::Agent(agent)) => {
-                lineage.person.is_none() && lineage.holders.first() == Some(&agent)
+                lineage.mandate.is_none() && lineage.holders.first() == Some(&agent)
             }
         };
         is_for
+            && search.grant.is_none_or(|grant| lineage.grant() == Some(grant))
             && search.agent.is_none_or(|agent| agent == token.agent)
             && is(search.parent, lineage.ancestors.last())
             && is(search.root, lineage.ancestors.first())

@@ -74,18 +74,14 @@ impl Decide for CreateTrustedIssuer {
             updated_at: created_at,
             dedicated: self.dedicated,
             skipped_keys: self.skipped_keys.clone(),
+            set_by: caller.backers_of_secret().bounded()?,
         };
         if let Some(known) = known {
             let is_same = known.tenant == tenant && (known.epoch > 0 || **known == issuer);
             return Decision::repeated(known, is_same, KIND);
         }
         check(&issuer)?;
-        // An identity provider can also run workloads, with other tokens.
-        let is_equal = |other: &TrustedIssuer| {
-            let has_people = |kind| kind == IssuerKind::IdentityProvider;
-            other.issuer == issuer.issuer && has_people(other.kind) == has_people(issuer.kind)
-        };
-        if state.trusted_issuers.list(&tenant).any(|other| is_equal(other)) {
+        if state.trusted_issuers.list(&tenant).any(|other| other.issuer == issuer.issuer) {
             return Err(Refusal::Exists(KIND));
         }
         let most = limits::TRUSTED_ISSUERS_PER_TENANT_MAX;
@@ -178,6 +174,7 @@ impl Decide for UpdateTrustedIssuer {
         }
         if let Some(field) = new.widened_field(old) {
             caller.check_can_vouch_for_agents(field)?;
+            new.set_by = caller.backers_of_secret().and(&old.set_by).bounded()?;
         }
         check(&new)?;
         new.updated_at = at;
@@ -225,6 +222,7 @@ impl Decide for AddIdentity {
             agent: self.agent,
             issuer: self.issuer,
             claims: self.claims.clone(),
+            set_by: caller.backers_of_secret().bounded()?,
             created_at: known.map_or(at, |known| known.created_at),
         };
         if let Some(known) = known {
@@ -234,7 +232,7 @@ impl Decide for AddIdentity {
         if state.trusted_issuers.find(tenant, self.issuer).is_none() {
             return Err(Refusal::NotFound(KIND));
         }
-        check_claims(&self.claims)?;
+        check_claims("claims", &self.claims)?;
         let most = limits::IDENTITIES_PER_AGENT_MAX;
         Refusal::check_room(state.identities.count(&self.agent), most, "identities of this agent")?;
         let most = limits::IDENTITIES_PER_ISSUER_MAX;
@@ -245,17 +243,21 @@ impl Decide for AddIdentity {
     }
 }
 
-fn check_claims(claims: &BTreeMap<String, ClaimValue>) -> Result<(), Refusal> {
+/// Checks the required claims in `field`.
+pub(crate) fn check_claims(
+    field: &str,
+    claims: &BTreeMap<String, ClaimValue>,
+) -> Result<(), Refusal> {
     if !(1..=limits::IDENTITY_CLAIMS_MAX).contains(&claims.len()) {
-        return Err(invalid("claims", format!("must have 1 to {}", limits::IDENTITY_CLAIMS_MAX)));
+        return Err(invalid(field, format!("must have 1 to {}", limits::IDENTITY_CLAIMS_MAX)));
     }
     for (name, value) in claims {
-        text::filled("claims", name, limits::CLAIM_MAX_CHARS)?;
+        text::filled(field, name, limits::CLAIM_MAX_CHARS)?;
         if let ClaimValue::Text(value) = value {
-            text::filled("claims", value, limits::CLAIM_MAX_CHARS)?;
+            text::filled(field, value, limits::CLAIM_MAX_CHARS)?;
             if value.matches('*').count() > limits::CLAIM_STARS_MAX {
                 let most = limits::CLAIM_STARS_MAX;
-                return Err(invalid("claims", format!("can have at most {most} * in each value")));
+                return Err(invalid(field, format!("can have at most {most} * in each value")));
             }
         }
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Millis, Seconds,
+    Backers, Millis, Seconds,
     codec::{self, stored_enum, stored_tags},
     collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, IdentityId, OrgId, Tenant, TrustedIssuerId},
@@ -22,8 +22,7 @@ stored_tags! {
         1 => Workload = "workload",
         /// They identify workloads of a SPIFFE trust domain.
         2 => Spiffe = "spiffe",
-        /// They identify the person on whose behalf an agent acts.
-        3 => IdentityProvider = "identity_provider",
+
     }
 }
 
@@ -62,14 +61,11 @@ pub struct TrustedIssuer {
     pub dedicated: bool,
     /// The keys that were given with [`TrustedIssuer::keys`], and are not usable.
     pub skipped_keys: Vec<SkippedKey>,
+    /// The parties that have decided which of its tokens are accepted.
+    pub set_by: Backers,
 }
 
 impl TrustedIssuer {
-    /// Returns whether each of its tokens works once.
-    pub fn has_single_use(&self) -> bool {
-        self.single_use || self.kind == IssuerKind::IdentityProvider
-    }
-
     /// Returns the first field by which this issuer accepts a token that `old` refuses, if there is one.
     pub(super) fn widened_field(&self, old: &Self) -> Option<&'static str> {
         fn has_more<T: PartialEq>(new: &[T], old: &[T]) -> bool {
@@ -83,7 +79,7 @@ impl TrustedIssuer {
             ("audiences", has_more(&self.audiences, &old.audiences)),
             ("algorithms", has_more(&self.algorithms, &old.algorithms)),
             ("max_age_seconds", self.max_age_s > old.max_age_s),
-            ("single_use", old.has_single_use() && !self.has_single_use()),
+            ("single_use", old.single_use && !self.single_use),
             ("enabled", self.enabled && !old.enabled),
             ("dedicated", self.dedicated && !old.dedicated),
         ]
@@ -141,6 +137,8 @@ pub struct Identity {
     pub issuer: TrustedIssuerId,
     /// The claims that a token must have, by name or JSON pointer (RFC 6901).
     pub claims: BTreeMap<String, ClaimValue>,
+    /// The parties that have added the identity.
+    pub set_by: Backers,
     /// The time of creation.
     pub created_at: Millis,
 }

@@ -33,14 +33,13 @@ fn from_workload(n: u8, proof: ForeignProof) -> Action {
 #[test]
 fn a_proof_counts_while_the_issuer_and_the_identity_are_unchanged() {
     let world = world_with_workload();
-    let good = || proof(1, Some(1), 1);
+    let good = || proof(1, 1, 1);
     assert!(world.clone().run_as(ALICE, from_workload(2, good())).is_ok());
     let refused = Refusal::ProofRefused(());
     for (case, proof) in [
         ("other epoch", ForeignProof { epoch: 1, ..good() }),
-        ("unknown issuer", proof(2, Some(1), 1)),
-        ("unknown identity", proof(1, Some(2), 1)),
-        ("no identity", proof(1, None, 1)),
+        ("unknown issuer", proof(2, 1, 1)),
+        ("unknown identity", proof(1, 2, 1)),
         ("expired", ForeignProof { expires_s: S0 - limits::FOREIGN_SKEW_S, ..good() }),
     ] {
         world.refuses(case, ALICE, from_workload(2, proof), refused.clone());
@@ -62,11 +61,11 @@ fn a_proof_counts_while_the_issuer_and_the_identity_are_unchanged() {
 #[test]
 fn a_token_of_a_single_use_issuer_works_once() {
     let mut world = world_with_workload();
-    world.events(ALICE, from_workload(2, proof(1, Some(1), 1)));
-    world.events(ALICE, from_workload(3, proof(1, Some(1), 1)));
+    world.events(ALICE, from_workload(2, proof(1, 1, 1)));
+    world.events(ALICE, from_workload(3, proof(1, 1, 1)));
     let single = UpdateTrustedIssuer { single_use: Some(true), ..update_issuer(1) };
     world.events(ALICE, single.into());
-    let proof = || ForeignProof { epoch: 1, ..proof(1, Some(1), 1) };
+    let proof = || ForeignProof { epoch: 1, ..proof(1, 1, 1) };
     assert_eq!(world.events(ALICE, from_workload(4, proof())), ["token.issued", "-"]);
     world.refuses("second", ALICE, from_workload(5, proof()), Refusal::ProofRefused(()));
     // The state must remember the token for as long as it works.
@@ -81,7 +80,7 @@ fn a_second_agent_cannot_use_a_single_use_token_again() {
     let mut world = world_with_workload();
     world.events(ALICE, new_agent(4).into());
     world.events(ALICE, new_identity(2, 4, 1).into());
-    let once = |identity| ForeignProof { single_use: true, ..proof(1, Some(identity), 1) };
+    let once = |identity| ForeignProof { single_use: true, ..proof(1, identity, 1) };
     world.events(ALICE, from_workload(2, once(1)));
     let source = TokenSource { workload: Some(once(2)), ..source() };
     let again = Action::from(new_token(3, 4, S0, 300).with(|it| it.source = source));
@@ -89,12 +88,11 @@ fn a_second_agent_cannot_use_a_single_use_token_again() {
 }
 
 #[test]
-fn a_tenant_trusts_an_issuer_once_for_workloads_and_once_for_people() {
+fn a_tenant_trusts_an_issuer_once() {
     let mut world = world_with_workload();
     let second = |id, kind| CreateTrustedIssuer { id: tis(id), ..new_issuer(1, kind) };
     let spiffe = second(2, IssuerKind::Spiffe);
     world.refuses("same issuer", ALICE, spiffe.into(), Refusal::Exists(ISSUER));
-    world.events(ALICE, second(2, IssuerKind::IdentityProvider).into());
     world.events(BOB, second(3, IssuerKind::Workload).into());
     for change in [update_issuer(1).into(), DeleteTrustedIssuer(tis(1)).into()] {
         world.refuses("other tenant", BOB, change, Refusal::NotFound(ISSUER));
@@ -165,7 +163,7 @@ fn only_a_key_that_can_write_agents_widens_a_trust_anchor() {
     };
     let serves = |agent| Action::from(UpdateResource { agent: Some(agent), ..update_resource(1) });
     for (action, widens) in [
-        (new_issuer(3, IssuerKind::IdentityProvider).into(), true),
+        (new_issuer(3, IssuerKind::Spiffe).into(), true),
         (issuer(1, |it| it.keys = Some(vec![named_key(1), named_key(3)])), true),
         (issuer(1, |it| it.keys = Some(Vec::new())), true),
         (issuer(2, |it| it.keys = Some(vec![named_key(1)])), true),

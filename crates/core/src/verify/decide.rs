@@ -15,16 +15,16 @@
 
 use std::sync::Arc;
 
-use authrai_token::{Claims, ParsedToken, scope, target::is_same};
+use authrai_token::{Claims, OpaqueToken, ParsedToken, scope, target::is_same};
 
 use super::{Reason, View};
 use crate::{
-    State,
+    Hash, State,
     agent::{Agent, AgentStatus},
-    id::{AgentId, Environment, OrgId, SigningKeyId, TokenId},
+    id::{AgentId, Environment, OrgId, PersonId, SigningKeyId, TokenId},
     limits::{TOKEN_MAX_BYTES, TTL_MAX_S},
     organization::OrganizationStatus,
-    person::PersonId,
+    signing_key::SigningKey,
     token::{
         ANY_TARGET, Lineage, LiveToken, OriginStatus, TokenAccess, TokenFingerprint, TokenRecord,
     },
@@ -44,6 +44,11 @@ pub struct VerifyRequest<'a> {
     pub environment: Option<Environment>,
     /// The organisation of the token; `None` skips the check.
     pub organization: Option<OrgId>,
+    /// The action that the service is asked to do, in the form of RFC 8785. The token must have exactly these
+    /// details, or none if this is `None`.
+    pub details: Option<&'a str>,
+    /// The attempt to consume the token; `None` for any other verification.
+    pub attempt: Option<Hash>,
 }
 
 impl<'a> VerifyRequest<'a> {
@@ -73,6 +78,9 @@ pub struct Valid {
     pub lineage: Option<Box<Lineage>>,
     /// An agent that can exchange the token, although it does not hold it.
     pub may_act: Option<AgentId>,
+    /// Whether the token is for single use and nobody has consumed it. It is then valid only if the attempt
+    /// wins in the log.
+    pub is_unconsumed: bool,
 }
 
 /// The result of verifying a token.
@@ -178,6 +186,7 @@ fn check_issued(
         return Err(Reason::InsufficientScope);
     }
     Ok(Valid {
+        is_unconsumed: check_action(state, issued, request)?,
         token_id: live.id,
         agent: Arc::clone(agent),
         access: Arc::clone(access),
@@ -188,6 +197,26 @@ fn check_issued(
         lineage: issued.origin.is_some().then(|| Box::new(state.lineage(issued))),
         may_act: issued.origin.as_ref().and_then(|origin| origin.may_act),
     })
+}
+
+/// Checks the details and the single use of a token. Returns [`Valid::is_unconsumed`].
+fn check_action(
+    state: &State,
+    issued: &TokenRecord,
+    request: &VerifyRequest<'_>,
+) -> Result<bool, Reason> {
+    match (issued.is_single_use(), request.attempt) {
+        (true, None) => Err(Reason::SingleUse),
+        (false, Some(_)) => Err(Reason::NotSingleUse),
+        _ if issued.details_bound().map(|it| it.json.as_str()) != request.details => {
+            Err(Reason::WrongDetails)
+        }
+        (false, None) => Ok(false),
+        (true, Some(attempt)) => match state.tokens.consumed.get(&issued.live.id) {
+            Some(winner) if *winner != attempt => Err(Reason::Consumed),
+            winner => Ok(winner.is_none()),
+        },
+    }
 }
 
 /// Checks the token epoch, which increases when all tokens of an agent are revoked, and once more
@@ -204,9 +233,11 @@ fn check_epoch(live: &LiveToken, agent: &Agent) -> Result<(), Reason> {
 }
 
 fn explain_miss(state: &State, issuer: &str, now_s: u64, token: &str) -> Result<Verdict, Reason> {
+    if let Some(opaque) = OpaqueToken::parse(token) {
+        return explain_opaque_miss(state, now_s, &opaque);
+    }
     let parsed = authrai_token::parse(token).map_err(|_| Reason::Malformed)?;
-    let id = parsed.kid.parse::<SigningKeyId>().map_err(|_| Reason::UnknownKey)?;
-    let key = state.signing_keys.by_id(id).ok_or(Reason::UnknownKey)?;
+    let key = signing_key(state, &parsed.kid)?;
     if !parsed.is_signed_by(&key.public_key) {
         return Err(Reason::BadSignature);
     }
@@ -229,6 +260,30 @@ fn explain_miss(state: &State, issuer: &str, now_s: u64, token: &str) -> Result<
         return Err(Reason::NotIssued);
     }
     Ok(Verdict::Unseen)
+}
+
+/// Does the same for a token that names no agent.
+fn explain_opaque_miss(
+    state: &State,
+    now_s: u64,
+    token: &OpaqueToken<'_>,
+) -> Result<Verdict, Reason> {
+    let key = signing_key(state, token.kid)?;
+    if !token.is_signed_by(&key.public_key) {
+        return Err(Reason::BadSignature);
+    }
+    if key.revoked_at.is_some() {
+        return Err(Reason::Revoked);
+    }
+    if token.exp <= now_s {
+        return Err(Reason::Expired);
+    }
+    token.id.parse::<TokenId>().map(|_| Verdict::Unseen).map_err(|_| Reason::NotIssued)
+}
+
+fn signing_key<'a>(state: &'a State, kid: &str) -> Result<&'a SigningKey, Reason> {
+    let id = kid.parse::<SigningKeyId>().map_err(|_| Reason::UnknownKey)?;
+    Ok(state.signing_keys.by_id(id).ok_or(Reason::UnknownKey)?)
 }
 
 /// Returns whether this cluster can have created these claims. `agent` is the agent that they name,

@@ -32,8 +32,8 @@ reasons! {
     AgentRevoked = "agent_revoked",
     /// An operator has suspended the agent's organisation.
     OrganizationSuspended = "organization_suspended",
-    /// A token from which this one derives was revoked, or its agent, or the tokens on behalf of the
-    /// person.
+    /// A token from which this one derives was revoked, or its agent; or its grant has ended, or the
+    /// rights of its person.
     OriginRevoked = "origin_revoked",
     /// The token has expired.
     Expired = "expired",
@@ -51,4 +51,12 @@ reasons! {
     WrongTarget = "wrong_target",
     /// The token does not cover all required scopes.
     InsufficientScope = "insufficient_scope",
+    /// The token is for single use, so only a consumption accepts it.
+    SingleUse = "single_use",
+    /// A consumption cannot use up the token, because it is not for single use.
+    NotSingleUse = "not_single_use",
+    /// The token and the verification do not have equal authorization details.
+    WrongDetails = "wrong_details",
+    /// Another attempt has consumed the token.
+    Consumed = "consumed",
 }

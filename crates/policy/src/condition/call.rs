@@ -181,6 +181,9 @@ fn index(of: &Shape, by: &Shape) -> Option<Shape> {
     match (of, by) {
         (Shape::List(_, Some(item)), Shape::Int) => Some((**item).clone()),
         (Shape::Map(_, _, value), Shape::Text(_)) => Some(Shape::Text(*value)),
+        (Shape::Dynamic(_, bytes), Shape::Int | Shape::Text(_) | Shape::Dynamic(..)) => {
+            Some(Shape::json(*bytes))
+        }
         _ => None,
     }
 }

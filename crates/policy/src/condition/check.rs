@@ -15,6 +15,8 @@ use cel::{
 
 use super::{
     call::{self, Patterns},
+    dynamic,
+    fields::{DELEGATION, DELEGATION_FIELDS, fields_of, names, record},
     functions, re2,
     rewrite::rewrite,
     shape::Shape,
@@ -33,61 +35,6 @@ pub struct PartError {
 /// Returns the message for a condition with too many nesting levels.
 pub fn too_deep() -> String {
     format!("is nested too deeply; a condition has at most {} levels", limits::CONDITION_DEPTH_MAX)
-}
-
-/// A field of `agent` or `request`, and the shape of its value.
-type Field = (&'static str, fn() -> Shape);
-
-const AGENT_FIELDS: &[Field] = &[
-    ("id", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
-    ("name", || Shape::text_of_chars(limits::NAME_MAX_CHARS)),
-    ("owner", || Shape::text_of_chars(limits::NAME_MAX_CHARS)),
-    ("description", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
-    ("model_provider", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
-    ("model_name", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
-    ("framework", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
-    ("metadata", Shape::metadata),
-];
-
-const REQUEST_FIELDS: &[Field] = &[
-    ("scope", Shape::scopes),
-    ("ttl", || Shape::Int),
-    ("target_service", || Shape::text_of_chars(limits::TARGET_SERVICE_MAX_CHARS)),
-    ("intent", || Shape::text_of_chars(limits::INTENT_MAX_CHARS)),
-    ("signed", || Shape::Bool),
-    ("grant_type", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
-    ("client_auth", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
-    ("trusted_issuer", || Shape::text_of_chars(limits::ISSUER_MAX_CHARS)),
-];
-
-/// The field of `request` that has fields itself.
-const DELEGATION: &str = "delegation";
-
-const DELEGATION_FIELDS: &[Field] = &[
-    ("depth", || Shape::Int),
-    ("subject", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
-    ("parent_agent", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
-];
-
-/// Returns the fields of `agent` or `request`; `None` for any other name.
-fn fields_of(name: &str) -> Option<&'static [Field]> {
-    match name {
-        "agent" => Some(AGENT_FIELDS),
-        "request" => Some(REQUEST_FIELDS),
-        _ => None,
-    }
-}
-
-/// Returns the name and the fields of a part that has fields, but is no value.
-fn record(part: &Expr) -> Option<(String, &'static [Field])> {
-    match part {
-        Expr::Ident(name) => Some((name.clone(), fields_of(name)?)),
-        Expr::Select(select) if select.field == DELEGATION && !select.test => {
-            let is_request = matches!(&select.operand.expr, Expr::Ident(name) if name == "request");
-            is_request.then(|| (format!("request.{DELEGATION}"), DELEGATION_FIELDS))
-        }
-        _ => None,
-    }
 }
 
 /// The shape of a part, and the highest cost of evaluating it in steps.
@@ -118,7 +65,7 @@ pub fn check(tree: &IdedExpr, steps_max: u64) -> Result<(Patterns, u64), PartErr
     let mut checker =
         Checker { variables: Vec::new(), in_loop: false, patterns: Patterns::new(), steps_max };
     let Part { shape, steps } = checker.part(tree, 1)?;
-    if shape != Shape::Bool {
+    if !shape.same_type(&Shape::Bool) {
         return error(tree.id, format!("has the type {shape}; a condition must be a bool"));
     }
     // The compiled form of each expression is kept once, however often it occurs.
@@ -149,7 +96,9 @@ impl Checker {
         if known.steps > self.steps_max {
             return error(part.id, too_expensive(known.steps));
         }
-        if known.shape.bytes() > limits::CONDITION_TEXT_MAX_BYTES {
+        // A field exists anyway, and its cost is that of the operations on it.
+        let is_field = matches!(part.expr, Expr::Select(_));
+        if !is_field && known.shape.bytes() > limits::CONDITION_TEXT_MAX_BYTES {
             return error(
                 part.id,
                 format!(
@@ -188,9 +137,10 @@ impl Checker {
                 at,
                 format!("`{name}` is not a value; use one of its fields: {}", names(fields)),
             ),
-            None => {
-                error(at, format!("unknown name `{name}`; there are `agent`, `request` and `now`"))
-            }
+            None => error(
+                at,
+                format!("unknown name `{name}`; there are `agent`, `person`, `request` and `now`"),
+            ),
         }
     }
 
@@ -218,6 +168,9 @@ impl Checker {
         match operand.shape {
             Shape::Map(_, _, value) => {
                 Ok(Part { shape: test(Shape::Text(value)), steps: operand.steps + 2 })
+            }
+            Shape::Dynamic(_, bytes) => {
+                Ok(Part { shape: test(Shape::json(bytes)), steps: operand.steps + 2 })
             }
             other => error(at, format!("a {other} has no field `{field}`")),
         }
@@ -255,11 +208,16 @@ impl Checker {
             return alternative(part.id, &operands, steps);
         }
         let name = call.func_name.as_str();
-        let signature = match (&call.target, operands.as_slice()) {
+        let of_known = |operands: &[Shape]| match (&call.target, operands) {
             (Some(_), [target, arguments @ ..]) => call::member(name, target, arguments),
             (_, operands) => {
                 call::operator(name, operands).or_else(|| call::function(name, operands))
             }
+        };
+        // One item of JSON can have all its bytes, unlike the items of a loop.
+        let signature = match operands.first() {
+            Some(Shape::Dynamic(..)) if name == operators::INDEX => of_known(&operands),
+            _ => dynamic::signature(&operands, of_known),
         };
         let Some((shape, own)) = signature else {
             return error(part.id, no_such_call(call, &operands));
@@ -292,7 +250,7 @@ impl Checker {
             }
             let compiled = call::regex(&pattern).map_err(at_call)?;
             self.patterns.insert(text.inner().to_owned(), compiled);
-            let bytes = operands.first().map_or(0, Shape::bytes);
+            let bytes = operands.first().map_or(0, Shape::text_bytes);
             return call::match_cost(&pattern, bytes).map_err(at_call);
         } else if call::is_accessor(name) && !call.args.is_empty() {
             let zone_is_known = matches!(
@@ -338,7 +296,14 @@ impl Checker {
         self.in_loop = false;
         let body = body?;
         let steps = range.steps.saturating_add(start.steps).saturating_add(body.steps);
-        Ok(Part { shape: body.shape, steps })
+        // The items of the result can be as unequal as those of the JSON.
+        let shape = match body.shape {
+            list @ Shape::List(..) if range.shape.is_dynamic() => {
+                Shape::Dynamic(count, list.text_bytes())
+            }
+            known => known,
+        };
+        Ok(Part { shape, steps })
     }
 
     /// Checks the body and the result of a loop, which has at most `count` iterations. The loop's
@@ -382,12 +347,8 @@ fn too_expensive(steps: u64) -> String {
     )
 }
 
-fn names(fields: &[Field]) -> String {
-    fields.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
-}
-
 fn alternative(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
-    let [Shape::Bool, yes, no] = operands else {
+    let [Shape::Bool | Shape::Dynamic(..), yes, no] = operands else {
         return error(at, "the value before the `?` must be a bool");
     };
     match yes.join(no) {

@@ -50,7 +50,11 @@ pub fn add_to(context: &mut Context<'static, 'static>) {
 
 /// Converts a text only if all of it is a duration. The crate ignores the rest after a valid start.
 fn duration(operand: Value) -> Evaluated {
-    let Value::String(text) = operand else { return Ok(operand) };
+    let text = match operand {
+        Value::String(text) => text,
+        Value::Duration(_) => return Ok(operand),
+        _ => return Err(failure("duration", "expected a string")),
+    };
     let expected = "expected numbers with the units h, m, s, ms, us or ns, such as '1h30m', of \
                     at most 292 years";
     let nanoseconds = nanoseconds(&text).ok_or_else(|| failure("duration", expected))?;
@@ -118,7 +122,8 @@ fn double(operand: Value) -> Evaluated {
                 .map(Value::Float)
                 .ok_or_else(|| failure("double", "expected a number in its range"))
         }
-        other => Ok(other),
+        Value::Float(_) => Ok(operand),
+        _ => Err(failure("double", "expected a number or a string")),
     }
 }
 

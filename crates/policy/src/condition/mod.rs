@@ -1,4 +1,4 @@
-//! Conditions: CEL expressions over the agent, the request and the time.
+//! Conditions: CEL expressions over the agent, the person, the request and the time.
 //!
 //! An expression is accepted only if it parses, uses known names and valid operand types, returns a
 //! bool, and costs at most [`limits::CONDITION_STEPS_MAX`] steps for every possible agent and
@@ -12,6 +12,8 @@
 
 mod call;
 mod check;
+mod dynamic;
+mod fields;
 mod functions;
 mod parse;
 mod re2;
@@ -82,5 +84,7 @@ impl Condition {
 
 #[cfg(test)]
 mod definition_tests;
+#[cfg(test)]
+mod details_tests;
 #[cfg(test)]
 mod tests;

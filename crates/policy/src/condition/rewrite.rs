@@ -6,7 +6,7 @@
 //! strings of a message in CEL: the variables are maps with every key, so `!has(…)` would never match.
 
 use authrai_token::target::{normalised, normalised_pattern};
-use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators};
+use cel::common::ast::{CallExpr, Expr, IdedExpr, ListExpr, LiteralValue, SelectExpr, operators};
 
 use super::functions;
 
@@ -29,6 +29,13 @@ pub fn rewrite(part: &mut IdedExpr) {
         Expr::Select(select) if select.test && is_optional(select) => {
             let field = Expr::Select(SelectExpr { test: false, ..select.clone() });
             part.expr = with_text(IdedExpr { id: part.id, expr: field }, operators::NOT_EQUALS, "");
+        }
+        Expr::Select(select) if select.test && is_optional_list(select) => {
+            let field = Expr::Select(SelectExpr { test: false, ..select.clone() });
+            let args = [field, Expr::List(ListExpr::new(Vec::new()))];
+            let args = args.map(|expr| IdedExpr { id: part.id, expr }).into();
+            let func_name = operators::NOT_EQUALS.to_owned();
+            part.expr = Expr::Call(CallExpr { func_name, target: None, args });
         }
         Expr::Select(select) => rewrite(&mut select.operand),
         Expr::Literal(_) | Expr::Ident(_) | Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => {}
@@ -91,13 +98,22 @@ fn is_optional(select: &SelectExpr) -> bool {
         Expr::Ident(name) if name == "request" => {
             matches!(field, "intent" | "grant_type" | "trusted_issuer")
         }
-        Expr::Select(outer) if outer.field == "delegation" => field != "depth",
+        Expr::Ident(name) if name == "person" => field == "id",
+        Expr::Select(outer) if is_field(outer, "request", "delegation") => field != "depth",
         _ => false,
     }
 }
 
+/// Returns whether the field is `[]` if it is absent.
+fn is_optional_list(select: &SelectExpr) -> bool {
+    let lists = [("request", "details"), ("person", "roles"), ("person", "groups")];
+    lists.iter().any(|(variable, field)| is_field(select, variable, field))
+}
+
+fn is_field(select: &SelectExpr, variable: &str, field: &str) -> bool {
+    select.field == field && matches!(&select.operand.expr, Expr::Ident(name) if name == variable)
+}
+
 fn is_target(part: &IdedExpr) -> bool {
-    let Expr::Select(select) = &part.expr else { return false };
-    select.field == "target_service"
-        && matches!(&select.operand.expr, Expr::Ident(name) if name == "request")
+    matches!(&part.expr, Expr::Select(select) if is_field(select, "request", "target_service"))
 }

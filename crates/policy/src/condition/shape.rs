@@ -11,6 +11,10 @@ use authrai_core::limits;
 const CHAR_MAX_BYTES: u64 = 4;
 /// Size of a number or a time.
 const SCALAR_BYTES: u64 = 8;
+/// The shortest item of a list in JSON, with its comma.
+const JSON_ITEM_MIN: &str = "0,";
+/// The shortest item of `request.details`.
+const DETAIL_MIN: &str = r#"{"type":"a"},"#;
 
 /// The type and the largest size of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +30,8 @@ pub enum Shape {
     List(u64, Option<Box<Shape>>),
     /// A map of strings, with its most entries and the most bytes of a key and of a value.
     Map(u64, u64, u64),
+    /// JSON of any type, with its most elements and the most bytes of its text.
+    Dynamic(u64, u64),
 }
 
 impl Shape {
@@ -43,10 +49,36 @@ impl Shape {
     }
 
     pub fn scopes() -> Self {
-        Self::List(
-            limits::SCOPES_MAX as u64,
-            Some(Box::new(Self::Text(limits::SCOPE_MAX_BYTES as u64))),
-        )
+        Self::texts(limits::SCOPES_MAX, limits::SCOPE_MAX_BYTES as u64)
+    }
+
+    pub fn texts(most: usize, bytes: u64) -> Self {
+        Self::List(most as u64, Some(Box::new(Self::Text(bytes))))
+    }
+
+    pub const fn details() -> Self {
+        let bytes = limits::DETAILS_MAX_BYTES;
+        Self::Dynamic((bytes / DETAIL_MIN.len()) as u64, bytes as u64)
+    }
+
+    /// Returns the shape of any JSON with a text of at most `bytes` bytes.
+    pub const fn json(bytes: u64) -> Self {
+        Self::Dynamic(bytes.div_ceil(JSON_ITEM_MIN.len() as u64), bytes)
+    }
+
+    pub const fn is_dynamic(&self) -> bool {
+        matches!(self, Self::Dynamic(..))
+    }
+
+    /// Returns the most bytes of all texts in the value.
+    pub fn text_bytes(&self) -> u64 {
+        match self {
+            Self::Dynamic(_, bytes) => *bytes,
+            Self::List(most, Some(item)) if item.is_dynamic() => {
+                most.saturating_mul(item.text_bytes())
+            }
+            known => known.bytes(),
+        }
     }
 
     /// Returns the largest size of the value in bytes.
@@ -61,6 +93,8 @@ impl Shape {
                 most.saturating_mul(item.saturating_add(SCALAR_BYTES))
             }
             Self::Map(most, key, value) => most.saturating_mul(key.saturating_add(*value)),
+            // As much as a list of one-digit numbers.
+            Self::Dynamic(_, bytes) => bytes.saturating_mul(SCALAR_BYTES),
         }
     }
 
@@ -78,6 +112,9 @@ impl Shape {
             (Self::Map(a, k, v), Self::Map(b, l, w)) => {
                 Some(Self::Map(*a.max(b), *k.max(l), *v.max(w)))
             }
+            (Self::Dynamic(..), _) | (_, Self::Dynamic(..)) => {
+                Some(Self::json(self.text_bytes().max(other.text_bytes())))
+            }
             _ => (self == other).then(|| self.clone()),
         }
     }
@@ -86,11 +123,13 @@ impl Shape {
         self.join(other).is_some()
     }
 
-    /// Returns the most iterations of a loop over the value, and the shape of an item.
+    /// Returns the most iterations of a loop over the value, and the shape of an item. The items of JSON share
+    /// its bytes, and costs grow no faster than sizes. So items of equal size cost as much as any others.
     pub fn elements(&self) -> Option<(u64, Self)> {
         match self {
             Self::List(most, Some(item)) => Some((*most, (**item).clone())),
             Self::Map(most, key, _) => Some((*most, Self::Text(*key))),
+            Self::Dynamic(most, bytes) => Some((*most, Self::json(bytes.div_ceil(*most.max(&1))))),
             _ => None,
         }
     }
@@ -108,6 +147,7 @@ impl fmt::Display for Shape {
             Self::List(_, None) => f.write_str("list"),
             Self::List(_, Some(item)) => write!(f, "list({item})"),
             Self::Map(..) => f.write_str("map(string, string)"),
+            Self::Dynamic(..) => f.write_str("dyn"),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::{
 
 use cel::{Context, Env, ExecutionError, Value, extractors::This};
 use chrono::DateTime;
+use serde_json::Value as Json;
 
 use super::{Patterns, call, functions};
 use crate::PolicyInput;
@@ -22,7 +23,7 @@ pub fn bare_context() -> Context<'static, 'static> {
     context
 }
 
-/// The variables `agent`, `request` and `now` for one token request.
+/// The variables `agent`, `person`, `request` and `now` for one token request.
 pub struct Variables(pub(super) Context<'static, 'static>);
 
 impl Variables {
@@ -30,6 +31,7 @@ impl Variables {
     pub fn new(input: &PolicyInput<'_>, patterns: &Arc<Patterns>) -> Self {
         let mut context = bare_context();
         context.add_variable_from_value("agent", agent(input));
+        context.add_variable_from_value("person", person(input));
         context.add_variable_from_value("request", request(input));
         context.add_variable_from_value("now", time(input.now_ms));
         let patterns = Arc::clone(patterns);
@@ -71,6 +73,36 @@ fn agent(input: &PolicyInput<'_>) -> Value {
     ]))
 }
 
+fn person(input: &PolicyInput<'_>) -> Value {
+    let roles = input.person.into_iter().flat_map(|person| &person.roles);
+    let groups = input.person.into_iter().flat_map(|person| &person.groups);
+    Value::from(HashMap::from([
+        ("id", Value::from(input.person.map(|person| person.id.to_string()).unwrap_or_default())),
+        ("roles", Value::from(roles.map(|role| role.as_str()).collect::<Vec<_>>())),
+        ("groups", Value::from(groups.cloned().collect::<Vec<_>>())),
+    ]))
+}
+
+/// Converts JSON whose numbers are integers, as those of details are.
+fn dynamic(json: Json) -> Value {
+    match json {
+        Json::Null => Value::Null,
+        Json::Bool(truth) => Value::Bool(truth),
+        Json::Number(number) => number.as_i64().map_or(Value::Null, Value::Int),
+        Json::String(text) => Value::from(text),
+        Json::Array(items) => Value::from(items.into_iter().map(dynamic).collect::<Vec<_>>()),
+        Json::Object(members) => {
+            let members = members.into_iter().map(|(name, member)| (name, dynamic(member)));
+            Value::from(members.collect::<HashMap<_, _>>())
+        }
+    }
+}
+
+/// Details that cannot be read become null, with which every condition on them fails.
+fn details(input: &PolicyInput<'_>) -> Value {
+    dynamic(serde_json::from_str(input.details.unwrap_or("[]")).unwrap_or_default())
+}
+
 fn request(input: &PolicyInput<'_>) -> Value {
     Value::from(HashMap::from([
         ("scope", Value::from(input.scope.to_vec())),
@@ -82,6 +114,8 @@ fn request(input: &PolicyInput<'_>) -> Value {
         ("client_auth", Value::from(input.origin.client_auth)),
         ("trusted_issuer", text(Some(&input.origin.trusted_issuer))),
         ("delegation", delegation(input)),
+        ("details", details(input)),
+        ("single_use", Value::Bool(input.single_use)),
     ]))
 }
 

@@ -1,8 +1,9 @@
 //! Tests of decisions: tables, and all combinations of rules against a reference implementation.
 
-use authrai_core::id::PolicyId;
+use authrai_core::id::{PersonId, PolicyId};
 use authrai_core::{
-    policy::{Allow, Per, RequireApproval, Throttle},
+    person::PersonFacts,
+    policy::{Allow, Approvers, Per, RequireApproval, Reviewers, Throttle},
     testing::samples::rule,
 };
 
@@ -28,7 +29,11 @@ fn policy(id: u128, priority: u16, rules: Vec<Rule>) -> CompiledPolicy {
 const ALLOW: Effect = Effect::Allow(Allow { max_ttl_s: None });
 const DENY: Effect = Effect::Deny(());
 const THROTTLE: Effect = Effect::Throttle(Throttle { limit: 1, window_s: 1, per: Per::Agent });
-const APPROVAL: Effect = Effect::RequireApproval(RequireApproval { approval_ttl_s: 60 });
+const APPROVAL: Effect = Effect::RequireApproval(RequireApproval {
+    approval_ttl_s: 60,
+    single_use: false,
+    approvers: Approvers::Subject(()),
+});
 const EFFECTS: [Effect; 4] = [ALLOW, DENY, THROTTLE, APPROVAL];
 
 /// The reference implementation, as the API documentation defines it: among the matching rules of
@@ -38,7 +43,7 @@ fn oracle(rules: &[(RuleRef, u16, Effect)], default: DefaultEffect) -> PolicyRes
     let mut left = rules.to_vec();
     let mut throttles = Vec::new();
     while let Some(highest) = left.iter().map(|(_, priority, _)| *priority).max() {
-        let mut here: Vec<_> = left.iter().filter(|(_, p, _)| *p == highest).copied().collect();
+        let mut here: Vec<_> = left.iter().filter(|(_, p, _)| *p == highest).cloned().collect();
         here.sort_by_key(|(at, ..)| *at);
         let first = |name: &str| here.iter().find(|(.., e)| e.as_str() == name).map(|(at, ..)| *at);
         if let Some(at) = first("deny") {
@@ -69,7 +74,8 @@ fn every_combination_of_rules_decides_as_documented() {
     let kinds: Vec<(Effect, u16, bool)> = EFFECTS
         .into_iter()
         .flat_map(|effect| {
-            [(effect, 1, true), (effect, 2, true), (effect, 3, true), (effect, 2, false)]
+            [(1, true), (2, true), (3, true), (2, false)]
+                .map(|(priority, matches)| (effect.clone(), priority, matches))
         })
         .collect();
     let compile = |id: u128, (effect, priority, matches): (Effect, u16, bool)| {
@@ -77,7 +83,7 @@ fn every_combination_of_rules_decides_as_documented() {
         policy(id, priority, vec![Rule { signed, ..rule(effect) }])
     };
     let compiled: Vec<Vec<CompiledPolicy>> =
-        (0..3).map(|id| kinds.iter().map(|kind| compile(id, *kind)).collect()).collect();
+        (0..3).map(|id| kinds.iter().map(|kind| compile(id, kind.clone())).collect()).collect();
     let mut seen = 0;
     for a in 0..kinds.len() {
         for b in 0..kinds.len() {
@@ -87,7 +93,7 @@ fn every_combination_of_rules_decides_as_documented() {
                 let matching: Vec<(RuleRef, u16, Effect)> = (0..3)
                     .filter(|id| kinds[picked[*id]].2)
                     .map(|id| {
-                        let (effect, priority, _) = kinds[picked[id]];
+                        let (effect, priority, _) = kinds[picked[id]].clone();
                         let policy = PolicyId::from_ulid(id as u128);
                         (RuleRef { policy, rule: 0 }, priority, effect)
                     })
@@ -150,7 +156,7 @@ fn allow_must_cover_the_whole_request_and_other_effects_match_any_overlap() {
         let input = request(&agent, &scope);
         for effect in EFFECTS {
             let expected = if effect == ALLOW { covers } else { overlaps };
-            let rule = Rule { scopes: scopes.clone(), ..rule(effect) };
+            let rule = Rule { scopes: scopes.clone(), ..rule(effect.clone()) };
             assert_eq!(matches(rule, &input), expected, "{effect:?} {scopes:?} {requested:?}");
         }
     }
@@ -178,7 +184,7 @@ fn a_token_for_any_target_overlaps_every_listed_target() {
         let input = PolicyInput { target_service: requested, ..request(&agent, &scope) };
         for effect in EFFECTS {
             let expected = if effect == ALLOW { covers } else { overlaps };
-            let rule = Rule { target_services: Some(vec![listed.into()]), ..rule(effect) };
+            let rule = Rule { target_services: Some(vec![listed.into()]), ..rule(effect.clone()) };
             assert_eq!(matches(rule, &input), expected, "{effect:?} {listed} {requested}");
         }
     }
@@ -228,7 +234,7 @@ fn a_failing_condition_denies_and_never_allows() {
     ] {
         for effect in EFFECTS {
             let expected = value.unwrap_or(effect != ALLOW);
-            let rule = Rule { condition: Some(condition.into()), ..rule(effect) };
+            let rule = Rule { condition: Some(condition.into()), ..rule(effect.clone()) };
             assert_eq!(matches(rule, &input), expected, "{effect:?} {condition}");
         }
     }
@@ -265,4 +271,48 @@ fn a_request_that_matches_too_many_throttles_is_denied() {
     let result = PolicyResult { throttles, decision: PolicyDecision::Deny(Some(at(most))) };
     assert_eq!(decide(most + 1), result);
     assert_eq!(decide(100), result);
+}
+
+#[test]
+fn a_rule_with_groups_matches_only_a_person_in_one_of_them() {
+    let (agent, scope) = (agent(), ["x".to_owned()]);
+    let person = |groups: &[&str]| {
+        let groups = groups.iter().map(|name| (*name).to_owned()).collect();
+        Some(PersonFacts { id: PersonId::from_ulid(1), roles: [].into(), groups })
+    };
+    for (pattern, person, expected) in [
+        ("eu-*", person(&["admins", "eu-sales"]), true),
+        ("eu-*", person(&["us-sales"]), false),
+        ("*", person(&[]), false),
+        ("*", None, false),
+    ] {
+        let input = PolicyInput { person: person.as_ref(), ..request(&agent, &scope) };
+        for effect in EFFECTS {
+            let rule = Rule { groups: Some(vec![pattern.into()]), ..rule(effect) };
+            assert_eq!(matches(rule, &input), expected, "{pattern} {person:?}");
+        }
+    }
+}
+
+#[test]
+fn adding_a_scope_never_weakens_an_approval() {
+    let needs = |scope: &str, count, single_use| {
+        let approvers = Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false });
+        let effect = RequireApproval { approval_ttl_s: 60, single_use, approvers };
+        Rule { scopes: Some(vec![scope.into()]), ..rule(Effect::RequireApproval(effect)) }
+    };
+    let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
+    let (first_decides, denied) =
+        (PolicyDecision::RequireApproval(at(0)), PolicyDecision::Deny(Some(at(1))));
+    let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
+    for (first, second, expected) in [
+        (needs("mail.*", 1, false), needs("pay.*", 3, false), denied),
+        (needs("mail.*", 1, false), needs("pay.*", 1, true), denied),
+        (Rule { effect: APPROVAL, ..needs("mail.*", 1, false) }, needs("pay.*", 1, false), denied),
+        (needs("mail.*", 2, true), needs("pay.*", 1, false), first_decides),
+        (needs("*", 1, false), needs("pay.*", 3, true), first_decides),
+    ] {
+        let set = PolicySet::new([&policy(1, 100, vec![first, second])]);
+        assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
+    }
 }

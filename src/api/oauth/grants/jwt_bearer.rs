@@ -1,17 +1,17 @@
 //! The JWT bearer grant (RFC 7523, section 2.1). The assertion is the token of the platform on which an
 //! agent runs, or that of an identity provider about the person on whose behalf the agent acts.
 
-use authrai_core::token::{GrantType, TokenRequest, TokenSource};
+use authrai_core::token::{GrantType, PersonProof, TokenRequest, TokenSource};
 
 use super::parameters;
 use crate::{
     api::{
         extract::Answer,
         oauth::{
+            asserted::identify_person,
             client_auth::AgentClient,
             error::{invalid_grant, invalid_request},
             request::Request,
-            workload,
         },
     },
     limits,
@@ -28,9 +28,10 @@ pub(super) async fn read(
     if jws.typ.as_deref() != Some(ID_JAG) {
         return parameters::read(request, client, source, None);
     }
-    let (bounds, proof) = workload::identify_person(request, jws, &client.agent).await?;
+    let (bounds, proof) = Box::pin(identify_person(request, jws, client)).await?;
     let has_asserted_scope = bounds.scope.is_some();
-    let source = TokenSource { person: Some(proof), has_asserted_scope, ..source };
+    let person = Some(Box::new(PersonProof::Assertion(proof)));
+    let source = TokenSource { person, has_asserted_scope, ..source };
     parameters::read(request, client, source, Some(&bounds))
 }
 

@@ -2,11 +2,14 @@
 //! must not know how a token is issued.
 
 mod client_credentials;
+pub(super) mod consented;
 mod jwt_bearer;
 mod parameters;
 mod token_exchange;
 
 use authrai_core::token::{GrantType, TokenRequest};
+
+use consented::Consented;
 
 use super::{
     client_auth::AgentClient,
@@ -24,25 +27,37 @@ pub(super) enum PresentedGrant<'a> {
     TokenExchange,
     /// With its assertion, which is not checked yet.
     JwtBearer(Box<Jws<'a>>),
+    /// A code or a refresh token.
+    Consented(Consented),
 }
 
 impl<'a> PresentedGrant<'a> {
-    /// Reads the kind of the grant, and the assertion if that is the grant.
-    pub(super) fn read(form: &'a Form) -> Answer<Self> {
+    /// Reads the kind of the grant, and the assertion or the consent that it is.
+    pub(super) async fn read(request: &Request<'a>) -> Answer<Self> {
+        let form = request.form;
         let kind = read_kind(form)?;
         check_nothing_is_ignored(form, kind)?;
         Ok(match kind {
             GrantType::ClientCredentials | GrantType::None => Self::ClientCredentials,
             GrantType::TokenExchange => Self::TokenExchange,
             GrantType::JwtBearer => Self::JwtBearer(Box::new(jwt_bearer::read_assertion(form)?)),
+            GrantType::AuthorizationCode | GrantType::RefreshToken => {
+                Self::Consented(Box::pin(Consented::find(request, kind)).await?)
+            }
         })
     }
 
-    /// Returns the token of a workload, if that is the grant. It also authenticates the client.
-    pub(super) fn workload(&self) -> Option<&Jws<'a>> {
+    /// Authenticates the client. The token of a workload is both grant and proof, and a consent says which
+    /// proof its client needs.
+    pub(super) async fn authenticate(&self, request: &Request<'_>) -> Answer<AgentClient> {
         match self {
-            Self::JwtBearer(jws) => (jws.typ.as_deref() != Some(ID_JAG)).then_some(jws),
-            Self::ClientCredentials | Self::TokenExchange => None,
+            Self::JwtBearer(jws) if jws.typ.as_deref() != Some(ID_JAG) => {
+                request.authenticate_workload(jws).await
+            }
+            Self::Consented(consented) => Box::pin(consented.authenticate(request)).await,
+            Self::ClientCredentials | Self::TokenExchange | Self::JwtBearer(_) => {
+                request.authenticate().await
+            }
         }
     }
 
@@ -56,8 +71,14 @@ impl<'a> PresentedGrant<'a> {
             Self::ClientCredentials => client_credentials::read(request, client),
             Self::TokenExchange => token_exchange::read(request, client).await,
             Self::JwtBearer(jws) => jwt_bearer::read(request, client, jws).await,
+            Self::Consented(consented) => Box::pin(consented.read(request, client)).await,
         }
     }
+}
+
+/// Returns whether the form claims the consent of a person. Only that says who the client is.
+pub(super) fn claims_consent(form: &Form) -> bool {
+    matches!(read_kind(form), Ok(GrantType::AuthorizationCode | GrantType::RefreshToken))
 }
 
 /// Refuses the parameters with which a client asks for less than this grant would give it.
@@ -77,15 +98,6 @@ fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> Answer<()> {
     if form.get("target_service").is_some() {
         return Err(invalid_request(
             "Name the service with resource or audience, not target_service.",
-        ));
-    }
-    if form.get("authorization_details").is_some() {
-        // RFC 9396, section 5.
-        let detail = "No type of authorization_details is supported. Use scope and resource.";
-        return Err(as_error(
-            Code::BAD_REQUEST.problem(detail),
-            400,
-            "invalid_authorization_details",
         ));
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! The parameters that all grants share: the access, the lifetime, the intent and the approval.
+//! The parameters that all grants share: the access, the lifetime, the intent, the action and the approval.
 
 use authrai_core::{
     limits,
@@ -12,6 +12,7 @@ use crate::{
         freshness::serving::serve,
         oauth::{access::read_access, client_auth::AgentClient, request::Request},
         problem::Problem,
+        wire::token::details::{self, Details},
     },
     oauth::{Bounds, Form},
 };
@@ -22,7 +23,8 @@ pub(super) fn source(request: &Request<'_>, client: &AgentClient, grant: GrantTy
     TokenSource { workload, ..TokenSource::new(grant, client.auth, request.server.issuer.clone()) }
 }
 
-/// Returns the request for a token from `source`. `of_person` has the limits in an assertion about a person.
+/// Returns the request for a token from `source`. `of_person` has the limits in an assertion about a person,
+/// or in the consent of one.
 pub(super) fn read(
     request: &Request<'_>,
     client: &AgentClient,
@@ -37,12 +39,22 @@ pub(super) fn read(
     let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
     let (target, scope) =
         read_access(state, request.server, form, agent, &bounds, exchange.as_ref())?;
+    let own = form.get(details::FIELD).map(Details::of_parameter).transpose()?.map(Details::salted);
+    let inherited = exchange.as_ref().and_then(|it| it.token.details_bound());
+    details::check_types(
+        state,
+        agent.tenant,
+        &target.name,
+        inherited.or(own.as_ref()).map(AsRef::as_ref),
+    )?;
     let token = TokenRequest {
         agent: agent.id,
         scope,
         source: TokenSource { may_act: parsed(form, "may_act", "an agent")?, ..source },
         ttl_s: read_ttl(form.get("ttl"))?,
         intent: form.get("intent").map(read_intent).transpose()?,
+        details: own,
+        single_use: read_single_use(form.get("single_use"))?,
         approval: parsed(form, "approval_id", "an approval")?,
         signed: client.signed,
         has_prefix: target.resource.is_some_and(|it| it.token_format == TokenFormat::Prefixed),
@@ -61,6 +73,11 @@ fn read_ttl(text: Option<&str>) -> Answer<u64> {
             Err(Problem::invalid_field("ttl", message))
         }
     }
+}
+
+fn read_single_use(text: Option<&str>) -> Answer<bool> {
+    let read = text.map_or(Ok(false), str::parse);
+    read.map_err(|_| Problem::invalid_field("single_use", "must be true or false"))
 }
 
 fn read_intent(text: &str) -> Answer<String> {

@@ -54,13 +54,15 @@ async fn read_subject(request: &Request<'_>, client: &Agent) -> Answer<TokenId> 
         let known = state.tokens.find(&actor);
         let is_own = known.is_some_and(|known| {
             known.live.agent == client.id
+                && !known.is_single_use()
+                && known.details_bound().is_none()
                 && u64::from(known.live.expires_at) > now_s
                 && state.standing(known) == OriginStatus::Valid
         });
         if !is_type("actor_token_type") || !is_own {
             return Err(invalid_request(
-                "actor_token must be a valid token of the agent that authenticates itself. You can \
-                 leave it out.",
+                "actor_token must be a valid token of the agent that authenticates itself, without \
+                 details and not for single use. You can leave it out.",
             ));
         }
     }

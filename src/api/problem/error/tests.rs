@@ -54,6 +54,11 @@ fn every_refusal_has_a_status() {
         (Refusal::EventsSpent(spent), 429, "event_quota_reached"),
         (Refusal::Exists(ResourceKind::TrustedIssuer(())), 409, "already_exists"),
         (Refusal::ProofRefused(()), 401, "assertion_refused"),
+        (Refusal::PersonRefused(PersonRefusal::ProviderChanged), 409, "provider_changed"),
+        (Refusal::PersonRefused(PersonRefusal::Erased), 403, "person_suspended"),
+        (Refusal::PersonRefused(PersonRefusal::NoRole), 403, "person_has_no_role"),
+        (Refusal::PersonRefused(PersonRefusal::LinkNotValid), 403, "sign_in_link_not_valid"),
+        (Refusal::GrantRefused(GrantRefusal::Reused), 400, "grant_not_valid"),
     ] {
         tested.insert(refusal.variant());
         let problem = Problem::from(CommandError::Refused(refusal));

@@ -24,6 +24,7 @@ use super::{
 use crate::{
     actors::NewAgent,
     api::extract::{Checked, request_body, rules},
+    oauth::clients::{document_url, redirect_url},
     secrets::Secret,
 };
 
@@ -60,6 +61,15 @@ request_body! {
         /// How many times a token of the agent can change hands by token exchange. Defaults to 3; 0
         /// means that no other agent can exchange it.
         optional max_delegation_depth: u8 as schema::DelegationDepth = delegation_depth,
+        /// The addresses to which a person's browser returns after the consent: https, http on loopback at
+        /// any port, or the scheme of an application. Without one, people cannot connect the agent.
+        optional redirect_uris: Vec<String> as schema::RedirectUris = redirect_uris,
+        /// Whether the agent uses its codes and refresh tokens without a credential, as an application on a
+        /// person's device does. Defaults to false, or to true with `client_metadata_url` and without `jwks`.
+        optional public_client: bool,
+        /// The URL of the metadata document of the MCP host for which the agent stands. With
+        /// `redirect_uris`, the host is pinned: no node fetches the document. It cannot be changed.
+        optional client_metadata_url: String as schema::ClientMetadataUrl = client_metadata_url,
     }
 }
 
@@ -78,6 +88,11 @@ impl CreateAgent {
             public_key: self.public_key,
             require_signature: self.require_signature.unwrap_or(false),
             client: ClientSettings {
+                public_client: self
+                    .public_client
+                    .unwrap_or(self.client_metadata_url.is_some() && self.jwks.is_none()),
+                redirect_uris: self.redirect_uris.unwrap_or_default(),
+                metadata_url: self.client_metadata_url,
                 keys: self.jwks.unwrap_or_default(),
                 allowed_scope: self.allowed_scope,
                 default_scope: self.default_scope,
@@ -87,6 +102,20 @@ impl CreateAgent {
             },
         }
     }
+}
+
+fn redirect_uris(value: Value) -> Checked<Vec<String>> {
+    let uri = |value| {
+        let uri = rules::string(value)?;
+        redirect_url(&uri)?;
+        Ok(uri)
+    };
+    rules::set(0..=limits::REDIRECT_URIS_MAX, uri)(value)
+}
+
+/// The rule for the URL of a document. The consent refuses one on loopback unless the node allows private addresses.
+fn client_metadata_url(value: Value) -> Checked<String> {
+    Ok(document_url(&rules::string(value)?, true)?.into())
 }
 
 /// The rule for the number of times that a token can change hands.
@@ -127,6 +156,10 @@ request_body! {
         clearable default_scope: Vec<String> as schema::Scopes = scopes(1),
         /// How many times a token of the agent can change hands by token exchange.
         changeable max_delegation_depth: u8 as schema::DelegationDepth = delegation_depth,
+        /// The addresses to which a person's browser returns after the consent, instead of the old ones.
+        clearable redirect_uris: Vec<String> as schema::RedirectUris = redirect_uris,
+        /// Whether the agent uses its codes and refresh tokens without a credential.
+        changeable public_client: bool,
         /// Set `paused` to suspend the agent and all its tokens, and `active` to resume.
         changeable status: AgentStatus as schema::SettableStatus =
             rules::one_of(schema::SETTABLE_STATUSES, AgentStatus::as_str),
@@ -141,6 +174,8 @@ impl PatchAgent {
             allowed_scope: self.allowed_scope,
             default_scope: self.default_scope,
             max_delegation_depth: self.max_delegation_depth,
+            redirect_uris: self.redirect_uris.map(Option::unwrap_or_default),
+            public_client: self.public_client,
         };
         UpdateAgent {
             id,
@@ -218,6 +253,16 @@ pub struct Agent {
     pub default_scope: Option<Vec<String>>,
     /// How many times a token of the agent can change hands by token exchange.
     pub max_delegation_depth: schema::DelegationDepth,
+    /// The addresses to which a person's browser returns after the consent.
+    pub redirect_uris: Vec<String>,
+    /// Whether the agent uses its codes and refresh tokens without a credential.
+    pub public_client: bool,
+    /// The URL of the metadata document of the MCP host for which the agent stands, or null.
+    #[schema(required)]
+    pub client_metadata_url: Option<String>,
+    /// Whether a consent has created the agent, for one MCP host or for all registered clients. Nobody has
+    /// its key, and it gets tokens only through grants.
+    pub is_host: bool,
     /// The status of the agent. Only an `active` agent can get and use tokens. `revoked` is
     /// permanent.
     pub status: schema::AgentStatus,
@@ -250,6 +295,10 @@ impl From<&authrai_core::agent::Agent> for Agent {
             allowed_scope: settings.allowed_scope,
             default_scope: settings.default_scope,
             max_delegation_depth: schema::DelegationDepth(settings.max_delegation_depth),
+            redirect_uris: settings.redirect_uris,
+            public_client: settings.public_client,
+            client_metadata_url: settings.metadata_url,
+            is_host: agent.is_host,
             status: schema::AgentStatus(agent.status.as_str()),
             environment: schema::Environment(agent.tenant.environment.as_str()),
             created_at: time(agent.created_at),

@@ -33,8 +33,8 @@ pub struct Restored {
     /// The number of agents that are still suspended. They get no tokens until an operator lifts
     /// their suspension.
     pub suspended_agents: u64,
-    /// The number of trusted issuers, identities, resources with an agent, domains and webhooks that
-    /// are still suspended.
+    /// The number of trusted issuers, identities, resources with an agent, domains, webhooks, identity
+    /// providers and local people that are still suspended.
     pub suspended_trust_anchors: u64,
 }
 
@@ -106,7 +106,8 @@ impl Suspended {
         state: &State,
         after: Option<SuspendedId>,
     ) -> impl Iterator<Item = (SuspendedId, Self)> {
-        let [api_key, agent, issuer, identity, resource, domain, webhook] = schema::SUSPENDED_KINDS;
+        let [api_key, agent, issuer, identity, resource, domain, webhook, provider, person] =
+            schema::SUSPENDED_KINDS;
         let (all, none) = ([u8::MAX; 16], [0; 16]);
         let (below_key, below_agent, from_anchor) = match after {
             None => (ApiKeyId(all), AgentId(all), Bound::Unbounded),
@@ -131,6 +132,8 @@ impl Suspended {
                 TrustAnchor::Resource(_) => resource,
                 TrustAnchor::Domain(_) => domain,
                 TrustAnchor::Webhook(_) => webhook,
+                TrustAnchor::Provider(_) => provider,
+                TrustAnchor::Person(_) => person,
             };
             let (tenant, name) = state.find_anchor(*anchor).ok()?;
             Some((SuspendedId::Anchor(*anchor), Self::new(kind, anchor, &name, tenant)))
@@ -163,7 +166,8 @@ pub struct LiftSuspension {
     /// Lifts the suspension of this agent.
     #[schema(required = false)]
     agent_id: schema::AgentId,
-    /// Lifts the suspension of this trusted issuer, identity, resource, domain or webhook.
+    /// Lifts the suspension of this trusted issuer, identity, resource, domain, webhook, identity provider
+    /// or local person.
     #[schema(required = false)]
     trust_anchor_id: schema::TrustAnchorId,
 }
@@ -174,8 +178,8 @@ impl FromFields for authrai_core::cluster::LiftSuspension {
         let all = fields.optional("all", rules::boolean);
         let api_key = fields.optional("api_key_id", an_api_key);
         let agent = fields.optional("agent_id", rules::parsed(AN_AGENT_ID));
-        let an_anchor =
-            "the id of a trusted issuer, an identity, a resource, a domain or a webhook";
+        let an_anchor = "the id of a trusted issuer, an identity, a resource, a domain, a webhook, an \
+             identity provider or a local person";
         let anchor = fields.optional("trust_anchor_id", rules::parsed(an_anchor));
         match (all, api_key, agent, anchor) {
             (Some(true), None, None, None) => return Some(Self(Suspension::All(()))),

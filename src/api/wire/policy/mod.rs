@@ -1,5 +1,6 @@
 //! DTOs of policies.
 
+pub mod approvers;
 pub mod change;
 pub mod simulation;
 
@@ -13,6 +14,7 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
+use self::approvers::{Approvers, approvers};
 use super::{description, name, schema, time};
 use crate::{
     api::extract::{Checked, FromQuery, Parameters, fields, request_body, rules},
@@ -49,13 +51,16 @@ request_body! {
         /// Frameworks of agents.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional frameworks: Vec<String> as schema::Patterns = patterns,
+        /// Groups of the person on whose behalf the agent acts. A request without a person matches none.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional groups: Vec<String> as schema::Patterns = patterns,
         /// Only for `allow`: the longest lifetime of a token that the rule allows, in seconds.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional max_ttl: u64 as schema::TtlSeconds = seconds(limits::TTL_MAX_S),
         /// True matches only requests that the agent has signed, and false only those that it has not.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional signed: bool,
-        /// A CEL expression over `agent`, `request` and `now` that returns a boolean.
+        /// A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional condition: String as schema::Condition = rules::string,
         /// Only for `throttle`: the maximum number of tokens in a window.
@@ -76,6 +81,12 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         optional approval_ttl: u64 as schema::ApprovalTtlSeconds =
             seconds(limits::APPROVAL_TTL_MAX_S),
+        /// Only for `require_approval`: whether the token works once, whatever its request says. Defaults to false.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional single_use: bool,
+        /// Only for `require_approval`: those who have to approve. Defaults to one reviewer.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional approvers: Approvers as Approvers = approvers,
     }
 }
 
@@ -98,6 +109,7 @@ impl From<Rule> for RuleDraft {
             model_providers: rule.model_providers,
             model_names: rule.model_names,
             frameworks: rule.frameworks,
+            groups: rule.groups,
             max_ttl: rule.max_ttl,
             signed: rule.signed,
             condition: rule.condition,
@@ -105,17 +117,19 @@ impl From<Rule> for RuleDraft {
             window_seconds: rule.window_seconds,
             per: rule.per,
             approval_ttl: rule.approval_ttl,
+            single_use: rule.single_use,
+            approvers: rule.approvers.map(Into::into),
         }
     }
 }
 
 impl From<&policy::Rule> for Rule {
     fn from(rule: &policy::Rule) -> Self {
-        let (max_ttl, throttle, approval_ttl) = match rule.effect {
+        let (max_ttl, throttle, approval) = match &rule.effect {
             Effect::Allow(allow) => (allow.max_ttl_s, None, None),
             Effect::Deny(()) => (None, None, None),
             Effect::Throttle(throttle) => (None, Some(throttle), None),
-            Effect::RequireApproval(approval) => (None, None, Some(approval.approval_ttl_s)),
+            Effect::RequireApproval(approval) => (None, None, Some(approval)),
         };
         Self {
             effect: rule.effect.as_str().to_owned(),
@@ -126,13 +140,19 @@ impl From<&policy::Rule> for Rule {
             model_providers: rule.model_providers.clone(),
             model_names: rule.model_names.clone(),
             frameworks: rule.frameworks.clone(),
+            groups: rule.groups.clone(),
             max_ttl,
             signed: rule.signed,
             condition: rule.condition.clone(),
             limit: throttle.map(|throttle| throttle.limit),
             window_seconds: throttle.map(|throttle| throttle.window_s),
             per: throttle.map(|throttle| throttle.per.as_str().to_owned()),
-            approval_ttl,
+            approval_ttl: approval.map(|approval| approval.approval_ttl_s),
+            single_use: approval.and_then(|approval| approval.single_use.then_some(true)),
+            approvers: approval
+                .map(|it| &it.approvers)
+                .filter(|it| **it != policy::Approvers::default())
+                .map(Into::into),
         }
     }
 }
@@ -312,6 +332,8 @@ mod tests {
             json!({"effect": "deny", "owners": ["sales"], "condition": "request.ttl > 60"}),
             json!({"effect": "throttle", "limit": 5, "window_seconds": 60, "per": "owner"}),
             json!({"effect": "require_approval", "signed": false, "approval_ttl": 60}),
+            json!({"effect": "require_approval", "groups": ["eu-*"], "approval_ttl": 60, "single_use": true,
+                "approvers": {"groups": ["finance"], "count": 2, "allow_local": false}}),
         ] {
             let body = json!({"name": "p", "rules": [rule]});
             let new: CreatePolicy = fields::read(body).expect("well-formed");

@@ -1,23 +1,27 @@
 //! DTOs of simulated decisions.
 
 use authrai_core::{
-    Millis, State,
-    id::AgentId,
-    policy::{Effect, PolicyDecision},
+    Millis, Role, State,
+    id::{AgentId, PersonId},
+    person::PersonFacts,
+    policy::{Approvers, Effect, PolicyDecision, RuleRef},
     token::{SignedRequest, TokenRequest},
 };
 use authrai_policy::Matched;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::change::{PolicyChange, changes};
+use super::{
+    approvers::groups,
+    change::{PolicyChange, changes},
+};
 use crate::{
     actors::Explained,
     api::{
-        extract::{pagination::written_bytes, request_body, rules},
+        extract::{fields, pagination::written_bytes, request_body, rules},
         wire::{
             AN_AGENT_ID, schema,
-            token::{self, IssueToken},
+            token::{self, IssueToken, details::Details},
         },
     },
     limits,
@@ -38,6 +42,12 @@ request_body! {
         optional intent: String as schema::Intent = token::intent,
         /// Whether the agent would sign the request. Defaults to false.
         optional signed: bool,
+        /// The one action that the token would allow.
+        optional authorization_details: Details as schema::AuthorizationDetails = Details::read,
+        /// Whether the request would ask for a token that works once. Defaults to false.
+        optional single_use: bool,
+        /// The person on whose behalf the agent would act. By default, there is none.
+        optional person: SimulatedPerson as SimulatedPerson = fields::object,
         /// Changes of policies, as for `POST /v1/policies/apply`. The simulation decides as if they had
         /// been made. The id that it shows for a new policy is never used.
         #[schema(max_items = 1000)]
@@ -45,17 +55,63 @@ request_body! {
     }
 }
 
+request_body! {
+    /// A person as policies see them. The person need not exist.
+    pub struct SimulatedPerson {
+        /// The id of the person. By default, one that nobody has.
+        optional id: PersonId as schema::PersonId = rules::parsed("a person's id, usr_ and 26 characters"),
+        /// The roles of the person. Defaults to `member`.
+        optional roles: Vec<Role> as schema::FirstRoles =
+            rules::set(1..=Role::ALL.len(), rules::one_of(Role::ALL, Role::as_str)),
+        /// The groups of the person. By default, there are none.
+        optional groups: Vec<String> as schema::GroupNames = groups,
+    }
+}
+
+impl From<SimulatedPerson> for PersonFacts {
+    fn from(person: SimulatedPerson) -> Self {
+        Self {
+            id: person.id.unwrap_or(PersonId::from_ulid(0)),
+            roles: person.roles.unwrap_or_else(|| vec![Role::Member]).into_iter().collect(),
+            groups: person.groups.into_iter().flatten().collect(),
+        }
+    }
+}
+
 impl Simulate {
-    /// Returns the request for a token with this issuer, and the changes.
-    pub fn into_request(self, issuer: String) -> (TokenRequest, Vec<PolicyChange>) {
-        let Self { agent_id, scope, ttl, target_service, intent, signed, changes } = self;
+    /// Returns the request for a token with this issuer, the person, and the changes.
+    pub fn into_request(
+        self,
+        issuer: String,
+    ) -> (TokenRequest, Option<PersonFacts>, Vec<PolicyChange>) {
+        let Self {
+            agent_id,
+            scope,
+            ttl,
+            target_service,
+            intent,
+            signed,
+            authorization_details,
+            single_use,
+            person,
+            changes,
+        } = self;
         let (may_act, approval_id) = (None, None);
-        let body =
-            IssueToken { agent_id, scope, ttl, target_service, intent, may_act, approval_id };
+        let body = IssueToken {
+            agent_id,
+            scope,
+            ttl,
+            target_service,
+            intent,
+            authorization_details,
+            single_use,
+            may_act,
+            approval_id,
+        };
         // Policies see only whether there is a signature.
         let any = SignedRequest { key_epoch: 0, created_s: 0, expires_s: None, nonce: [0; 32] };
         let signed = (signed == Some(true)).then_some(any);
-        (body.into_request(issuer, signed), changes.unwrap_or_default())
+        (body.into_request(issuer, signed), person.map(Into::into), changes.unwrap_or_default())
     }
 }
 
@@ -102,9 +158,15 @@ pub struct Simulation {
 }
 
 impl Simulation {
-    /// Returns the decision at `at`.
-    pub fn new(explained: &Explained, at: Millis) -> Self {
+    /// Returns the decision at `at`, for a request with or without a person.
+    pub fn new(explained: &Explained, at: Millis, has_person: bool) -> Self {
         let state = &explained.view.state;
+        let asks_subject = |at: RuleRef| {
+            let rule =
+                state.policies.get(&at.policy).and_then(|it| it.rules.get(usize::from(at.rule)));
+            let effect = rule.map(|rule| &rule.effect);
+            matches!(effect, Some(Effect::RequireApproval(it)) if it.approvers == Approvers::Subject(()))
+        };
         let result = &explained.explanation.result;
         let [allow, deny, throttle, require_approval] = Effect::NAMES;
         let (decision, rule) = match state.throttled(at, &explained.agent, result) {
@@ -112,6 +174,9 @@ impl Simulation {
             None => match result.decision {
                 PolicyDecision::Allow(rule) => (allow, rule),
                 PolicyDecision::Deny(rule) => (deny, rule),
+                PolicyDecision::RequireApproval(rule) if !has_person && asks_subject(rule) => {
+                    (deny, Some(rule))
+                }
                 PolicyDecision::RequireApproval(rule) => (require_approval, Some(rule)),
             },
         };

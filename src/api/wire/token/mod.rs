@@ -1,5 +1,7 @@
 //! DTOs of tokens.
 
+pub mod consumption;
+pub mod details;
 pub mod revocation;
 pub mod verdict;
 
@@ -7,11 +9,11 @@ use std::borrow::Cow;
 
 use authrai_core::{
     State,
-    id::{AgentId, ApprovalId, TokenId},
+    id::{AgentId, ApprovalId, GrantId, TokenId},
     limits,
     token::{
-        ANY_TARGET, ClientAuth, GrantType, Lineage, SignedRequest, TokenDetails, TokenRequest,
-        TokenSearch, TokenSource, TokenSubject,
+        ANY_TARGET, ClientAuth, GrantType, Lineage, SignedRequest, TokenDetails, TokenRecord,
+        TokenRequest, TokenSearch, TokenSource, TokenSubject,
     },
 };
 use authrai_token::{Actor, scope};
@@ -19,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
+use self::details::{Details, shown};
 use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
 use crate::{
     actors::SignedToken,
@@ -41,6 +44,12 @@ request_body! {
         optional target_service: String as schema::TargetService = target_service,
         /// The purpose of the token, in words.
         optional intent: String as schema::Intent = intent,
+        /// The one action that the token allows (RFC 9396). The token is then valid only for a verification with
+        /// equal details.
+        optional authorization_details: Details as schema::AuthorizationDetails = Details::read,
+        /// Whether the token works once, for `POST /v1/tokens/consume`. Defaults to false, unless a policy that
+        /// requires an approval says so.
+        optional single_use: bool,
         /// The id of an agent that can exchange the token for one of its own. Without it, only the
         /// agent itself and the service can.
         optional may_act: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
@@ -61,6 +70,8 @@ impl IssueToken {
             ttl_s: self.ttl.unwrap_or(limits::TTL_DEFAULT_S),
             target_service: self.target_service.unwrap_or_else(|| ANY_TARGET.to_owned()),
             intent: self.intent,
+            details: self.authorization_details.map(Details::salted),
+            single_use: self.single_use.unwrap_or(false),
             approval: self.approval_id,
             signed,
             has_prefix: true,
@@ -128,6 +139,12 @@ pub struct Token {
     /// The stated purpose of the token.
     #[schema(required)]
     pub intent: Option<String>,
+    /// The one action that the token allows. Absent if the token has no details.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub authorization_details: Option<schema::AuthorizationDetails>,
+    /// Whether the token works once.
+    pub single_use: bool,
     /// The time at which the token was issued.
     pub issued_at: schema::Timestamp,
     /// The time from which the token is no longer valid.
@@ -140,6 +157,9 @@ pub struct Token {
     /// itself.
     #[schema(required, value_type = Option<schema::Act>)]
     pub act: Option<Actor>,
+    /// The id of the grant in which the person has consented, or null.
+    #[schema(required)]
+    pub grant_id: Option<schema::GrantId>,
     /// The id of the token from which this one derives, or null.
     #[schema(required)]
     pub parent_token_id: Option<schema::TokenId>,
@@ -156,16 +176,21 @@ impl Token {
     pub fn of(details: &TokenDetails, state: &State, issuer: &str) -> Self {
         let token = state.tokens.get(&details.id);
         let lineage = token.map(|token| state.lineage(token)).unwrap_or_default();
-        Self::new(details, &lineage, issuer)
+        Self {
+            authorization_details: token.and_then(|it| it.details_bound()).map(|it| shown(it)),
+            single_use: token.is_some_and(TokenRecord::is_single_use),
+            ..Self::new(details, &lineage, issuer)
+        }
     }
 
-    /// Returns the description of a token with these parties.
+    /// Returns the description of a token with these parties, which is bound to no action.
     pub fn new(details: &TokenDetails, lineage: &Lineage, issuer: &str) -> Self {
         let id = |id: &TokenId| schema::TokenId(id.to_string());
         Self {
             issuer: issuer.to_owned(),
             subject: lineage.subject(),
             act: Actor::chain(lineage.actors()),
+            grant_id: lineage.grant().map(|id| schema::GrantId(id.to_string())),
             parent_token_id: lineage.ancestors.last().map(id),
             root_token_id: lineage.ancestors.first().map(id),
             depth: lineage.ancestors.len(),
@@ -174,6 +199,8 @@ impl Token {
             scope: details.scope.to_vec(),
             target_service: details.target_service.to_string(),
             intent: details.intent.as_deref().map(str::to_owned),
+            authorization_details: None,
+            single_use: false,
             issued_at: time_s(details.issued_at),
             expires_at: time_s(details.expires_at),
         }
@@ -183,7 +210,7 @@ impl Token {
 /// The answer to a granted token request, with the token itself.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct IssuedToken {
-    /// The token: `rai_live_` or `rai_test_`, followed by a JWT.
+    /// The token: `rai_live_` or `rai_test_`, followed by a JWT. A token with details or for single use is no JWT.
     #[schema(examples("rai_live_eyJhbGciOiJFZERTQSIsInR5cCI6ImF0K2p3dCIsImtpZCI6InNpZ18…"))]
     pub token: String,
     /// The description of the token.
@@ -192,20 +219,19 @@ pub struct IssuedToken {
 }
 
 impl IssuedToken {
-    /// Returns a token that an agent has got for itself. Without `issuer`, it is read from the token: the
-    /// answer to a repeated request shows the issuer of that time.
-    pub fn new(issued: &SignedToken, issuer: Option<&str>) -> Self {
+    /// Returns a token that an agent has got for itself from `issuer`. The answer to a repeated request shows the
+    /// issuer of that time, if the token names it.
+    pub fn new(issued: &SignedToken, issuer: &str, is_repeated: bool) -> Self {
         let lineage = Lineage::of_agent(issued.details.agent);
         let mut payload = Vec::new();
-        let issuer = match issuer {
-            Some(issuer) => issuer.into(),
-            None => {
-                let claims =
-                    authrai_token::read_claims::<IssuerClaim<'_>>(&issued.token, &mut payload);
-                claims.map(|claims| claims.iss).unwrap_or_default()
-            }
+        let claim = is_repeated
+            .then(|| authrai_token::read_claims::<IssuerClaim<'_>>(&issued.token, &mut payload));
+        let issuer = claim.and_then(Result::ok).map_or(issuer.into(), |claim| claim.iss);
+        let details = Token {
+            authorization_details: issued.action.details.as_deref().map(shown),
+            single_use: issued.action.single_use,
+            ..Token::new(&issued.details, &lineage, &issuer)
         };
-        let details = Token::new(&issued.details, &lineage, &issuer);
         Self { details, token: issued.token.to_string() }
     }
 }
@@ -233,12 +259,15 @@ pub struct TokenFilter {
     /// Only return tokens on behalf of this agent or person.
     #[param(value_type = Option<schema::SubjectId>, nullable = false)]
     pub subject: Option<TokenSubject>,
+    /// Only return tokens that derive from the grant with this id.
+    #[param(value_type = Option<schema::GrantId>, nullable = false)]
+    pub grant_id: Option<GrantId>,
 }
 
 impl From<&TokenFilter> for TokenSearch {
     fn from(filter: &TokenFilter) -> Self {
-        let TokenFilter { agent_id, parent_id, root_id, subject } = *filter;
-        Self { agent: agent_id, parent: parent_id, root: root_id, subject }
+        let TokenFilter { agent_id, parent_id, root_id, subject, grant_id } = *filter;
+        Self { agent: agent_id, parent: parent_id, root: root_id, subject, grant: grant_id }
     }
 }
 
@@ -249,6 +278,7 @@ impl FromQuery for TokenFilter {
             parent_id: parameters.parsed("parent_id", A_TOKEN_ID),
             root_id: parameters.parsed("root_id", A_TOKEN_ID),
             subject: parameters.parsed("subject", "the id of an agent or of a person"),
+            grant_id: parameters.parsed("grant_id", "a grant's id, grt_ and 26 characters"),
         }
     }
 }

@@ -1,10 +1,9 @@
-//! DTOs of revocations: of a token, and of all tokens on behalf of a person.
+//! DTOs of the revocation of a token.
 
 use authrai_core::{
     State,
     id::TokenId,
-    limits,
-    reply::{PersonRevoked, TokenRevoked},
+    reply::TokenRevoked,
     token::{TokenFingerprint, TokenRef},
 };
 use authrai_token::Prefix;
@@ -12,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::api::{
-    extract::{Fields, FromFields, request_body, rules},
+    extract::{Fields, FromFields, rules},
     wire::{A_TOKEN_ID, schema, time},
 };
 
@@ -115,37 +114,6 @@ impl RevokedToken {
     pub fn new(revoked: &TokenRevoked, delegated_tokens: usize) -> Self {
         let token_id = schema::TokenId(revoked.id.to_string());
         Self { token_id, revoked: true, revoked_at: time(revoked.at), delegated_tokens }
-    }
-}
-
-request_body! {
-    /// A person, as an identity provider names them.
-    pub struct RevokeSubject {
-        /// The URL of the identity provider: the `iss` of its assertions.
-        required issuer: String as schema::IssuerUrl = rules::text(1..=limits::ISSUER_MAX_CHARS),
-        /// The `sub` of the person there.
-        required subject: String as schema::ExternalSubject =
-            rules::text(1..=limits::SUBJECT_MAX_BYTES),
-    }
-}
-
-/// The revocation of all tokens on behalf of a person.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct RevokedSubject {
-    /// The id of the person, which is the `sub` of the revoked tokens.
-    pub subject_id: schema::PersonId,
-    /// The time at which the tokens were revoked.
-    pub revoked_at: schema::Timestamp,
-    /// Whether there were tokens on behalf of the person lately. If you expected some, check that `issuer`
-    /// and `subject` are exactly those of the assertions.
-    pub had_tokens: bool,
-}
-
-impl RevokedSubject {
-    /// Returns the result of a revocation.
-    pub fn new(revoked: &PersonRevoked, had_tokens: bool) -> Self {
-        let subject_id = schema::PersonId(revoked.id.to_string());
-        Self { subject_id, revoked_at: time(revoked.at), had_tokens }
     }
 }
 

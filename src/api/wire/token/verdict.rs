@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{scopes, target_service};
+use super::{details::Details, scopes, target_service};
 use crate::{
     api::{
         extract::{Checked, fields, request_body, rules},
@@ -37,6 +37,8 @@ request_body! {
         /// The organisation whose tokens are valid. By default, those of every organisation are.
         optional organization_id: OrgId as schema::OrganizationId =
             rules::parsed(AN_ORGANIZATION_ID),
+        /// The action that the service is asked to do. The token must have equal details, or none if this is absent.
+        optional authorization_details: Details as schema::AuthorizationDetails = Details::read,
         /// The seconds for which a node that has lost its lease can still answer from its last
         /// state. Such a result has `stale_seconds`, and can miss a revocation. By default, the
         /// node answers 503 instead.
@@ -44,7 +46,7 @@ request_body! {
     }
 }
 
-fn staleness(value: Value) -> Checked<u64> {
+pub(super) fn staleness(value: Value) -> Checked<u64> {
     rules::integer(0..=limits::verification::STALENESS_MAX_S, "seconds")(value)
 }
 
@@ -57,6 +59,8 @@ impl VerifyToken {
             target_service: self.target_service.as_deref(),
             environment: self.environment,
             organization: self.organization_id,
+            details: self.authorization_details.as_ref().map(Details::as_str),
+            attempt: None,
         }
     }
 }
@@ -161,6 +165,10 @@ pub struct ValidToken {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<schema::Act>)]
     pub act: Option<Actor>,
+    /// The id of the grant in which the person has consented. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub grant_id: Option<schema::GrantId>,
     /// The chain of tokens from which this one derives. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -243,6 +251,7 @@ impl ValidToken {
             verified_domains: domains.map(|name| name.as_ref().to_owned()).collect(),
             subject: lineage.filter(|_| act.is_some()).map(Lineage::subject),
             act,
+            grant_id: lineage.and_then(Lineage::grant).map(|id| schema::GrantId(id.to_string())),
             delegation: lineage.and_then(Delegation::of),
             stale_seconds,
         }

@@ -6,7 +6,7 @@ use authrai_token::{NamedKey, PublicKey, RsaKey, SkippedKey};
 use super::Fill;
 
 /// Returns as many keys as there can be, each as large as it can be.
-fn keys(fill: Fill, most: usize) -> Vec<NamedKey> {
+pub(super) fn keys(fill: Fill, most: usize) -> Vec<NamedKey> {
     let bytes = *limits::RSA_BYTES.end();
     let key = |n: usize| NamedKey {
         id: Some(format!("{n:02}{}", fill.bytes(limits::JWK_ID_MAX_BYTES - 2))),
@@ -20,20 +20,30 @@ fn skipped_keys(fill: Fill) -> Vec<SkippedKey> {
     vec![SkippedKey { id: Some(text.clone()), reason: text }; limits::TRUSTED_KEYS_MAX]
 }
 
-fn scopes(fill: Fill) -> Vec<String> {
+pub(super) fn scopes(fill: Fill) -> Vec<String> {
     let mut scopes = Vec::new();
     fill.scope(&mut scopes);
     scopes
 }
 
+pub(super) fn urls(fill: Fill, count: usize) -> Vec<String> {
+    vec![fill.text(limits::CLIENT_URL_MAX_CHARS); count]
+}
+
 pub(super) fn client(fill: Fill) -> ClientChanges {
     let keys = Some(keys(fill, limits::AGENT_KEYS_MAX));
-    ClientChanges { keys, default_scope: Some(Some(scopes(fill))), ..ClientChanges::default() }
+    let redirect_uris = Some(urls(fill, limits::REDIRECT_URIS_MAX));
+    ClientChanges {
+        keys,
+        redirect_uris,
+        default_scope: Some(Some(scopes(fill))),
+        ..ClientChanges::default()
+    }
 }
 
 pub(super) fn source(fill: Fill, source: &mut TokenSource) {
     source.issuer = fill.text(limits::ISSUER_MAX_CHARS);
-    for proof in [&mut source.workload, &mut source.person].into_iter().flatten() {
+    if let Some(proof) = &mut source.workload {
         proof.subject = fill.bytes(limits::SUBJECT_MAX_BYTES);
     }
 }
@@ -58,6 +68,7 @@ pub(super) fn resource(fill: Fill, new: &mut CreateResource) {
     new.scopes = resource_scopes(fill);
     let names = new.scopes.iter().take(limits::SCOPES_MAX).map(|scope| scope.name.clone());
     new.default_scope = Some(names.collect());
+    new.detail_types = Some(vec![new.identifier.clone(); limits::DETAIL_TYPES_MAX]);
     new.documentation = Some(fill.text(limits::DOCUMENTATION_URL_MAX_CHARS));
 }
 

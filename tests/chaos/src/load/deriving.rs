@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::World;
 use crate::{
-    client::Exchange,
+    client::oauth::Exchange,
     history::{Credential, Event, Outcome},
 };
 
@@ -36,7 +36,7 @@ async fn exchange(world: &World, node: u64, rng: &mut fastrand::Rng) {
     let may_act = next.as_ref().map(|(_, id)| id.as_str());
     let recorder = world.recorder();
     let (from, address) = (recorder.now(), world.network().api(node));
-    let request = Exchange { client: &client, token: &parent.text, may_act };
+    let request = Exchange { client: &client, token: &parent.text, may_act, resource: None };
     let written = world.api().exchange(address, &request).await;
     let span = recorder.since(from);
     world.record_unexpected(node, &written);

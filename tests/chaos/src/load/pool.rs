@@ -8,7 +8,7 @@ use std::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::Value;
 
-use crate::history::Bound;
+use crate::{client::oauth::Host, history::Bound};
 
 /// The number of dead tokens that are still verified.
 const RECENTLY_DEAD_MAX: usize = 2_000;
@@ -39,6 +39,15 @@ pub struct ApiKey {
     pub text: Arc<str>,
 }
 
+/// The consent of a person.
+#[derive(Debug, Clone)]
+pub struct Grant {
+    pub number: u32,
+    pub id: String,
+    pub host: Arc<Host>,
+    pub refresh_token: String,
+}
+
 /// An agent whose description one client writes and reads.
 #[derive(Debug, Clone)]
 pub struct Register {
@@ -63,6 +72,7 @@ pub struct Pool {
     /// All received tokens, by number.
     pub tokens: Vec<Token>,
     pub keys: Vec<ApiKey>,
+    pub grants: Vec<Grant>,
     /// The ids of all agents, by number.
     pub agents: Vec<String>,
     /// The secret keys of agents.
@@ -89,10 +99,9 @@ impl Pool {
         if signed_by == fresh {
             self.signing_keys.push(kid);
         }
-        let (number, text) = (self.next, text.into());
+        let (number, text) = (self.new_number(), text.into());
         let (parent, may_act) = (None, None);
         let token = Token { number, id, text, agent, signed_by, parent, chain: 1, may_act };
-        self.next += 1;
         self.tokens.push(token.clone());
         Some(token)
     }
@@ -118,11 +127,16 @@ impl Pool {
     }
 
     pub fn add_key(&mut self, id: String, text: &str) -> ApiKey {
-        let key = ApiKey { number: self.next, id, text: text.into() };
-        self.next += 1;
+        let key = ApiKey { number: self.new_number(), id, text: text.into() };
         self.keys.push(key.clone());
         self.live_keys.push(key.clone());
         key
+    }
+
+    /// Returns a number that no credential and no person has.
+    pub fn new_number(&mut self) -> u32 {
+        self.next += 1;
+        self.next - 1
     }
 
     pub fn add_agent(&mut self, id: String, secret: String) -> u32 {
@@ -180,7 +194,8 @@ impl Pool {
         gone
     }
 
-    fn add_dead(&mut self, dead: impl IntoIterator<Item = (u32, Arc<str>)>) {
+    /// Adds tokens that were revoked, or are being revoked, to those that are verified.
+    pub fn add_dead(&mut self, dead: impl IntoIterator<Item = (u32, Arc<str>)>) {
         self.recently_dead.extend(dead);
         let over = self.recently_dead.len().saturating_sub(RECENTLY_DEAD_MAX);
         self.recently_dead.drain(..over);

@@ -8,7 +8,7 @@ use super::World;
 use crate::history::Event;
 
 /// The number of tokens in a batch: the maximum of the API.
-const BATCH: usize = 100;
+pub const BATCH: usize = 100;
 const PAUSE: Duration = Duration::from_millis(25);
 /// The values of `max_staleness`: some end during a fault, and one outlasts every fault.
 const STALENESSES_S: [u64; 4] = [1, 2, 3, 60];

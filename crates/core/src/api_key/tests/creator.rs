@@ -29,7 +29,7 @@ fn rotate(n: u128, grace_s: u64) -> Action {
 /// Returns whether key `n` works: authenticates with its first secret, and can give commands.
 fn works(world: &World, n: u8) -> bool {
     let at = world.state.clock;
-    let authenticates = world.state.api_keys.authenticate(&hash(n), at).is_some();
+    let authenticates = world.state.authenticate_key(&hash(n), at).is_some();
     let revoke = RevokeAgentTokens(agent(1)).into();
     let result = world.state.decide(at, &command(api_key(n.into()), revoke));
     assert_eq!(authenticates, result != Err(Refusal::CallerUnknown(())), "{result:?}");
@@ -62,7 +62,7 @@ fn a_key_works_only_while_all_its_ancestors_work() {
     deleted.events(ALICE, DeleteApiKey(key(10)).into());
     assert!(works(&deleted, 9) && !works(&deleted, 10) && !works(&deleted, 11));
     assert_eq!(deleted.state.api_keys.get(&key(10)), None);
-    assert_eq!(deleted.state.api_keys[&key(11)].created_by, Some(key(10)));
+    assert_eq!(deleted.state.api_keys[&key(11)].created_by, Some(Party::ApiKey(key(10))));
     deleted.refuses("the creator is deleted", api_key(11), rename(11), Refusal::CallerUnknown(()));
 
     let mut rotated = with_descendants();
@@ -159,11 +159,14 @@ fn the_number_of_generations_of_api_keys_is_limited() {
     assert!(matches!(result, Err(Refusal::Forbidden(_))), "{result:?}");
     world.events(ALICE, enable(1, false));
     let at = world.state.clock;
-    let youngest = world.state.api_keys.authenticate(&hash(26), at);
+    let youngest = world.state.authenticate_key(&hash(26), at);
     assert_eq!(youngest, None, "the youngest key stops with its oldest ancestor");
     // No command creates a circle. Its keys do not work, and the check terminates.
     let mut circle = with_descendants();
     let first = ApiKey::clone(&circle.state.api_keys[&key(9)]);
-    circle.state.api_keys.insert(ApiKey { created_by: Some(key(11)), ..first }.into());
+    circle
+        .state
+        .api_keys
+        .insert(ApiKey { created_by: Some(Party::ApiKey(key(11))), ..first }.into());
     assert!([9, 10, 11].iter().all(|n| !works(&circle, *n)));
 }

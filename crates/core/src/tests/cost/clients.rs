@@ -6,15 +6,13 @@ use super::*;
 /// The last token of the chain that [`add_chain`] makes, and the first one.
 const CHAIN: std::ops::RangeInclusive<u128> = 20..=26;
 
-/// Adds a chain that can get one more token, and a token on behalf of a person.
+/// Adds a chain that can get one more token.
 pub(super) fn add_chain(world: &mut World) {
     let mut parent = None;
     for n in CHAIN {
         let source = TokenSource { parent, ..source() };
         parent = Some(issue(world, n, source));
     }
-    let person = Some(proof(2, None, 1));
-    issue(world, 30, TokenSource { person, ..source() });
 }
 
 fn issue(world: &mut World, n: u128, source: TokenSource) -> TokenId {
@@ -32,14 +30,10 @@ pub(super) fn fill(state: &mut State) {
     let origin = Arc::new(Origin {
         parent: Some(tok(*CHAIN.end())),
         root: Some(tok(*CHAIN.start())),
-        may_act: None,
-        person: None,
+        ..Origin::default()
     });
     for n in 1_000..1_000 + MANY {
         let of = agent(n);
-        let known = KnownPerson { until: T0 + 9, granted_at: T0, revoked_through: 0 };
-        let person = PersonId::of("i", &n.to_string());
-        state.persons.known.insert((ALICE_TENANT, person), known);
         state.restore_origin(tok(n), Arc::clone(&origin));
         if n < 1_000 + u128::from(limits::IDENTITIES_PER_ISSUER_MAX) - 10 {
             let new = Identity { id: idn(n), agent: of, ..Identity::clone(&identity) };
@@ -66,18 +60,16 @@ pub(super) fn fill(state: &mut State) {
 pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     let evaluation = |decision| world.evaluate(4, Vec::new(), decision);
     let parent = Some(tok(*CHAIN.end()));
-    let source = TokenSource { parent, workload: Some(proof(1, Some(1), 9)), ..source() };
+    let source = TokenSource { parent, workload: Some(proof(1, 1, 9)), ..source() };
     let allowed = evaluation(PolicyDecision::Allow(None));
     let token = hashed(IssueToken { evaluation: allowed, ..new_token(9, 4, S0, 300) });
     let request = deny_token(9, 4, evaluation(PolicyDecision::Deny(None)));
     let keys = ClientChanges { keys: Some(vec![named_key(9)]), ..ClientChanges::default() };
-    let person = PersonId::of("https://i2.example", "job");
     vec![
         (ALICE, new_client(9).into()),
         (ALICE, update_client(4, keys).into()),
         (ALICE, token.with(|it| it.source = source.clone()).into()),
         (ALICE, request.with(|it| it.source = source).into()),
-        (ALICE, RevokePerson(person).into()),
         (Actor::Agent(agent(1)), UseAssertion(signed(9, S0)).into()),
         (ALICE, new_resource(9).into()),
         (ALICE, UpdateResource { name: Some("x".into()), ..update_resource(1) }.into()),

@@ -38,7 +38,7 @@ fn add_parent(state: &mut State, token: &str) {
     let (id, holder) = (PARENT, agent.id);
     state.agents.insert(Arc::new(agent));
     state.insert_token([9; 32], LiveToken { id, agent: holder, ..live });
-    let origin = Origin { parent: Some(PARENT), root: Some(id), may_act: None, person: None };
+    let origin = Origin { parent: Some(PARENT), root: Some(id), ..Origin::default() };
     state.restore_origin(live.id, Arc::new(origin));
 }
 
@@ -67,7 +67,7 @@ fn an_issued_token_is_valid_and_its_data_is_returned() {
         required_scope: &required,
         target_service: Some("billing"),
         environment: Some(Environment::Live),
-        organization: None,
+        ..VerifyRequest::default()
     };
     let valid = valid(verdict(&state, &request));
     assert_eq!(valid.token_id.to_string(), claims().jti);

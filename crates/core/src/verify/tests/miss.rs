@@ -34,7 +34,7 @@ fn the_conditions_do_not_matter_for_an_unseen_token() {
         required_scope: &["db.drop".to_owned()],
         target_service: Some("shipping"),
         environment: Some(Environment::Test),
-        organization: None,
+        ..VerifyRequest::default()
     };
     assert_eq!(verdict(&state, &request), Verdict::Unseen);
     assert_eq!(settled(&state, &request), Verdict::Invalid(Reason::NotIssued));
@@ -78,9 +78,10 @@ fn claims_that_this_cluster_never_creates_are_not_issued() {
         ("https://auth.example", "https://auth.example/".into(), NOT_ISSUED),
         ("https://auth.example", String::new(), NOT_ISSUED),
         ("billing", String::new(), NOT_ISSUED),
-        // An agent can act on behalf of another one.
+        // An agent can act on behalf of another one, or of a person.
         (r#""sub":"agent_01"#, r#""sub":"agent_02"#.into(), Verdict::Unseen),
-        (r#""sub":"agent_01"#, r#""sub":"usr_01"#.into(), NOT_ISSUED),
+        (r#""sub":"agent_01"#, r#""sub":"usr_01"#.into(), Verdict::Unseen),
+        (r#""sub":"agent_01"#, r#""sub":"key_01"#.into(), NOT_ISSUED),
         ("agent_01", "agnt_01".into(), NOT_ISSUED),
         ("org_01jzzzzzzzzzzzzzzzzzzzzzz3", "org_system".into(), NOT_ISSUED),
         ("org_01jzzzzzzzzzzzzzzzzzzzzzz3", "org_01jzzzzzzzzzzzzzzzzzzzzzz4".into(), NOT_ISSUED),

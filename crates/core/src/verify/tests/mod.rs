@@ -58,6 +58,9 @@ fn sample_state() -> State {
         created_at: 0,
         updated_at: 0,
         revoked_at: None,
+        is_host: false,
+        secret_set_by: Default::default(),
+        keys_set_by: Default::default(),
     };
     state.agents.insert(Arc::new(agent));
     let key = SigningKey {
@@ -188,7 +191,8 @@ fn the_reasons_have_the_documented_names_and_order() {
         names.join(" "),
         "malformed unknown_key bad_signature revoked agent_revoked \
          organization_suspended origin_revoked expired not_issued agent_paused origin_paused \
-         wrong_environment wrong_organization wrong_target insufficient_scope"
+         wrong_environment wrong_organization wrong_target insufficient_scope \
+         single_use not_single_use wrong_details consumed"
     );
     assert!(Reason::ALL.is_sorted());
 }

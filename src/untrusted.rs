@@ -1,4 +1,4 @@
-//! Makes text of tenants and agents safe to show in a terminal.
+//! Makes text of tenants and agents safe to show in a terminal or on a page.
 //!
 //! Such text must not move the cursor, reverse or hide other text, or pass for a line of the program.
 //! All output passes [`harmless`]. A value in a line also passes [`word`] or [`quoted`], which keep it in

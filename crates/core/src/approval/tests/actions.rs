@@ -1,0 +1,192 @@
+//! Tests of tokens for one action: with details, or for single use.
+
+use authrai_token::{Prefix, Signer, fixtures::SEED};
+use proptest::{collection::vec, prelude::*};
+
+use super::*;
+use crate::{
+    reply::*,
+    verify::{Reason, Verdict, VerifyRequest, View, decide_hit},
+};
+
+const FIVE: &str = r#"[{"amount":5,"type":"pay"}]"#;
+const MILLION: &str = r#"[{"amount":1000000,"type":"pay"}]"#;
+
+/// Returns the text of token `n`.
+fn text(n: u128) -> String {
+    let world = World::new();
+    let request = new_request(1, 300);
+    let claims = request.claims(&request.parties(&world.state).expect("an agent"), tok(n), S0);
+    Signer::new(&sig(1).to_string(), &SEED).sign(Prefix::Live, &claims)
+}
+
+/// Returns token `n`, whose details get the salt `n`.
+fn payment(world: &World, n: u8, json: Option<&str>, single_use: bool) -> IssueToken {
+    let token = IssueToken {
+        hash: authrai_token::hash(&text(n.into())),
+        ..world.service_token(n.into(), 1)
+    };
+    token.with(|it| {
+        (it.details, it.single_use) = (json.and_then(|json| details(json, n)), single_use);
+    })
+}
+
+/// Returns whether a valid token still has to be consumed, or why the token is not valid.
+fn verify(
+    world: &World,
+    n: u128,
+    details: Option<&str>,
+    attempt: Option<u8>,
+) -> Result<bool, Reason> {
+    let (view, token) = (View { index: 0, state: world.state.clone() }, text(n));
+    let request =
+        VerifyRequest { details, attempt: attempt.map(hash), ..VerifyRequest::of(&token) };
+    match decide_hit(&view, T0, &request) {
+        Some(Verdict::Valid(valid)) => Ok(valid.is_unconsumed),
+        Some(Verdict::Invalid(reason)) => Err(reason),
+        Some(Verdict::Unseen) | None => panic!("token {n} was not issued"),
+    }
+}
+
+/// Returns whether the attempt wins, and the events.
+fn consume(world: &mut World, n: u128, attempt: u8) -> (bool, Vec<&'static str>) {
+    let hash_of_token = world.state.tokens.get(&tok(n)).map_or([0; 32], |token| token.hash);
+    let token = TokenFingerprint { id: tok(n), hash: hash_of_token };
+    let (outcome, events) = world
+        .run_as(NODE, ConsumeToken { token, attempt: hash(attempt) }.into())
+        .expect("accepted");
+    (outcome == Outcome::Consumption(Consumption { is_won: true }), events)
+}
+
+/// Returns a world in which the payment of five is approved for single use.
+fn approved() -> World {
+    let mut world = world(reviewers(1, false), true);
+    world.events(ALICE, ask(&world, 1, payment(&world, 1, Some(FIVE), false)).into());
+    world.accepts(&approve(2));
+    world
+}
+
+#[test]
+fn a_token_with_details_is_valid_only_for_equal_ones_and_so_are_its_children() {
+    let mut world = World::new();
+    let child = |world: &World, json| by_holder(exchanged(payment(world, 4, json, false), tok(2)));
+    world.accepts(&by_holder(payment(&world, 2, Some(FIVE), false)));
+    world.accepts(&by_holder(payment(&world, 3, None, false)));
+    assert_eq!(
+        invalid_field(world.state.decide(T0, &child(&world, Some(MILLION)))),
+        "authorization_details"
+    );
+    world.accepts(&child(&world, None));
+    for (n, own) in [(2, Some(FIVE)), (3, None), (4, Some(FIVE))] {
+        for presented in [None, Some(FIVE), Some(MILLION)] {
+            let expected = if presented == own { Ok(false) } else { Err(Reason::WrongDetails) };
+            assert_eq!(verify(&world, n, presented, None), expected, "{n}: {presented:?}");
+        }
+    }
+    let long = by_holder(payment(&world, 5, Some(&"x".repeat(2_049)), false));
+    assert_eq!(invalid_field(world.state.decide(T0, &long)), "authorization_details");
+}
+
+#[test]
+fn a_token_for_single_use_is_valid_only_for_the_attempt_that_consumes_it() {
+    let mut world = World::new();
+    world.accepts(&by_holder(payment(&world, 2, Some(FIVE), true)));
+    world.accepts(&by_holder(payment(&world, 3, None, false)));
+    let child = by_holder(exchanged(world.service_token(4, 1), tok(2)));
+    assert_eq!(invalid_field(world.state.decide(T0, &child)), "subject_token");
+    assert_eq!(verify(&world, 3, None, Some(1)), Err(Reason::NotSingleUse));
+    assert_eq!(consume(&mut world, 3, 1), (false, vec![]));
+    assert_eq!(verify(&world, 2, Some(FIVE), None), Err(Reason::SingleUse));
+    assert_eq!(verify(&world, 2, Some(MILLION), Some(1)), Err(Reason::WrongDetails));
+    assert_eq!(verify(&world, 2, Some(FIVE), Some(1)), Ok(true));
+    assert_eq!(consume(&mut world, 2, 1), (true, vec!["token.consumed"]));
+    assert_eq!(
+        [1, 2].map(|attempt| consume(&mut world, 2, attempt)),
+        [(true, vec![]), (false, vec![])]
+    );
+    assert_eq!(
+        [1, 2].map(|attempt| verify(&world, 2, Some(FIVE), Some(attempt))),
+        [Ok(false), Err(Reason::Consumed)]
+    );
+}
+
+#[test]
+fn no_attempt_wins_a_token_that_has_ended_and_not_even_the_one_that_won_before() {
+    for was_consumed in [false, true] {
+        let mut world = World::with_people();
+        world.accepts(&by_holder(world.asserted_token(2, 1).with(|it| it.single_use = true)));
+        assert!(!was_consumed || consume(&mut world, 2, 1).0);
+        assert_eq!(consume(&mut world.clone().at(T0 + 300_000), 2, 1), (false, vec![]));
+        for (actor, end) in [
+            (ALICE, RevokeToken(TokenRef::Id(tok(2))).into()),
+            (ALICE, UpdateAgent { paused: Some(true), ..update_agent(1) }.into()),
+            (ALICE, suspend_person(1, true)),
+            (OPERATOR, restrict_org(1, Some(true))),
+        ] {
+            let mut world = world.clone();
+            world.events(actor, end.clone());
+            assert_eq!(consume(&mut world, 2, 1), (false, vec![]), "{end:?}");
+        }
+    }
+}
+
+#[test]
+fn an_approval_gives_a_token_only_for_its_details_and_with_the_single_use_of_its_rule() {
+    let mut world = approved();
+    for json in [Some(MILLION), None] {
+        let other = by_holder(collect(&world, payment(&world, 2, json, false)));
+        assert_eq!(world.refusal(&other), Some(Refusal::ApprovalElsewhere(())));
+    }
+    world.accepts(&by_holder(collect(&world, payment(&world, 2, Some(FIVE), false))));
+    assert_eq!(verify(&world, 2, Some(FIVE), None), Err(Reason::SingleUse));
+    let bound = world.state.tokens.get(&tok(2)).and_then(|token| token.details_bound());
+    assert_eq!(bound, world.state.approvals[&apr(1)].details.as_ref(), "both have one salt");
+}
+
+#[test]
+fn collecting_again_replaces_the_token_until_it_is_consumed_or_revoked() {
+    let mut world = approved();
+    let again = |world: &World, n| by_holder(collect(world, payment(world, n, Some(FIVE), false)));
+    let answered = |world: &World| {
+        ask(world, 2, payment(world, 9, Some(FIVE), false)).answered(&world.state, T0)
+    };
+    world.accepts(&again(&world, 2));
+    assert_eq!(answered(&world), Some(apr(1)));
+    assert_eq!(
+        world.accepts(&again(&world, 3)),
+        ["token.revoked", "approval.consumed", "token.issued"]
+    );
+    let mut revoked = world.clone();
+    revoked.events(ALICE, RevokeToken(TokenRef::Id(tok(3))).into());
+    assert_eq!([2, 3].map(|n| consume(&mut world, n, 1).0), [false, true]);
+    for world in [world, revoked] {
+        assert_eq!(
+            world.refusal(&again(&world, 4)),
+            Some(Refusal::ApprovalNot(ApprovalStatus::Consumed))
+        );
+        assert_eq!(answered(&world), None);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+
+    #[test]
+    fn one_approval_pays_at_most_once(steps in vec((0u8..7, 2u8..7, 0u8..3), 1..40)) {
+        let (mut world, mut winners) = (approved(), std::collections::BTreeSet::new());
+        for (kind, n, attempt) in steps {
+            match kind {
+                0..3 => {
+                    let token = world.service_token(n.into(), 1).with(|it| it.details = details(FIVE, n));
+                    let _ = world.run(&by_holder(collect(&world, token)));
+                }
+                3..6 => winners.extend(consume(&mut world, n.into(), attempt).0.then_some((n, attempt))),
+                _ => {
+                    world.state.clock += 200_000 * u64::from(attempt);
+                    world.events(NODE, Tick.into());
+                }
+            }
+        }
+        prop_assert!(winners.len() <= 1, "{winners:?}");
+    }
+}

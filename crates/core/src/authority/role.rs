@@ -1,0 +1,49 @@
+//! The roles of people, and the permissions that they give.
+
+use std::collections::BTreeSet;
+
+use super::permission::{Permission, Permissions};
+use crate::{codec::stored_tags, id::Environment};
+
+stored_tags! {
+    /// A role. Each lets a person sign in, connect hosts, and confirm requests on their behalf.
+    pub enum Role {
+        /// No permission.
+        1 => Member = "member",
+        /// Answers approvals.
+        2 => Approver = "approver",
+        /// Reads everything.
+        3 => Auditor = "auditor",
+        /// Reads everything, and changes everything in the test environment.
+        4 => Developer = "developer",
+        /// Every permission.
+        5 => Admin = "admin",
+    }
+}
+
+/// The roles of a person.
+pub type Roles = BTreeSet<Role>;
+
+impl Role {
+    fn gives(self, permission: Permission, environment: Environment) -> bool {
+        use Permission::{AgentsRead, ApprovalsRead, ApprovalsWrite};
+        let reads = permission.as_str().ends_with(":read");
+        match self {
+            Self::Member => false,
+            Self::Approver => [AgentsRead, ApprovalsRead, ApprovalsWrite].contains(&permission),
+            Self::Auditor => reads,
+            Self::Developer => {
+                reads || environment == Environment::Test && !permission.takes_a_live_key()
+            }
+            Self::Admin => true,
+        }
+    }
+}
+
+impl Permissions {
+    /// Returns the permissions that these roles give in an environment.
+    pub fn of_roles(roles: &Roles, environment: Environment) -> Self {
+        let is_given = |it: &Permission| roles.iter().any(|role| role.gives(*it, environment));
+        Permission::ALL.into_iter().filter(is_given).collect()
+    }
+}

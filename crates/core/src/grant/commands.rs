@@ -1,0 +1,190 @@
+//! Commands that create and end grants. A token request uses one.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ClientProof, Grant, GrantClient, GrantEvent, GrantUse};
+use crate::{
+    Decide, Decided, Decision, Event, Fact, GrantRefusal, Millis, Permission, Refusal,
+    ResourceKind, Seconds, State,
+    agent::{self, Agent, AgentEvent},
+    authority::caller::Caller,
+    id::{AgentId, GrantId, PersonId, ResourceId},
+    jwk, limits,
+    reply::Deleted,
+    text::{self, invalid},
+};
+
+const KIND: ResourceKind = ResourceKind::Grant(());
+
+/// The agent of a host, which the first consent creates.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewHost {
+    /// The URL of the client's metadata document; `None` for the agent of all registered clients.
+    pub metadata_url: Option<String>,
+    /// The name of the agent.
+    pub name: String,
+    /// A key whose private half nobody has kept.
+    pub public_key: [u8; 32],
+}
+
+/// Creates a grant of the caller, in the environment of the request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Consent {
+    pub id: GrantId,
+    /// The agent of the client. With `host`, the id that the agent gets unless it exists by now.
+    pub agent: AgentId,
+    /// Set if the client had no agent when the node looked.
+    pub host: Option<NewHost>,
+    pub client: GrantClient,
+    pub resource: ResourceId,
+    /// 1 to 64 scopes of the resource.
+    pub scope: Vec<String>,
+    /// Further scopes of the resource, see [`Grant::on_approval`].
+    pub on_approval: Vec<String>,
+    /// The lifetime of the grant.
+    pub ttl_s: Seconds,
+}
+
+impl Decide for Consent {
+    type Reply = Arc<Grant>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let session = caller.session().ok_or_else(|| Refusal::forbidden("this takes a person"))?;
+        let tenant = caller.tenant()?;
+        if state.grants.contains(&self.id) {
+            return Err(Refusal::IdTaken(KIND));
+        }
+        self.check(state, caller)?;
+        let (agent, created) = self.agent(state, at, caller)?;
+        agent::check_active(state, &agent)?;
+        let grant = Arc::new(Grant {
+            id: self.id,
+            tenant,
+            person: session.person,
+            epoch: session.epoch,
+            link_issuers: session.link_issuers.clone(),
+            agent: agent.id,
+            client: self.client.clone(),
+            resource: self.resource,
+            scope: self.scope.clone(),
+            on_approval: self.on_approval.clone(),
+            generation: 0,
+            generation_since: at,
+            created_at: at,
+            last_used_at: at,
+            expires_at: at.saturating_add(self.ttl_s * 1000),
+        });
+        let facts = created.into_iter().chain([GrantEvent::Created(Arc::clone(&grant)).into()]);
+        let mut decision = Decision::all(tenant, facts, grant);
+        decision.events.extend(make_room(state, at, session.person));
+        Ok(decision)
+    }
+}
+
+impl Consent {
+    fn check(&self, state: &State, caller: Caller<'_>) -> Result<(), Refusal> {
+        let resource = state.resources.find(caller.tenant()?, self.resource);
+        let resource = resource.ok_or(Refusal::NotFound(ResourceKind::ProtectedResource(())))?;
+        let is_offered = |name: &String| resource.scopes.iter().any(|it| it.name == *name);
+        let mut all = self.scope.iter().chain(&self.on_approval);
+        let most = limits::SCOPES_MAX;
+        if self.scope.is_empty() || all.clone().count() > most || !all.all(is_offered) {
+            return Err(invalid("scope", format!("must have 1 to {most} scopes of the resource")));
+        }
+        if !(limits::CODE_TTL_S..=limits::GRANT_TTL_MAX_S).contains(&self.ttl_s) {
+            return Err(invalid("ttl", "must be between a minute and a year"));
+        }
+        text::filled("client_id", &self.client.id, limits::CLIENT_ID_MAX_BYTES)?;
+        text::name("client_name", &self.client.name)?;
+        match &self.client.proof {
+            ClientProof::None(()) | ClientProof::Agent(()) => Ok(()),
+            ClientProof::Keys(keys) => jwk::check(keys, limits::TRUSTED_KEYS_MAX),
+            ClientProof::KeysAt(url) => text::filled("jwks_uri", url, limits::ISSUER_MAX_CHARS),
+        }
+    }
+
+    /// Returns the agent of the client, with the event that creates it if it is new.
+    fn agent(
+        &self,
+        state: &State,
+        at: Millis,
+        caller: Caller<'_>,
+    ) -> Result<(Arc<Agent>, Option<Fact>), Refusal> {
+        let Some(NewHost { metadata_url, name, public_key }) = self.host.clone() else {
+            return Ok((Arc::clone(agent::find(state, caller, self.agent)?), None));
+        };
+        let tenant = caller.tenant()?;
+        if let Some(known) = state.agents.of_host(tenant, metadata_url.as_deref()) {
+            return Ok((Arc::clone(known), None));
+        }
+        let new = Arc::new(Agent::host(self.agent, tenant, metadata_url, name, public_key, at));
+        agent::check_new(state, at, &new)?;
+        Ok((Arc::clone(&new), Some(AgentEvent::Created(new).into())))
+    }
+}
+
+/// Returns the event that ends the least recently used grant of a person who is at the limit.
+fn make_room(state: &State, at: Millis, person: PersonId) -> Option<Event> {
+    let grants = || state.grants.of_person(person);
+    grants().nth(limits::GRANTS_PER_PERSON_MAX - 1)?;
+    let oldest = grants().min_by_key(|it| (state.is_live(it, at), it.last_used_at))?;
+    let event = match state.is_live(oldest, at) {
+        true => GrantEvent::Revoked(Arc::clone(oldest)),
+        false => GrantEvent::Forgotten(oldest.id),
+    };
+    Some(Event::new(oldest.tenant, event))
+}
+
+fn end(grant: Option<&Arc<Grant>>, event: fn(Arc<Grant>) -> GrantEvent) -> Decided<Deleted> {
+    let grant = grant.ok_or(Refusal::NotFound(KIND))?;
+    Ok(Decision::one(grant.tenant, event(Arc::clone(grant)), Deleted))
+}
+
+/// Ends a grant: any of the environment with the permission, or else one of the caller's own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndGrant(pub GrantId);
+
+impl Decide for EndGrant {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let tenant = caller.tenant()?;
+        let can_end = |grant: &&Arc<Grant>| {
+            caller.session().is_some_and(|session| session.person == grant.person)
+                || grant.tenant == tenant && caller.has(Permission::GrantsWrite)
+        };
+        end(state.grants.get(&self.0).filter(can_end), GrantEvent::Revoked)
+    }
+}
+
+/// Ends the grant whose refresh token the caller has presented (RFC 7009, section 2.1).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokeRefreshToken(pub GrantId);
+
+impl Decide for RevokeRefreshToken {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let grant = state.grants.find(caller.tenant()?, self.0);
+        grant.map_or(Ok(()), |grant| caller.check_acts_for(grant.agent))?;
+        end(grant, GrantEvent::Revoked)
+    }
+}
+
+/// Ends a grant whose code or refresh token somebody has copied (RFC 9700, section 4.14.2). A node proposes
+/// it when a token request is refused with [`GrantRefusal::Reused`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportReuse(pub GrantUse);
+
+impl Decide for ReportReuse {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let GrantUse { grant, presented } = self.0;
+        let grant = state.grants.get(&grant).filter(|it| caller.agent() == Some(it.agent));
+        let is_reused = |it: &&Arc<Grant>| it.used(presented, at) == Err(GrantRefusal::Reused);
+        end(grant.filter(is_reused), GrantEvent::ReuseDetected)
+    }
+}

@@ -1,0 +1,73 @@
+//! Events of grants, and the rule by which a grant works.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::Grant;
+use crate::{
+    Data, Millis, State,
+    agent::AgentStatus,
+    audited::{events, object, only, time},
+    capacity::stored::Size,
+    id::GrantId,
+};
+
+events! {
+    /// An event of a grant. Its data omits the client, because anybody can register a name.
+    pub enum GrantEvent {
+        /// The person has consented.
+        Created(grant: Arc<Grant>) = "grant.created" about grant.agent, data(grant);
+        /// The grant was ended, with all tokens that derive from it.
+        Revoked(grant: Arc<Grant>) = "grant.revoked" about grant.agent, ids(grant);
+        /// The same, because its code or an old refresh token was presented again.
+        ReuseDetected(grant: Arc<Grant>) = "grant.reuse_detected" about grant.agent, ids(grant);
+    }
+    bookkeeping {
+        /// The client has got a token.
+        Used(Arc<Grant>);
+        /// The grant has expired, or has ended with its person or its agent.
+        Forgotten(GrantId);
+    }
+}
+
+fn data(grant: &Grant) -> Data {
+    object(json!({
+        "grant_id": grant.id.to_string(),
+        "person_id": grant.person.to_string(),
+        "resource_id": grant.resource.to_string(),
+        "scope": grant.scope,
+        "on_approval": grant.on_approval,
+        "expires_at": time(grant.expires_at),
+    }))
+}
+
+fn ids(grant: &Grant) -> Data {
+    only(data(grant), &["person_id"], "grant_id")
+}
+
+impl GrantEvent {
+    pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
+        match self {
+            Self::Created(grant) => Size::new("scope", grant),
+            Self::Revoked(_) | Self::ReuseDetected(_) | Self::Used(_) | Self::Forgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(grant) | Self::Used(grant) => state.grants.insert(Arc::clone(grant)),
+            Self::Revoked(grant) | Self::ReuseDetected(grant) => state.grants.remove(grant.id),
+            Self::Forgotten(id) => state.grants.remove(*id),
+        }
+    }
+}
+
+impl State {
+    /// Returns whether a grant has neither expired by `at`, nor ended with its person or its agent.
+    pub fn is_live(&self, grant: &Grant, at: Millis) -> bool {
+        at < grant.ends_at()
+            && self.holds(&grant.mandate())
+            && self.agents.get(&grant.agent).is_some_and(|it| it.status != AgentStatus::Revoked)
+    }
+}

@@ -1,0 +1,78 @@
+//! Events of identity providers.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::IdentityProvider;
+use crate::{
+    Data, Role, State,
+    audited::{events, object, only, without_secrets},
+    capacity::stored::Size,
+    cluster::TrustAnchor,
+    jwk,
+};
+
+const ID: &str = "identity_provider_id";
+
+events! {
+    /// An event of a provider, which it holds as it is after the event; a deleted one as it was last.
+    pub enum IdentityProviderEvent {
+        /// The organisation has a new provider.
+        Created(provider: Arc<IdentityProvider>) = "identity_provider.created", data(provider);
+        /// The named fields were changed.
+        Updated(provider: Arc<IdentityProvider>, changed: Vec<&'static str>) =
+            "identity_provider.updated", only(data(provider), changed, ID);
+        /// The provider was deleted.
+        Deleted(provider: Arc<IdentityProvider>) =
+            "identity_provider.deleted", only(data(provider), &["issuer"], ID);
+    }
+    bookkeeping {}
+}
+
+fn data(provider: &IdentityProvider) -> Data {
+    let settings = &provider.settings;
+    object(json!({
+        ID: provider.id.to_string(),
+        "name": settings.name,
+        "issuer": without_secrets(&provider.issuer),
+        "subject_claim": provider.subject_claim,
+        "client_id": settings.client_id,
+        "has_client_secret": settings.sealed_client_secret.is_some(),
+        "has_scim_secret": provider.scim_secret_hash.is_some(),
+        "scopes": settings.scopes,
+        "groups_claim": settings.groups_claim,
+        "groups": settings.groups,
+        // A value can be the address of a person.
+        "required_claims": settings.required_claims.keys().collect::<Vec<_>>(),
+        "role_mappings": settings.mappings_json(),
+        "default_role": settings.default_role.map(Role::as_str),
+        "accept_id_jag": settings.accept_id_jag,
+        "jwks": jwk::audited(&settings.keys),
+        "enabled": settings.enabled,
+    }))
+}
+
+impl IdentityProviderEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(provider) | Self::Updated(provider, _) => {
+                Size::changed("role_mappings", provider, state.identity_providers.get(&provider.id))
+            }
+            Self::Deleted(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Created(provider) | Self::Updated(provider, _) => {
+                state.identity_providers.insert(Arc::clone(provider));
+            }
+            Self::Deleted(provider) => {
+                state.identity_providers.remove(&provider.id);
+                state.scim_users.orphan(provider.id);
+                state.suspended_anchors.remove(&TrustAnchor::Provider(provider.id));
+            }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! The rights that a person has now, and whether a right that the person has given still holds.
+//!
+//! A right ends when the epoch of its person advances. It also ends when the person loses the last
+//! role or the provider is disabled, which can happen to many people in one command. The state then
+//! changes no person: the provider shows that it has not given rights ever since the revision in the
+//! person's record. The next write of that record advances the epoch, so nothing is ever revived.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use authrai_token::{PersonClaims, SubjectId};
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+
+use super::{Mandate, Person, PersonStatus};
+use crate::{
+    Hash, Permissions, Roles, State,
+    cluster::TrustAnchor,
+    codec,
+    id::{Environment, PersonId, ProviderId, Tenant},
+    identity_provider::IdentityProvider,
+    protected_resource::PersonClaim,
+};
+
+/// All that policies know of a person.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PersonFacts {
+    pub id: PersonId,
+    /// The assigned roles, and those of the groups.
+    pub roles: Roles,
+    pub groups: BTreeSet<String>,
+}
+
+impl PersonFacts {
+    /// Returns a digest. An evaluation of policies stays valid while the digest stays the same.
+    pub fn digest(&self) -> Hash {
+        Sha256::digest(codec::encode(self)).into()
+    }
+}
+
+impl State {
+    /// Returns the provider with this id if it is enabled, and no restore has suspended it.
+    pub fn working_provider(&self, id: ProviderId) -> Option<&Arc<IdentityProvider>> {
+        let provider = self.identity_providers.get(&id).filter(|it| it.settings.enabled);
+        provider.filter(|_| !self.is_suspended(TrustAnchor::Provider(id)))
+    }
+
+    /// Returns the provider of a person; `None` for a local person, or if it is deleted.
+    pub fn provider_of(&self, person: &Person) -> Option<&Arc<IdentityProvider>> {
+        self.identity_providers.get(&person.link.as_ref()?.provider)
+    }
+
+    /// Returns whether neither the person nor their provider is suspended, disabled or gone.
+    pub fn can_act(&self, person: &Person) -> bool {
+        person.status == PersonStatus::Active
+            && match &person.link {
+                Some(link) => self.working_provider(link.provider).is_some(),
+                None => !self.is_suspended(TrustAnchor::Person(person.id)),
+            }
+    }
+
+    /// Returns the roles that were assigned to a person, and those that their provider gives.
+    pub fn roles_of(&self, person: &Person) -> Roles {
+        let given = self.provider_of(person).map(|it| it.settings.roles_of(&person.groups));
+        given.into_iter().flatten().chain(person.roles.iter().copied()).collect()
+    }
+
+    /// Returns the permissions that the roles of a person give in an environment.
+    pub fn permissions_of(&self, person: &Person, environment: Environment) -> Permissions {
+        Permissions::of_roles(&self.roles_of(person), environment)
+    }
+
+    /// Returns the current roles and groups of a person.
+    pub fn facts_of(&self, person: &Person) -> PersonFacts {
+        let provider = self.provider_of(person);
+        let is_kept = |group: &&String| provider.is_some_and(|it| it.settings.keeps(group));
+        let groups = person.groups.iter().filter(is_kept).cloned().collect();
+        PersonFacts { id: person.id, roles: self.roles_of(person), groups }
+    }
+
+    /// Returns whether the person has had a role and an enabled provider ever since their record was written.
+    pub(super) fn has_kept_standing(&self, person: &Person) -> bool {
+        let has_own_role = !person.roles.is_empty();
+        let Some(link) = &person.link else { return has_own_role };
+        self.provider_of(person).is_some_and(|provider| {
+            provider.is_enabled_since(link.revision)
+                && (has_own_role || provider.gives_role_since(link.revision, &person.groups))
+        })
+    }
+
+    /// Returns the person if the rights that they gave at `epoch` still hold.
+    pub fn person_at(&self, id: PersonId, epoch: u64) -> Option<&Arc<Person>> {
+        let person = self.people.get(&id).filter(|person| person.epoch == epoch)?;
+        (self.can_act(person) && self.has_kept_standing(person)).then_some(person)
+    }
+
+    /// Returns whether a token can still act on behalf of its person.
+    pub fn holds(&self, mandate: &Mandate) -> bool {
+        self.person_at(mandate.person, mandate.epoch).is_some()
+            && mandate.grant.is_none_or(|grant| self.grants.contains(&grant))
+    }
+
+    /// Returns the record from which every change of a person must start.
+    pub(crate) fn renewed(&self, old: &Person) -> Person {
+        let mut new = old.clone();
+        if !self.has_kept_standing(old) {
+            new.end_mandates();
+        }
+        if let (Some(link), Some(provider)) = (&mut new.link, self.provider_of(old)) {
+            link.revision = provider.revision;
+        }
+        new
+    }
+
+    /// Returns the facts about a person that the service `target` gets, as its `person_claims` say.
+    pub fn revealed(&self, tenant: Tenant, target: &str, mandate: Option<Mandate>) -> PersonClaims {
+        let person = mandate.and_then(|mandate| self.people.get(&mandate.person));
+        let found = person.and_then(|it| Some((it, self.resources.named(tenant, target)?)));
+        let Some((person, resource)) = found else { return PersonClaims::default() };
+        let shows = |claim| resource.person_claims.contains(&claim);
+        let link = person.link.as_ref().zip(self.provider_of(person));
+        PersonClaims {
+            email: person.email.clone().filter(|_| shows(PersonClaim::Email)),
+            name: person.name.clone().filter(|_| shows(PersonClaim::Name)),
+            groups: shows(PersonClaim::Groups)
+                .then(|| self.facts_of(person).groups.into_iter().collect()),
+            sub_id: link.filter(|_| shows(PersonClaim::SubId)).map(|(link, provider)| SubjectId {
+                format: "iss_sub",
+                iss: provider.issuer.clone(),
+                sub: link.subject.clone(),
+            }),
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Commands with which an identity provider manages its SCIM users.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ScimStatus, ScimUser, ScimUserEvent};
+use crate::{
+    Decide, Decided, Decision, Fact, Hash, Millis, Party, PersonRefusal, Refusal, ResourceKind,
+    State,
+    authority::caller::Caller,
+    id::{ScimUserId, Tenant},
+    limits,
+    person::{PersonStatus, set_suspended},
+    reply::Deleted,
+    text,
+};
+
+const KIND: ResourceKind = ResourceKind::ScimUser(());
+
+/// Creates a user, or replaces one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PutScimUser {
+    pub id: ScimUserId,
+    /// The version from which the node has computed the new attributes; `None` creates the user.
+    pub replaces: Option<u64>,
+    pub user_name: String,
+    /// The `externalId`, and the MAC that the link of a person with this subject has.
+    pub external_id: Option<(String, Hash)>,
+    pub active: bool,
+    /// See [`ScimUser::attributes`].
+    pub attributes: String,
+}
+
+impl Decide for PutScimUser {
+    type Reply = Arc<ScimUser>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let provider = caller.provider()?;
+        self.check_texts()?;
+        let old = match self.replaces {
+            Some(_) => Some(find(state, caller, self.id)?),
+            None if state.scim_users.contains(&self.id) => return Err(Refusal::IdTaken(KIND)),
+            None => None,
+        };
+        if old.map(|old| old.version) != self.replaces {
+            return Err(Refusal::Stale(()));
+        }
+        let has_person = |link: &Hash| state.people.linked(provider.id, link).is_some();
+        let (external_id, link) = self.external_id.clone().unzip();
+        let mut user = ScimUser {
+            id: self.id,
+            org: provider.org,
+            provider: provider.id,
+            user_name: self.user_name.clone(),
+            external_id,
+            link: old.and_then(|old| old.link).filter(has_person).or(link),
+            status: if self.active { ScimStatus::Active } else { ScimStatus::Inactive },
+            attributes: self.attributes.clone(),
+            version: self.replaces.unwrap_or(0),
+            created_at: old.map_or(at, |old| old.created_at),
+            updated_at: old.map_or(at, |old| old.updated_at),
+        };
+        // The provider would otherwise bring the data of an erased person back.
+        let person = user.link.and_then(|link| state.people.linked(provider.id, &link));
+        if person.is_some_and(|person| person.status == PersonStatus::Erased) {
+            return Err(Refusal::PersonRefused(PersonRefusal::Erased));
+        }
+        let mut facts: Vec<Fact> = make_room(state, &user)?.into_iter().collect();
+        let is_changed = old.is_none_or(|old| **old != user);
+        if is_changed {
+            (user.version, user.updated_at) = (user.version.saturating_add(1), at);
+        }
+        let user = Arc::new(user);
+        let event = if old.is_some() { ScimUserEvent::Updated } else { ScimUserEvent::Created };
+        facts.extend(is_changed.then(|| event(Arc::clone(&user)).into()));
+        facts.extend(follow(state, at, &user));
+        Ok(Decision::all(Tenant::live(provider.org), facts, user))
+    }
+}
+
+impl PutScimUser {
+    fn check_texts(&self) -> Result<(), Refusal> {
+        let most = limits::SUBJECT_MAX_BYTES;
+        text::filled("userName", &self.user_name, most)?;
+        self.external_id.iter().try_for_each(|(id, _)| text::filled("externalId", id, most))?;
+        match self.attributes.len() {
+            0..=limits::SCIM_ATTRIBUTES_MAX_BYTES => Ok(()),
+            _ => {
+                let most = limits::SCIM_ATTRIBUTES_MAX_BYTES;
+                Err(text::invalid("attributes", format!("must have at most {most} bytes in all")))
+            }
+        }
+    }
+}
+
+fn find<'a>(
+    state: &'a State,
+    caller: Caller<'_>,
+    id: ScimUserId,
+) -> Result<&'a Arc<ScimUser>, Refusal> {
+    state.scim_users.of(caller.provider()?.id, id).ok_or(Refusal::NotFound(KIND))
+}
+
+/// Checks that no other user has a key or the link of `user`. Returns the event that removes a deleted
+/// user with that link.
+fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Refusal> {
+    let users = &state.scim_users;
+    if user.keys().filter_map(|key| users.with(user.provider, key)).any(|it| it.id != user.id) {
+        return Err(Refusal::Exists(KIND));
+    }
+    match user.link.and_then(|link| users.by_secret(&link)).filter(|it| it.id != user.id) {
+        Some(other) if (other.provider, other.status) == (user.provider, ScimStatus::Deleted) => {
+            Ok(Some(ScimUserEvent::Forgotten(other.id).into()))
+        }
+        Some(_) => Err(Refusal::Exists(KIND)),
+        None if users.contains(&user.id) => Ok(None),
+        None => {
+            let (used, most) =
+                (users.count_all(user.provider), limits::PEOPLE_PER_ORGANIZATION_MAX);
+            Refusal::check_room(used, most, "SCIM users of this identity provider").map(|()| None)
+        }
+    }
+}
+
+/// Returns the event that gives the linked person the status of `user`, if that changes anything.
+fn follow(state: &State, at: Millis, user: &ScimUser) -> Option<Fact> {
+    let mut person = Arc::clone(state.people.linked(user.provider, &user.link?)?);
+    let set_by = &state.identity_providers.get(&user.provider)?.scim_secret_set_by;
+    let knows_secret = set_by.parties(false).any(|party| party == Party::Person(person.id));
+    match user.status {
+        // Otherwise an administrator who has left could come back with the secret.
+        ScimStatus::Active if knows_secret => None,
+        status => set_suspended(state, at, &mut person, status != ScimStatus::Active, true),
+    }
+}
+
+/// Deactivates or deletes a user, and suspends its person. No quota and no other change can stop it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndScimUser {
+    pub id: ScimUserId,
+    /// Whether the user is deleted, and not only deactivated.
+    pub deletes: bool,
+}
+
+impl Decide for EndScimUser {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let old = find(state, caller, self.id)?;
+        let chain = Tenant::live(old.org);
+        if !self.deletes && old.status == ScimStatus::Inactive {
+            return Ok(Decision::all(chain, follow(state, at, old), Deleted));
+        }
+        let (status, version) = (ScimStatus::Inactive, old.version.saturating_add(1));
+        let inactive = ScimUser { status, version, updated_at: at, ..ScimUser::clone(old) };
+        let suspension = follow(state, at, &inactive);
+        let (user, event): (_, fn(_) -> _) = match self.deletes {
+            true => (deleted(state, &inactive), ScimUserEvent::Deleted),
+            false => (inactive, ScimUserEvent::Updated),
+        };
+        let facts = [event(Arc::new(user)).into()].into_iter().chain(suspension);
+        Ok(Decision::all(chain, facts, Deleted))
+    }
+}
+
+/// Returns what is left of a deleted user: its link, unless the suspension of a person replaces it.
+fn deleted(state: &State, user: &ScimUser) -> ScimUser {
+    ScimUser {
+        user_name: String::new(),
+        external_id: None,
+        link: user.link.filter(|link| state.people.linked(user.provider, link).is_none()),
+        status: ScimStatus::Deleted,
+        attributes: String::new(),
+        ..*user
+    }
+}

@@ -1,0 +1,58 @@
+//! Events of SCIM users. Like those of people, they contain no personal data.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::ScimUser;
+use crate::{
+    Data, State,
+    audited::{events, object},
+    capacity::stored::Size,
+    id::ScimUserId,
+};
+
+events! {
+    /// An event of a SCIM user, which it holds as it is after the event.
+    pub enum ScimUserEvent {
+        /// The provider has created the user.
+        Created(user: Arc<ScimUser>) = "scim_user.created", data(user);
+        /// The provider has changed the user.
+        Updated(user: Arc<ScimUser>) = "scim_user.updated", data(user);
+        /// The provider has deleted the user. The record stays if it has a link.
+        Deleted(user: Arc<ScimUser>) = "scim_user.deleted", data(user);
+    }
+    bookkeeping {
+        /// The state no longer needs the user.
+        Forgotten(ScimUserId);
+    }
+}
+
+fn data(user: &ScimUser) -> Data {
+    object(json!({
+        "scim_user_id": user.id.to_string(),
+        "identity_provider_id": user.provider.to_string(),
+        "status": user.status.as_str(),
+    }))
+}
+
+impl ScimUserEvent {
+    pub(crate) fn stored(&self, state: &State) -> Option<Size> {
+        match self {
+            Self::Created(user) | Self::Updated(user) => {
+                Size::changed("attributes", user, state.scim_users.get(&user.id))
+            }
+            Self::Deleted(_) | Self::Forgotten(_) => None,
+        }
+    }
+
+    pub(crate) fn apply(&self, state: &mut State) {
+        match self {
+            Self::Deleted(user) if user.link.is_none() => state.scim_users.remove(user.id),
+            Self::Created(user) | Self::Updated(user) | Self::Deleted(user) => {
+                state.scim_users.insert(Arc::clone(user));
+            }
+            Self::Forgotten(id) => state.scim_users.remove(*id),
+        }
+    }
+}

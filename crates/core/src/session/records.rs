@@ -1,0 +1,49 @@
+//! Sessions as the state keeps them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Backers, Hash, Millis, codec,
+    collections::{Record, Table},
+    id::{OrgId, PersonId, SessionId},
+    limits,
+};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Session {
+    pub id: SessionId,
+    pub org: OrgId,
+    pub person: PersonId,
+    /// The epoch of the person at the sign-in.
+    pub epoch: u64,
+    /// SHA-256 of the secret.
+    pub secret_hash: Hash,
+    /// The parties that have seen the sign-in link, if the person has used one.
+    pub link_issuers: Backers,
+    pub created_at: Millis,
+    pub expires_at: Millis,
+}
+
+impl Record for Session {
+    type Id = SessionId;
+    type List = PersonId;
+
+    fn place(&self) -> (Self::List, Self::Id) {
+        (self.person, self.id)
+    }
+
+    fn due_at(&self) -> Option<Millis> {
+        Some(self.expires_at)
+    }
+
+    fn secrets(&self) -> [Option<Hash>; 2] {
+        [Some(self.secret_hash), None]
+    }
+
+    fn quota(&self) -> (OrgId, u64) {
+        (self.org, codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES)
+    }
+}
+
+/// All sessions until they expire, including those that have ended with their person.
+pub type Sessions = Table<Session>;

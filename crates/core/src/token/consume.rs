@@ -1,0 +1,49 @@
+//! Consuming a token for single use: the log decides which attempt wins.
+
+use serde::{Deserialize, Serialize};
+
+use super::{OriginStatus, TokenEvent, TokenFingerprint};
+use crate::{
+    Decide, Decided, Decision, Hash, Millis, State,
+    authority::caller::{Caller, check_organization},
+    reply::Consumption,
+};
+
+/// Uses up a token for single use. A node has checked the conditions of the request, which cannot change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsumeToken {
+    pub token: TokenFingerprint,
+    /// Identifies the attempt, whose repetition wins again.
+    pub attempt: Hash,
+}
+
+impl ConsumeToken {
+    /// Returns whether no attempt has won in `state`.
+    pub fn is_open(&self, state: &State) -> bool {
+        !state.tokens.consumed.contains_key(&self.token.id)
+    }
+}
+
+impl Decide for ConsumeToken {
+    type Reply = Consumption;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Consumption> {
+        let token = state.tokens.find(&self.token).filter(|token| {
+            !state.has_ended(token, at / 1000)
+                && state.standing(token) == OriginStatus::Valid
+                && token.is_single_use()
+        });
+        let holder = token.and_then(|token| state.agents.get(&token.live.agent));
+        let holder = holder.filter(|agent| check_organization(state, agent.tenant.org).is_ok());
+        Ok(match (holder, state.tokens.consumed.get(&self.token.id)) {
+            (None, _) => Decision::unchanged(Consumption { is_won: false }),
+            (Some(_), Some(winner)) => {
+                Decision::unchanged(Consumption { is_won: *winner == self.attempt })
+            }
+            (Some(agent), None) => {
+                let event = TokenEvent::Consumed(self.token.id, agent.id, self.attempt);
+                Decision::one(agent.tenant, event, Consumption { is_won: true })
+            }
+        })
+    }
+}

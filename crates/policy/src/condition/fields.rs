@@ -1,0 +1,78 @@
+//! The variables that a condition can use, with the shape of each field.
+
+use authrai_core::{Role, limits};
+use cel::common::ast::Expr;
+
+use super::shape::Shape;
+use crate::input::GROUPS_OF_PERSON_MAX;
+
+/// A field of `agent`, `person` or `request`, and the shape of its value.
+pub type Field = (&'static str, fn() -> Shape);
+
+const AGENT_FIELDS: &[Field] = &[
+    ("id", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("name", || Shape::text_of_chars(limits::NAME_MAX_CHARS)),
+    ("owner", || Shape::text_of_chars(limits::NAME_MAX_CHARS)),
+    ("description", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("model_provider", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("model_name", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("framework", || Shape::text_of_chars(limits::DESCRIPTION_MAX_CHARS)),
+    ("metadata", Shape::metadata),
+];
+
+const REQUEST_FIELDS: &[Field] = &[
+    ("scope", Shape::scopes),
+    ("ttl", || Shape::Int),
+    ("target_service", || Shape::text_of_chars(limits::TARGET_SERVICE_MAX_CHARS)),
+    ("intent", || Shape::text_of_chars(limits::INTENT_MAX_CHARS)),
+    ("signed", || Shape::Bool),
+    ("grant_type", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("client_auth", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("trusted_issuer", || Shape::text_of_chars(limits::ISSUER_MAX_CHARS)),
+    ("details", Shape::details),
+    ("single_use", || Shape::Bool),
+];
+
+const PERSON_FIELDS: &[Field] = &[
+    ("id", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("roles", || Shape::texts(Role::ALL.len(), limits::NAME_MAX_CHARS as u64)),
+    ("groups", || {
+        Shape::texts(GROUPS_OF_PERSON_MAX, Shape::text_of_chars(limits::GROUP_MAX_CHARS).bytes())
+    }),
+];
+
+/// The field of `request` that has fields itself.
+pub const DELEGATION: &str = "delegation";
+
+pub const DELEGATION_FIELDS: &[Field] = &[
+    ("depth", || Shape::Int),
+    ("subject", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+    ("parent_agent", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
+];
+
+/// Returns the fields of `agent`, `person` or `request`; `None` for any other name.
+pub fn fields_of(name: &str) -> Option<&'static [Field]> {
+    match name {
+        "agent" => Some(AGENT_FIELDS),
+        "person" => Some(PERSON_FIELDS),
+        "request" => Some(REQUEST_FIELDS),
+        _ => None,
+    }
+}
+
+/// Returns the name and the fields of a part that has fields, but is no value.
+pub fn record(part: &Expr) -> Option<(String, &'static [Field])> {
+    match part {
+        Expr::Ident(name) => Some((name.clone(), fields_of(name)?)),
+        Expr::Select(select) if select.field == DELEGATION && !select.test => {
+            let is_request = matches!(&select.operand.expr, Expr::Ident(name) if name == "request");
+            is_request.then(|| (format!("request.{DELEGATION}"), DELEGATION_FIELDS))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the names of the fields, for a message.
+pub fn names(fields: &[Field]) -> String {
+    fields.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,101 @@
+//! The opaque form of a token: the prefix, then id, `kid`, expiry and signature, separated by dots.
+//!
+//! Such a token is valid only under conditions that the cluster checks, so no offline check must accept it. It has
+//! no claims and is no JWS, and its signature covers a text that is the signing input of no JWS. The signature lets
+//! a node tell a token that it has not seen yet from a forged one.
+
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
+
+use super::{Prefix, TOKEN_MAX_BYTES};
+
+/// Precedes the signed text. The signing input of a JWS has no spaces.
+const DOMAIN: &str = "AuthRAI opaque token 1 ";
+/// The start of the id of a token.
+const ID_START: &str = "tok_";
+
+/// The parts of an opaque token. Untrusted until the signature is checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OpaqueToken<'a> {
+    /// The id of the token, as claimed.
+    pub id: &'a str,
+    /// The id of the signing key, as claimed.
+    pub kid: &'a str,
+    /// Expiry, in seconds since the Unix epoch.
+    pub exp: u64,
+    /// Everything before the last dot, including the prefix.
+    signed: &'a str,
+    signature: Signature,
+}
+
+impl<'a> OpaqueToken<'a> {
+    /// Parses a token. Returns `None` for a text of any other form.
+    pub fn parse(token: &'a str) -> Option<Self> {
+        let (_, rest) = Prefix::split(token).filter(|_| token.len() <= TOKEN_MAX_BYTES)?;
+        let mut parts = rest.split('.');
+        let id = parts.next().filter(|id| id.starts_with(ID_START))?;
+        let (kid, exp, signature) = (parts.next()?, parts.next()?.parse().ok()?, parts.next()?);
+        let signed = token.strip_suffix(signature)?.strip_suffix('.')?;
+        let signature = Signature::from_slice(&URL_SAFE_NO_PAD.decode(signature).ok()?).ok()?;
+        parts.next().is_none().then_some(Self { id, kid, exp, signed, signature })
+    }
+
+    /// Whether the token was signed with the private half of `public_key`.
+    pub fn is_signed_by(&self, public_key: &[u8; 32]) -> bool {
+        VerifyingKey::from_bytes(public_key)
+            .is_ok_and(|key| key.verify_strict(&message(self.signed), &self.signature).is_ok())
+    }
+}
+
+/// Returns the text of a token.
+pub(super) fn sign(key: &SigningKey, prefix: Prefix, id: &str, kid: &str, exp: u64) -> String {
+    let mut token = format!("{}{id}.{kid}.{exp}", prefix.as_str());
+    let signature = key.sign(&message(&token));
+    token.push('.');
+    URL_SAFE_NO_PAD.encode_string(signature.to_bytes(), &mut token);
+    token
+}
+
+fn message(signed: &str) -> Vec<u8> {
+    [DOMAIN, signed].concat().into_bytes()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Jws, Signer, fixtures, json::Limits, parse, peek_id};
+
+    const ID: &str = "tok_01jzzzzzzzzzzzzzzzzzzzzzz2";
+    const KID: &str = "sig_01jzzzzzzzzzzzzzzzzzzzzzz4";
+
+    fn signed() -> (String, [u8; 32]) {
+        let signer = Signer::new(KID, &fixtures::SEED);
+        (signer.sign_opaque(Prefix::Test, ID, 1_782_914_700), signer.public_key())
+    }
+
+    #[test]
+    fn an_opaque_token_names_its_id_key_and_expiry_and_is_no_jws() {
+        let (token, key) = signed();
+        let parsed = OpaqueToken::parse(&token).unwrap();
+        assert_eq!((parsed.id, parsed.kid, parsed.exp), (ID, KID, 1_782_914_700));
+        assert!(parsed.is_signed_by(&key));
+        assert_eq!(peek_id(&token).unwrap(), ID.as_bytes());
+        let bare = token.strip_prefix("rai_test_").unwrap();
+        assert!(parse(&token).is_err() && OpaqueToken::parse(bare).is_none());
+        assert!(Jws::parse(bare, Limits { values: 100, depth: 4 }).is_err());
+        assert_eq!(OpaqueToken::parse(&fixtures::token(fixtures::HEADER, fixtures::CLAIMS)), None);
+    }
+
+    #[test]
+    fn the_signature_covers_every_byte_and_the_prefix() {
+        let (token, key) = signed();
+        let changed = (0..token.len()).map(|place| {
+            let other = if token.as_bytes()[place] == b'1' { '2' } else { '1' };
+            format!("{}{other}{}", &token[..place], &token[place + 1..])
+        });
+        let others = [token.replace("test", "live"), format!("{token}."), format!("{token}.x")];
+        for text in changed.chain(others) {
+            assert!(!OpaqueToken::parse(&text).is_some_and(|it| it.is_signed_by(&key)), "{text}");
+        }
+    }
+}

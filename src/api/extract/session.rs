@@ -1,0 +1,147 @@
+//! The session of a person on the pages that the server renders, and the tokens that protect their forms.
+//!
+//! A form token is a MAC of the session, the purpose of the form and its content. So it works for no other
+//! person and no other request, and a node stores nothing. This module must not know any page.
+
+use authrai_core::{
+    Permissions, Seconds,
+    id::{Environment, OrgId, Tenant},
+};
+use axum::http::{HeaderValue, request::Parts};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use zeroize::Zeroizing;
+
+pub use super::principal::SignedIn;
+use super::{
+    cookies::{self, Cookies, Holder},
+    credential::Credential,
+    principal::Principal,
+    reply::Answer,
+};
+use crate::{
+    actors::RequestContext,
+    api::{app::App, freshness::serving::now_s, problem::Code},
+    limits::admission::FORM_TOKEN_TTL_S,
+    secrets::{self, KeyKind, Secret},
+};
+
+/// Separates form tokens from the other MACs of the key file.
+const FORM_TOKEN: &str = "form token";
+
+/// The same for the MAC in the secret of a session.
+const SESSION_SECRET: &str = "secret of a session";
+
+/// Returns the secret of a new session in `org`. Half of it is a MAC, by which a node can tell a session that
+/// has ended from an invented one.
+pub fn mint_secret(app: &App, org: OrgId) -> Secret {
+    secret_from(app, org, &*secrets::random::<16>())
+}
+
+/// Returns whether [`mint_secret`] has made this text.
+pub fn was_minted(app: &App, org: OrgId, text: &str) -> bool {
+    // The time that it takes to compare two hashes says nothing about the MAC.
+    secrets::parse(text).is_ok_and(|(_, bytes)| {
+        secret_from(app, org, &bytes[..16]).hash()
+            == Secret::from_bytes(KeyKind::Session, &bytes).hash()
+    })
+}
+
+fn secret_from(app: &App, org: OrgId, random: &[u8]) -> Secret {
+    let mut bytes = Zeroizing::new(app.key_file.mac(SESSION_SECRET, &[&org.0, random]));
+    bytes[..random.len()].copy_from_slice(random);
+    Secret::from_bytes(KeyKind::Session, &bytes)
+}
+
+/// Returns the `Set-Cookie` header that gives a browser the session with this secret.
+pub fn set_cookie(app: &App, org: OrgId, secret: &Secret) -> HeaderValue {
+    cookies::set(app, Holder::Person(org), secret.expose())
+}
+
+impl SignedIn {
+    /// Returns the person of `org` whom the request's cookie signs in, and counts the request in their rate.
+    ///
+    /// # Errors
+    ///
+    /// If there are two cookies, the organisation is suspended, the person is over their rate, or this node has
+    /// no lease.
+    pub fn find(app: &App, parts: &Parts, org: OrgId) -> Answer<Option<Self>> {
+        let Some(secret) = Cookies::of(app, &parts.headers).value(Holder::Person(org))? else {
+            return Ok(None);
+        };
+        Self::with_secret(app, parts, org, secret)
+    }
+
+    /// Does the same for the value of one cookie.
+    ///
+    /// # Errors
+    ///
+    /// As [`SignedIn::find`].
+    pub fn with_secret(app: &App, parts: &Parts, org: OrgId, secret: &str) -> Answer<Option<Self>> {
+        let credential = Credential::of_session(Tenant::live(org), secret);
+        let principal = match Principal::authenticate(app, &credential) {
+            Err(problem) if problem.code == Code::INVALID_SESSION => return Ok(None),
+            found => found?,
+        };
+        principal.count(app, Permissions::default(), &parts.extensions)?;
+        Ok(principal.signed_in().cloned())
+    }
+
+    /// Returns the context of a command that the person gives in `environment`. The core finds the permissions.
+    pub fn context(&self, parts: &Parts, environment: Environment) -> RequestContext {
+        let principal = Principal::Person(self.clone(), environment, Permissions::default());
+        principal.context(self.session.secret_hash, &parts.extensions)
+    }
+
+    /// Returns the token of a form with this purpose, whose content is `bound_to`.
+    pub fn form_token(&self, app: &App, purpose: &str, bound_to: &[u8]) -> String {
+        let expires_s = (cluster_time_s(app) + FORM_TOKEN_TTL_S).to_be_bytes();
+        let mac = app.key_file.mac(FORM_TOKEN, &self.signed(purpose, bound_to, &expires_s));
+        URL_SAFE_NO_PAD.encode([expires_s.as_slice(), &mac].concat())
+    }
+
+    /// Checks that a form comes from a page of this server, with the token that this session got for it.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::CROSS_SITE_REQUEST`] or [`Code::FORM_EXPIRED`].
+    pub fn check_form_token(
+        &self,
+        app: &App,
+        parts: &Parts,
+        purpose: &str,
+        bound_to: &[u8],
+        token: &str,
+    ) -> Answer<()> {
+        cookies::check_same_origin(app, &parts.headers)?;
+        let token = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
+        let genuine = token.split_first_chunk().filter(|(expires_s, mac)| {
+            app.key_file.has_mac(FORM_TOKEN, &self.signed(purpose, bound_to, expires_s), mac)
+        });
+        match genuine.map(|(expires_s, _)| Seconds::from_be_bytes(*expires_s)) {
+            Some(expires_s) if cluster_time_s(app) < expires_s => Ok(()),
+            Some(_) => Err(Code::FORM_EXPIRED.problem(format!(
+                "This page was open for more than {} minutes. Nothing was done. Go back, reload \
+                 the page, and decide again.",
+                FORM_TOKEN_TTL_S / 60
+            ))),
+            None => Err(Code::CROSS_SITE_REQUEST.problem(
+                "This form belongs to another session, or its request has changed since the page \
+                 was shown. Nothing was done. Go back, reload the page, and decide again.",
+            )),
+        }
+    }
+
+    /// Returns the parts that the MAC of a form token covers.
+    fn signed<'a>(
+        &'a self,
+        purpose: &'a str,
+        bound_to: &'a [u8],
+        expires_s: &'a [u8; 8],
+    ) -> [&'a [u8]; 4] {
+        [&self.session.secret_hash, purpose.as_bytes(), bound_to, expires_s]
+    }
+}
+
+fn cluster_time_s(app: &App) -> Seconds {
+    now_s(app, &app.views.without_lease().state)
+}

@@ -1,0 +1,148 @@
+//! Assertions of identity providers (ID-JAGs): on whose behalf an agent acts.
+//!
+//! The node finds the provider, checks the token, and creates the person if that is due. The core then checks
+//! that provider and person are still the same. This module must not know grants.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    PersonRefusal, Refusal,
+    identity_provider::IdentityProvider,
+    person::{Account, AdmitPerson, Person},
+    token::AssertedPerson,
+};
+
+use super::{
+    client_auth::AgentClient,
+    error::{as_error, invalid_grant},
+    request::Request,
+    workload::{check, nonce},
+};
+use crate::{
+    actors::CommandError,
+    api::{
+        extract::{Answer, Client},
+        freshness::{
+            catch_up::{catch_up, find},
+            serving::serve,
+        },
+        problem::Problem,
+        providers::account::{account_of, id_of},
+    },
+    oauth::{Bounds, Jws, Profile, assertion_problems, subject},
+};
+
+/// Checks an assertion about the person for whom `client` acts.
+///
+/// # Errors
+///
+/// `invalid_grant` if the assertion is not valid, or nobody can act for the person.
+pub async fn identify_person(
+    request: &Request<'_>,
+    jws: &Jws<'_>,
+    client: &AgentClient,
+) -> Answer<(Bounds, AssertedPerson)> {
+    let (app, server) = (request.app, request.server);
+    let not_valid = |why| invalid_grant(format!("The assertion is not valid: {why}."));
+    jws.check_verifiable().map_err(not_valid)?;
+    let provider = find_provider(request, jws).await?;
+    let problems = |now_s| assertion_problems(jws, &provider, &server.issuer, now_s);
+    let checked = check(request, provider.as_ref().into(), jws, problems).await;
+    checked.map_err(|it| if it.code.status == 401 { invalid_grant(it.detail) } else { it })?;
+    let bounds = Bounds::of_person(jws, &server.issuer, &client.agent.id.to_string());
+    let bounds = bounds.map_err(not_valid)?;
+
+    let profile = Profile::read(&jws.claims, &provider.settings);
+    let account = account_of(app, &provider, subject(&jws.claims, &provider), profile);
+    let person = admit(request, client, account).await?;
+    let asserted = AssertedPerson {
+        provider: provider.id,
+        revision: provider.revision,
+        person: person.id,
+        epoch: person.epoch,
+        nonce: nonce(server.tenant, &provider.issuer, jws),
+        issued_s: jws.time("iat").unwrap_or_default(),
+        expires_s: jws.time("exp").unwrap_or_default(),
+    };
+    // The core refuses a replay too, but only after it has reached the log.
+    let serving = serve(app)?;
+    asserted.check(&serving.view().state, serving.now().latest_ms, &client.agent).map_err(|_| {
+        invalid_grant(
+            "The assertion was used before or can be older than a restore, or its person or provider has \
+             just changed. Get a new one from the identity provider.",
+        )
+    })?;
+    Ok((bounds, asserted))
+}
+
+async fn find_provider(request: &Request<'_>, jws: &Jws<'_>) -> Answer<Arc<IdentityProvider>> {
+    let is_issuer = |it: &&Arc<IdentityProvider>| {
+        it.settings.enabled && it.settings.accept_id_jag && jws.text("iss") == Some(&it.issuer)
+    };
+    let search = || {
+        let serving = serve(request.app)?;
+        Ok(serving
+            .view()
+            .state
+            .identity_providers
+            .list(&request.server.tenant.org)
+            .find(is_issuer)
+            .cloned())
+    };
+    let provider = find(request.app, request.client(), search).await?.ok_or_else(|| {
+        invalid_grant(
+            "The issuer of the assertion is no enabled identity provider with accept_id_jag.",
+        )
+    })?;
+    let id = provider.id;
+    match serve(request.app)?.view().state.working_provider(id) {
+        Some(_) => Ok(provider),
+        None => Err(invalid_grant(format!(
+            "{id} is suspended because the cluster was restored from a backup, until an operator runs \
+             `authrai backup lift --trust-anchor {id}`."
+        ))),
+    }
+}
+
+/// Returns the person with this account, whom this node knows afterwards. Usually that writes nothing.
+async fn admit(
+    request: &Request<'_>,
+    client: &AgentClient,
+    account: Account,
+) -> Answer<Arc<Person>> {
+    let (app, waiter) = (request.app, Client::Organization(request.server.tenant.org));
+    let known =
+        || app.views.without_lease().state.people.linked(account.provider, &account.mac).cloned();
+    let propose = || {
+        let id = id_of(&app.views.without_lease().state, &account);
+        let context = request.context(client.agent.id, client.credential.clone());
+        app.requests.propose_if_it_changes(context, AdmitPerson { id, account: account.clone() })
+    };
+    if known().is_none() {
+        catch_up(app, waiter).await?;
+    }
+    let mut admitted = Box::pin(propose()).await;
+    // Another request has created the person in the meantime.
+    if matches!(admitted, Err(CommandError::Refused(Refusal::Stale(())))) {
+        catch_up(app, waiter).await?;
+        admitted = Box::pin(propose()).await;
+    }
+    let person = admitted.map_err(as_grant_error)?;
+    if known().is_none_or(|known| known.epoch < person.epoch) {
+        catch_up(app, waiter).await?;
+    }
+    Ok(person)
+}
+
+fn as_grant_error(error: CommandError) -> Problem {
+    match error {
+        CommandError::Refused(Refusal::PersonRefused(PersonRefusal::NoRole)) => invalid_grant(
+            "The person has no role here. An assertion brings no groups: the person must sign in once, or \
+             the identity provider needs a default_role.",
+        ),
+        CommandError::Refused(Refusal::PersonRefused(_)) => {
+            as_error(error.into(), 400, "invalid_grant")
+        }
+        other => other.into(),
+    }
+}

@@ -1,0 +1,270 @@
+//! Identifies the client of an authorization request: an agent, a metadata document, or a registration.
+//!
+//! Only a person who has signed in gets here, so a stranger makes no node fetch anything. This module must not
+//! know the access that the client asks for.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    State,
+    agent::{Agent, AgentStatus},
+    grant::{ClientProof, GrantClient, NewHost},
+    id::{AgentId, PersonId},
+    limits::NAME_MAX_CHARS,
+};
+use ed25519_dalek::SigningKey;
+use maud::html;
+use serde_json::json;
+use url::{Position, Url};
+
+use super::{
+    documents,
+    parameters::Parameters,
+    refusal::{Stop, shell_word},
+};
+use crate::{
+    api::{app::App, oauth::server::Server, pages::layout::untrusted},
+    oauth::clients::{
+        AllowedClients, REGISTERED_PREFIX, Redirect, Registration, document_url, is_allowed,
+    },
+    secrets,
+    sys::mint,
+};
+
+/// The name of the agent that all registered clients share.
+const UNVERIFIED: &str = "unverified";
+
+/// The party that vouches for the name of a client.
+pub enum Voucher {
+    /// The organisation has created its agent.
+    Organization,
+    /// This host serves its document.
+    Host(String),
+    /// Anybody can register any name.
+    Nobody,
+}
+
+/// A client that the tenant allows, and a redirect URI of that client.
+pub struct Client {
+    pub record: GrantClient,
+    pub voucher: Voucher,
+    pub redirect: Redirect,
+    /// The agent that holds its tokens. With `new_host`, it does not exist yet.
+    pub agent: Arc<Agent>,
+    pub new_host: Option<NewHost>,
+}
+
+/// The facts from which a client is identified.
+pub struct Lookup<'a> {
+    pub app: &'a App,
+    pub state: &'a State,
+    pub server: &'a Server,
+    /// The person whose rate a fetch uses.
+    pub person: PersonId,
+    pub request: &'a Parameters,
+}
+
+impl Lookup<'_> {
+    /// Returns the client that the request names.
+    ///
+    /// # Errors
+    ///
+    /// If it is unknown, not allowed or blocked, or does not have the redirect URI of the request.
+    pub async fn identify(&self) -> Result<Client, Stop> {
+        let id = self.request.client_id.as_str();
+        if id.starts_with(REGISTERED_PREFIX) {
+            self.registered()
+        } else if id.contains(':') {
+            self.of_document().await
+        } else {
+            self.own_agent()
+        }
+    }
+
+    fn own_agent(&self) -> Result<Client, Stop> {
+        let agent = self.request.client_id.parse::<AgentId>().ok();
+        let agent = agent.and_then(|id| self.state.agents.get(&id));
+        let agent = agent.filter(|agent| agent.tenant == self.server.tenant).ok_or_else(unknown)?;
+        self.check_active(agent)?;
+        let proof = match agent.client.public_client {
+            true => ClientProof::None(()),
+            false => ClientProof::Agent(()),
+        };
+        self.of_agent(agent, proof, Voucher::Organization)
+    }
+
+    fn registered(&self) -> Result<Client, Stop> {
+        let (id, uri) = (&self.request.client_id, &self.request.redirect_uri);
+        let known = Registration::of_id(&self.app.key_file, &self.server.issuer, id);
+        let Registration { name, redirect_uris } = known.ok_or_else(unknown)?;
+        let allowed = self.allowed();
+        if !allowed.dynamic_registration {
+            let cause =
+                html! { "Your organisation does not allow applications that register themselves." };
+            let command = settings_command("dynamic_registration", true.into());
+            return Err(Stop::not_allowed(cause).with_command("allow them", &command));
+        }
+        let redirect = self.redirect_among(&redirect_uris)?;
+        if !is_allowed(&allowed.redirects, uri) {
+            let cause = html! { "Your organisation no longer allows this address: " code { (untrusted(uri)) } };
+            return Err(not_listed(cause, "redirects", allowed.redirects, uri));
+        }
+        let (agent, new_host) = self.host(None, UNVERIFIED)?;
+        let record = GrantClient { id: id.clone(), name, proof: ClientProof::None(()) };
+        Ok(Client { record, voucher: Voucher::Nobody, redirect, agent, new_host })
+    }
+
+    async fn of_document(&self) -> Result<Client, Stop> {
+        let id = &self.request.client_id;
+        let url = document_url(id, self.app.trusted_keys.allows_private()).map_err(|why| {
+            Stop::invalid("invalid_client", html! { "The parameter client_id " (why) "." })
+        })?;
+        let host = url.host_str().unwrap_or_default();
+        let voucher = Voucher::Host(url[Position::BeforeHost..Position::AfterPort].to_owned());
+        // A query must not make another host of a blocked one.
+        let has_own_agent = self.state.agents.of_host(self.server.tenant, Some(id)).is_some();
+        let key = id.split('?').next().filter(|_| !has_own_agent).unwrap_or(id);
+        let (agent, new_host) = self.host(Some(key), host)?;
+        if !agent.client.redirect_uris.is_empty() {
+            return self.of_agent(&agent, pinned_proof(&agent)?, voucher);
+        }
+        let allowed = self.allowed().documents;
+        if !is_allowed(&allowed, id) {
+            let cause = html! { "Your organisation does not allow this application: " code { (untrusted(id)) } };
+            return Err(not_listed(cause, "documents", allowed, id));
+        }
+        let document = documents::get(self.app, self.server.tenant.org, self.person, id).await;
+        let document = document.map_err(|stop| {
+            let agent = new_host.as_ref().map_or_else(
+                || format!("authrai agent update {} --public-client", agent.id),
+                |_| create_command(key),
+            );
+            stop.with_command(
+                "pin it, so that no document is needed",
+                &format!("{agent} --redirect-uris URIS"),
+            )
+        })?;
+        let redirect = self.redirect_among(&document.redirect_uris)?;
+        let name = document.name.clone().unwrap_or_else(|| agent.name.clone());
+        let record = GrantClient { id: id.clone(), name, proof: document.proof.clone() };
+        Ok(Client { record, voucher, redirect, agent, new_host })
+    }
+
+    /// Returns the client that the record of an agent describes.
+    fn of_agent(
+        &self,
+        agent: &Arc<Agent>,
+        proof: ClientProof,
+        voucher: Voucher,
+    ) -> Result<Client, Stop> {
+        let uris = &agent.client.redirect_uris;
+        let redirect = self.redirect_among(uris).map_err(|stop| {
+            let command = format!("authrai agent update {} --redirect-uris URIS", agent.id);
+            stop.with_command("set its addresses", &command)
+        })?;
+        let record =
+            GrantClient { id: self.request.client_id.clone(), name: agent.name.clone(), proof };
+        Ok(Client { record, voucher, redirect, agent: Arc::clone(agent), new_host: None })
+    }
+
+    /// Returns the agent of a host, or else the one that the consent would create.
+    fn host(
+        &self,
+        metadata_url: Option<&str>,
+        name: &str,
+    ) -> Result<(Arc<Agent>, Option<NewHost>), Stop> {
+        let tenant = self.server.tenant;
+        if let Some(agent) = self.state.agents.of_host(tenant, metadata_url) {
+            self.check_active(agent)?;
+            return Ok((Arc::clone(agent), None));
+        }
+        let new = NewHost {
+            metadata_url: metadata_url.map(str::to_owned),
+            name: name.chars().take(NAME_MAX_CHARS).collect(),
+            public_key: SigningKey::from_bytes(&secrets::random()).verifying_key().to_bytes(),
+        };
+        let NewHost { metadata_url, name, public_key } = new.clone();
+        let id = AgentId::from_ulid(mint::ulid());
+        let agent = Agent::host(id, tenant, metadata_url, name, public_key, self.state.clock);
+        Ok((Arc::new(agent), Some(new)))
+    }
+
+    fn check_active(&self, agent: &Agent) -> Result<(), Stop> {
+        let stop = |what: &str| {
+            Stop::not_allowed(
+                html! { "The agent of this application, " (untrusted(&agent.name)) ", is " (what) "." },
+            )
+        };
+        Err(match (agent.status, &agent.client.metadata_url) {
+            (AgentStatus::Revoked, Some(url)) => {
+                stop("revoked").with_command("replace the agent", &create_command(url))
+            }
+            (AgentStatus::Revoked, None) => stop("revoked").with_command(
+                "give it a new agent",
+                "authrai agent create NAME --owner TEAM --redirect-uris URIS",
+            ),
+            (AgentStatus::Paused, _) => {
+                let command = format!("authrai agent update {} --status active", agent.id);
+                stop("paused").with_command("resume the agent", &command)
+            }
+            _ if self.state.agents.suspended.contains(&agent.id) => {
+                stop("suspended after a restore from a backup, until an operator lifts that")
+            }
+            (AgentStatus::Active, _) => return Ok(()),
+        })
+    }
+
+    fn redirect_among(&self, registered: &[String]) -> Result<Redirect, Stop> {
+        let uri = &self.request.redirect_uri;
+        Redirect::among(registered, uri).ok_or_else(|| {
+            let cause = html! {
+                "The redirect_uri " code { (untrusted(uri)) } " is not an address of this application. Only the \
+                 port of a loopback address can differ from the registered one."
+            };
+            Stop::invalid("invalid_request", cause)
+        })
+    }
+
+    fn allowed(&self) -> AllowedClients {
+        let settings = self.state.organizations.settings(self.server.tenant);
+        AllowedClients::of(&settings.clients, self.app.any_client_document)
+    }
+}
+
+/// Returns the proof of a pinned client, which knows no secret of its agent.
+fn pinned_proof(agent: &Agent) -> Result<ClientProof, Stop> {
+    match (agent.client.public_client, agent.client.keys.as_slice()) {
+        (true, _) => Ok(ClientProof::None(())),
+        (false, []) => {
+            let cause = html! { "The agent that pins this application has neither public_client nor jwks." };
+            let command = format!("authrai agent update {} --public-client", agent.id);
+            Err(Stop::not_allowed(cause).with_command("make it a public client", &command))
+        }
+        (false, keys) => Ok(ClientProof::Keys(keys.to_vec())),
+    }
+}
+
+fn unknown() -> Stop {
+    let cause = html! {
+        "The client_id is unknown here. It can belong to another organisation or environment. Remove this \
+         server from the application, and add it again."
+    };
+    Stop::invalid("invalid_client", cause)
+}
+
+/// Refuses a URL that a list of the settings lacks. The command keeps the other entries.
+fn not_listed(cause: maud::Markup, list: &str, mut entries: Vec<String>, url: &str) -> Stop {
+    entries.extend(Url::parse(url).map(|url| url[..Position::AfterPath].to_owned()));
+    Stop::not_allowed(cause).with_command("allow it", &settings_command(list, entries.into()))
+}
+
+fn settings_command(name: &str, value: serde_json::Value) -> String {
+    let mut clients = json!({});
+    clients[name] = value;
+    format!("authrai settings update --clients {}", shell_word(&clients.to_string()))
+}
+
+/// Returns the command that creates the agent of the host with this document.
+fn create_command(url: &str) -> String {
+    format!("authrai agent create NAME --owner hosts --client-metadata-url {}", shell_word(url))
+}

@@ -1,0 +1,188 @@
+//! The authorization endpoint (RFC 6749, section 4.1), at which a person connects a client to a service.
+//!
+//! The order is always the same: the person signs in, the node identifies the client, the person decides, and
+//! only then the browser returns to the client. The form posts to the URL of its request, and the node checks
+//! everything again, so it stores nothing in between. This module must not know how a code is redeemed.
+
+mod client;
+mod documents;
+mod offer;
+mod page;
+mod parameters;
+mod refusal;
+
+use authrai_core::{grant::Consent, id::GrantId};
+use axum::{
+    extract::{Request, State},
+    http::{request::Parts, uri::PathAndQuery},
+    response::{IntoResponse, Response},
+};
+use maud::html;
+
+use super::server::Server;
+use crate::{
+    api::{
+        admission::caller_rate::count_write,
+        app::App,
+        extract::{self, Answer, session::SignedIn},
+        freshness::catch_up::catch_up,
+        pages::layout::{Page, read_form, see_other, sign_in_first},
+        problem::Problem,
+    },
+    oauth::{Form, grant_secrets},
+    sys::mint,
+};
+
+use client::{Client, Lookup};
+use offer::{Offered, Terms};
+use page::Question;
+use parameters::Parameters;
+use refusal::Stop;
+
+/// The purpose of the form's token.
+const PURPOSE: &str = "consent";
+
+/// `GET` and `POST …/oauth/authorize`
+pub async fn authorize(
+    State(app): State<App>,
+    server: Server,
+    request: Request,
+) -> Answer<Response> {
+    let (parts, body) = request.into_parts();
+    let org = server.tenant.org;
+    let Some(signed_in) = SignedIn::find(&app, &parts, org)? else {
+        return Ok(sign_in_first(&app, org, target(&parts)));
+    };
+    let posted = match parts.method.is_safe() {
+        true => None,
+        false => Some(read_form(&parts, body).await?),
+    };
+    // The client or the service can have been created at another node a moment ago.
+    catch_up(&app, extract::Client::Organization(org)).await?;
+    let view = app.views.without_lease();
+    let state = &view.state;
+    let visit = Visit { app: &app, state, server: &server, parts: &parts, signed_in: &signed_in };
+    let answer = Box::pin(visit.answer(posted.as_ref())).await;
+    Ok(answer.unwrap_or_else(|stop| stop.respond(|page| page.of(state, server.tenant))))
+}
+
+/// Returns the path and the query of a request.
+fn target(parts: &Parts) -> &str {
+    parts.uri.path_and_query().map_or("/", PathAndQuery::as_str)
+}
+
+/// The request of a person who has signed in.
+struct Visit<'a> {
+    app: &'a App,
+    state: &'a authrai_core::State,
+    server: &'a Server,
+    parts: &'a Parts,
+    signed_in: &'a SignedIn,
+}
+
+impl Visit<'_> {
+    /// Asks the person, or carries out the decision that they have `posted`.
+    async fn answer(&self, posted: Option<&Form>) -> Result<Response, Stop> {
+        let &Self { app, state, server, parts, signed_in } = self;
+        let request =
+            &Parameters::read(state, server.tenant, parts.uri.query().unwrap_or_default())?;
+        if let Some(form) = posted {
+            let token = form.get(page::TOKEN).unwrap_or_default();
+            signed_in.check_form_token(app, parts, PURPOSE, &request.binding(), token)?;
+        }
+        let person = &signed_in.person;
+        let client = Lookup { app, state, server, person: person.id, request }.identify().await?;
+        match posted.map(|form| form.get(page::DECISION)) {
+            None | Some(Some(page::ALLOW)) => {}
+            Some(Some(page::DENY)) => {
+                return Ok(self.redirect(request, &client, ("error", "access_denied")));
+            }
+            Some(_) => {
+                return Err(Stop::invalid(
+                    "invalid_request",
+                    html! { "The form has neither Allow nor Deny." },
+                ));
+            }
+        }
+        let scopes = offer::scopes(app, state, server, person, request, &client).await?;
+        match posted.and_then(|form| self.consent(request, &client, &scopes, form)) {
+            Some(consent) => Ok(self.grant(request, &client, consent).await?),
+            None => Ok(self.ask(request, &client, &scopes, posted.is_some()).into_response()),
+        }
+    }
+
+    fn ask(
+        &self,
+        request: &Parameters,
+        client: &Client,
+        scopes: &[Offered],
+        is_repeated: bool,
+    ) -> Page {
+        let question = Question {
+            person: &self.signed_in.person,
+            client,
+            resource: &request.resource,
+            scopes,
+            days: self.app.grant_ttl_days,
+            action: target(self.parts),
+            token: self.signed_in.form_token(self.app, PURPOSE, &request.binding()),
+            is_repeated,
+        };
+        question.page().of(self.state, self.server.tenant)
+    }
+
+    /// Returns the consent to the offered scopes that the person has checked, unless a token would have none.
+    fn consent(
+        &self,
+        request: &Parameters,
+        client: &Client,
+        scopes: &[Offered],
+        form: &Form,
+    ) -> Option<Consent> {
+        let checked = |terms: Terms| -> Vec<String> {
+            let is_checked =
+                |it: &&Offered| it.terms == terms && form.get(&page::checkbox(&it.name)).is_some();
+            scopes.iter().filter(is_checked).map(|it| it.name.clone()).collect()
+        };
+        Some(Consent {
+            scope: Some(checked(Terms::Allowed)).filter(|scope| !scope.is_empty())?,
+            on_approval: checked(Terms::OnApproval),
+            id: GrantId::from_ulid(mint::ulid()),
+            agent: client.agent.id,
+            host: client.new_host.clone(),
+            client: client.record.clone(),
+            resource: request.resource.id,
+            ttl_s: self.app.grant_ttl_days * 86_400,
+        })
+    }
+
+    /// Creates the grant, and sends its code to the client.
+    async fn grant(
+        &self,
+        request: &Parameters,
+        client: &Client,
+        consent: Consent,
+    ) -> Result<Response, Problem> {
+        let &Self { app, server, parts, signed_in, .. } = self;
+        count_write(app, signed_in.person.id.0, "consents of one person")?;
+        let context = signed_in.context(parts, server.tenant.environment);
+        let grant = app.requests.propose_if_it_changes(context, consent).await?;
+        let Parameters { client_id, redirect_uri, challenge, .. } = request;
+        let code = grant_secrets::code(
+            &app.key_file,
+            &server.issuer,
+            grant.id,
+            client_id,
+            redirect_uri,
+            challenge,
+        );
+        Ok(self.redirect(request, client, ("code", &code)))
+    }
+
+    /// Returns the browser to the client, which learns from `iss` who has answered (RFC 9207).
+    fn redirect(&self, request: &Parameters, client: &Client, answer: (&str, &str)) -> Response {
+        let state = request.state.as_deref().map(|state| ("state", state));
+        let issuer = ("iss", self.server.issuer.as_str());
+        see_other(&client.redirect.with([Some(answer), state, Some(issuer)].into_iter().flatten()))
+    }
+}

@@ -1,0 +1,169 @@
+//! Authentication of the client of a grant, in the way that the grant records.
+//!
+//! The caller has found the grant by a secret of it, so a stranger causes no fetch here. A host acts as an agent
+//! that many people share, so its requests do not count towards the rate of that agent. This module must not
+//! know what the client wants.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    agent::Agent,
+    grant::{ClientProof, Grant},
+    id::AgentId,
+    token::{ClientAuth, SignedRequest},
+};
+use authrai_token::NamedKey;
+
+use super::{
+    client_auth::{AgentClient, basic, use_once},
+    error::{invalid_client, invalid_grant},
+    proofs::is_signed_by_any,
+    request::Request,
+};
+use crate::{
+    api::{
+        extract::Answer,
+        freshness::serving::serve,
+        problem::{Code, Problem},
+    },
+    limits,
+    oauth::Jws,
+};
+
+impl Request<'_> {
+    /// Returns the client that the request names, whether or not it proves that identity.
+    pub fn client_id(&self) -> Option<String> {
+        let of_assertion = || {
+            let jws =
+                Jws::read(self.form.get("client_assertion")?, limits::oauth::ASSERTION_MAX_BYTES)?;
+            jws.text("sub").filter(|subject| jws.text("iss") == Some(subject)).map(str::to_owned)
+        };
+        let of_header = basic(self.headers).map(|(name, _)| name);
+        of_header.or_else(|| self.form.get("client_id").map(str::to_owned)).or_else(of_assertion)
+    }
+
+    /// Does the same, and refuses a request that names no client.
+    pub fn required_client_id(&self) -> Answer<String> {
+        self.client_id().ok_or_else(|| invalid_client("client_id is missing."))
+    }
+
+    /// Returns whether the request has a secret or an assertion. Some public clients send their id as HTTP Basic
+    /// credentials with an empty password.
+    pub fn has_proof(&self) -> bool {
+        let is_given = |name: &&str| self.form.get(name).is_some();
+        match basic(self.headers) {
+            Some((_, secret)) if secret.is_empty() => {
+                ["client_secret", "client_assertion"].iter().any(is_given)
+            }
+            _ => self.has_credentials(),
+        }
+    }
+
+    /// Authenticates the client to which the person of `grant` has consented.
+    ///
+    /// # Errors
+    ///
+    /// `invalid_client` if the client does not prove its identity, `invalid_grant` if it is another one.
+    pub async fn authenticate_for(&self, grant: &Grant) -> Answer<AgentClient> {
+        let agent = serve(self.app)?.view().state.agents.get(&grant.agent).cloned();
+        let agent = agent.ok_or_else(of_another)?;
+        let is_own_agent = grant.client.id.parse::<AgentId>().is_ok();
+        let needs_credential = match grant.client.proof {
+            ClientProof::Agent(()) => true,
+            ClientProof::None(()) => {
+                is_own_agent && (self.has_proof() || !agent.client.public_client)
+            }
+            ClientProof::Keys(_) | ClientProof::KeysAt(_) => false,
+        };
+        if needs_credential {
+            return self.authenticate_as(agent.id).await;
+        }
+        self.app.auth_failures.admit(self.payer())?;
+        let signed = self.count_failure(self.check_proof(grant, &agent).await)?;
+        self.check_organization()?;
+        let auth = if signed.is_some() { ClientAuth::Key } else { ClientAuth::None };
+        Ok(AgentClient { agent, auth, credential: None, signed, workload: None })
+    }
+
+    async fn authenticate_as(&self, agent: AgentId) -> Answer<AgentClient> {
+        if !self.has_proof() && self.client_id().is_some_and(|id| id != agent.to_string()) {
+            return self.count_failure(Err(of_another()));
+        }
+        let client = self.authenticate().await?;
+        if client.agent.id == agent {
+            return Ok(client);
+        }
+        self.use_up(client.agent.id, client.signed).await?;
+        Err(of_another())
+    }
+
+    /// Checks the name of a client that has no credential of the agent, and its assertion if it needs one.
+    async fn check_proof(&self, grant: &Grant, agent: &Agent) -> Answer<Option<SignedRequest>> {
+        let id = &grant.client.id;
+        let in_form = self.form.get("client_id");
+        if self.required_client_id()? != *id || in_form.is_some_and(|named| named != id) {
+            return Err(of_another());
+        }
+        let proof = self.current_proof(grant, agent);
+        if proof == ClientProof::None(()) {
+            return match self.has_proof() {
+                false => Ok(None),
+                true => Err(invalid_client(
+                    "This is a public client, which has no secret and no key here. Send only client_id.",
+                )),
+            };
+        }
+        self.check_one_way()?;
+        let text = self.form.get("client_assertion").ok_or_else(|| {
+            invalid_client("This client uses private_key_jwt, so it must send a client_assertion.")
+        })?;
+        let (assertion, now_s) = self.read_assertion(self.read_jws(text)?)?;
+        let keys = self.keys_of(proof, assertion.jws.key_id.as_deref()).await?;
+        let is_named =
+            |key: &NamedKey| assertion.jws.key_id.is_none() || key.id == assertion.jws.key_id;
+        let keys = keys.into_iter().filter(is_named).map(|key| key.key).collect();
+        if assertion.subject != *id
+            || !is_signed_by_any(self.app, self.payer(), &assertion.jws, keys).await?
+        {
+            return Err(invalid_client(
+                "The client_assertion must have the client_id as iss and sub, and the signature of a key in \
+                 the client's metadata.",
+            ));
+        }
+        use_once(self.app, agent, &assertion, now_s).map(Some)
+    }
+
+    /// Returns the proof that a client needs now. A pinned client has the keys of its agent, which an
+    /// administrator can replace; any other has those of its document at the consent.
+    fn current_proof(&self, grant: &Grant, agent: &Agent) -> ClientProof {
+        let is_pinned =
+            agent.client.metadata_url.is_some() && !agent.client.redirect_uris.is_empty();
+        let is_public = grant.client.proof == ClientProof::None(()) && agent.client.public_client;
+        match is_pinned && (!is_public || self.has_proof()) {
+            true => ClientProof::Keys(agent.client.keys.clone()),
+            false => grant.client.proof.clone(),
+        }
+    }
+
+    async fn keys_of(&self, proof: ClientProof, key_id: Option<&str>) -> Answer<Vec<NamedKey>> {
+        match proof {
+            ClientProof::None(()) | ClientProof::Agent(()) => Ok(Vec::new()),
+            ClientProof::Keys(keys) => Ok(keys),
+            ClientProof::KeysAt(url) => {
+                let fetched = self.app.trusted_keys.at(self.server.tenant.org, &url, key_id).await;
+                // Any other error would make the host forget its tokens.
+                fetched.map(|set| Arc::unwrap_or_clone(set).keys).map_err(|error| {
+                    Code::ISSUER_UNREACHABLE.problem(format!(
+                        "The keys at the client's jwks_uri cannot be fetched: {error}. Try again shortly."
+                    ))
+                })
+            }
+        }
+    }
+}
+
+fn of_another() -> Problem {
+    invalid_grant(
+        "The grant belongs to another client. Send the client_id to which the person has consented.",
+    )
+}

@@ -1,0 +1,216 @@
+//! The grants to which a person has consented: a client presents the code (RFC 6749, section 4.1.3) or a
+//! refresh token (section 6).
+//!
+//! A wrong MAC is refused at once. After a right one, the node catches up with the leader before it looks at the
+//! grant, because `invalid_grant` makes a host forget its tokens: a node that lags or is cut off answers 503.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    GrantRefusal, Refusal,
+    grant::{Grant, GrantUse, Presented, ReportReuse},
+    policy::PolicyDecision,
+    token::{GrantType, PersonProof, TokenRequest, TokenSource},
+};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use sha2::{Digest, Sha256};
+
+use super::parameters;
+use crate::{
+    actors::{CommandError, RequestContext},
+    api::{
+        admission::caller_rate::{self, Rated, count_write},
+        extract::Answer,
+        freshness::{
+            catch_up::{catch_up, wait_applied},
+            serving::{now_ms, serve},
+        },
+        oauth::{
+            client_auth::{AgentClient, inactive},
+            error::{invalid_grant, invalid_request},
+            request::Request,
+            scope_decisions::decide_scopes,
+        },
+        problem::Problem,
+    },
+    oauth::{Bounds, grant_secrets},
+};
+
+/// A grant that has not ended, and the secret of it that the client has presented.
+pub struct Consented {
+    grant: Arc<Grant>,
+    used: GrantUse,
+    /// Whether the secret was used before, so that somebody has copied it.
+    is_reused: bool,
+}
+
+impl Consented {
+    /// Finds the grant whose code or refresh token the request has. Writes and fetches nothing.
+    pub(super) async fn find(request: &Request<'_>, kind: GrantType) -> Answer<Self> {
+        let app = request.app;
+        app.auth_failures.admit(request.payer())?;
+        let used = request.count_failure(match kind {
+            GrantType::AuthorizationCode => read_code(request),
+            _ => read_refresh_token(request),
+        })?;
+        serve(app)?;
+        catch_up(app, request.client()).await?;
+        let state = &app.views.without_lease().state;
+        let grant = state.grants.find(request.server.tenant, used.grant);
+        let (grant, at) = (grant.ok_or_else(|| ended(GrantRefusal::Ended))?, now_ms(app, state));
+        match grant.used(used.presented, at) {
+            Err(why) if why != GrantRefusal::Reused => Err(ended(why)),
+            _ if !state.is_live(grant, at) => Err(ended(GrantRefusal::Ended)),
+            next => Ok(Self { grant: Arc::clone(grant), used, is_reused: next.is_err() }),
+        }
+    }
+
+    /// Authenticates the client, and counts the request towards the rates of the grant and its person. No rate protects a
+    /// grant whose secret is reused.
+    pub(super) async fn authenticate(&self, request: &Request<'_>) -> Answer<AgentClient> {
+        let client = request.authenticate_for(&self.grant).await?;
+        if self.is_reused {
+            return Ok(client);
+        }
+        count_write(request.app, self.grant.id.0, "requests for one grant")?;
+        let person =
+            request.app.views.without_lease().state.people.get(&self.grant.person).cloned();
+        if let Some(person) = person {
+            caller_rate::count(request.app, Rated::OwnAffairs(&person), true, request.extensions)?;
+        }
+        inactive(request.app, &client.agent).map_or(Ok(client), Err)
+    }
+
+    /// Returns the request for a token with the scopes of the grant that the client can have now.
+    pub(super) async fn read(
+        &self,
+        request: &Request<'_>,
+        client: &AgentClient,
+    ) -> Answer<TokenRequest> {
+        if self.is_reused {
+            let context = request.context(client.agent.id, client.credential.clone());
+            return Err(refuse(request, context, self.used, GrantRefusal::Reused).await);
+        }
+        let resource =
+            request.app.views.without_lease().state.resources.get(&self.grant.resource).cloned();
+        let resource = resource.ok_or_else(|| {
+            invalid_grant("The service of this grant is no longer registered. Connect again.")
+        })?;
+        let bounds = Bounds {
+            scope: Some(self.grant.scope.clone()),
+            resources: Some(vec![resource.identifier.as_ref().to_owned()]),
+        };
+        let kind = match self.used.presented {
+            Presented::Code(()) => GrantType::AuthorizationCode,
+            Presented::RefreshToken(_) => GrantType::RefreshToken,
+        };
+        let person = Some(Box::new(PersonProof::Grant(self.used)));
+        let source = TokenSource { person, ..parameters::source(request, client, kind) };
+        let token = parameters::read(request, client, source, Some(&bounds))?;
+        let wanted_s = request.form.get("ttl").map_or(u64::MAX, |_| token.ttl_s);
+        let token = TokenRequest { ttl_s: wanted_s.min(resource.token_ttl_s), ..token };
+        allowed_part(request, token).await
+    }
+}
+
+/// Leaves out the scopes that the policies deny, or for which they want an approval.
+async fn allowed_part(request: &Request<'_>, token: TokenRequest) -> Answer<TokenRequest> {
+    // Details make it a request for one action, which the policies decide as a whole, with an approval if need be.
+    if token.details.is_some() {
+        return Ok(token);
+    }
+    let parties = token.parties(&request.app.views.without_lease().state)?;
+    let decisions = decide_scopes(request.app, &token, &parties).await?.into_iter();
+    let allowed = decisions.filter(|(_, decision)| matches!(decision, PolicyDecision::Allow(_)));
+    let scope: Vec<String> = allowed.map(|(scope, _)| scope).collect();
+    if scope.is_empty() {
+        let message = "has no scope that the policies allow this client for this person without an approval; \
+                       an administrator can change the policies";
+        return Err(Problem::invalid_field("scope", message));
+    }
+    Ok(TokenRequest { scope, ..token })
+}
+
+fn read_code(request: &Request<'_>) -> Answer<GrantUse> {
+    let code = required(request, "code")?;
+    let verifier = required(request, "code_verifier")?;
+    let (client, redirect) = (request.required_client_id()?, required(request, "redirect_uri")?);
+    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(verifier));
+    let (keys, issuer) = (&request.app.key_file, &request.server.issuer);
+    let grant = grant_secrets::read_code(keys, issuer, code, &client, redirect, &challenge);
+    let grant = grant.filter(|_| is_verifier(verifier)).ok_or_else(|| {
+        invalid_grant(
+            "This issuer has not made this code for this client_id, redirect_uri and code_verifier. Send the \
+             values of the authorization request, and a verifier of 43 to 128 characters (RFC 7636).",
+        )
+    })?;
+    Ok(GrantUse { grant, presented: Presented::Code(()) })
+}
+
+/// Returns whether the text has the form of RFC 7636, section 4.1. A shorter one could be guessed.
+fn is_verifier(text: &str) -> bool {
+    (43..=128).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
+}
+
+fn read_refresh_token(request: &Request<'_>) -> Answer<GrantUse> {
+    let (keys, text) = (&request.app.key_file, required(request, "refresh_token")?);
+    let read = grant_secrets::read_refresh_token(keys, &request.server.issuer, text);
+    let (grant, generation) = read.ok_or_else(|| {
+        invalid_grant(
+            "This issuer has not made this refresh token. Check the issuer, or connect again.",
+        )
+    })?;
+    Ok(GrantUse { grant, presented: Presented::RefreshToken(generation) })
+}
+
+fn required<'a>(request: &Request<'a>, name: &str) -> Answer<&'a str> {
+    request.form.get(name).ok_or_else(|| invalid_request(format!("{name} is missing.")))
+}
+
+/// Returns the answer to a client whose grant gives no token. A reused secret first ends the grant at every node.
+pub async fn refuse(
+    request: &Request<'_>,
+    context: RequestContext,
+    used: GrantUse,
+    why: GrantRefusal,
+) -> Problem {
+    if why == GrantRefusal::Reused {
+        match request.app.requests.propose(context, ReportReuse(used)).await {
+            // Another request has ended the grant first.
+            Ok(_) | Err(CommandError::Refused(Refusal::NotFound(_))) => {}
+            Err(error) => return error.into(),
+        }
+    }
+    ended(why)
+}
+
+fn ended(why: GrantRefusal) -> Problem {
+    let cause = match why {
+        GrantRefusal::Expired => "The grant has expired, or its code was not used within a minute.",
+        GrantRefusal::Reused => {
+            "This code was used before, or this refresh token was replaced. Somebody can have copied it, so \
+             the grant has ended with all its tokens."
+        }
+        GrantRefusal::Ended => {
+            "The grant has ended: it has expired or was revoked, its client was blocked, or its person has \
+             lost access."
+        }
+    };
+    invalid_grant(format!("{cause} The person must connect the client again."))
+}
+
+/// Returns the refresh token that is current after the use at this index of the log.
+pub async fn refresh_token(request: &Request<'_>, used: GrantUse, index: u64) -> Answer<String> {
+    let app = request.app;
+    let generation = match used.presented {
+        // The code works once, so nothing must fail after its use.
+        Presented::Code(()) => 1,
+        Presented::RefreshToken(_) => {
+            wait_applied(app, index).await?;
+            let grant = app.views.without_lease().state.grants.get(&used.grant).cloned();
+            grant.ok_or_else(|| ended(GrantRefusal::Ended))?.generation
+        }
+    };
+    Ok(grant_secrets::refresh_token(&app.key_file, &request.server.issuer, used.grant, generation))
+}

@@ -1,0 +1,85 @@
+//! The registration endpoint (RFC 7591, section 3).
+//!
+//! Anybody can call it, so it stores nothing: the id in its answer contains the metadata. Every registered
+//! client is public, and gets nothing without the consent of a person.
+
+use authrai_core::limits::{CLIENT_ID_MAX_BYTES, REDIRECT_URIS_MAX};
+use authrai_token::json;
+use axum::{
+    extract::{Request, State},
+    http::StatusCode,
+};
+use serde_json::{Value, json};
+
+use super::{error::as_error, server::Server};
+use crate::{
+    api::{
+        app::App,
+        extract::{Answer, Json, body::receive},
+        problem::{Code, Problem},
+    },
+    limits::oauth::{REGISTRATION_JSON, REGISTRATION_MAX_BYTES},
+    oauth::clients::{AllowedClients, Registration, RegistrationError},
+};
+
+/// `POST …/oauth/register`
+pub async fn register(
+    State(app): State<App>,
+    server: Server,
+    request: Request,
+) -> Answer<(StatusCode, Json<Value>)> {
+    let (parts, body) = request.into_parts();
+    let metadata = read_metadata(&receive(&parts, body).await?)?;
+    // The lists apply again at each consent, so a node without a lease can answer.
+    let view = app.views.without_lease();
+    let settings = &view.state.organizations.settings(server.tenant).clients;
+    let allowed = AllowedClients::of(settings, app.any_client_document);
+    if !allowed.dynamic_registration {
+        return Err(as_error(Code::FORBIDDEN.problem(TURNED_OFF), 403, "access_denied"));
+    }
+    let client = Registration::read(&metadata, &allowed.redirects).map_err(refused)?;
+    let answer = json!({
+        "client_id": client.id(&app.key_file, &server.issuer).map_err(refused)?,
+        "client_name": client.name,
+        "redirect_uris": client.redirect_uris,
+        "token_endpoint_auth_method": "none",
+        "grant_types": ["authorization_code", "refresh_token"],
+        "response_types": ["code"],
+    });
+    Ok((StatusCode::CREATED, Json(answer)))
+}
+
+const TURNED_OFF: &str = "This organisation does not let clients register. Use the id of an agent with \
+    redirect_uris as client_id, or ask an administrator to set clients.dynamic_registration in the settings.";
+
+fn read_metadata(body: &[u8]) -> Answer<Value> {
+    if body.len() > REGISTRATION_MAX_BYTES {
+        return Err(invalid_metadata(format!(
+            "The body has more than {REGISTRATION_MAX_BYTES} bytes."
+        )));
+    }
+    match json::parse(body, REGISTRATION_JSON) {
+        Ok(metadata) if metadata.is_object() => Ok(metadata),
+        Ok(_) => Err(invalid_metadata("The body must be a JSON object with redirect_uris.".into())),
+        Err(error) => Err(invalid_metadata(format!("The body cannot be read as JSON: {error}."))),
+    }
+}
+
+fn refused(error: RegistrationError) -> Problem {
+    match error {
+        RegistrationError::NoRedirect => {
+            let detail = "redirect_uris has no URI that this organisation allows. By default, these are \
+                http://127.0.0.1, http://[::1] and http://localhost at any port, and the URIs of the known MCP \
+                hosts. An administrator can add others to clients.redirects in the settings.";
+            as_error(Code::BAD_REQUEST.problem(detail), 400, "invalid_redirect_uri")
+        }
+        RegistrationError::TooLarge => invalid_metadata(format!(
+            "A client can have {REDIRECT_URIS_MAX} redirect_uris, which must fit an id of \
+             {CLIENT_ID_MAX_BYTES} bytes together with its client_name. Send fewer or shorter ones."
+        )),
+    }
+}
+
+fn invalid_metadata(detail: String) -> Problem {
+    as_error(Code::BAD_REQUEST.problem(detail), 400, "invalid_client_metadata")
+}

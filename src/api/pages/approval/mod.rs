@@ -1,0 +1,216 @@
+//! The page of one approval, on which a person approves or denies a token request.
+//!
+//! The link to it passes through chat tools, so it proves nothing. Only a person who can read approvals, or on whose
+//! behalf the agent asks, sees the page; for everybody else it is as if the approval did not exist. This module must
+//! not know who can approve: it asks the core.
+
+mod details;
+mod view;
+
+use std::sync::Arc;
+
+use authrai_core::{
+    Action, Command, Decide, Party, Permission, State,
+    approval::{Approval, Approve, DenyApproval},
+    id::ApprovalId,
+};
+use axum::{
+    Router,
+    extract::{Path, Request, State as Node},
+    http::request::Parts,
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+
+use super::layout::{read_form, see_other, sign_in_first};
+use crate::{
+    actors::{CommandError, RequestContext},
+    api::{
+        app::App,
+        extract::{Answer, Client, fields::Faults, session::SignedIn},
+        freshness::{
+            catch_up::{catch_up, find},
+            serving::now_ms,
+        },
+        problem::{Code, Problem},
+        wire::description,
+    },
+};
+
+/// The purposes of the two forms.
+const APPROVE: &str = "approve";
+const DENY: &str = "deny";
+
+pub(super) fn router() -> Router<App> {
+    Router::new()
+        .route("/approvals/{id}", get(show))
+        .route("/approvals/{id}/approve", post(approve))
+        .route("/approvals/{id}/deny", get(ask_for_reason).post(deny))
+}
+
+/// A person who can see an approval.
+struct Visit<'a> {
+    app: &'a App,
+    parts: &'a Parts,
+    signed_in: SignedIn,
+    approval: Arc<Approval>,
+}
+
+/// The result of opening the link.
+enum Arrival<'a> {
+    Visit(Visit<'a>),
+    /// The way to the sign-in page.
+    Stranger(Response),
+}
+
+fn not_shown() -> Problem {
+    Code::NOT_FOUND.problem(
+        "There is no such request, or you cannot see it. It is shown to the person on whose behalf the agent \
+         asks, and to those who can read approvals: ask an administrator for the role approver. A request is \
+         deleted 7 days after it has expired.",
+    )
+}
+
+impl<'a> Visit<'a> {
+    async fn open(app: &'a App, parts: &'a Parts, id: &str) -> Answer<Arrival<'a>> {
+        let id: ApprovalId = id.parse().map_err(|_| not_shown())?;
+        let look_up = || Ok(app.views.without_lease().state.approvals.get(&id).map(|it| it.tenant));
+        let tenant = find(app, Client::anonymous(&parts.extensions), look_up).await?;
+        // A stranger gets the same answer for an unknown id as for an approval of the root organisation.
+        let tenant = tenant.or_else(|| app.root.tenant(&app.views.without_lease().state));
+        let tenant = tenant.ok_or_else(not_shown)?;
+        let Some(signed_in) = SignedIn::find(app, parts, tenant.org)? else {
+            return Ok(Arrival::Stranger(sign_in_first(app, tenant.org, &path_of(id))));
+        };
+        // Somebody can have answered at another node.
+        catch_up(app, Client::Organization(tenant.org)).await?;
+        let (state, person) = (&app.views.without_lease().state, &signed_in.person);
+        let can_read =
+            state.permissions_of(person, tenant.environment).contains(Permission::ApprovalsRead);
+        let approval = state.approvals.find(tenant, id);
+        let approval =
+            approval.filter(|it| can_read || it.is_on_behalf_of(Party::Person(person.id)));
+        let approval = Arc::clone(approval.ok_or_else(not_shown)?);
+        Ok(Arrival::Visit(Self { app, parts, signed_in, approval }))
+    }
+
+    fn context(&self) -> RequestContext {
+        self.signed_in.context(self.parts, self.approval.tenant.environment)
+    }
+
+    /// Returns whether a command of the person would change anything, or why the core would refuse it.
+    fn rehearse(&self, state: &State, action: impl Into<Action>) -> Answer<bool> {
+        let RequestContext { actor, request_id, credential, .. } = self.context();
+        let command =
+            Command { actor, request_id, action: action.into(), idempotency: None, credential };
+        let decided = state.decide(now_ms(self.app, state), &command);
+        let changes = decided.and_then(|it| it.reply.map(|_| !it.events.is_empty()));
+        Ok(changes.map_err(CommandError::Refused)?)
+    }
+
+    /// Returns the token of a form, if the person could send it now.
+    fn offer(
+        &self,
+        state: &State,
+        purpose: &str,
+        action: impl Into<Action>,
+    ) -> Answer<Option<String>> {
+        let token = || self.signed_in.form_token(self.app, purpose, &self.approval.id.0);
+        Ok(self.rehearse(state, action)?.then(token))
+    }
+
+    fn offer_denial(&self, state: &State) -> Answer<Option<String>> {
+        self.offer(state, DENY, DenyApproval { id: self.approval.id, reason: None })
+    }
+
+    /// Carries out what a form says, and sends the person to the result.
+    async fn answer<C>(&self, purpose: &str, token: Option<&str>, command: C) -> Answer<Response>
+    where
+        C: Decide + Into<Action> + Clone,
+    {
+        let (app, id) = (self.app, self.approval.id);
+        self.signed_in.check_form_token(
+            app,
+            self.parts,
+            purpose,
+            &id.0,
+            token.unwrap_or_default(),
+        )?;
+        if self.rehearse(&app.views.without_lease().state, command.clone())? {
+            app.requests.propose(self.context(), command).await?;
+        }
+        Ok(see_other(&path_of(id)))
+    }
+}
+
+fn path_of(id: ApprovalId) -> String {
+    format!("/approvals/{id}")
+}
+
+/// `GET /approvals/{id}`
+async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> Answer<Response> {
+    let visit = match Visit::open(&app, &parts, &id).await? {
+        Arrival::Visit(visit) => visit,
+        Arrival::Stranger(sign_in) => return Ok(sign_in),
+    };
+    let (state, approval) = (&app.views.without_lease().state, &visit.approval);
+    let choices = view::Choices {
+        approve: visit.offer(state, APPROVE, Approve(approval.id)),
+        can_deny: matches!(visit.offer_denial(state), Ok(Some(_))),
+        path: path_of(approval.id),
+    };
+    Ok(view::request(state, now_ms(&app, state), approval, &choices).into_response())
+}
+
+/// `GET /approvals/{id}/deny`
+async fn ask_for_reason(
+    Node(app): Node<App>,
+    Path(id): Path<String>,
+    parts: Parts,
+) -> Answer<Response> {
+    let visit = match Visit::open(&app, &parts, &id).await? {
+        Arrival::Visit(visit) => visit,
+        Arrival::Stranger(sign_in) => return Ok(sign_in),
+    };
+    let (state, path) = (&app.views.without_lease().state, path_of(visit.approval.id));
+    Ok(match visit.offer_denial(state)? {
+        Some(token) => view::denial(state, &visit.approval, &path, &token).into_response(),
+        None => see_other(&path),
+    })
+}
+
+/// `POST /approvals/{id}/approve`
+async fn approve(
+    Node(app): Node<App>,
+    Path(id): Path<String>,
+    request: Request,
+) -> Answer<Response> {
+    let (parts, body) = request.into_parts();
+    let visit = match Visit::open(&app, &parts, &id).await? {
+        Arrival::Visit(visit) => visit,
+        Arrival::Stranger(sign_in) => return Ok(sign_in),
+    };
+    let form = read_form(&parts, body).await?;
+    visit.answer(APPROVE, form.get(view::FORM_TOKEN), Approve(visit.approval.id)).await
+}
+
+/// `POST /approvals/{id}/deny`
+async fn deny(Node(app): Node<App>, Path(id): Path<String>, request: Request) -> Answer<Response> {
+    let (parts, body) = request.into_parts();
+    let visit = match Visit::open(&app, &parts, &id).await? {
+        Arrival::Visit(visit) => visit,
+        Arrival::Stranger(sign_in) => return Ok(sign_in),
+    };
+    let form = read_form(&parts, body).await?;
+    let reason = form.get("reason").map(str::trim).filter(|reason| !reason.is_empty());
+    let reason =
+        reason.map(|text| description(text.into())).transpose().map_err(|Faults(faults)| {
+            Problem::invalid_field(
+                "reason",
+                faults.into_iter().map(|(_, why)| why).collect::<String>(),
+            )
+        })?;
+    visit
+        .answer(DENY, form.get(view::FORM_TOKEN), DenyApproval { id: visit.approval.id, reason })
+        .await
+}

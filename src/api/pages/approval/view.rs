@@ -1,0 +1,228 @@
+//! What a person sees of an approval.
+//!
+//! The agent's own words come first. All that the token would allow comes after them, next to the buttons, and is
+//! never shortened. This module must not know sessions.
+
+use authrai_core::{
+    Millis, State,
+    approval::{Approval, ApprovalStatus},
+    id::AgentId,
+    limits,
+    policy::Approvers,
+    token::ANY_TARGET,
+};
+use authrai_token::target::normalised;
+use maud::{Markup, html};
+
+use super::details;
+use crate::{
+    api::{
+        extract::Answer,
+        pages::layout::{Page, untrusted, untrusted_whole},
+        wire::{
+            approval::{name_of, subject_name},
+            token::details::shown,
+        },
+    },
+    oauth::resource_key,
+    untrusted::{escaped, line, shortened},
+};
+
+/// The field of a form that has its token.
+pub const FORM_TOKEN: &str = "form_token";
+
+/// What the person can do with an approval.
+pub struct Choices {
+    /// The token of the form that approves; `None` if that would change nothing, or why it is refused.
+    pub approve: Answer<Option<String>>,
+    pub can_deny: bool,
+    /// The path of the page.
+    pub path: String,
+}
+
+/// Returns the page with the request, and with the question or its answer.
+pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Choices) -> Page {
+    let status = approval.status_at(at);
+    let (title, heading) = match status {
+        ApprovalStatus::Pending if approval.details.is_some() => {
+            ("Approve this action?", "You allow exactly this")
+        }
+        ApprovalStatus::Pending => ("Approve this access?", "You allow this"),
+        ApprovalStatus::Approved | ApprovalStatus::Consumed => ("Approved", "Allowed"),
+        ApprovalStatus::Denied => ("Denied", "Requested"),
+        ApprovalStatus::Expired => ("This request has expired", "Requested"),
+    };
+    let body = html! {
+        (asks(state, approval))
+        (outcome(state, approval, status))
+        @if let Some(intent) = approval.intent.as_ref().filter(|it| !it.is_empty()) {
+            div.card.quote { p.muted { "The agent's own words, not checked" } p { (words(intent)) } }
+        }
+        (access(state, approval, heading))
+        (progress(state, approval, status))
+        (buttons(status, choices))
+    };
+    let page = Page::new(title, body).of(state, approval.tenant);
+    match status {
+        ApprovalStatus::Pending | ApprovalStatus::Approved => page.aside(format!(
+            "expires in {}",
+            roughly(approval.expires_at.saturating_sub(at) / 1000)
+        )),
+        ApprovalStatus::Denied | ApprovalStatus::Expired | ApprovalStatus::Consumed => page,
+    }
+}
+
+/// Returns the page that asks for the reason of a denial.
+pub fn denial(state: &State, approval: &Approval, path: &str, token: &str) -> Page {
+    let body = html! {
+        (asks(state, approval))
+        (access(state, approval, "Requested"))
+        form method="post" action={ (path) "/deny" } {
+            input type="hidden" name=(FORM_TOKEN) value=(token);
+            label.field {
+                "Reason (optional)"
+                input name="reason" maxlength=(limits::DESCRIPTION_MAX_CHARS) autocomplete="off";
+            }
+            p.muted.small { "The audit log keeps the reason for good, so leave personal data out." }
+            div.actions { a.button href=(path) { "Back" } button.danger { "Deny" } }
+        }
+    };
+    Page::new("Deny this request?", body).of(state, approval.tenant)
+}
+
+fn asks(state: &State, approval: &Approval) -> Markup {
+    html! {
+        p {
+            (agent(state, approval.agent)) " asks"
+            @if let Some(source) = approval.source.as_ref().filter(|it| it.subject != approval.agent.to_string()) {
+                ", on behalf of " (name(subject_name(state, approval), &source.subject))
+            }
+            "."
+        }
+    }
+}
+
+/// Shows the name of a party, or its id if it has none any more.
+fn name(name: Option<String>, id: &impl ToString) -> Markup {
+    html! { span.name { (untrusted(&name.unwrap_or_else(|| id.to_string()))) } }
+}
+
+fn agent(state: &State, id: AgentId) -> Markup {
+    name(state.agents.get(&id).map(|agent| agent.name.clone()), &id)
+}
+
+/// Quotes the words of another party. Only escapes can make them so long that they are shortened.
+fn words(text: &str) -> Markup {
+    let shown = shortened(&line(text), limits::DESCRIPTION_MAX_CHARS);
+    untrusted_whole(&format!("“{shown}”"))
+}
+
+fn outcome(state: &State, approval: &Approval, status: ApprovalStatus) -> Markup {
+    html! {
+        @match status {
+            ApprovalStatus::Pending => {}
+            ApprovalStatus::Approved => p.notice.good role="status" { "The agent can now collect its token." }
+            ApprovalStatus::Consumed => p.notice.good role="status" { "The agent has collected its token." }
+            ApprovalStatus::Expired => p.notice.warn role="status" { "No token was issued. The agent has to ask again." }
+            ApprovalStatus::Denied => p.notice.danger role="status" {
+                @if let Some(by) = approval.answered_by { (name(name_of(state, by), &by)) " has denied the request. " }
+                "No token is issued."
+                @if let Some(reason) = &approval.reason { br; (words(reason)) }
+            }
+        }
+    }
+}
+
+/// Returns the card with all that the token would allow.
+fn access(state: &State, approval: &Approval, heading: &str) -> Markup {
+    html! {
+        section.card.accent {
+            h2 { (heading) @if approval.single_use { ", once" } }
+            dl.facts {
+                dt { "Service" } dd { (service(state, approval)) }
+                dt { @if approval.scope.len() == 1 { "Scope" } @else { "Scopes" } }
+                dd { @for scope in &approval.scope { code { (scope) } " " } }
+                dt { "Valid for" }
+                dd { (exactly(approval.ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
+                @if let Some(other) = approval.source.as_ref().and_then(|source| source.may_act) {
+                    dt { "Can pass to" } dd { (agent(state, other)) }
+                }
+            }
+            @if let Some(details) = &approval.details { (details::tables(&shown(details).0)) }
+        }
+    }
+}
+
+fn service(state: &State, approval: &Approval) -> Markup {
+    let target = approval.target_service.as_str();
+    let resource =
+        state.resources.named(approval.tenant, resource_key(target).as_deref().unwrap_or(target));
+    // The user in a URL, or a letter of another alphabet, can look like a known service.
+    let address = untrusted_whole(&escaped(&normalised(target), |c| !c.is_ascii()));
+    html! {
+        @match resource {
+            _ if target == ANY_TARGET => strong { "Every service" }
+            Some(resource) => { strong { (untrusted(&resource.name)) } span.muted { (address) } }
+            None => { strong { (address) } span.muted { "not a registered service" } }
+        }
+    }
+}
+
+/// Says which policy asks for whose approval, and who has given it.
+fn progress(state: &State, approval: &Approval, status: ApprovalStatus) -> Markup {
+    let policy = state.policies.get(&approval.rule.policy).map(|policy| policy.name.clone());
+    let (given, needed) = (approval.reviews.len(), approval.approvers.count());
+    html! {
+        p.muted {
+            "Required by " (name(policy, &"a deleted policy")) ". "
+            @if status == ApprovalStatus::Pending {
+                @if approval.approvers == Approvers::Subject(()) { "The person on whose behalf the agent acts decides. " }
+                @if needed > 1 { (given) " of " (needed) " approvals so far. " }
+            }
+            @for (place, review) in approval.reviews.iter().enumerate() {
+                @if place == 0 { "Approved by " } @else { ", " }
+                (name(name_of(state, review.by), &review.by))
+                @if place + 1 == given { "." }
+            }
+        }
+    }
+}
+
+fn buttons(status: ApprovalStatus, Choices { approve, can_deny, path }: &Choices) -> Markup {
+    let is_pending = status == ApprovalStatus::Pending;
+    html! {
+        @match approve {
+            Err(problem) if is_pending => p.notice.warn { strong { "You cannot approve this. " } (line(&problem.detail)) }
+            Ok(None) if is_pending => p.notice.good role="status" { "You have approved. The request waits for somebody else." }
+            _ => {}
+        }
+        div.actions {
+            @if *can_deny {
+                a.button href={ (path) "/deny" } { @if is_pending { "Deny…" } @else { "Withdraw the approval…" } }
+            }
+            @if let Ok(Some(token)) = approve {
+                form method="post" action={ (path) "/approve" } {
+                    input type="hidden" name=(FORM_TOKEN) value=(token);
+                    button.primary { "Approve" }
+                }
+            }
+        }
+    }
+}
+
+/// Returns a time in the largest unit that divides it.
+fn exactly(seconds: u64) -> String {
+    let units = [(3600, "hour"), (60, "minute")];
+    let divides = |(length, _): &(u64, &str)| seconds > 60 && seconds.is_multiple_of(*length);
+    let (length, unit) = units.into_iter().find(divides).unwrap_or((1, "second"));
+    format!("{} {unit}{}", seconds / length, if seconds == length { "" } else { "s" })
+}
+
+/// Returns a time, rounded down.
+fn roughly(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        _ => format!("{} h", seconds / 3600),
+    }
+}

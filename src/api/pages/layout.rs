@@ -1,0 +1,212 @@
+//! The frame of every page that the node renders: its header, its style and its security headers.
+//!
+//! A page cannot be framed or cached, and loads nothing. `style.css` describes the classes that a body can
+//! use. This module must not know the content of a page.
+
+use std::sync::LazyLock;
+
+use authrai_core::{
+    State,
+    id::{Environment, OrgId, Tenant},
+};
+use axum::{
+    body::Body,
+    http::{StatusCode, header, request::Parts},
+    response::{IntoResponse, Redirect, Response},
+};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use sha2::{Digest, Sha256};
+
+use crate::{
+    api::{
+        app::App,
+        extract::{Answer, body::receive},
+        problem::{Code, Problem},
+    },
+    limits,
+    oauth::Form,
+    untrusted::{line, shortened},
+};
+
+const STYLE: &str = include_str!("style.css");
+static STYLE_SOURCE: LazyLock<String> = LazyLock::new(|| hash_source(STYLE));
+
+/// A page for a person.
+#[must_use]
+pub struct Page {
+    title: String,
+    body: Markup,
+    place: Option<Markup>,
+    aside: Option<String>,
+    script: Option<&'static str>,
+    status: StatusCode,
+}
+
+impl Page {
+    /// Creates a page. The title is also its heading, which `body` follows.
+    pub fn new(title: impl Into<String>, body: Markup) -> Self {
+        let (title, status) = (title.into(), StatusCode::OK);
+        Self { title, body, place: None, aside: None, script: None, status }
+    }
+
+    /// Returns the page that explains a problem.
+    pub fn of_problem(problem: &Problem, request_id: &str) -> Self {
+        let body = html! {
+            p.notice.danger role="alert" { (with_code(&problem.detail)) }
+            @if problem.errors.len() > 1 {
+                ul { @for error in &problem.errors { li { code { (line(&error.field)) } " " (line(&error.message)) } } }
+            }
+            p.muted.small { "For an administrator: " code { (problem.code.name) } ", request " code { (request_id) } }
+        };
+        let status = StatusCode::from_u16(problem.code.status);
+        Self::new(problem.code.title, body)
+            .status(status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR))
+    }
+
+    /// Names the organisation and the environment in the header.
+    pub fn of(self, state: &State, tenant: Tenant) -> Self {
+        let environment = match tenant.environment {
+            Environment::Live => "Live",
+            Environment::Test => "Test",
+        };
+        let page = self.of_organization(state, tenant.org);
+        Self { place: page.place.map(|org| html! { (org) " · " (environment) }), ..page }
+    }
+
+    /// Names only the organisation in the header.
+    pub fn of_organization(self, state: &State, org: OrgId) -> Self {
+        Self { place: state.organizations.get(&org).map(|org| untrusted(&org.name)), ..self }
+    }
+
+    /// Adds a few words at the end of the header.
+    pub fn aside(self, text: impl Into<String>) -> Self {
+        Self { aside: Some(text.into()), ..self }
+    }
+
+    /// Answers with this status instead of 200.
+    pub fn status(self, status: StatusCode) -> Self {
+        Self { status, ..self }
+    }
+
+    /// Adds the one script that the page can run.
+    pub(super) fn script(self, script: &'static str) -> Self {
+        Self { script: Some(script), ..self }
+    }
+
+    fn render(&self) -> Markup {
+        html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    meta name="robots" content="noindex";
+                    title { (line(&self.title)) " · AuthRAI" }
+                    link rel="icon" href="data:,";
+                    style { (PreEscaped(STYLE)) }
+                }
+                body {
+                    header {
+                        (shield())
+                        span { @match &self.place { Some(place) => (place), None => "AuthRAI" } }
+                        @if let Some(aside) = &self.aside { span.aside { (aside) } }
+                    }
+                    main { h1 { (line(&self.title)) } (self.body) }
+                    @if let Some(script) = self.script { script { (PreEscaped(script)) } }
+                }
+            }
+        }
+    }
+}
+
+impl IntoResponse for Page {
+    fn into_response(self) -> Response {
+        let script = self.script.map_or_else(|| "'none'".into(), hash_source);
+        // Without `form-action`, which Chromium also applies to the redirects that follow a form.
+        let policy = format!(
+            "default-src 'none'; script-src {script}; style-src {}; img-src data:; base-uri 'none'; \
+             frame-ancestors 'none'",
+            *STYLE_SOURCE
+        );
+        let headers = [
+            (header::CONTENT_SECURITY_POLICY, policy.as_str()),
+            (header::X_FRAME_OPTIONS, "DENY"),
+            (header::CACHE_CONTROL, "no-store"),
+            // With `no-referrer`, a browser would post the page's own forms with `Origin: null`.
+            (header::REFERRER_POLICY, "same-origin"),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        ];
+        (self.status, headers, self.render()).into_response()
+    }
+}
+
+/// Returns the expression with which a content security policy permits this inline text.
+fn hash_source(text: &str) -> String {
+    format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)))
+}
+
+/// Shows the sentences of a problem, which can quote a request, with the parts between backticks as code.
+fn with_code(detail: &str) -> Markup {
+    let detail = shortened(&line(detail), limits::sign_in::PROBLEM_MAX_CHARS);
+    html! {
+        @for (place, part) in detail.split('`').enumerate() {
+            @if place % 2 == 0 { (part) } @else { code { (part) } }
+        }
+    }
+}
+
+fn shield() -> Markup {
+    html! {
+        svg width="16" height="16" viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2"
+            stroke-linecap="round" stroke-linejoin="round" aria-hidden="true" {
+            path d="M12 2 4 5v7c0 5 3.5 8.5 8 10 4.5-1.5 8-5 8-10V5zM9 12l2 2 4-4" {}
+        }
+    }
+}
+
+/// Shows the text of another party in its own direction, with escapes for hidden characters, and shortened.
+pub fn untrusted(text: &str) -> Markup {
+    html! { bdi.untrusted { (shortened(&line(text), limits::sign_in::UNTRUSTED_MAX_CHARS)) } }
+}
+
+/// Shows such a text at its whole length, for a fact of which the person must see every character.
+pub fn untrusted_whole(text: &str) -> Markup {
+    html! { bdi.untrusted { (line(text)) } }
+}
+
+/// Returns the path of an organisation's sign-in page.
+pub fn sign_in_path(app: &App, org: OrgId) -> String {
+    match app.root.tenant(&app.views.without_lease().state) {
+        Some(root) if root.org == org => "/sign-in".into(),
+        _ => format!("/sign-in/{org}"),
+    }
+}
+
+/// Returns the URL of that page, from which a person gets to the path `return_to`.
+pub fn sign_in_url(app: &App, org: OrgId, return_to: &str) -> String {
+    let mut query = url::form_urlencoded::Serializer::new(String::new());
+    format!("{}?{}", sign_in_path(app, org), query.append_pair("return_to", return_to).finish())
+}
+
+/// Sends a person without a session to the sign-in page, and afterwards to the path `return_to`.
+pub fn sign_in_first(app: &App, org: OrgId, return_to: &str) -> Response {
+    see_other(&sign_in_url(app, org, return_to))
+}
+
+/// Returns a 303 that no cache keeps.
+pub fn see_other(location: &str) -> Response {
+    ([(header::CACHE_CONTROL, "no-store")], Redirect::to(location)).into_response()
+}
+
+/// Receives the form that a page has posted. Each checkbox needs a name of its own.
+pub async fn read_form(parts: &Parts, body: Body) -> Answer<Form> {
+    let body = receive(parts, body).await?;
+    let fields = body.split(|byte| *byte == b'&').count();
+    if body.len() > limits::oauth::FORM_MAX_BYTES || fields > limits::sign_in::FORM_FIELDS_MAX {
+        return Err(Code::BODY_TOO_LARGE.problem("The form is larger than any page here sends."));
+    }
+    Form::read(&body).map_err(|_| {
+        Code::BAD_REQUEST.problem("A field of the form occurs twice. Go back, and reload the page.")
+    })
+}

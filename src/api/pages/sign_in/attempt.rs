@@ -1,0 +1,106 @@
+//! A sign-in in progress, which only an encrypted cookie of its browser holds.
+//!
+//! The cookie has a random seed, from which `state`, `nonce` and the verifier of PKCE follow. A browser has a
+//! few such cookies, so that several tabs can sign in, and abandoned sign-ins cannot fill its requests.
+
+use authrai_core::id::ProviderId;
+use axum::http::{HeaderMap, HeaderValue};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use sha2::{Digest, Sha256};
+use zeroize::Zeroizing;
+
+use super::return_to::ReturnTo;
+use crate::{
+    api::{app::App, extract::cookies},
+    limits::sign_in::{ATTEMPT_TTL_S, ATTEMPTS_PER_BROWSER_MAX},
+    secrets,
+    sys::clock,
+};
+
+/// The associated data of the cookie's encryption.
+const PURPOSE: &[u8] = b"sign-in attempt";
+
+pub(super) struct Attempt {
+    /// The number of its cookie.
+    slot: usize,
+    provider: ProviderId,
+    seed: Zeroizing<[u8; 32]>,
+    started_at_ms: u64,
+    pub(super) return_to: ReturnTo,
+}
+
+impl Attempt {
+    /// Starts a sign-in, in a free cookie of the browser with these headers, or in place of its oldest one.
+    pub(super) fn new(
+        app: &App,
+        headers: &HeaderMap,
+        provider: ProviderId,
+        return_to: ReturnTo,
+    ) -> Self {
+        let age = |slot: &usize| Self::read(app, headers, *slot).map(|it| it.started_at_ms);
+        let slot = (0..ATTEMPTS_PER_BROWSER_MAX).min_by_key(age).unwrap_or_default();
+        Self { slot, provider, seed: secrets::random(), started_at_ms: clock::now_ms(), return_to }
+    }
+
+    /// Returns the sign-in at `provider` with this `state`, if this browser has started it.
+    pub(super) fn find(
+        app: &App,
+        headers: &HeaderMap,
+        provider: ProviderId,
+        state: &str,
+    ) -> Option<Self> {
+        let mut all =
+            (0..ATTEMPTS_PER_BROWSER_MAX).filter_map(|slot| Self::read(app, headers, slot));
+        // The time that it takes to compare two hashes says nothing about the `state`.
+        all.find(|it| {
+            it.provider == provider && Sha256::digest(it.state()) == Sha256::digest(state)
+        })
+    }
+
+    pub(super) fn state(&self) -> String {
+        self.derive("state")
+    }
+
+    pub(super) fn nonce(&self) -> String {
+        self.derive("nonce")
+    }
+
+    pub(super) fn verifier(&self) -> String {
+        self.derive("verifier")
+    }
+
+    /// Returns the `Set-Cookie` with which the browser keeps the sign-in.
+    pub(super) fn keep(&self, app: &App) -> HeaderValue {
+        let (time, path) = (self.started_at_ms.to_be_bytes(), self.return_to.as_str().as_bytes());
+        let plain = Zeroizing::new([&self.provider.0[..], &*self.seed, &time, path].concat());
+        let sealed = URL_SAFE_NO_PAD.encode(app.key_file.seal(PURPOSE, &plain));
+        cookies::set_for_pages(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S)
+    }
+
+    /// Returns the `Set-Cookie` with which it forgets the sign-in.
+    pub(super) fn forget(&self, app: &App) -> HeaderValue {
+        cookies::set_for_pages(app, &cookie_name(self.slot), "", 0)
+    }
+
+    fn read(app: &App, headers: &HeaderMap, slot: usize) -> Option<Self> {
+        let wanted = cookie_name(slot);
+        let (_, value) = cookies::all(app, headers).find(|(name, _)| *name == wanted)?;
+        let plain = app.key_file.open(PURPOSE, &URL_SAFE_NO_PAD.decode(value).ok()?).ok()?;
+        let (provider, rest) = plain.split_first_chunk()?;
+        let (seed, rest) = rest.split_first_chunk()?;
+        let (time, path) = rest.split_first_chunk()?;
+        let started_at_ms = u64::from_be_bytes(*time);
+        let return_to = ReturnTo::read(std::str::from_utf8(path).ok());
+        let (provider, seed) = (ProviderId(*provider), Zeroizing::new(*seed));
+        let is_recent = clock::now_ms().abs_diff(started_at_ms) < ATTEMPT_TTL_S * 1000;
+        is_recent.then_some(Self { slot, provider, seed, started_at_ms, return_to })
+    }
+
+    fn derive(&self, purpose: &str) -> String {
+        URL_SAFE_NO_PAD.encode(Sha256::new_with_prefix(purpose).chain_update(*self.seed).finalize())
+    }
+}
+
+fn cookie_name(slot: usize) -> String {
+    format!("authrai_sign_in_{slot}")
+}

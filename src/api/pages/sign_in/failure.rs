@@ -1,0 +1,217 @@
+//! The pages that say why a sign-in has failed, and what the person can do.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    PersonRefusal, Refusal, Role, State,
+    id::OrgId,
+    person::{Person, PersonStatus},
+};
+use axum::http::StatusCode;
+use maud::{Markup, html};
+
+use super::return_to::ReturnTo;
+use crate::{
+    actors::{CacheError, CommandError, FetchFailure},
+    api::{
+        app::App,
+        extract::Answer,
+        pages::layout::{Page, sign_in_url, untrusted},
+        problem::Problem,
+        providers::client::too_many_fetches,
+    },
+    limits,
+};
+
+/// Why a person is not signed in.
+pub(super) enum Failure {
+    /// This node cannot serve the request.
+    Node(Problem),
+    /// The provider has given no usable answer.
+    Unreachable(FetchFailure),
+    /// The provider has refused, with this `error` and this description.
+    Denied(String, String),
+    /// The provider has refused this server as its client.
+    WrongClient,
+    /// The answer of the provider breaks these rules.
+    NotValid(Vec<String>),
+    /// The account lacks these required claims.
+    Outsider(Vec<String>),
+    /// A link stands in place of the groups.
+    TooManyGroups,
+    /// The state does not admit the person.
+    Refused(PersonRefusal),
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Self {
+        Self::Node(problem)
+    }
+}
+
+impl From<CacheError> for Failure {
+    fn from(error: CacheError) -> Self {
+        match error {
+            CacheError::Full(full) => Self::Node(too_many_fetches(full)),
+            CacheError::Fetch(why) => Self::Unreachable(why),
+        }
+    }
+}
+
+impl From<CommandError> for Failure {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Refused(Refusal::PersonRefused(why)) => Self::Refused(why),
+            other => Self::Node(other.into()),
+        }
+    }
+}
+
+impl Failure {
+    /// Returns the page for a person of `org`, with a way to start again.
+    pub(super) fn page(self, app: &App, org: OrgId, return_to: &ReturnTo) -> Answer<Page> {
+        let state = &app.views.without_lease().state;
+        let (status, title, body) = self.explain(state, org)?;
+        tracing::info!(%org, reason = title, "a sign-in has failed");
+        let again = sign_in_url(app, org, return_to.as_str());
+        let body = html! { (body) div.actions { a.button href=(again) { "Back to sign-in" } } };
+        Ok(Page::new(title, body).of_organization(state, org).status(status))
+    }
+
+    fn explain(self, state: &State, org: OrgId) -> Answer<(StatusCode, &'static str, Markup)> {
+        Ok(match self {
+            Self::Node(problem) => return Err(problem),
+            Self::Unreachable(why) => (
+                StatusCode::BAD_GATEWAY,
+                "The identity provider cannot be used",
+                html! {
+                    p { "The cause: " (why.cause) ". " @if !why.is_permanent { "Try again in a minute." } }
+                    (for_administrator())
+                },
+            ),
+            Self::Denied(error, description) => (
+                StatusCode::FORBIDDEN,
+                "The identity provider has not signed you in",
+                html! {
+                    p { (advice(&error)) }
+                    div.card.quote {
+                        p.muted { "The provider's own words, not checked" }
+                        p { code { (untrusted(&error)) } " " (untrusted(&description)) }
+                    }
+                },
+            ),
+            Self::WrongClient => (
+                StatusCode::BAD_GATEWAY,
+                "The identity provider refuses this server",
+                html! {
+                    p { "The client id or the client secret is wrong, or the secret has expired." }
+                    (for_administrator())
+                },
+            ),
+            Self::NotValid(problems) => (
+                StatusCode::BAD_REQUEST,
+                "The provider's answer is not valid",
+                html! {
+                    p { "You are not signed in. If this happens again, show this page to an administrator." }
+                    div.notice.danger { @for problem in &problems { p { (untrusted(problem)) } } }
+                    (for_administrator())
+                },
+            ),
+            Self::Outsider(claims) => (
+                StatusCode::FORBIDDEN,
+                "This account does not belong here",
+                html! {
+                    p { "Sign in with the account that this organisation has given you." }
+                    p.muted {
+                        "For an administrator: the ID token does not match " code { "required_claims" } " in"
+                        @for claim in &claims { " " code { (untrusted(claim)) } } "."
+                    }
+                },
+            ),
+            Self::TooManyGroups => (
+                StatusCode::FORBIDDEN,
+                "Your groups are missing",
+                html! {
+                    p { "The provider has sent a link in place of your groups, so your roles are unknown. \
+                         Entra does that above 200 groups." }
+                    p.muted { "For an administrator: let the provider send only the groups that are assigned to \
+                               the application, or use app roles with " code { "groups_claim" } " set to "
+                               code { "roles" } "." }
+                },
+            ),
+            Self::Refused(why) => {
+                let (title, body) = refusal(state, org, why);
+                (StatusCode::FORBIDDEN, title, body)
+            }
+        })
+    }
+}
+
+fn for_administrator() -> Markup {
+    html! {
+        p.muted { "For an administrator: " code { "authrai provider check" } " lists each problem with its remedy." }
+    }
+}
+
+/// Returns the remedy for an `error` of a provider (RFC 6749, sections 4.1.2.1 and 5.2).
+fn advice(error: &str) -> &'static str {
+    match error {
+        "access_denied" => {
+            "You have cancelled, or the provider does not let you use this application. In that case, ask \
+             an administrator to assign it to you."
+        }
+        "invalid_grant" => "The sign-in has taken too long, or was finished before. Start again.",
+        "invalid_scope" => {
+            "The provider does not know a scope. An administrator must correct the scopes."
+        }
+        "server_error" | "temporarily_unavailable" => {
+            "The provider has a fault. Try again in a minute."
+        }
+        _ => "Start again. If this happens again, show this page to an administrator.",
+    }
+}
+
+fn refusal(state: &State, org: OrgId, why: PersonRefusal) -> (&'static str, Markup) {
+    let (title, text) = match why {
+        PersonRefusal::NoRole => return ("You have no access yet", whom_to_ask(state, org)),
+        PersonRefusal::Suspended => (
+            "Your access is suspended",
+            "Ask an administrator of this organisation to reactivate you.",
+        ),
+        PersonRefusal::Erased => (
+            "Your access was removed",
+            "This account was erased here. Ask an administrator of this organisation to unblock it.",
+        ),
+        PersonRefusal::Deprovisioned => (
+            "Your access was removed",
+            "The identity provider has deactivated you here. Ask its administrators to assign this \
+             application to you.",
+        ),
+        PersonRefusal::ProviderChanged => (
+            "The identity provider has changed",
+            "It was changed, disabled or suspended while you signed in. Start again.",
+        ),
+        PersonRefusal::LinkNotValid => (
+            "This link does not work",
+            "A sign-in link works once, for an hour, and while its creator is an administrator. Ask an administrator for a new one.",
+        ),
+    };
+    (title, html! { p { (text) } })
+}
+
+/// Names administrators to a person for whom the organisation's provider has vouched.
+fn whom_to_ask(state: &State, org: OrgId) -> Markup {
+    let people = state.people.list(&(org, PersonStatus::Active));
+    let is_admin =
+        |it: &&Arc<Person>| state.can_act(it) && state.roles_of(it).contains(&Role::Admin);
+    let admins = people.take(limits::sign_in::ADMINISTRATORS_SEARCHED_MAX).filter(is_admin);
+    let names = admins.filter_map(|person| person.name.as_deref());
+    let names = Vec::from_iter(names.take(limits::sign_in::ADMINISTRATORS_NAMED_MAX));
+    html! {
+        p { "The identity provider knows you, but you have no role here. Ask an administrator of this \
+             organisation to add you to a group that has one." }
+        @if !names.is_empty() {
+            div.card { h2 { "Whom to ask" } ul { @for name in names { li { (untrusted(name)) } } } }
+        }
+    }
+}

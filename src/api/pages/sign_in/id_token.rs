@@ -1,0 +1,97 @@
+//! Checks the tokens for which a provider has exchanged a code, and reads the person from them.
+
+use super::failure::Failure;
+use crate::{
+    actors::KeySource,
+    api::{
+        extract::Payer,
+        freshness::serving::serve,
+        oauth::is_signed_by_named,
+        providers::client::{ProviderClient, Tokens},
+    },
+    limits,
+    oauth::{Jws, Profile, id_token_problems, is_entra, missing_claims, subject},
+};
+
+/// Returns the subject and the profile of the person who has finished the sign-in with this `nonce`.
+pub(super) async fn identify(
+    client: &ProviderClient<'_>,
+    payer: Payer,
+    tokens: &Tokens,
+    nonce: &str,
+) -> Result<(String, Profile), Failure> {
+    let provider = client.provider;
+    let text = tokens.id_token.as_deref().ok_or_else(|| not_valid("it has no ID token"))?;
+    let jws = Jws::read(text, limits::sign_in::ID_TOKEN_MAX_BYTES);
+    let jws =
+        jws.ok_or_else(|| not_valid("the ID token is encrypted, too large, or no signed JWT"))?;
+    let now_s = serve(client.app)?.now().latest_ms / 1000;
+    let problems = id_token_problems(&jws, provider, &client.metadata, nonce, now_s);
+    if !problems.is_empty() {
+        return Err(Failure::NotValid(
+            problems.iter().map(|it| format!("ID token: {it}")).collect(),
+        ));
+    }
+    check_signature(client, payer, &jws).await?;
+    let missing =
+        Vec::from_iter(missing_claims(&jws.claims, &provider.settings).map(str::to_owned));
+    if !missing.is_empty() {
+        return Err(Failure::Outsider(missing));
+    }
+    let profile = read_profile(client, &jws, tokens.access_token.as_deref()).await?;
+    if profile.has_linked_groups {
+        return Err(Failure::TooManyGroups);
+    }
+    Ok((subject(&jws.claims, provider).to_owned(), profile))
+}
+
+fn not_valid(why: &str) -> Failure {
+    Failure::NotValid(vec![why.into()])
+}
+
+async fn check_signature(
+    client: &ProviderClient<'_>,
+    payer: Payer,
+    jws: &Jws<'_>,
+) -> Result<(), Failure> {
+    let (app, provider, key_id) = (client.app, client.provider, jws.key_id.as_deref());
+    let mut keys = app.trusted_keys.of(KeySource::from(provider), key_id).await?;
+    let mut is_signed = is_signed_by_named(app, payer, jws, &keys).await?;
+    // The token comes from the provider itself, so no stranger can cause this fetch.
+    if !is_signed && provider.settings.keys.is_empty() {
+        keys = app.trusted_keys.refresh_keys(provider).await?;
+        is_signed = is_signed_by_named(app, payer, jws, &keys).await?;
+    }
+    if is_signed {
+        return Ok(());
+    }
+    let reasons = keys.explain(key_id).into_iter();
+    Err(Failure::NotValid(reasons.map(|why| format!("signature of the ID token: {why}")).collect()))
+}
+
+/// Reads the profile from the ID token. Many providers keep a part of it for the UserInfo endpoint.
+async fn read_profile(
+    client: &ProviderClient<'_>,
+    jws: &Jws<'_>,
+    access_token: Option<&str>,
+) -> Result<Profile, Failure> {
+    let settings = &client.provider.settings;
+    let profile = Profile::read(&jws.claims, settings);
+    // Entra omits the claim for a person without groups, and its UserInfo endpoint never has it.
+    let lacks_groups =
+        profile.groups.is_none() && settings.names_groups() && !is_entra(&client.provider.issuer);
+    let is_wanted = lacks_groups || profile.name.is_none() || profile.email.is_none();
+    let is_offered = client.metadata.userinfo_endpoint.is_some() && !profile.has_linked_groups;
+    let Some(access_token) = access_token.filter(|_| is_wanted && is_offered) else {
+        return Ok(profile);
+    };
+    match client.user_info(access_token).await {
+        Ok(claims) if claims.get("sub") == jws.claims.get("sub") => {
+            Ok(profile.or(Profile::read(&claims, settings)))
+        }
+        Ok(_) => Err(not_valid("sub of the UserInfo endpoint is not that of the ID token")),
+        // An outage must not take the groups of a person away.
+        Err(why) if lacks_groups => Err(Failure::Unreachable(why)),
+        Err(_) => Ok(profile),
+    }
+}

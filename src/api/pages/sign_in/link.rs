@@ -1,0 +1,73 @@
+//! Signing in with a link, for local people.
+//!
+//! The secret is in the fragment of the link, and only a button posts it. So neither a preview of the link nor
+//! an access log uses it up or learns it.
+
+use authrai_core::{PersonRefusal, Refusal, session::SignInWithLink};
+use axum::{
+    extract::{Request, State},
+    http::request::Parts,
+    response::{IntoResponse, Response},
+};
+use maud::{Markup, html};
+
+use super::{
+    failure::Failure,
+    return_to::ReturnTo,
+    session::{self, SIGN_INS},
+};
+use crate::{
+    actors::CommandError,
+    api::{
+        admission::caller_rate::count_write,
+        app::App,
+        extract::{Answer, Client, cookies::check_same_origin},
+        freshness::catch_up::catch_up,
+        pages::layout::{Page, read_form},
+    },
+    secrets::Secret,
+};
+
+pub(super) async fn page(parts: Parts) -> Page {
+    let body = html! {
+        p { "A sign-in link works once. Use it only if you expect it: it decides who you are here." }
+        (form(&ReturnTo::of_query(&parts.uri), true))
+    };
+    Page::new("Sign in with your link", body).script(include_str!("link.js"))
+}
+
+/// Returns the form into which a person, or the script, puts a link.
+pub(super) fn form(return_to: &ReturnTo, is_primary: bool) -> Markup {
+    html! {
+        form method="post" action="/sign-in/link" {
+            input type="hidden" name="return_to" value=(return_to.as_str());
+            label.field {
+                "Paste your sign-in link"
+                input #secret name="secret" required autocomplete="off" spellcheck="false" placeholder="…/sign-in/link#…";
+            }
+            div.actions { button.primary[is_primary] { "Sign in" } }
+        }
+    }
+}
+
+pub(super) async fn sign_in(State(app): State<App>, request: Request) -> Answer<Response> {
+    let (parts, body) = request.into_parts();
+    // Another site could otherwise sign its visitor in as somebody else.
+    check_same_origin(&app, &parts.headers)?;
+    let form = read_form(&parts, body).await?;
+    let return_to = ReturnTo::read(form.get("return_to"));
+    let not_valid = || CommandError::Refused(Refusal::PersonRefused(PersonRefusal::LinkNotValid));
+    let secret =
+        form.get("secret").and_then(|text| Secret::read(text.rsplit('#').next()?.trim()).ok());
+    let link_hash = secret.ok_or_else(not_valid)?.hash();
+    catch_up(&app, Client::anonymous(&parts.extensions)).await?;
+    let person =
+        app.views.without_lease().state.people.by_secret(&link_hash).map(|it| (it.org, it.id));
+    let (org, id) = person.ok_or_else(not_valid)?;
+    count_write(&app, id.0, SIGN_INS)?;
+    let command = |session| SignInWithLink { link_hash, session };
+    match session::open(&app, &parts, (org, id), &return_to, command).await {
+        Ok(response) => Ok(response),
+        Err(error) => Ok(Failure::from(error).page(&app, org, &return_to)?.into_response()),
+    }
+}

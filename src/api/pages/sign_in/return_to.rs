@@ -1,0 +1,57 @@
+//! The address to which a person returns after signing in. It is always a path of this server.
+
+use axum::http::Uri;
+
+use crate::{limits, oauth::Form};
+
+/// A path, with its query, that no browser reads as the address of another site.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct ReturnTo(String);
+
+impl ReturnTo {
+    /// Reads a path. Any other text stands for the dashboard.
+    pub(super) fn read(text: Option<&str>) -> Self {
+        Self(text.filter(|text| is_own_path(text)).unwrap_or("/dashboard").to_owned())
+    }
+
+    /// Reads the parameter `return_to` of a URL.
+    pub(super) fn of_query(uri: &Uri) -> Self {
+        let query = Form::read(uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
+        Self::read(query.get("return_to"))
+    }
+
+    pub(super) fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns whether the path fits into the cookie of a sign-in.
+    pub(super) fn fits_cookie(&self) -> bool {
+        self.0.len() <= limits::sign_in::RETURN_TO_MAX_BYTES
+    }
+}
+
+/// Browsers read `\` as `/`, and drop tabs and line breaks. A proxy can resolve `/./` and `%2f`.
+fn is_own_path(text: &str) -> bool {
+    let path = text.split(['?', '#']).next().unwrap_or_default();
+    path.starts_with('/')
+        && !path.contains("//")
+        && !path.contains(['\\', '%'])
+        && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_path_of_this_server_is_returned_to() {
+        for own in ["/", "/approvals/apr_1", "/oauth/authorize?redirect_uri=http://a/%2F\\"] {
+            assert_eq!(ReturnTo::read(Some(own)).as_str(), own);
+        }
+        for other in
+            ["", "a", "//a", "/\\a", "/\t/a", "/.//a", "/%2fa", " /a", "/a\r\nb", "https://a", "/é"]
+        {
+            assert_eq!(ReturnTo::read(Some(other)).as_str(), "/dashboard", "{other}");
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! The sign-in page of an organisation, and the start of a sign-in at one of its providers.
+
+use authrai_core::{
+    PersonRefusal,
+    id::{OrgId, ProviderId},
+    identity_provider::IdentityProvider,
+};
+use axum::{
+    extract::{Path, Request, State},
+    http::{header, request::Parts},
+    response::{IntoResponse, Response},
+};
+use maud::{Markup, html};
+
+use super::{attempt::Attempt, failure::Failure, link, return_to::ReturnTo};
+use crate::{
+    api::{
+        app::App,
+        extract::{Answer, Client, cookies::check_same_origin, session::SignedIn},
+        freshness::catch_up::find,
+        pages::layout::{Page, read_form, see_other, sign_in_path, untrusted},
+        problem::Code,
+        providers::client::ProviderClient,
+    },
+    limits,
+};
+
+pub(super) async fn page(
+    State(app): State<App>,
+    named: Option<Path<String>>,
+    parts: Parts,
+) -> Answer<Page> {
+    let org = organization(&app, &parts, named).await?;
+    let return_to = ReturnTo::of_query(&parts.uri);
+    let signed_in = SignedIn::find(&app, &parts, org)?;
+    let state = &app.views.without_lease().state;
+    let offers = |it: &&IdentityProvider| {
+        it.settings.client_id.is_some() && state.working_provider(it.id).is_some()
+    };
+    let providers =
+        Vec::from_iter(state.identity_providers.list(&org).map(|it| &**it).filter(offers));
+    let body = html! {
+        p.muted { (purpose(&return_to)) }
+        @if let Some(SignedIn { person, .. }) = &signed_in {
+            div.card.accent {
+                p { "You are signed in as " strong { (untrusted(person.name.as_deref().unwrap_or("a person without a name"))) } "." }
+                a.button.primary href=(return_to.as_str()) { "Continue" }
+            }
+        }
+        @if providers.is_empty() {
+            (without_provider(&return_to, signed_in.is_none()))
+        } @else {
+            @if !return_to.fits_cookie() {
+                p.notice.warn {
+                    "The address that sent you here has more than " (limits::sign_in::RETURN_TO_MAX_BYTES)
+                    " characters, so you will not return to it. Sign in, and then open it again."
+                }
+            }
+            form.actions.stack method="post" action=(sign_in_path(&app, org)) {
+                input type="hidden" name="return_to" value=(return_to.as_str());
+                @for provider in &providers {
+                    button.primary[signed_in.is_none()] name="provider" value=(provider.id) {
+                        "Continue with " (untrusted(&provider.settings.name))
+                    }
+                }
+            }
+            details { summary { "I have a sign-in link" } (link::form(&return_to, false)) }
+        }
+    };
+    Ok(Page::new("Sign in", body).of_organization(state, org))
+}
+
+/// Says why the person is here.
+fn purpose(return_to: &ReturnTo) -> &'static str {
+    match return_to.as_str() {
+        path if path.starts_with("/approvals/") => {
+            "Afterwards you see the request, and decide on it."
+        }
+        path if path.contains("/oauth/authorize?") => {
+            "Afterwards you decide on the application's access."
+        }
+        _ => "Use your account in this organisation.",
+    }
+}
+
+fn without_provider(return_to: &ReturnTo, is_primary: bool) -> Markup {
+    html! {
+        div.card.quote {
+            p { "This organisation has no single sign-on at present, so people sign in with a link." }
+            p.muted {
+                "An administrator creates one for you. " code { "authrai dev" } " prints one at every start."
+            }
+        }
+        (link::form(return_to, is_primary))
+    }
+}
+
+pub(super) async fn begin(
+    State(app): State<App>,
+    named: Option<Path<String>>,
+    request: Request,
+) -> Answer<Response> {
+    let (parts, body) = request.into_parts();
+    check_same_origin(&app, &parts.headers)?;
+    let form = read_form(&parts, body).await?;
+    let org = organization(&app, &parts, named).await?;
+    let id =
+        form.get("provider").and_then(|id| id.parse::<ProviderId>().ok()).ok_or_else(|| {
+            Code::BAD_REQUEST
+                .problem("The form names no identity provider. Go back, and choose one.")
+        })?;
+    let return_to = Some(ReturnTo::read(form.get("return_to"))).filter(ReturnTo::fits_cookie);
+    let attempt =
+        Attempt::new(&app, &parts.headers, id, return_to.unwrap_or_else(|| ReturnTo::read(None)));
+    match send_to_provider(&app, &parts, org, id, &attempt).await {
+        Ok(response) => Ok(response),
+        Err(failure) => Ok(failure.page(&app, org, &attempt.return_to)?.into_response()),
+    }
+}
+
+async fn send_to_provider(
+    app: &App,
+    parts: &Parts,
+    org: OrgId,
+    id: ProviderId,
+    attempt: &Attempt,
+) -> Result<Response, Failure> {
+    let search = || {
+        Ok(app.views.without_lease().state.working_provider(id).filter(|it| it.org == org).cloned())
+    };
+    let provider = find(app, Client::anonymous(&parts.extensions), search).await?;
+    let gone = || Failure::Refused(PersonRefusal::ProviderChanged);
+    let provider = provider.as_deref().ok_or_else(gone)?;
+    let client_id = provider.settings.client_id.as_deref().ok_or_else(gone)?;
+    let metadata = app.trusted_keys.metadata(provider).await?;
+    let client = ProviderClient { app, provider, client_id, metadata };
+    let url = client.authorization_url(&attempt.state(), &attempt.nonce(), &attempt.verifier());
+    let mut response = see_other(url.map_err(Failure::Unreachable)?.as_str());
+    response.headers_mut().append(header::SET_COOKIE, attempt.keep(app));
+    Ok(response)
+}
+
+/// Returns the organisation that the path names, or the root organisation.
+async fn organization(app: &App, parts: &Parts, named: Option<Path<String>>) -> Answer<OrgId> {
+    let not_found = || {
+        Code::NOT_FOUND.problem(
+            "No organisation signs in at this address. Ask an administrator for yours: it is /sign-in/ \
+             and the id of the organisation.",
+        )
+    };
+    let named =
+        named.map(|Path(text)| text.parse::<OrgId>()).transpose().map_err(|_| not_found())?;
+    let search = || {
+        let state = &app.views.without_lease().state;
+        let org = named.or_else(|| app.root.tenant(state).map(|tenant| tenant.org));
+        Ok(org.filter(|org| state.organizations.is_open(*org)))
+    };
+    find(app, Client::anonymous(&parts.extensions), search).await?.ok_or_else(not_found)
+}

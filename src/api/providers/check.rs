@@ -1,0 +1,233 @@
+//! Checks an identity provider, for the people who configure it.
+//!
+//! A person who signs in meets only the first fault. This shows all that can be seen without a person. This
+//! module must not write anything.
+
+use authrai_core::{
+    State, cluster::TrustAnchor, identity_provider::IdentityProvider, person::PersonStatus,
+};
+
+use super::client::{NotRedeemed, ProviderClient, too_many_fetches};
+use crate::{
+    actors::{CacheError, FetchFailure},
+    api::{
+        app::App,
+        extract::{Answer, Client},
+        openapi::schema,
+        wire::identity_provider::{CheckedProvider, Finding, UnlinkedPerson},
+    },
+    limits,
+    oauth::{ProviderMetadata, is_entra},
+    secrets,
+    untrusted::shortened,
+};
+
+const REACH: &str = "Correct the provider or the network of the nodes. If `issuer` is wrong, create the \
+                     identity provider again with the right one.";
+
+/// Fetches the documents of a provider, and returns all that is wrong. `shows_names` says whether the caller
+/// can read people.
+pub async fn check(
+    app: &App,
+    provider: &IdentityProvider,
+    shows_names: bool,
+) -> Answer<CheckedProvider> {
+    let mut found = CheckedProvider::default();
+    check_settings(&app.views.without_lease().state, provider, &mut found);
+    let mut is_discovered = true;
+    if let Some(client_id) = &provider.settings.client_id {
+        match fetched(app.trusted_keys.refresh_metadata(provider).await)? {
+            Ok(metadata) => {
+                check_metadata(provider, &metadata, &mut found);
+                check_client(&ProviderClient { app, provider, client_id, metadata }, &mut found)
+                    .await?;
+            }
+            Err(why) => {
+                is_discovered = false;
+                found.problem(sentence(&why.detail), REACH);
+            }
+        }
+    }
+    if is_discovered && provider.settings.keys.is_empty() {
+        check_keys(app, provider, &mut found).await?;
+    }
+    if provider.scim_secret_hash.is_some() {
+        check_scim(app, provider, shows_names, &mut found).await?;
+    }
+    Ok(CheckedProvider { ok: found.problems.is_empty(), ..found })
+}
+
+/// Separates the faults of the provider from the limits of this node.
+fn fetched<T>(result: Result<T, CacheError>) -> Answer<Result<T, FetchFailure>> {
+    match result {
+        Ok(document) => Ok(Ok(document)),
+        Err(CacheError::Fetch(why)) => Ok(Err(why)),
+        Err(CacheError::Full(full)) => Err(too_many_fetches(full)),
+    }
+}
+
+fn check_settings(state: &State, provider: &IdentityProvider, found: &mut CheckedProvider) {
+    let (id, settings) = (provider.id, &provider.settings);
+    if !settings.enabled {
+        found.problem("The provider is disabled.", "Set `enabled` to true.");
+    }
+    if state.is_suspended(TrustAnchor::Provider(id)) {
+        found.problem(
+            "The provider is suspended, because the cluster was restored from a backup.",
+            format!("An operator runs `authrai backup lift --trust-anchor {id}`."),
+        );
+    }
+    if settings.client_id.is_none() && !settings.accept_id_jag {
+        found.problem(
+            "The provider has no `client_id`, so nobody can sign in.",
+            "Register an application with `redirect_uri` at the provider, and set its `client_id` and \
+             `client_secret` here.",
+        );
+    }
+    let has_mapped_role = settings.client_id.is_some() && !settings.role_mappings.is_empty();
+    if settings.default_role.is_none() && !has_mapped_role {
+        found.problem(
+            "Nobody gets a role, so every new person is refused.",
+            "Set a `default_role`, or `role_mappings` for the groups of those who sign in.",
+        );
+    }
+}
+
+fn check_metadata(
+    provider: &IdentityProvider,
+    metadata: &ProviderMetadata,
+    found: &mut CheckedProvider,
+) {
+    let lacks = |list: &Option<Vec<String>>, item: &str| {
+        list.as_ref().is_some_and(|list| !list.iter().any(|it| it == item))
+    };
+    if lacks(&metadata.response_types, "code") || lacks(&metadata.grant_types, "authorization_code")
+    {
+        found.problem(
+            "The provider does not offer the authorization code flow.",
+            "Enable it there.",
+        );
+    }
+    let enable_pkce = "Enable PKCE with S256 at the provider.";
+    if lacks(&metadata.challenge_methods, "S256") {
+        found.problem("The provider does not offer PKCE with S256.", enable_pkce);
+    } else if metadata.challenge_methods.is_none() && !is_entra(&provider.issuer) {
+        found.warning("The provider does not say that it supports PKCE with S256.", enable_pkce);
+    }
+    if metadata.usable_algorithms().is_empty() {
+        found.problem(
+            "The provider signs ID tokens with no algorithm that this server accepts.",
+            "Let it sign with a key pair, for example with RS256 or ES256.",
+        );
+    }
+    let settings = &provider.settings;
+    for scope in settings.scopes.iter().filter(|scope| lacks(&metadata.scopes, scope)) {
+        let remedy = "Remove it from `scopes` if the provider refuses sign-ins with invalid_scope.";
+        found.warning(format!("The provider does not list the scope `{scope}`."), remedy);
+    }
+    let is_groups = |scope: &String| scope == "groups";
+    if settings.names_groups()
+        && metadata.scopes.iter().flatten().any(is_groups)
+        && !settings.scopes.iter().any(is_groups)
+    {
+        found.warning(
+            "The provider has a scope `groups`, and may send no groups without it.",
+            "Add `groups` to `scopes`.",
+        );
+    }
+}
+
+/// Presents an invented code. A provider checks the client first, so its error shows a wrong secret.
+async fn check_client(client: &ProviderClient<'_>, found: &mut CheckedProvider) -> Answer<()> {
+    let invented = hex::encode(*secrets::random::<32>());
+    if let Err(why) = client.authorization_url("", "", &invented) {
+        found.problem(sentence(&why.detail), REACH);
+    }
+    let _permit = client.app.trusted_keys.enter(client.provider.org).map_err(too_many_fetches)?;
+    let Err(why) = client.redeem(&invented, &invented).await else { return Ok(()) };
+    match (why.is_about_client(), why) {
+        (_, NotRedeemed::Failed(why)) => found.problem(sentence(&why.detail), REACH),
+        (true, NotRedeemed::Refused(error, description)) => {
+            let description = shortened(&description, limits::oauth::FETCHED_QUOTE_MAX_CHARS);
+            found.problem(
+                format!("The provider refuses this server as its client: {error} {description:?}."),
+                "Set `client_id` and `client_secret` as the provider shows them, and allow the \
+                 authorization code flow for that application.",
+            );
+        }
+        (false, NotRedeemed::Refused(..)) => {}
+    }
+    Ok(())
+}
+
+async fn check_keys(
+    app: &App,
+    provider: &IdentityProvider,
+    found: &mut CheckedProvider,
+) -> Answer<()> {
+    match fetched(app.trusted_keys.refresh_keys(provider).await)? {
+        Err(why) => {
+            found.problem(sentence(&why.detail), format!("{REACH} Or set the keys in `jwks`."));
+        }
+        Ok(keys) if keys.is_empty() => found.problem(
+            sentence(&keys.explain(None).join("; ")),
+            "Let the provider sign with RSA of at least 2048 bits, P-256, P-384 or Ed25519.",
+        ),
+        Ok(_) => {}
+    }
+    Ok(())
+}
+
+/// Lists the active people of the provider whose offboarding SCIM would miss.
+async fn check_scim(
+    app: &App,
+    provider: &IdentityProvider,
+    shows_names: bool,
+    found: &mut CheckedProvider,
+) -> Answer<()> {
+    let (views, org, id) = (app.views.clone(), provider.org, provider.id);
+    let search = move || {
+        let state = &views.without_lease().state;
+        let mut unlinked = state.people.list(&(org, PersonStatus::Active)).filter(|person| {
+            let link = person.link.as_ref().filter(|link| link.provider == id);
+            link.is_some_and(|link| state.scim_users.linked(id, &link.mac).is_none())
+        });
+        let first = unlinked.by_ref().take(limits::sign_in::UNLINKED_PEOPLE_NAMED_MAX);
+        let first = Vec::from_iter(first.map(|person| UnlinkedPerson {
+            id: schema::PersonId(person.id.to_string()),
+            name: person.name.clone().filter(|_| shows_names),
+        }));
+        (first.len() + unlinked.count(), first)
+    };
+    let (number, first) =
+        Box::pin(app.long_work.run(Client::Organization(org).into(), search)).await?;
+    if number > 0 {
+        found.problem(
+            format!("People without a SCIM user stay active when they leave: there are {number}."),
+            format!(
+                "Provision them, with their claim `{}` as `externalId`. In Entra, map `objectId` to it.",
+                provider.subject_claim
+            ),
+        );
+    }
+    found.people_without_scim_user = first;
+    Ok(())
+}
+
+/// Turns a clause into a sentence.
+fn sentence(clause: &str) -> String {
+    match clause.strip_prefix("the ") {
+        Some(rest) => format!("The {rest}."),
+        None => format!("{clause}."),
+    }
+}
+
+impl CheckedProvider {
+    fn problem(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
+        self.problems.push(Finding { problem: problem.into(), remedy: remedy.into() });
+    }
+
+    fn warning(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
+        self.warnings.push(Finding { problem: problem.into(), remedy: remedy.into() });
+    }
+}

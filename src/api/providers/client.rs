@@ -1,0 +1,211 @@
+//! The requests of OpenID Connect's code flow (Core 1.0, sections 3.1 and 5.3; RFC 7636), and the client
+//! secret that they need. This module must not know what a token says.
+
+use std::sync::Arc;
+
+use authrai_core::{id::ProviderId, identity_provider::IdentityProvider};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use reqwest::{Method, RequestBuilder, StatusCode, header};
+use serde_json::{Map, Value};
+use sha2::{Digest, Sha256};
+use url::{Url, form_urlencoded};
+use zeroize::Zeroizing;
+
+use crate::{
+    actors::FetchFailure,
+    api::{app::App, problem::Problem, wire::identity_provider::redirect_uri},
+    fair::Full,
+    oauth::{ClientMethod, ProviderMetadata},
+    outbound::{FetchError, check_url},
+};
+
+/// Encrypts the client secret of a provider.
+pub fn seal_secret(app: &App, provider: ProviderId, secret: &str) -> Vec<u8> {
+    app.key_file.seal(&owner_of_secret(provider), secret.as_bytes())
+}
+
+fn owner_of_secret(provider: ProviderId) -> Vec<u8> {
+    [b"client secret".as_slice(), &provider.0].concat()
+}
+
+/// Returns the refusal of a request that would wait for another server, like too many others.
+pub fn too_many_fetches(full: Full) -> Problem {
+    Problem::limit_reached(
+        full,
+        "This node has too many requests that wait for trusted issuers or identity providers. Try again \
+         shortly.",
+        "Your organisation has too many requests on this node that wait for trusted issuers or identity \
+         providers. Wait until some are answered.",
+    )
+}
+
+/// The tokens for which a provider has exchanged a code.
+pub struct Tokens {
+    pub id_token: Option<String>,
+    pub access_token: Option<String>,
+}
+
+/// Why a provider has not exchanged a code.
+pub enum NotRedeemed {
+    /// The provider has refused, with this `error` and this description.
+    Refused(String, String),
+    /// There was no usable answer.
+    Failed(FetchFailure),
+}
+
+impl NotRedeemed {
+    /// Returns whether the provider has refused this server, whatever the code.
+    pub fn is_about_client(&self) -> bool {
+        matches!(self, Self::Refused(error, _) if ["invalid_client", "unauthorized_client"].contains(&&**error))
+    }
+}
+
+/// This server as the client of one provider.
+pub struct ProviderClient<'a> {
+    pub app: &'a App,
+    pub provider: &'a IdentityProvider,
+    pub client_id: &'a str,
+    pub metadata: Arc<ProviderMetadata>,
+}
+
+impl ProviderClient<'_> {
+    /// Returns the URL at which a person signs in.
+    ///
+    /// # Errors
+    ///
+    /// If the provider names no acceptable endpoint.
+    pub fn authorization_url(
+        &self,
+        state: &str,
+        nonce: &str,
+        verifier: &str,
+    ) -> Result<Url, FetchFailure> {
+        let mut url = self
+            .endpoint("authorization_endpoint", self.metadata.authorization_endpoint.as_deref())?;
+        url.query_pairs_mut().extend_pairs([
+            ("response_type", "code"),
+            ("client_id", self.client_id),
+            ("redirect_uri", &redirect_uri(&self.app.public_url, self.provider)),
+            ("scope", &self.provider.settings.scopes.join(" ")),
+            ("state", state),
+            ("nonce", nonce),
+            ("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(verifier))),
+            ("code_challenge_method", "S256"),
+        ]);
+        Ok(url)
+    }
+
+    /// Exchanges a code. A discovery document does not say which of its ways to authenticate a client was
+    /// registered with, so each is tried until the provider accepts the client.
+    pub async fn redeem(&self, code: &str, verifier: &str) -> Result<Tokens, NotRedeemed> {
+        let url = self.endpoint("token_endpoint", self.metadata.token_endpoint.as_deref());
+        let url = url.map_err(NotRedeemed::Failed)?;
+        let secret = self.secret().map_err(NotRedeemed::Failed)?;
+        let mut result = Err(NotRedeemed::Failed(FetchFailure::permanent(
+            "it offers no way to authenticate that this server knows",
+            "the token endpoint offers neither client_secret_basic nor client_secret_post".into(),
+        )));
+        for method in self.metadata.client_methods(secret.is_some()) {
+            let secret = secret.as_deref().map_or("", String::as_str);
+            let fill = |request| self.token_request(request, method, secret, code, verifier);
+            result = read_tokens(self.call(Method::POST, &url, fill).await);
+            if !result.as_ref().is_err_and(NotRedeemed::is_about_client) {
+                break;
+            }
+        }
+        result
+    }
+
+    /// Returns the claims that the UserInfo endpoint has about the holder of an access token.
+    pub async fn user_info(&self, access_token: &str) -> Result<Map<String, Value>, FetchFailure> {
+        let url = self.endpoint("userinfo_endpoint", self.metadata.userinfo_endpoint.as_deref())?;
+        let error = match self.call(Method::GET, &url, |it| it.bearer_auth(access_token)).await {
+            Ok((StatusCode::OK, Value::Object(claims))) => return Ok(claims),
+            Ok((StatusCode::OK, _)) => FetchError::NotJson("it is no object".into()),
+            Ok((status, _)) => FetchError::Status(status),
+            Err(error) => error,
+        };
+        Err(FetchFailure::of("the answer of the UserInfo endpoint", &error))
+    }
+
+    async fn call(
+        &self,
+        method: Method,
+        url: &Url,
+        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<(StatusCode, Value), FetchError> {
+        self.app.trusted_keys.fetcher().call(method, url.as_str(), fill).await
+    }
+
+    fn token_request(
+        &self,
+        mut request: RequestBuilder,
+        method: ClientMethod,
+        secret: &str,
+        code: &str,
+        verifier: &str,
+    ) -> RequestBuilder {
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        form.extend_pairs([
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", verifier),
+            ("redirect_uri", &redirect_uri(&self.app.public_url, self.provider)),
+        ]);
+        // RFC 6749, section 2.3.1.
+        let encoded =
+            |text: &str| String::from_iter(form_urlencoded::byte_serialize(text.as_bytes()));
+        match method {
+            ClientMethod::Basic => {
+                request = request.basic_auth(encoded(self.client_id), Some(encoded(secret)));
+            }
+            ClientMethod::Post => {
+                form.extend_pairs([("client_id", self.client_id), ("client_secret", secret)]);
+            }
+            ClientMethod::Public => {
+                form.append_pair("client_id", self.client_id);
+            }
+        }
+        request
+            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .body(form.finish())
+    }
+
+    fn endpoint(&self, name: &str, url: Option<&str>) -> Result<Url, FetchFailure> {
+        let url = url.ok_or_else(|| "is missing".to_owned());
+        url.and_then(|url| check_url(url, self.app.trusted_keys.allows_private())).map_err(|why| {
+            let detail = format!("`{name}` of the discovery document {why}");
+            FetchFailure::permanent("its discovery document lacks a usable endpoint", detail)
+        })
+    }
+
+    fn secret(&self) -> Result<Option<Zeroizing<String>>, FetchFailure> {
+        let Some(sealed) = &self.provider.settings.sealed_client_secret else { return Ok(None) };
+        match self.app.key_file.open(&owner_of_secret(self.provider.id), sealed) {
+            Ok(secret) => Ok(Some(Zeroizing::new(String::from_utf8_lossy(&secret).into_owned()))),
+            Err(why) => Err(FetchFailure::permanent(
+                "this node cannot decrypt the client secret",
+                format!("client_secret must be set again: {why}"),
+            )),
+        }
+    }
+}
+
+fn read_tokens(answer: Result<(StatusCode, Value), FetchError>) -> Result<Tokens, NotRedeemed> {
+    let failed =
+        |error| NotRedeemed::Failed(FetchFailure::of("the answer of the token endpoint", &error));
+    let (status, body) = match answer {
+        Err(FetchError::Status(status @ StatusCode::UNAUTHORIZED)) => (status, Value::Null),
+        other => other.map_err(failed)?,
+    };
+    let text = |name: &str| body[name].as_str().map(str::to_owned);
+    let description = text("error_description").unwrap_or_default();
+    match text("error") {
+        Some(error) if !status.is_server_error() => Err(NotRedeemed::Refused(error, description)),
+        _ if status == StatusCode::UNAUTHORIZED => {
+            Err(NotRedeemed::Refused("invalid_client".into(), description))
+        }
+        _ if status != StatusCode::OK => Err(failed(FetchError::Status(status))),
+        _ => Ok(Tokens { id_token: text("id_token"), access_token: text("access_token") }),
+    }
+}

@@ -1,0 +1,127 @@
+//! Limits the codes that a node shows to an identity provider in vain.
+//!
+//! Anybody can start a sign-in and invent a code. So each code is charged before the request, and the charge
+//! is returned if the provider accepts it. A stranger uses up the rate of their own sign-in and address
+//! first, and never that of an address without a wrong code. This module must not know the codes.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use authrai_core::id::ProviderId;
+use tokio::time::Instant;
+
+use crate::{
+    api::{
+        extract::Client,
+        problem::{Code, Problem},
+    },
+    limits::sign_in::{WRONG_CODES_PER_ADDRESS_PER_SECOND, WRONG_CODES_PER_PROVIDER_PER_SECOND},
+};
+
+/// The charges of this node in the current second. Clones share them.
+#[derive(Clone)]
+pub struct WrongCodes(Arc<Mutex<Second>>);
+
+struct Second {
+    began_at: Instant,
+    charges: HashMap<Account, u32>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Account {
+    /// The sign-in with this `state`.
+    Attempt(String),
+    Address(ProviderId, Client),
+    Provider(ProviderId),
+}
+
+/// The charge for one code.
+pub struct Charge {
+    codes: WrongCodes,
+    second: Instant,
+    accounts: [Account; 3],
+}
+
+impl Default for WrongCodes {
+    fn default() -> Self {
+        Self(Arc::new(Mutex::new(Second { began_at: Instant::now(), charges: HashMap::new() })))
+    }
+}
+
+impl WrongCodes {
+    /// Charges the code that `client` presents in the sign-in with this `state`.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::RATE_LIMITED`].
+    pub fn charge(
+        &self,
+        provider: ProviderId,
+        client: Client,
+        state: &str,
+    ) -> Result<Charge, Problem> {
+        let accounts = [
+            Account::Attempt(state.into()),
+            Account::Address(provider, client),
+            Account::Provider(provider),
+        ];
+        let mut second = self.second();
+        let [of_attempt, of_address, of_provider] =
+            accounts.each_ref().map(|account| second.charges.get(account).copied().unwrap_or(0));
+        if of_attempt > 0
+            || of_address >= WRONG_CODES_PER_ADDRESS_PER_SECOND
+            || of_address > 0 && of_provider >= WRONG_CODES_PER_PROVIDER_PER_SECOND
+        {
+            return Err(Code::RATE_LIMITED.problem(
+                "Too many sign-ins from your address have just failed. Reload this page in a moment.",
+            ));
+        }
+        for account in &accounts {
+            *second.charges.entry(account.clone()).or_default() += 1;
+        }
+        Ok(Charge { codes: self.clone(), second: second.began_at, accounts })
+    }
+
+    fn second(&self) -> MutexGuard<'_, Second> {
+        let mut second = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if second.began_at.elapsed() >= Duration::from_secs(1) {
+            *second = Second { began_at: Instant::now(), charges: HashMap::new() };
+        }
+        second
+    }
+}
+
+impl Charge {
+    /// Returns the charge, because the provider has accepted the code.
+    pub fn refund(self) {
+        let mut second = self.codes.second();
+        if second.began_at == self.second {
+            for account in self.accounts {
+                second.charges.entry(account).and_modify(|charges| *charges -= 1);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn wrong_codes_stop_their_own_senders_and_right_ones_cost_nothing() {
+        let (codes, provider) = (WrongCodes::default(), ProviderId::from_ulid(1));
+        let charge = |address: u8, attempt: u32| {
+            let client = Client::Anonymous([192, 0, 2, address].into());
+            codes.charge(provider, client, &format!("{address} {attempt}"))
+        };
+        (0..100).for_each(|attempt| charge(1, attempt).unwrap().refund());
+        assert!(charge(1, 0).is_ok() && charge(1, 0).is_err());
+        let passed = |address| (1..100).filter(|attempt| charge(address, *attempt).is_ok()).count();
+        assert_eq!([1, 2, 3, 4, 5].map(passed), [9, 10, 10, 1, 1]);
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert_eq!(passed(1), 10);
+    }
+}

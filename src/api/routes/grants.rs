@@ -1,0 +1,93 @@
+//! Grants: the consents of people, as an administrator sees and ends them.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    State,
+    collections::Span,
+    grant::{self, EndGrant},
+    id::GrantId,
+    limits,
+};
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::api::{
+    App,
+    extract::{Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm},
+    freshness::serving::now_ms,
+    openapi::schema,
+    wire::{
+        Deleted,
+        grant::{Grant, GrantFilter},
+    },
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new().routes(routes!(list)).routes(routes!(get, delete))
+}
+
+/// List grants
+///
+/// Returns the grants of the environment that have not ended, newest first. A grant is the consent of a
+/// person that a client, such as an MCP host, gets tokens for one service.
+#[utoipa::path(
+    get, path = "/v1/grants", tag = "Grants", operation_id = "listGrants",
+    params(Page, GrantFilter),
+    responses((status = 200, description = "A page of grants.", body = List<Grant>)),
+    security(("api_key" = ["grants:read"])),
+)]
+async fn list(
+    caller: Caller<perm::GrantsRead>,
+    Query((filter, span)): Query<(GrantFilter, Span<GrantId>)>,
+) -> Answer<Response> {
+    let (app, tenant) = (caller.app.clone(), caller.tenant());
+    let make = move |state: &State| {
+        let at = now_ms(&app, state);
+        let is_wanted = |grant: &grant::Grant| {
+            grant.tenant == tenant
+                && filter.agent_id.is_none_or(|agent| agent == grant.agent)
+                && state.is_live(grant, at)
+        };
+        let found = match filter.person_id {
+            None => state.grants.search(&[tenant], limits::SEARCHED_MAX_ITEMS, span, is_wanted),
+            Some(person) => {
+                let wanted = state.grants.of_person(person).filter(|grant| is_wanted(grant));
+                span.sort(wanted.map(|grant| (grant.id, Arc::clone(grant))))
+            }
+        };
+        List::of(&span, found, |grant| Grant::new(state, &grant))
+    };
+    caller.list(make).await
+}
+
+/// Get a grant
+///
+/// Returns the grant. Fails with 404 `not_found` if the environment has no such grant, or if it has ended.
+#[utoipa::path(
+    get, path = "/v1/grants/{id}", tag = "Grants", operation_id = "getGrant",
+    params(("id" = schema::GrantId, Path, description = "The grant's id.")),
+    responses((status = 200, description = "The grant.", body = Grant)),
+    security(("api_key" = ["grants:read"])),
+)]
+async fn get(caller: Caller<perm::GrantsRead>, Id(id): Id<GrantId>) -> Answer<Json<Grant>> {
+    let find = |state: &State| {
+        let grant = state.grants.find(caller.tenant(), id)?;
+        state.is_live(grant, now_ms(&caller.app, state)).then(|| Grant::new(state, grant))
+    };
+    caller.find(GrantId::KIND, find).await.map(Json)
+}
+
+/// End a grant
+///
+/// Ends the grant, its refresh token, its tokens, and all tokens that derive from them. Once this request
+/// has succeeded, every node rejects them. The person can consent again.
+#[utoipa::path(
+    delete, path = "/v1/grants/{id}", tag = "Grants", operation_id = "deleteGrant",
+    params(("id" = schema::GrantId, Path, description = "The grant's id.")),
+    responses((status = 200, description = "The grant has ended.", body = Deleted)),
+    security(("api_key" = ["grants:write"])),
+)]
+async fn delete(caller: Caller<perm::GrantsWrite>, Id(id): Id<GrantId>) -> Written<Deleted> {
+    Ok(Reply::deleted(caller.propose(EndGrant(id)).await?, id))
+}

@@ -1,0 +1,165 @@
+//! The caller of a SCIM route: the identity provider in the path, which presents its SCIM secret.
+//!
+//! The secret is checked against a view with a lease, and again in the log. Only the body shows whether a
+//! request is a deactivation, so the handler has the request counted, before it does anything else.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    Actor, Credential, Hash, State,
+    cluster::TrustAnchor,
+    id::{OrgId, ProviderId, ScimUserId},
+    identity_provider::IdentityProvider,
+    organization::OrganizationStatus,
+    scim_user::ScimUser,
+};
+use authrai_token::json;
+use axum::{body::Body, extract::FromRequestParts, http::request::Parts};
+use serde_json::{Value, json};
+
+use crate::{
+    actors::RequestContext,
+    api::{
+        admission::{
+            caller_rate::{self, Rated},
+            purpose::Purpose,
+        },
+        app::App,
+        extract::{
+            Answer, Client, Payer, body,
+            credential::{bearer, invalid_key},
+            notes::Notes,
+        },
+        freshness::serving::serve,
+        layers::request_id::RequestId,
+        problem::{Code, Problem, error::organization_suspended},
+    },
+    limits::{admission::PARAMETERS_MAX, scim::BODY_JSON, scim::BODY_MAX_BYTES},
+    scim::{self, Selection, User},
+    secrets::Secret,
+};
+
+/// An identity provider that has presented its SCIM secret, with the head of its request.
+pub struct Provider {
+    /// The node that serves the request.
+    pub app: App,
+    pub id: ProviderId,
+    pub org: OrgId,
+    secret_hash: Hash,
+    parts: Parts,
+}
+
+impl FromRequestParts<App> for Provider {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Answer<Self> {
+        let serving = serve(app)?;
+        let (state, notes) = (&serving.view().state, Notes::of(&parts.extensions));
+        let Some((provider, secret_hash)) = authenticate(state, parts) else {
+            // All customers of a provider share its addresses, so a failure never keeps out a right secret.
+            let payer = Payer { is_urgent: true, ..Client::anonymous(&parts.extensions).into() };
+            let _ = notes.failure.set(());
+            app.auth_failures.fail(payer)?;
+            return Err(wrong_secret());
+        };
+        let (id, org) = (provider.id, provider.org);
+        let _ = notes.client.set(Client::Organization(org));
+        match state.organizations.status(org) {
+            OrganizationStatus::Active if state.is_suspended(TrustAnchor::Provider(id)) => {
+                Err(Code::FORBIDDEN.problem(
+                    "The identity provider is suspended because the cluster was restored from a \
+                     backup. Nothing was done. An operator lifts that: docs/runbooks/restore.md.",
+                ))
+            }
+            OrganizationStatus::Active => {
+                Ok(Self { app: app.clone(), id, org, secret_hash, parts: parts.clone() })
+            }
+            OrganizationStatus::Suspended => Err(organization_suspended()),
+            OrganizationStatus::Deleted => Err(wrong_secret()),
+        }
+    }
+}
+
+/// Returns the provider in the path and the hash of its secret, if the request has that secret. A hash does
+/// not help to find its secret, so the comparison need not take constant time.
+fn authenticate<'a>(state: &'a State, parts: &Parts) -> Option<(&'a IdentityProvider, Hash)> {
+    let id = parts.uri.path().split('/').nth(3)?.parse().ok()?;
+    let hash = Secret::read(bearer(&parts.headers).ok()?).ok()?.hash();
+    let provider = state.identity_providers.get(&id)?;
+    (provider.scim_secret_hash == Some(hash)).then_some((provider, hash))
+}
+
+/// Returns the 401, which does not tell a stranger whether the provider exists.
+pub fn wrong_secret() -> Problem {
+    invalid_key(
+        "This is not the SCIM secret of the identity provider in the URL. Send Authorization: Bearer \
+         rai_scim_…. POST /v1/identity-providers/{id}/scim-secret returns a new secret and its URL.",
+    )
+}
+
+/// Returns the 404 for a user.
+pub fn no_such_user() -> Problem {
+    Code::NOT_FOUND.problem(
+        "This identity provider has no SCIM user with this id: it never existed, it was deleted, or \
+         its person was erased. Search for the user with a filter on userName or externalId.",
+    )
+}
+
+impl Provider {
+    /// Counts the request towards the rate of the provider. Deactivations have a rate of their own.
+    pub fn count(&self, deactivates: bool) -> Answer<()> {
+        let mut extensions = self.parts.extensions.clone();
+        extensions.insert(if deactivates { Purpose::Urgent } else { Purpose::Ordinary });
+        caller_rate::count(&self.app, Rated::Provider(self.id, self.org), true, &extensions)
+    }
+
+    /// Reads the body as JSON, whatever type the request declares.
+    pub async fn read(&self, body: Body) -> Answer<Value> {
+        let bytes = body::receive(&self.parts, body).await?;
+        if bytes.len() > BODY_MAX_BYTES {
+            return Err(Code::BODY_TOO_LARGE.problem(format!(
+                "A SCIM request can have at most {BODY_MAX_BYTES} bytes. Map fewer attributes."
+            )));
+        }
+        json::parse(&bytes, BODY_JSON).map_err(|error| {
+            Code::INVALID_JSON.problem(format!("The body cannot be read as JSON: {error}."))
+        })
+    }
+
+    /// Returns the parameters of the query as an object.
+    pub fn query(&self) -> Value {
+        let query = self.parts.uri.query().unwrap_or_default();
+        let pairs = url::form_urlencoded::parse(query.as_bytes()).take(PARAMETERS_MAX);
+        pairs.map(|(name, value)| (name, json!(value))).collect()
+    }
+
+    /// Returns the id of the user in the path.
+    pub fn user_id(&self) -> Answer<ScimUserId> {
+        let last = self.parts.uri.path().rsplit('/').next();
+        last.and_then(|text| text.parse().ok()).ok_or_else(no_such_user)
+    }
+
+    /// Returns the user in the path. Every change of a user reaches all nodes before its answer, so this node
+    /// need not catch up.
+    pub fn user(&self) -> Answer<Arc<ScimUser>> {
+        let view = self.app.views.without_lease();
+        view.state.scim_users.of(self.id, self.user_id()?).cloned().ok_or_else(no_such_user)
+    }
+
+    /// Returns a user with the attributes that the query selects.
+    pub fn show(&self, user: &ScimUser) -> Value {
+        Selection::read(&self.query()).of(User::show(user, &self.url()))
+    }
+
+    /// Returns the URL of the provider's SCIM service.
+    pub fn url(&self) -> String {
+        scim::url_of(&self.app.public_url, self.id)
+    }
+
+    /// Returns the context of a command with the provider's authority.
+    pub fn context(&self) -> RequestContext {
+        let request_id = RequestId::of(&self.parts.extensions);
+        let context = RequestContext::new(Actor::Provider(self.id), self.org, request_id);
+        RequestContext { credential: Some(Credential::ScimSecret(self.secret_hash)), ..context }
+    }
+}

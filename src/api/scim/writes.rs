@@ -1,0 +1,132 @@
+//! Creating, changing and deleting SCIM users (RFC 7644, sections 3.3, 3.5 and 3.6).
+//!
+//! A deactivation is never lost. It is a command of its own, which comes first and which no other part of the
+//! request can stop. It is proposed even if this node sees it done, because the answer to an earlier request can
+//! have been lost before every node knew of it, and only the answer to a command waits for that.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    Refusal,
+    id::ScimUserId,
+    scim_user::{EndScimUser, PutScimUser, ScimUser},
+};
+use axum::{
+    body::Body,
+    http::{StatusCode, header},
+    response::IntoResponse,
+};
+use serde_json::Value;
+
+use super::provider::{Provider, no_such_user, wrong_secret};
+use crate::{
+    actors::CommandError,
+    api::{
+        extract::{Answer, Client, Json},
+        freshness::catch_up::catch_up,
+        problem::{Code, Problem},
+    },
+    limits,
+    scim::{Changes, Stored, User},
+    sys::mint,
+};
+
+pub async fn create(provider: Provider, body: Body) -> Answer<impl IntoResponse> {
+    let changes = read(&provider, body, Changes::of_user).await?;
+    let user = store(&provider, &changes, || Ok(None)).await?;
+    let location = [(header::LOCATION, format!("{}/Users/{}", provider.url(), user.id))];
+    Ok((StatusCode::CREATED, location, Json(provider.show(&user))))
+}
+
+pub async fn replace(provider: Provider, body: Body) -> Answer<Json<Value>> {
+    update(&provider, &read(&provider, body, Changes::of_user).await?).await
+}
+
+pub async fn patch(provider: Provider, body: Body) -> Answer<Json<Value>> {
+    update(&provider, &read(&provider, body, Changes::of_patch).await?).await
+}
+
+pub async fn delete(provider: Provider) -> Answer<StatusCode> {
+    provider.count(true)?;
+    end(&provider, true).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Reads the changes in the body, and counts the request.
+async fn read(provider: &Provider, body: Body, of: fn(&Value) -> Changes) -> Answer<Changes> {
+    let changes = provider.read(body).await.map(|body| of(&body));
+    provider.count(changes.as_ref().is_ok_and(Changes::deactivates))?;
+    changes
+}
+
+async fn update(provider: &Provider, changes: &Changes) -> Answer<Json<Value>> {
+    if changes.deactivates() {
+        end(provider, false).await?;
+    }
+    match store(provider, changes, || provider.user().map(Some)).await {
+        Ok(user) => Ok(Json(provider.show(&user))),
+        Err(problem) if changes.deactivates() => {
+            let detail = format!("The user is deactivated. As for the rest: {}", problem.detail);
+            Err(Problem { detail: detail.into(), ..problem })
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Deactivates or deletes the user in the path.
+async fn end(provider: &Provider, deletes: bool) -> Answer<()> {
+    let command = EndScimUser { id: provider.user_id()?, deletes };
+    provider.app.requests.propose(provider.context(), command).await.map(drop).map_err(explain)
+}
+
+/// Applies the changes to the user that `old` finds, or to a new one. Starts again if another request has
+/// changed the user meanwhile.
+async fn store(
+    provider: &Provider,
+    changes: &Changes,
+    old: impl Fn() -> Answer<Option<Arc<ScimUser>>>,
+) -> Answer<Arc<ScimUser>> {
+    catch_up(&provider.app, Client::Organization(provider.org)).await?;
+    for _ in 0..limits::scim::ATTEMPTS_MAX {
+        let command = command_for(provider, old()?.as_deref(), changes)?;
+        match provider.app.requests.propose_if_it_changes(provider.context(), command).await {
+            Err(CommandError::Refused(Refusal::Stale(()))) => {}
+            result => return result.map_err(explain),
+        }
+    }
+    Err(Code::OVERLOADED.problem("Other requests keep changing this user. Try again shortly."))
+}
+
+fn command_for(
+    provider: &Provider,
+    old: Option<&ScimUser>,
+    changes: &Changes,
+) -> Answer<PutScimUser> {
+    let user = old.map(User::from).unwrap_or_default().changed(changes)?;
+    let Stored { user_name, external_id, active, attributes } = user;
+    let with_link = |subject: String| {
+        let link = provider.app.key_file.link_mac(&provider.id.0, &subject);
+        (subject, link)
+    };
+    Ok(PutScimUser {
+        id: old.map_or_else(|| ScimUserId::from_ulid(mint::ulid()), |old| old.id),
+        replaces: old.map(|old| old.version),
+        user_name,
+        external_id: external_id.map(with_link),
+        active,
+        attributes,
+    })
+}
+
+/// Returns the problem for a failed command, in the terms of SCIM.
+fn explain(error: CommandError) -> Problem {
+    match error {
+        CommandError::Refused(Refusal::NotFound(_)) => no_such_user(),
+        CommandError::Refused(Refusal::CallerUnknown(())) => wrong_secret(),
+        CommandError::Refused(Refusal::Exists(_)) => Code::ALREADY_EXISTS.problem(
+            "Another user has this userName or this externalId, or is linked to the same person. \
+             Change or delete that user.",
+        ),
+        other => other.into(),
+    }
+}

@@ -1,0 +1,274 @@
+//! DTOs of people.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    Party, Role, Roles, State,
+    api_key::ApiKey,
+    id::{OrgId, PersonId, Tenant},
+    limits,
+    person::{self, PersonStatus, UpdatePerson},
+};
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::{IntoParams, ToSchema};
+
+use super::{name, schema, time};
+use crate::{
+    api::extract::{Checked, FromQuery, Parameters, request_body, rules},
+    limits::pages::SEEN_SECRETS_MAX,
+    requests::{NewPerson, WithSecret, sign_in_url},
+};
+
+request_body! {
+    /// The fields with which a local person is created.
+    pub struct CreatePerson {
+        /// The name that pages and the dashboard show.
+        required name: String as schema::Name = name,
+        /// The email address, for display only. AuthRAI sends no mail.
+        optional email: String as schema::Email = rules::text(1..=limits::EMAIL_MAX_CHARS),
+        /// The roles of the person.
+        required roles: Roles as schema::FirstRoles = |value| roles(1, value),
+    }
+}
+
+fn roles(least: usize, value: Value) -> Checked<Roles> {
+    let known = rules::one_of(Role::ALL, Role::as_str);
+    Ok(rules::set(least..=Role::ALL.len(), known)(value)?.into_iter().collect())
+}
+
+impl CreatePerson {
+    /// Returns the person to create in `org`.
+    pub fn into_new(self, org: OrgId) -> NewPerson {
+        NewPerson { org, name: self.name, email: self.email, roles: self.roles }
+    }
+}
+
+request_body! {
+    /// Changes to a person, as a JSON merge patch (RFC 7396): omitted fields keep their values.
+    pub struct PatchPerson {
+        /// The roles that replace `assigned_roles`. Those that the identity provider gives stay.
+        changeable roles: Roles as schema::Roles = |value| roles(0, value),
+        /// `suspended` ends all rights of the person at once.
+        changeable status: PersonStatus as schema::SettablePersonStatus =
+            rules::one_of(schema::SETTABLE_PERSON_STATUSES, PersonStatus::as_str),
+    }
+}
+
+impl PatchPerson {
+    /// Returns the command that changes the person with this id.
+    pub fn into_update(self, id: PersonId) -> UpdatePerson {
+        let suspended = self.status.map(|status| status == PersonStatus::Suspended);
+        UpdatePerson { id, roles: self.roles, suspended }
+    }
+}
+
+/// The filter of the list of people.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct PersonFilter {
+    /// Only return people with this status.
+    #[param(value_type = Option<schema::PersonStatus>, nullable = false)]
+    pub status: Option<PersonStatus>,
+    /// Only return people with this role, whether it was assigned or comes from the identity provider.
+    #[param(value_type = Option<schema::Role>, nullable = false)]
+    pub role: Option<Role>,
+    /// Only return people whose name or email address contains this text, in any case, or whose subject is this
+    /// text.
+    #[param(value_type = Option<schema::PersonQuery>, nullable = false)]
+    pub q: Option<String>,
+}
+
+impl FromQuery for PersonFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self {
+            status: parameters.one_of("status", PersonStatus::ALL, PersonStatus::as_str),
+            role: parameters.one_of("role", Role::ALL, Role::as_str),
+            q: parameters.text("q", 1..=limits::EMAIL_MAX_CHARS),
+        }
+    }
+}
+
+impl PersonFilter {
+    /// Returns the test for the role and the text.
+    pub fn matcher(&self, state: &State) -> impl Fn(&person::Person) -> bool {
+        let lowercase = self.q.as_deref().unwrap_or_default().to_lowercase();
+        move |person| {
+            let has_text = |q: &String| {
+                let mut shown = person.name.iter().chain(&person.email);
+                shown.any(|text| text.to_lowercase().contains(&lowercase))
+                    || person.link.as_ref().is_some_and(|link| link.subject == *q)
+            };
+            self.q.as_ref().is_none_or(has_text)
+                && self.role.is_none_or(|role| state.roles_of(person).contains(&role))
+        }
+    }
+}
+
+/// Somebody who signs in, and on whose behalf agents can hold tokens.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Person {
+    /// The unique identifier of the person. Events and tokens name the person only by this.
+    pub id: schema::PersonId,
+    /// The organisation to which the person belongs.
+    pub organization_id: schema::OrganizationId,
+    /// The name, or null if the identity provider sent none.
+    #[schema(required)]
+    pub name: Option<String>,
+    /// The email address, or null. It is for display, and never links two accounts.
+    #[schema(required)]
+    pub email: Option<String>,
+    /// The identity provider with which the person signs in, or null for a local person.
+    #[schema(required)]
+    pub identity_provider_id: Option<schema::ProviderId>,
+    /// The identity of the person at that provider, or null for a local or an erased person.
+    #[schema(required)]
+    pub subject: Option<String>,
+    /// The groups of the latest sign-in, as far as the provider's settings name them.
+    pub groups: Vec<String>,
+    /// All roles of the person: the assigned ones, and those that the identity provider gives.
+    pub roles: Vec<schema::Role>,
+    /// The roles that were assigned directly.
+    pub assigned_roles: Vec<schema::Role>,
+    /// Whether the person can act.
+    pub status: schema::PersonStatus,
+    /// Whether SCIM has caused the suspension, and so can lift it.
+    pub suspended_by_scim: bool,
+    /// The time of the latest sign-in, or null if there was none.
+    #[schema(required)]
+    pub last_sign_in_at: Option<schema::Timestamp>,
+    /// The time at which the person was created.
+    pub created_at: schema::Timestamp,
+    /// The time of the last change.
+    pub updated_at: schema::Timestamp,
+}
+
+impl Person {
+    /// Describes a person with the roles and groups that they have in `state`.
+    pub fn new(state: &State, person: &person::Person) -> Self {
+        let words = |roles: &Roles| roles.iter().map(|role| schema::Role(role.as_str())).collect();
+        let (facts, link) = (state.facts_of(person), person.link.as_ref());
+        let is_erased = person.status == PersonStatus::Erased;
+        Self {
+            id: schema::PersonId(person.id.to_string()),
+            organization_id: schema::OrganizationId(person.org.to_string()),
+            name: person.name.clone(),
+            email: person.email.clone(),
+            identity_provider_id: link.map(|link| schema::ProviderId(link.provider.to_string())),
+            subject: link.filter(|_| !is_erased).map(|link| link.subject.clone()),
+            groups: facts.groups.into_iter().collect(),
+            roles: if is_erased { Vec::new() } else { words(&facts.roles) },
+            assigned_roles: words(&person.roles),
+            status: schema::PersonStatus(person.status.as_str()),
+            suspended_by_scim: person.is_suspended_by_scim,
+            last_sign_in_at: person.last_sign_in_at.map(time),
+            created_at: time(person.created_at),
+            updated_at: time(person.updated_at),
+        }
+    }
+}
+
+/// A local person with a new sign-in link.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PersonWithLink {
+    #[serde(flatten)]
+    pub person: Person,
+    /// The link that signs the person in, once. Send it on a channel that only they can read.
+    #[schema(examples("https://auth.example.com/sign-in/link#rai_link_…"))]
+    pub sign_in_url: String,
+    /// The time from which the link no longer works.
+    pub sign_in_url_expires_at: schema::Timestamp,
+}
+
+impl PersonWithLink {
+    /// Describes a person whose link leads to the server at `public_url`.
+    pub fn new(state: &State, public_url: &str, new: &WithSecret<person::Person>) -> Self {
+        let expires_at = new.value.sign_in_link.as_ref().map(|link| link.expires_at);
+        Self {
+            person: Person::new(state, &new.value),
+            sign_in_url: sign_in_url(public_url, &new.secret),
+            sign_in_url_expires_at: time(expires_at.unwrap_or(state.clock)),
+        }
+    }
+}
+
+/// A person after a change.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct UpdatedPerson {
+    #[serde(flatten)]
+    pub person: Person,
+    /// The secrets that the person has seen, and that work without them.
+    pub secrets_seen: SeenSecrets,
+}
+
+impl UpdatedPerson {
+    /// Describes a person with the secrets that they know in `state`.
+    pub fn new(state: &State, person: &person::Person) -> Self {
+        Self { person: Person::new(state, person), secrets_seen: SeenSecrets::of(state, person) }
+    }
+}
+
+/// The credentials to rotate when a person leaves.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SeenSecrets {
+    /// The keys that do not stop with the person, such as adopted ones.
+    pub api_keys: Vec<SeenSecret>,
+    /// The agents whose secret key the person has seen, directly or through one of their keys.
+    pub agents: Vec<SeenSecret>,
+    /// Whether a list has more than the 100 items that it shows. Rotate those, and ask again.
+    pub has_more: bool,
+}
+
+/// An API key or an agent.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SeenSecret {
+    /// The id of the key or of the agent.
+    pub id: String,
+    /// Its name.
+    pub name: String,
+    /// The environment to which it belongs.
+    pub environment: schema::Environment,
+}
+
+impl SeenSecret {
+    fn new(id: &impl ToString, name: &str, tenant: Tenant) -> Self {
+        let environment = schema::Environment(tenant.environment.as_str());
+        Self { id: id.to_string(), name: name.to_owned(), environment }
+    }
+}
+
+impl SeenSecrets {
+    fn of(state: &State, person: &person::Person) -> Self {
+        let outlives = |key: &&Arc<ApiKey>| {
+            key.backers().parties(false).any(|party| party == Party::Person(person.id))
+                && state.api_keys.owner(key.id) != Some(person.id)
+        };
+        let tenants = person.org.tenants();
+        let keys = tenants.iter().flat_map(|tenant| state.api_keys.list(tenant)).filter(outlives);
+        let keys = keys.map(|it| SeenSecret::new(&it.id, &it.name, it.tenant));
+        let agents = state.agents.seen_by(person.id);
+        let agents = agents.map(|it| SeenSecret::new(&it.id, &it.name, it.tenant));
+        let mut api_keys: Vec<_> = keys.take(SEEN_SECRETS_MAX + 1).collect();
+        let mut agents: Vec<_> = agents.take(SEEN_SECRETS_MAX + 1).collect();
+        let has_more = api_keys.len().max(agents.len()) > SEEN_SECRETS_MAX;
+        api_keys.truncate(SEEN_SECRETS_MAX);
+        agents.truncate(SEEN_SECRETS_MAX);
+        Self { api_keys, agents, has_more }
+    }
+}
+
+/// The end of all sessions, grants and tokens of a person. It has no personal data, because the caller needs no
+/// permission to read people.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PersonTokensRevoked {
+    /// The id of the person.
+    pub id: schema::PersonId,
+    /// The time at which they ended.
+    pub revoked_at: schema::Timestamp,
+}
+
+impl From<&person::Person> for PersonTokensRevoked {
+    fn from(person: &person::Person) -> Self {
+        Self { id: schema::PersonId(person.id.to_string()), revoked_at: time(person.updated_at) }
+    }
+}

@@ -1,0 +1,150 @@
+//! The lists with which a tenant allows metadata documents, and the redirect URIs of registered clients.
+//!
+//! An entry is a URL. It allows the URLs of its origin whose path begins with its segments.
+
+use authrai_core::organization::Clients;
+use url::Url;
+
+use super::{
+    plain_url::{is_loopback, plain_url},
+    redirect::redirect_url,
+};
+
+/// The entry that allows every document.
+pub const ANY_DOCUMENT: &str = "*";
+
+/// The documents of Claude.ai, Claude Code, ChatGPT with Codex, and VS Code.
+const KNOWN_DOCUMENTS: [&str; 4] = [
+    "https://claude.ai/oauth/mcp-oauth-client-metadata",
+    "https://claude.ai/oauth/claude-code-client-metadata",
+    "https://chatgpt.com/oauth/",
+    "https://vscode.dev/oauth/client-metadata.json",
+];
+
+/// Loopback, and the redirect URIs of Claude.ai, ChatGPT, VS Code and Cursor.
+pub(super) const KNOWN_REDIRECTS: [&str; 8] = [
+    "http://127.0.0.1/",
+    "http://[::1]/",
+    "http://localhost/",
+    "https://claude.ai/api/mcp/auth_callback",
+    "https://chatgpt.com/",
+    "https://vscode.dev/redirect",
+    "cursor://anysphere.cursor-mcp/oauth/callback",
+    "https://www.cursor.com/agents/mcp/oauth/callback",
+];
+
+/// The setting `clients` of a tenant, with the defaults in the place of the lists that it has not chosen.
+pub struct AllowedClients {
+    pub documents: Vec<String>,
+    pub dynamic_registration: bool,
+    pub redirects: Vec<String>,
+}
+
+impl AllowedClients {
+    /// Completes the setting. With `any_document`, the default allows every document.
+    pub fn of(chosen: &Clients, any_document: bool) -> Self {
+        let or = |list: &Option<Vec<String>>, default: &[&str]| {
+            list.clone().unwrap_or_else(|| default.iter().map(|&entry| entry.to_owned()).collect())
+        };
+        Self {
+            documents: or(
+                &chosen.documents,
+                if any_document { &[ANY_DOCUMENT] } else { &KNOWN_DOCUMENTS },
+            ),
+            dynamic_registration: chosen.dynamic_registration,
+            redirects: or(&chosen.redirects, &KNOWN_REDIRECTS),
+        }
+    }
+}
+
+/// Checks that a URL can be an entry.
+///
+/// # Errors
+///
+/// The end of a sentence that begins with the name of the entry.
+pub fn check_entry(text: &str) -> Result<(), String> {
+    match redirect_url(text)?.query() {
+        Some(_) => Err("must not have a query: only the origin and the path are compared".into()),
+        None => Ok(()),
+    }
+}
+
+/// Returns whether one of the entries allows a URL.
+pub fn is_allowed(entries: &[impl AsRef<str>], text: &str) -> bool {
+    let Ok(url) = plain_url(text) else { return false };
+    let allows = |entry: &str| {
+        entry == ANY_DOCUMENT || Url::parse(entry).is_ok_and(|entry| covers(&entry, &url))
+    };
+    entries.iter().any(|entry| allows(entry.as_ref()))
+}
+
+fn covers(entry: &Url, url: &Url) -> bool {
+    let mut segments = url.path().split('/');
+    (entry.scheme(), entry.host()) == (url.scheme(), url.host())
+        && (entry.port() == url.port() || is_loopback(entry))
+        && entry.path().trim_end_matches('/').split('/').all(|one| segments.next() == Some(one))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_known_hosts_are_allowed_by_default() {
+        for entry in KNOWN_DOCUMENTS.into_iter().chain(KNOWN_REDIRECTS) {
+            assert_eq!(check_entry(entry), Ok(()), "{entry}");
+        }
+        for document in [
+            "https://claude.ai/oauth/mcp-oauth-client-metadata",
+            "https://claude.ai/oauth/claude-code-client-metadata",
+            "https://chatgpt.com/oauth/client.json",
+            "https://chatgpt.com/oauth/codex/a1/client.json?token_endpoint_auth_method=none",
+            "https://vscode.dev/oauth/client-metadata.json",
+        ] {
+            assert!(is_allowed(&KNOWN_DOCUMENTS, document), "{document}");
+        }
+        for redirect in [
+            "https://claude.ai/api/mcp/auth_callback",
+            "http://localhost:53124/callback",
+            "https://chatgpt.com/connector_platform_oauth_redirect",
+            "http://127.0.0.1:33418/",
+            "http://127.0.0.1:33418",
+            "http://[::1]:6274/oauth/callback",
+            "https://vscode.dev/redirect",
+            "cursor://anysphere.cursor-mcp/oauth/callback",
+            "https://www.cursor.com/agents/mcp/oauth/callback",
+        ] {
+            assert!(is_allowed(&KNOWN_REDIRECTS, redirect), "{redirect}");
+        }
+    }
+
+    #[test]
+    fn an_entry_is_compared_by_origin_and_segments_and_never_as_text() {
+        for entry in ["https://a.example/apps", "https://A.example:443/apps/"] {
+            for text in ["https://a.example/apps", "https://a.example/apps/one.json"] {
+                assert!(is_allowed(&[entry], text), "{entry} {text}");
+            }
+            for text in [
+                "https://a.example/",
+                "https://a.example/apps-of-others/x",
+                "https://a.example/Apps/x",
+                "https://a.example//apps/x",
+                "https://a.example/apps/../uploads/x",
+                "https://a.example/apps/%2e%2e/uploads/x",
+                "https://a.example/apps/..%2Fuploads/x",
+                "https://a.example:8443/apps/x",
+                "http://a.example/apps/x",
+                "https://a.example./apps/x",
+                "https://b.a.example/apps/x",
+                "https://a.example.evil.example/apps/x",
+                "https://a.example@evil.example/apps/x",
+                "https://evil.example/?https://a.example/apps/x",
+            ] {
+                assert!(!is_allowed(&[entry], text), "{entry} {text}");
+            }
+        }
+        assert!(!is_allowed(&KNOWN_REDIRECTS, "cursor://other.extension/oauth/callback"));
+        assert!(!is_allowed(&KNOWN_REDIRECTS, "other://anysphere.cursor-mcp/oauth/callback"));
+        assert!(is_allowed(&[ANY_DOCUMENT], "https://a.example/x"));
+    }
+}

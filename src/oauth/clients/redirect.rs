@@ -1,0 +1,182 @@
+//! Redirect URIs (RFC 6749, section 3.1.2; RFC 8252, section 7): the addresses at which clients get codes.
+
+use std::borrow::Cow;
+
+use url::{Position, Url};
+
+use super::plain_url::{is_loopback, plain_url};
+
+/// The schemes that belong to browsers and systems, and so to no application.
+const RESERVED_SCHEMES: [&str; 16] = [
+    "about",
+    "blob",
+    "chrome",
+    "content",
+    "data",
+    "file",
+    "filesystem",
+    "ftp",
+    "intent",
+    "jar",
+    "javascript",
+    "smb",
+    "vbscript",
+    "view-source",
+    "ws",
+    "wss",
+];
+
+/// The parameters of an answer. A client that finds one of them twice could read the wrong one.
+const ANSWER_PARAMETERS: [&str; 4] = ["code", "state", "iss", "error"];
+
+/// Parses a URI to which a code can be sent: https, http on loopback, or the scheme of an application.
+///
+/// # Errors
+///
+/// The end of a sentence that begins with the name of the URI.
+pub fn redirect_url(text: &str) -> Result<Url, String> {
+    let url = plain_url(text)?;
+    let is_safe = match url.scheme() {
+        "https" => true,
+        "http" => is_loopback(&url),
+        scheme => !RESERVED_SCHEMES.contains(&scheme) && !url.cannot_be_a_base(),
+    };
+    if !is_safe {
+        return Err("must be https, http on 127.0.0.1, [::1] or localhost, or have the scheme \
+                    of an application"
+            .into());
+    }
+    if url.query_pairs().any(|(name, _)| ANSWER_PARAMETERS.contains(&&*name)) {
+        return Err("must not have the parameters code, state, iss and error".into());
+    }
+    Ok(url)
+}
+
+/// Returns a loopback URI without its port, which an application gets anew at each start. Every other URI, and
+/// every other character, stays as it is.
+pub(super) fn without_loopback_port(text: &str) -> Cow<'_, str> {
+    let Some(url) = plain_url(text).ok().filter(is_loopback) else { return text.into() };
+    let (origin, rest) = text.split_at(url[..Position::AfterHost].len());
+    match rest.strip_prefix(':') {
+        Some(rest) => {
+            [origin, rest.trim_start_matches(|c: char| c.is_ascii_digit())].concat().into()
+        }
+        None => text.into(),
+    }
+}
+
+/// A redirect URI of a request that its client has registered.
+#[derive(Debug, Clone)]
+pub struct Redirect(Url);
+
+impl Redirect {
+    /// Returns `requested` if it equals one of the `registered` URIs. Only the port of a loopback URI can differ.
+    pub fn among(registered: &[String], requested: &str) -> Option<Self> {
+        let url = redirect_url(requested).ok()?;
+        let wanted = without_loopback_port(requested);
+        registered.iter().any(|one| without_loopback_port(one) == wanted).then_some(Self(url))
+    }
+
+    /// Returns whether a program on the person's own device gets the answer. Any program there can claim
+    /// the address (RFC 8252, section 8.6).
+    pub fn is_on_device(&self) -> bool {
+        self.0.scheme() != "https" || is_loopback(&self.0)
+    }
+
+    /// Returns the host and the port, for a person. The scheme of an application precedes them, because it
+    /// alone decides who gets the answer.
+    pub fn host(&self) -> &str {
+        match self.0.scheme() {
+            "http" | "https" => &self.0[Position::BeforeHost..Position::AfterPort],
+            _ => &self.0[..Position::AfterPort],
+        }
+    }
+
+    /// Returns the URI with the parameters of an answer, after those that it has.
+    pub fn with<'a>(&self, answer: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+        let mut url = self.0.clone();
+        url.query_pairs_mut().extend_pairs(answer);
+        url.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(registered: &str, requested: &str) -> Option<Redirect> {
+        Redirect::among(&[registered.to_owned()], requested)
+    }
+
+    #[test]
+    fn a_code_goes_only_where_nobody_else_reads_or_runs_it() {
+        for text in [
+            "http://app.example/callback",
+            "http://localhost.evil.example/",
+            "http://127.0.0.1.evil.example/",
+            "http://127.0.0.2/",
+            "javascript:alert(1)",
+            "JavaScript://a.example/%0Aalert(1)",
+            "data:text/html,x",
+            "file:///etc/passwd",
+            "blob:https://a.example/1",
+            "intent://a.example/",
+            "mailto:a@example.com",
+            "urn:ietf:wg:oauth:2.0:oob",
+            "https://a.example/?code=mine",
+            "https://a.example/?x=1&%69ss=other",
+        ] {
+            assert!(redirect_url(text).is_err() && found(text, text).is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_the_port_of_a_loopback_uri_can_differ() {
+        for (registered, requested) in [
+            ("http://localhost/callback", "http://localhost:53124/callback"),
+            ("http://127.0.0.1:33418/", "http://127.0.0.1:1/"),
+            ("http://127.0.0.1:33418/", "http://127.0.0.1/"),
+            ("http://[::1]/a?b=c", "http://[::1]:80/a?b=c"),
+            ("com.example.app:/done", "com.example.app:/done"),
+        ] {
+            assert!(found(registered, requested).is_some(), "{requested}");
+        }
+        for (registered, requested) in [
+            ("http://localhost/callback", "http://127.0.0.1/callback"),
+            ("http://localhost/callback", "https://localhost/callback"),
+            ("http://localhost/callback", "http://LOCALHOST/callback"),
+            ("http://localhost/callback", "http://localhost:1/callback/"),
+            ("http://localhost/callback", "http://localhost:1/callback?x"),
+            ("http://localhost/callback", "http://localhost:99999/callback"),
+            ("http://localhost/callback", "http://localhost:1@evil.example/callback"),
+            ("https://a.example/cb", "https://a.example:443/cb"),
+            ("https://a.example/cb", "https://a.example:8443/cb"),
+            ("https://a.example/cb", "https://A.example/cb"),
+            ("https://a.example/cb", "https://a.example/cb/more"),
+            ("https://a.example/cb", "https://a.example/%63b"),
+            ("https://a.example/cb", "https://a.example.evil.example/cb"),
+            ("app://localhost/cb", "app://localhost:1/cb"),
+        ] {
+            assert!(found(registered, requested).is_none(), "{requested}");
+        }
+    }
+
+    #[test]
+    fn a_person_sees_who_gets_the_answer() {
+        for (text, host, is_on_device) in [
+            ("https://claude.ai/api/mcp/auth_callback", "claude.ai", false),
+            ("http://localhost:7/callback", "localhost:7", true),
+            ("cursor://claude.ai/callback", "cursor://claude.ai", true),
+        ] {
+            let redirect = found(text, text).unwrap();
+            assert_eq!((redirect.host(), redirect.is_on_device()), (host, is_on_device));
+        }
+    }
+
+    #[test]
+    fn an_answer_keeps_the_query_and_encodes_its_values() {
+        let text = "https://a.example/cb?team=1";
+        let answer = found(text, text).unwrap().with([("state", "a&code=b#\r\n")]);
+        assert_eq!(answer, "https://a.example/cb?team=1&state=a%26code%3Db%23%0D%0A");
+    }
+}

@@ -1,0 +1,129 @@
+//! The identity providers at which everybody can have an account, with the claims that name an organisation.
+//!
+//! This module must not know how a person signs in.
+
+use std::collections::BTreeMap;
+
+use authrai_core::trust::ClaimValue;
+
+use super::{
+    Customers, SharedIssuer,
+    identity::split,
+    shared_issuers::{is_among, place_of},
+};
+
+/// The name of each provider, its places as in [`SharedIssuer`], and the claim that names an organisation.
+/// Without such a claim, only an exact `sub` keeps strangers out.
+const PUBLIC: &[(&str, &[&str], &str)] = &[
+    ("Google", &["accounts.google.com/*"], "hd"),
+    ("GitLab.com", &["gitlab.com/*"], "groups_direct"),
+    ("Slack", &["slack.com/*"], "https://slack.com/team_id"),
+    ("Apple", &["appleid.apple.com/*", "account.apple.com/*"], "sub"),
+    ("Facebook", &["www.facebook.com/*", "facebook.com/*"], "sub"),
+    ("Hugging Face", &["huggingface.co/*"], "sub"),
+    ("LinkedIn", &["www.linkedin.com/*"], "sub"),
+    ("Salesforce", &["login.salesforce.com/*", "test.salesforce.com/*"], "sub"),
+    ("Microsoft", &["login.live.com/*"], "sub"),
+    ("Twitch", &["id.twitch.tv/*"], "sub"),
+    ("Yahoo", &["api.login.yahoo.com/*"], "sub"),
+];
+
+/// The hosts of Microsoft Entra ID in all its clouds.
+const ENTRA: &[&str] = &[
+    "login.microsoftonline.com/*",
+    "login.microsoftonline.us/*",
+    "login.partner.microsoftonline.cn/*",
+    "login.chinacloudapi.cn/*",
+    "login.microsoft.com/*",
+    "login.windows.net/*",
+    "sts.windows.net/*",
+    "sts.chinacloudapi.cn/*",
+];
+
+/// The tenants of Entra that hold all personal accounts.
+const PERSONAL_TENANTS: [&str; 2] =
+    ["9188040d-6c67-4c5b-b112-36a304b66dad", "f8cdef31-a31e-4b4a-93e4-5f571e91255a"];
+
+/// Returns whether the issuer belongs to Microsoft Entra ID.
+pub fn is_entra(issuer: &str) -> bool {
+    place_of(issuer).is_some_and(|place| is_among(&place, ENTRA))
+}
+
+/// Returns the claim that identifies a person at this issuer. Entra's `sub` differs for each application.
+pub fn default_subject_claim(issuer: &str) -> &'static str {
+    if is_entra(issuer) { "oid" } else { "sub" }
+}
+
+/// Checks that a provider with these required claims could not sign in the people of everybody.
+///
+/// # Errors
+///
+/// What is missing, as a sentence without a full stop.
+pub fn check_provider_width(
+    issuer: &str,
+    required: &BTreeMap<String, ClaimValue>,
+) -> Result<(), String> {
+    let Some(place) = place_of(issuer) else { return Ok(()) };
+    if is_among(&place, ENTRA) {
+        return check_entra_tenant(place.split('/').nth(1).unwrap_or_default());
+    }
+    let Some((name, _, pin)) = PUBLIC.iter().find(|(_, places, _)| is_among(&place, places)) else {
+        let shared = SharedIssuer::at(issuer).map(Customers::All);
+        return shared.map_or(Ok(()), |customers| customers.check_width(required));
+    };
+    let pins = |(claim, value): (&String, &ClaimValue)| {
+        [*pin, "sub"].contains(&&*split(claim).0)
+            && matches!(value, ClaimValue::Text(text) if !text.contains('*'))
+    };
+    match required.iter().any(pins) {
+        true => Ok(()),
+        false => Err(format!(
+            "Everybody can have an account at {name}, so required_claims needs `{pin}` with an exact \
+             value that is yours"
+        )),
+    }
+}
+
+/// Refuses `common`, `organizations`, `consumers`, and whatever else is not the id of one company's tenant.
+fn check_entra_tenant(tenant: &str) -> Result<(), String> {
+    let is_id = tenant.len() == 36 && tenant.chars().all(|c| c == '-' || c.is_ascii_hexdigit());
+    match is_id && !PERSONAL_TENANTS.contains(&tenant) {
+        true => Ok(()),
+        false => Err("An issuer of Entra must name the id of your own tenant, as in \
+                      https://login.microsoftonline.com/TENANT-ID/v2.0. With common or organizations, \
+                      the people of every company could sign in"
+            .into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::{super::identity::tests::identity, *};
+
+    #[test]
+    fn no_spelling_and_no_wide_claim_admits_the_people_of_everybody() {
+        let own = "https://login.microsoftonline.com/72f988bf-86f1-41af-91ab-2d7cd011db47/v2.0";
+        for (issuer, claims, fits) in [
+            ("https://accounts.google.com", json!({"hd": "acme.example"}), true),
+            ("https://accounts.google.com", json!({"/hd": "acme.example"}), true),
+            ("https://accounts.google.com", json!({"hd": "*"}), false),
+            ("https://accounts.google.com", json!({"email": "*@acme.example"}), false),
+            ("https://accounts.google.com", json!({"email_verified": true}), false),
+            ("HTTPS://Accounts.Google.com.:443//", json!({}), false),
+            ("https://token.actions.githubusercontent.com", json!({}), false),
+            ("https://login.microsoftonline.com/Common/v2.0", json!({"tid": "1"}), false),
+            ("https://login.microsoftonline.us/organizations/v2.0", json!({}), false),
+            ("https://login.microsoftonline.com/%63ommon/v2.0", json!({}), false),
+            ("https://login.microsoftonline.com/{tenantid}/v2.0", json!({}), false),
+            ("https://sts.windows.net/9188040D-6c67-4c5b-b112-36a304b66dad/", json!({}), false),
+            (own, json!({}), true),
+            ("https://acme.okta.com", json!({}), true),
+        ] {
+            let checked = check_provider_width(issuer, &identity(&claims));
+            assert_eq!(checked.is_ok(), fits, "{issuer} {claims}");
+        }
+        assert_eq!([own, "https://acme.okta.com"].map(default_subject_claim), ["oid", "sub"]);
+    }
+}

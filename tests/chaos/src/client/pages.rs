@@ -1,0 +1,94 @@
+//! A person at the pages of a node: signs in with a link, and consents. This module must not know which
+//! requests are sent when.
+
+use std::net::SocketAddr;
+
+use reqwest::{
+    RequestBuilder, Response, StatusCode, Url,
+    header::{COOKIE, LOCATION, SET_COOKIE},
+};
+
+use super::{
+    Api, READ_MAX,
+    oauth::{CHALLENGE, Host, REDIRECT, encoded},
+};
+
+/// Why a page has not given what the person wanted.
+#[derive(Debug)]
+pub enum Failure {
+    /// Nothing was written.
+    Refused,
+    /// The write can have happened.
+    Unknown,
+    /// An answer that the API does not specify.
+    Unexpected(String),
+}
+
+impl Api {
+    /// Presses the button on the page of a sign-in link. Returns the cookie of the session.
+    pub async fn sign_in(&self, node: SocketAddr, link: &str) -> Result<String, Failure> {
+        let link = Url::parse(link).map_err(|error| Failure::Unexpected(error.to_string()))?;
+        let form = [("secret", link.fragment().unwrap_or_default())];
+        let answer =
+            expect(self.post_form(node, "/sign-in/link", &form), StatusCode::SEE_OTHER).await?;
+        let cookie = answer.headers().get(SET_COOKIE).and_then(|it| it.to_str().ok());
+        let cookie = cookie.and_then(|it| it.split(';').next()).map(str::to_owned);
+        cookie.ok_or_else(|| Failure::Unexpected("a sign-in without a cookie".into()))
+    }
+
+    /// Opens the consent page, and allows what it proposes. Returns the code.
+    pub async fn consent(
+        &self,
+        node: SocketAddr,
+        host: &Host,
+        cookie: &str,
+    ) -> Result<String, Failure> {
+        let query = encoded(&[
+            ("response_type", "code"),
+            ("client_id", &host.client_id),
+            ("redirect_uri", REDIRECT),
+            ("code_challenge", CHALLENGE),
+            ("code_challenge_method", "S256"),
+            ("resource", &host.resource),
+        ]);
+        let path = format!("{}/oauth/authorize?{query}", host.issuer_path);
+        let open = self.client.get(format!("http://{node}{path}")).timeout(READ_MAX);
+        let page = match expect(open.header(COOKIE, cookie), StatusCode::OK).await {
+            Err(Failure::Unknown) => return Err(Failure::Refused),
+            page => page?.text().await.map_err(|_| Failure::Refused)?,
+        };
+        let mut form = inputs(&page);
+        form.push(("decision", "allow"));
+        let allow = self.post_form(node, &path, &form).header(COOKIE, cookie);
+        let answer = expect(allow, StatusCode::SEE_OTHER).await?;
+        code_in(&answer).ok_or_else(|| Failure::Unexpected("a consent without a code".into()))
+    }
+}
+
+async fn expect(request: RequestBuilder, wanted: StatusCode) -> Result<Response, Failure> {
+    let answer = match request.send().await {
+        Err(error) if error.is_connect() => return Err(Failure::Refused),
+        answer => answer.map_err(|_| Failure::Unknown)?,
+    };
+    match answer.status() {
+        status if status == wanted => Ok(answer),
+        StatusCode::TOO_MANY_REQUESTS => Err(Failure::Refused),
+        StatusCode::SERVICE_UNAVAILABLE => Err(Failure::Unknown),
+        status => Err(Failure::Unexpected(format!("{}: {status}", answer.url().path()))),
+    }
+}
+
+/// Returns the names and values of the inputs of a page. None of them needs an escape in HTML.
+fn inputs(page: &str) -> Vec<(&str, &str)> {
+    let tags = page.split("<input").skip(1).filter_map(|rest| rest.split('>').next());
+    tags.filter_map(|tag| attribute(tag, "name").zip(attribute(tag, "value"))).collect()
+}
+
+fn attribute<'a>(tag: &'a str, name: &str) -> Option<&'a str> {
+    tag.split_once(&format!(" {name}=\""))?.1.split('"').next()
+}
+
+fn code_in(redirect: &Response) -> Option<String> {
+    let url = Url::parse(redirect.headers().get(LOCATION)?.to_str().ok()?).ok()?;
+    url.query_pairs().find(|(name, _)| name == "code").map(|(_, code)| code.into_owned())
+}

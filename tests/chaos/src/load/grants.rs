@@ -1,0 +1,205 @@
+//! The steps that the clients with people share: register a host, sign in, consent, get tokens. This module
+//! must not know how a grant ends.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{
+    AGAIN, World,
+    pool::{Grant, Token},
+};
+use crate::{
+    client::{
+        TTL_S, Written,
+        oauth::{Exchange, Host, REDIRECT, claim, path_of},
+        pages::Failure,
+    },
+    history::{Answer, Credential, Event, Outcome, Span},
+};
+
+/// The number in the history of the agents of hosts and services, which nothing revokes.
+const LASTING_AGENT: u32 = u32::MAX;
+/// The only scope of the services.
+pub const SCOPE: &str = "tools.call";
+
+/// The service for which a service exchanges the tokens that it receives.
+const NEXT_SERVICE: &str = "https://storage.chaos.test";
+
+/// A person who has signed in.
+pub struct Person {
+    pub number: u32,
+    pub id: String,
+    cookie: String,
+    /// The consents that have created a grant, or can have.
+    pub consents: usize,
+}
+
+impl World {
+    /// Registers a service and a host for it. Returns `None` if the load stops first.
+    pub(super) async fn host(&self, rng: &mut fastrand::Rng) -> Option<Arc<Host>> {
+        let key = &self.api().api_key;
+        let body = json!({"name": "service", "owner": "chaos"});
+        let service = self.create(key, "/agents", &body, rng).await?;
+        let service = service.text("id").zip(service.text("secret_key"))?;
+        let body = json!({
+            "name": "host", "owner": "chaos", "public_client": true, "redirect_uris": [REDIRECT],
+        });
+        let client_id = self.create(key, "/agents", &body, rng).await?.text("id")?;
+        let (resource, issuer_path) = self.resource(&service.0, rng).await?;
+        Some(Arc::new(Host { client_id, issuer_path, resource, service }))
+    }
+
+    /// Returns the URL of a new resource, and the path of its issuer.
+    async fn resource(&self, agent: &str, rng: &mut fastrand::Rng) -> Option<(String, String)> {
+        let key = &self.api().api_key;
+        while !self.stopped() {
+            // A creation of unknown outcome can have taken its URL.
+            let url = format!("https://mcp-{}.chaos.test/mcp", self.pool().new_number());
+            let body = json!({
+                "identifier": url, "name": "Tools", "agent_id": agent, "token_ttl": TTL_S,
+                "scopes": [{"name": SCOPE}], "default_scope": [SCOPE],
+            });
+            let node = self.any_node(rng);
+            let made = self.post(key, node, "/resources", &body, &<_>::default()).await;
+            let path = format!("/v1/resources/{}/metadata", made.text("id").unwrap_or_default());
+            let read = self.api().read(key, self.network().api(node), &path).await;
+            let metadata = read.map_or(Value::Null, |(_, body)| body);
+            if let Some(issuer) = metadata["authorization_servers"][0].as_str() {
+                return Some((url, path_of(issuer)));
+            }
+            sleep(AGAIN).await;
+        }
+        None
+    }
+
+    /// Creates a local person, who signs in with the link. Returns `None` if the load stops first.
+    pub(super) async fn person(&self, rng: &mut fastrand::Rng) -> Option<Person> {
+        let body = json!({"name": "Chaos", "roles": ["member"]});
+        loop {
+            let made = self.create(&self.api().api_key, "/people", &body, rng).await?;
+            let (id, link) = made.text("id").zip(made.text("sign_in_url"))?;
+            let node = self.any_node(rng);
+            match self.api().sign_in(self.network().api(node), &link).await {
+                Ok(cookie) => {
+                    return Some(Person {
+                        number: self.pool().new_number(),
+                        id,
+                        cookie,
+                        consents: 0,
+                    });
+                }
+                Err(failure) => self.pause_after(node, failure).await,
+            }
+        }
+    }
+
+    /// Lets the person consent at any node. Returns the code.
+    pub(super) async fn code(
+        &self,
+        host: &Host,
+        person: &mut Person,
+        rng: &mut fastrand::Rng,
+    ) -> Option<String> {
+        let node = self.any_node(rng);
+        let code = self.api().consent(self.network().api(node), host, &person.cookie).await;
+        person.consents += usize::from(!matches!(code, Err(Failure::Refused)));
+        match code {
+            Ok(code) => Some(code),
+            Err(failure) => {
+                self.pause_after(node, failure).await;
+                None
+            }
+        }
+    }
+
+    async fn pause_after(&self, node: u64, failure: Failure) {
+        if let Failure::Unexpected(answer) = failure {
+            let at = self.recorder().now();
+            self.recorder().record(Event::Unclassifiable { at, node, answer });
+        }
+        sleep(AGAIN).await;
+    }
+
+    /// Lets the person consent, and the host use the code. Only a refused request is repeated, because a
+    /// second use would end the grant.
+    pub(super) async fn grant(
+        &self,
+        host: &Arc<Host>,
+        person: &mut Person,
+        rng: &mut fastrand::Rng,
+    ) -> Option<Grant> {
+        let from = self.recorder().now();
+        let code = self.code(host, person, rng).await?;
+        let (node, written) = loop {
+            let node = self.any_node(rng);
+            let written = self.api().redeem(self.network().api(node), host, &code).await;
+            self.record_unexpected(node, &written);
+            if written.outcome != Outcome::Refused || is_invalid_grant(&written) || self.stopped() {
+                break (node, written);
+            }
+            sleep(AGAIN).await;
+        };
+        let id = claim(&written.text("access_token")?, "grant_id")?;
+        let (number, refresh_token) = (self.pool().new_number(), written.text("refresh_token")?);
+        let grant = Grant { number, id, host: Arc::clone(host), refresh_token };
+        self.pool().grants.push(grant.clone());
+        let credential = Some((number, Credential::Grant { person: person.number }));
+        let span = self.recorder().since(from);
+        self.recorder().record(Event::Issued { node, span, outcome: Outcome::Done, credential });
+        Some(grant)
+    }
+
+    /// Verifies a grant by refreshing it at `node`, and records the answer.
+    pub async fn refresh(&self, node: u64, grant: &Grant) -> (Answer, Written) {
+        let (from, address) = (self.recorder().now(), self.network().api(node));
+        let written = self.api().refresh(address, &grant.host, &grant.refresh_token).await;
+        let said = match (written.outcome, written.body["error"].as_str()) {
+            (Outcome::Done, _) => Answer::Valid,
+            (Outcome::Unknown, _) | (_, None) => Answer::Missing,
+            (_, Some("invalid_grant")) => Answer::Dead,
+            (_, Some("temporarily_unavailable" | "slow_down")) => Answer::Refused,
+            _ => Answer::Wrong,
+        };
+        self.record_answers(node, from, vec![grant.number], &[said], written.unexpected.clone());
+        (said, written)
+    }
+
+    /// Returns a new token of the grant, and a chain of up to `depth` more that the service derives from it.
+    pub(super) async fn chain(&self, grant: &Grant, depth: usize, node: u64) -> Vec<Token> {
+        let from = self.recorder().now();
+        let (_, written) = self.refresh(node, grant).await;
+        let first = self.received(node, self.recorder().since(from), &written, grant.number);
+        let mut chain = Vec::from_iter(first);
+        for _ in 0..depth {
+            let Some(parent) = chain.last() else { break };
+            let request = Exchange {
+                client: &grant.host.service,
+                token: &parent.text,
+                may_act: None,
+                resource: Some(NEXT_SERVICE),
+            };
+            let from = self.recorder().now();
+            let written = self.api().exchange(self.network().api(node), &request).await;
+            self.record_unexpected(node, &written);
+            chain.extend(self.received(node, self.recorder().since(from), &written, parent.number));
+        }
+        chain
+    }
+
+    /// Records the token of an answer, which derives from the credential `parent`.
+    fn received(&self, node: u64, span: Span, written: &Written, parent: u32) -> Option<Token> {
+        let (text, id) = written.text("access_token").zip(written.text("token_id"))?;
+        let token = self.pool().add_token(LASTING_AGENT, id, &text)?;
+        let (agent, signed_by) = (token.agent, token.signed_by);
+        let credential = Credential::Token { agent, signed_by, parent: Some(parent) };
+        let credential = Some((token.number, credential));
+        self.recorder().record(Event::Issued { node, span, outcome: Outcome::Done, credential });
+        Some(token)
+    }
+}
+
+fn is_invalid_grant(written: &Written) -> bool {
+    written.body["error"] == "invalid_grant"
+}

@@ -1,0 +1,105 @@
+//! Clients that play the life of a person: many consents, chains of tokens, the end of one grant, and a
+//! suspension at one node. This module must not know the right answers.
+
+use std::{sync::Arc, time::Duration};
+
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::{task::JoinSet, time::sleep};
+
+use super::{
+    AGAIN, World,
+    pool::{Grant, Token},
+    verifying::BATCH,
+};
+use crate::history::{Event, Outcome, Target};
+
+/// The number of consents of the people of each client. A person can have 100 grants, and a further consent
+/// would end one of them.
+pub const GRANTS: [usize; 2] = [100, 3];
+/// The most tokens that derive from the first one of a chain.
+const DEPTH_MAX: usize = 2;
+/// The pause for each consent between two people, which bounds the grants that the final checks refresh.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Lets one person after the other consent this many times and leave, until the load stops.
+pub async fn come_and_leave(world: World, consents: usize, mut rng: fastrand::Rng) {
+    let Some(host) = world.host(&mut rng).await else { return };
+    while let Some(mut person) = world.person(&mut rng).await {
+        let mut grants = Vec::new();
+        while person.consents < consents && !world.stopped() {
+            grants.extend(world.grant(&host, &mut person, &mut rng).await);
+        }
+        let suspension = Revoke {
+            target: Target::Person(person.number),
+            method: Method::PATCH,
+            path: format!("/people/{}", person.id),
+            body: Some(json!({"status": "suspended"})),
+        };
+        if let Some(grant) = grants.pop() {
+            let (target, path) =
+                (Target::Credential(grant.number), format!("/grants/{}", grant.id));
+            let deletion = Revoke { target, method: Method::DELETE, path, body: None };
+            end(&world, &deletion, &[grant], &mut rng).await;
+        }
+        end(&world, &suspension, &grants, &mut rng).await;
+        for _ in (0..consents).take_while(|_| !world.stopped()) {
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+/// A request that ends grants.
+struct Revoke {
+    target: Target,
+    method: Method,
+    path: String,
+    body: Option<Value>,
+}
+
+/// Ends grants that have fresh chains, and asks every node about them. Older tokens would prove little,
+/// because other clients revoke a signing key every few seconds.
+async fn end(world: &World, revoke: &Revoke, grants: &[Grant], rng: &mut fastrand::Rng) {
+    let tokens = chains(world, grants, rng).await;
+    let tokens: Vec<(u32, Arc<str>)> = tokens.into_iter().map(|it| (it.number, it.text)).collect();
+    world.pool().add_dead(tokens.iter().cloned());
+    if !send(world, revoke, rng).await {
+        return;
+    }
+    tokens.chunks(BATCH).for_each(|batch| world.probe(batch, None));
+    for node in world.nodes() {
+        let Some(grant) = rng.choice(grants) else { return };
+        world.refresh(node, grant).await;
+    }
+}
+
+/// Builds a chain for each grant, all at the same time, each at any node.
+async fn chains(world: &World, grants: &[Grant], rng: &mut fastrand::Rng) -> Vec<Token> {
+    let mut chains = JoinSet::new();
+    for grant in grants {
+        let (world, grant) = (world.clone(), grant.clone());
+        let (depth, node) = (rng.usize(1..=DEPTH_MAX), world.any_node(rng));
+        chains.spawn(async move { world.chain(&grant, depth, node).await });
+    }
+    chains.join_all().await.concat()
+}
+
+/// Sends the revoke to any node until one acknowledges it. Returns false if the load stops first, or if an
+/// attempt of unknown outcome has deleted the grant.
+async fn send(world: &World, revoke: &Revoke, rng: &mut fastrand::Rng) -> bool {
+    let (api, recorder) = (world.api(), world.recorder());
+    let Revoke { target, method, path, body } = revoke;
+    loop {
+        let (node, from) = (world.any_node(rng), recorder.now());
+        let address = world.network().api(node);
+        let written = api.write(&api.api_key, method.clone(), address, path, body.as_ref()).await;
+        let (span, outcome) = (recorder.since(from), written.outcome);
+        recorder.record(Event::Revoked { node, span, outcome, target: *target });
+        world.record_unexpected(node, &written);
+        let cannot_repeat = outcome == Outcome::Unknown && method == Method::DELETE;
+        if outcome == Outcome::Done || cannot_repeat || world.stopped() {
+            return outcome == Outcome::Done;
+        }
+        sleep(AGAIN).await;
+    }
+}

@@ -1,0 +1,97 @@
+//! A client that sends the same request to several nodes at once: a code, a single-use token, a refresh. This
+//! module must not know how many can succeed.
+
+use std::{collections::HashSet, sync::Arc, time::Duration};
+
+use serde_json::json;
+use tokio::{task::JoinSet, time::sleep};
+
+use super::{World, grants::SCOPE, pool::Grant};
+use crate::{
+    checker::people::RACING_REFRESHES,
+    client::{Extra, Written, oauth::Host},
+    history::{Event, Race},
+};
+
+/// The nodes that get the same code or token.
+const NODES: usize = 3;
+/// The consents of one person: far fewer than the limit, at which a consent ends another grant.
+const CONSENTS: usize = 20;
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Runs the three races in turn until the load stops.
+pub async fn race(world: World, mut rng: fastrand::Rng) {
+    let Some(host) = world.host(&mut rng).await else { return };
+    while let Some(mut person) = world.person(&mut rng).await {
+        while person.consents < CONSENTS && !world.stopped() {
+            if let Some(code) = world.code(&host, &mut person, &mut rng).await {
+                race_code(&world, &host, code, &mut rng).await;
+            }
+            if let Some(grant) = world.grant(&host, &mut person, &mut rng).await {
+                race_refreshes(&world, grant, &mut rng).await;
+            }
+            race_single_use(&world, &host, &mut rng).await;
+            sleep(PAUSE).await;
+        }
+    }
+}
+
+async fn race_code(world: &World, host: &Arc<Host>, code: String, rng: &mut fastrand::Rng) {
+    let send = |world: World, node| {
+        let (host, code) = (Arc::clone(host), code.clone());
+        async move {
+            let written = world.api().redeem(world.network().api(node), &host, &code).await;
+            world.record_unexpected(node, &written);
+            written
+        }
+    };
+    at_once(world, Race::Code, NODES, rng, send).await;
+}
+
+async fn race_refreshes(world: &World, grant: Grant, rng: &mut fastrand::Rng) {
+    let send = |world: World, node| {
+        let grant = grant.clone();
+        async move { world.refresh(node, &grant).await.1 }
+    };
+    at_once(world, Race::Refresh, RACING_REFRESHES, rng, send).await;
+}
+
+async fn race_single_use(world: &World, host: &Host, rng: &mut fastrand::Rng) {
+    let (agent, target) = (&host.service.0, &host.resource);
+    let body =
+        json!({"agent_id": agent, "scope": [SCOPE], "target_service": target, "single_use": true});
+    let Some(issued) = world.create(&world.api().api_key, "/tokens", &body, rng).await else {
+        return;
+    };
+    let send = |world: World, node| {
+        let attempt = format!("{:032x}", fastrand::u128(..));
+        let body =
+            json!({"token": issued.body["token"], "target_service": target, "attempt_id": attempt});
+        async move {
+            world
+                .post(&world.api().api_key, node, "/tokens/consume", &body, &Extra::default())
+                .await
+        }
+    };
+    at_once(world, Race::SingleUseToken, NODES, rng, send).await;
+}
+
+/// Sends `count` requests at the same time, to different nodes as far as possible, and records the result.
+async fn at_once<F: Future<Output = Written> + Send + 'static>(
+    world: &World,
+    race: Race,
+    count: usize,
+    rng: &mut fastrand::Rng,
+    send: impl Fn(World, u64) -> F,
+) {
+    let mut nodes = world.nodes();
+    rng.shuffle(&mut nodes);
+    let requests = nodes.into_iter().cycle().take(count).map(|node| send(world.clone(), node));
+    let answers = requests.collect::<JoinSet<_>>().join_all().await;
+    let has_won = |it: &&Written| it.body["valid"] == true || it.body["access_token"].is_string();
+    let winners = answers.iter().filter(has_won).count();
+    let refresh_tokens: HashSet<_> =
+        answers.iter().filter_map(|it| it.text("refresh_token")).collect();
+    let (at, refresh_tokens) = (world.recorder().now(), refresh_tokens.len());
+    world.recorder().record(Event::Raced { at, race, winners, refresh_tokens });
+}

@@ -1,0 +1,19 @@
+//! People: sign-in, roles, MCP hosts, approvals of single actions, and offboarding.
+
+mod actions;
+mod approvers;
+mod clients;
+mod consent;
+mod grant_clients;
+pub mod grants;
+pub mod host;
+mod learner;
+mod leaving;
+pub mod provider;
+mod provider_settings;
+mod roles;
+pub mod scim;
+mod scim_people;
+mod sessions;
+mod sign_in;
+pub mod support;

@@ -1,0 +1,45 @@
+// Runs the code flow with openid-client as a client with a secret, refreshes, and requests a token for one action. It
+// prints the address of the consent page, and reads the address to which the browser was sent.
+
+import assert from "node:assert/strict";
+import { createInterface } from "node:readline";
+import * as client from "openid-client";
+
+const { AUTHRAI_ISSUER, CLIENT_ID, CLIENT_SECRET, REDIRECT_URI, MCP_URL } = process.env;
+const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const options = { algorithm: "oauth2", execute: [client.allowInsecureRequests] };
+const config = await client.discovery(new URL(AUTHRAI_ISSUER), CLIENT_ID, CLIENT_SECRET, undefined, options);
+assert.ok(config.serverMetadata().supportsPKCE());
+
+const checks = { pkceCodeVerifier: client.randomPKCECodeVerifier(), expectedState: client.randomState() };
+const url = client.buildAuthorizationUrl(config, {
+  redirect_uri: REDIRECT_URI,
+  code_challenge: await client.calculatePKCECodeChallenge(checks.pkceCodeVerifier),
+  code_challenge_method: "S256",
+  state: checks.expectedState,
+  resource: MCP_URL,
+});
+console.log(url.href);
+const callback = new URL((await input.next()).value);
+
+const mixedUp = new URL(callback);
+mixedUp.searchParams.set("iss", "https://other.example");
+await assert.rejects(client.authorizationCodeGrant(config, mixedUp, checks), { code: "OAUTH_INVALID_RESPONSE" });
+const first = await client.authorizationCodeGrant(config, callback, checks, { resource: MCP_URL });
+const second = await client.refreshTokenGrant(config, first.refresh_token);
+assert.notEqual(second.access_token, first.access_token);
+assert.deepEqual([first.scope, second.scope], ["files.read", "files.read"]);
+assert.ok((await client.tokenIntrospection(config, first.access_token)).active);
+
+const forAction = (details) =>
+  client.clientCredentialsGrant(config, { resource: MCP_URL, authorization_details: JSON.stringify(details) });
+const details = [{ type: "file_access", path: "report.txt" }];
+const detailed = await forAction(details);
+assert.deepEqual(detailed.authorization_details, details);
+assert.ok(!(await client.tokenIntrospection(config, detailed.access_token)).active);
+await assert.rejects(forAction([{ path: "without a type" }]), { error: "invalid_authorization_details" });
+
+// A second use of the code ends the grant.
+await assert.rejects(client.authorizationCodeGrant(config, callback, checks), { error: "invalid_grant" });
+assert.ok(!(await client.tokenIntrospection(config, second.access_token)).active);
+console.log("passed");

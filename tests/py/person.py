@@ -1,0 +1,46 @@
+"""What a person does in the browser."""
+
+import os
+from pathlib import Path
+
+from playwright.sync_api import expect
+
+# The address of a consent page, in the output of a client.
+CONSENT_URL = r"(http://\S+/oauth/authorize\?\S+)\s"
+
+
+def press(page, name):
+    """Presses a button, and waits for the page that follows."""
+    with page.expect_navigation():
+        page.get_by_role("button", name=name).click()
+
+
+def open_link(page, url):
+    """Signs in with a link."""
+    page.goto(url)
+    press(page, "Sign in")
+
+
+def sign_in(node, page, roles=("member",), name="Ada Lovelace"):
+    """Signs a new local person in, and returns that person."""
+    person = node.post("/v1/people", {"name": name, "email": "ada@example.com", "roles": roles}, 201)
+    open_link(page, person["sign_in_url"])
+    return person
+
+
+def consent(page, url):
+    """Allows a request, and returns the address to which the browser is sent."""
+    page.goto(url)
+    assert page.get_by_role("button", name="Allow").count(), page.inner_text("body")
+    with page.expect_request(lambda request: request.redirected_from) as redirect:
+        press(page, "Allow")
+    return redirect.value.url
+
+
+def look_at(page, name, *texts):
+    """Asserts that the page shows the texts and fits its window. Saves a picture if SCREENSHOTS names a folder."""
+    if folder := os.environ.get("SCREENSHOTS"):
+        page.screenshot(path=Path(folder) / f"{name}.png", full_page=True)
+    for text in texts:
+        expect(page.locator("body")).to_contain_text(text)
+    assert page.evaluate("document.documentElement.scrollWidth") <= page.viewport_size["width"], name

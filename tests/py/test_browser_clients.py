@@ -1,0 +1,122 @@
+"""OAuth and MCP clients of others get a person's consent in Chromium.
+
+The program of each MCP client prints the address of the consent page, and reads the address to which the browser was
+sent. It calls the tool before and after a refresh, and prints the answer and its token each time. After the line
+`suspended` it calls the tool again, and prints `refused` if that fails.
+"""
+
+import json
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import jwt
+import pytest
+import requests
+
+from conftest import TIMEOUT_S, free_port, running_node
+from dialogue import talking_to
+from mcp_server import register, serving
+from person import CONSENT_URL, consent, sign_in
+from raw_server import certificate, response, serve
+
+SCRIPTS = Path(__file__).parents[1] / "js"
+PYTHON_CLIENT = [sys.executable, "-B", Path(__file__).with_name("mcp_browser_client.py")]
+MCP_CLIENTS = {
+    "python": [*PYTHON_CLIENT, "sdk"],
+    "fastmcp": [*PYTHON_CLIENT, "fastmcp"],
+    "typescript-1": ["node", "mcp-browser-client.mjs", "sdk"],
+    "typescript-2": ["node", "mcp-browser-client.mjs", "client"],
+    "rust": [os.environ["RMCP_CLIENT"]],
+}
+
+
+@pytest.fixture(scope="module")
+def ca(tmp_path_factory):
+    return certificate(tmp_path_factory.mktemp("ca"), "clients")
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory, ca):
+    with running_node(tmp_path_factory.mktemp("node"), AUTHRAI_OUTBOUND__CA_FILE=str(ca[0])) as node:
+        yield node
+
+
+@pytest.fixture(scope="module")
+def folder(node, tmp_path_factory):
+    folder = register(node, tmp_path_factory.mktemp("clients"))
+    for script in SCRIPTS.glob("*.mjs"):
+        shutil.copy(script, folder)
+    return folder
+
+
+@pytest.fixture(scope="module")
+def server(folder):
+    """The URL of a protected MCP server."""
+    with serving(folder, "typescript") as url:
+        yield url
+
+
+@pytest.fixture(scope="module")
+def redirect():
+    """An address at which the browser finds a page."""
+    return serve(response(b"done")) + "/callback"
+
+
+@pytest.fixture(scope="module")
+def document(ca):
+    """The URL of a Client ID Metadata Document, which names no port for its redirect."""
+
+    def answer(url):
+        metadata = {"client_name": "Judge", "redirect_uris": ["http://localhost/callback"]}
+        body = {"client_id": f"{url}/client.json", "token_endpoint_auth_method": "none", **metadata}
+        return response(json.dumps(body).encode(), headers="Content-Type: application/json\r\n")
+
+    return serve(answer, certificate(ca[0].parent, "document", ca)) + "/client.json"
+
+
+@pytest.mark.parametrize("way", ["document", "registration"])
+@pytest.mark.parametrize("name", MCP_CLIENTS)
+def test_an_mcp_client_works_until_its_person_is_suspended(name, way, node, page, folder, server, redirect, document):
+    person = sign_in(node, page)["id"]
+    variables = {"MCP_URL": server, "REDIRECT_URI": redirect, "BROWSER": "echo"}
+    if way == "document":
+        variables["DOCUMENT_URL"] = document
+    with talking_to(MCP_CLIENTS[name], folder, **variables) as client:
+        client.enter(consent(page, client.expect("^" + CONSENT_URL)[1]))
+        tokens = {client.expect(r"^report\.txt (\S+)\n")[1] for _ in range(2)}
+        (grant,) = node.call("GET", "/v1/grants", params={"person_id": person}).json()["data"]
+        assert (grant["client_id"] == document) == (way == "document")
+        claims = [jwt.decode(token, options={"verify_signature": False}) for token in tokens]
+        assert [(it["sub"], it["grant_id"]) for it in claims] == [(person, grant["id"])] * 2
+
+        assert node.call("PATCH", f"/v1/people/{person}", json={"status": "suspended"}).status_code == 200
+        for token in tokens:
+            answer = requests.post(server, headers={"Authorization": f"Bearer {token}"}, timeout=TIMEOUT_S)
+            assert answer.status_code == 401
+        client.enter("suspended")
+        client.expect("^refused")
+
+
+@pytest.mark.parametrize("script", ["oauth4webapi-code.mjs", "openid-client-code.mjs"])
+def test_an_oauth_library_passes_the_code_flow(script, node, page, folder, server, redirect):
+    sign_in(node, page)
+    agent = node.agent(redirect_uris=[redirect], public_client=script.startswith("oauth4webapi"))
+    variables = {"AUTHRAI_ISSUER": node.url, "MCP_URL": server, "REDIRECT_URI": redirect}
+    variables |= {"CLIENT_ID": agent["id"], "CLIENT_SECRET": agent.get("secret_key") or ""}
+    with talking_to(["node", script], folder, **variables) as client:
+        client.enter(consent(page, client.expect(CONSENT_URL)[1]))
+        client.expect("^passed")
+
+
+def test_the_conformance_suite_of_mcp_passes_every_check(node, page, folder, tmp_path):
+    sign_in(node, page)
+    agent = node.agent(redirect_uris=["http://127.0.0.1/callback"], public_client=True)["id"]
+    command = ["node_modules/.bin/conformance", "authorization", "--url", node.url, "--client-id", agent]
+    with talking_to([*command, "--port", str(free_port()), "--output-dir", tmp_path], folder) as suite:
+        consent(page, suite.expect(CONSENT_URL)[1])
+        suite.expect(r"Total: \d+ passed")
+    checks = [check for path in tmp_path.rglob("checks.json") for check in json.loads(path.read_text())]
+    assert [check for check in checks if check["status"] != "SUCCESS"] == []
+    assert {"authorization-server-metadata-cimd", "authorization-code-grant"} <= {check["id"] for check in checks}

@@ -1,0 +1,104 @@
+"""Runs docs/connect-mcp-hosts.md with real MCP hosts, as far as they work without their language models."""
+
+import json
+import os
+import re
+
+import pytest
+
+from conftest import free_port, run_shell
+from dialogue import talking_to
+from mcp_server import blocks, register, serving
+from person import CONSENT_URL, consent, open_link
+from raw_server import response, serve
+
+PAGE = "connect-mcp-hosts.md"
+_, INSPECTOR, CLAUDE, CODEX, GEMINI, END, PIN = blocks("sh", PAGE)
+GEMINI_SETTINGS = {
+    "general": {"enableAutoUpdate": False, "enableAutoUpdateNotification": False},
+    "privacy": {"usageStatisticsEnabled": False},
+    "security": {"auth": {"selectedType": "gemini-api-key"}, "folderTrust": {"enabled": False}},
+}
+# The input field of Gemini CLI completes typed commands unpredictably. With this setting, it logs in when it starts.
+GEMINI_LOGIN = """
+jq '.mcpServers.files.oauth.enabled = true' .gemini/settings.json > changed
+mv changed .gemini/settings.json
+gemini --prompt hello || gemini mcp list
+"""
+
+
+@pytest.fixture(scope="module")
+def folder(node, tmp_path_factory):
+    """The files of the page, while its server runs."""
+    folder = register(node, tmp_path_factory.mktemp("hosts"), PAGE)
+    done = run_shell(node, PIN, folder)
+    assert done.returncode == 0, done.stderr
+    with serving(folder, "python", PAGE):
+        yield folder
+
+
+@pytest.fixture(scope="module")
+def page(node, browser):
+    """A tab of the person whose link `authrai dev` has printed."""
+    page = browser.new_page()
+    open_link(page, node.sign_in_url)
+    return page
+
+
+@pytest.fixture
+def start(folder, tmp_path):
+    """Returns a function that runs commands of the page. The program that would open a browser prints the URL."""
+    (tmp_path / "xdg-open").write_text('#!/bin/sh\necho "$1" > "$OUR_TERMINAL"\n')
+    (tmp_path / "xdg-open").chmod(0o755)
+    path = f"{tmp_path}:{os.environ['NODE_PACKAGES']}/node_modules/.bin:{os.environ['PATH']}"
+
+    def start(script, **env):
+        command = ["bash", "-ec", "export OUR_TERMINAL=$(tty)\n" + script.replace("127.0.0.1:8000", folder.name)]
+        return talking_to(command, tmp_path, PATH=path, BROWSER="true", **env)
+
+    return start
+
+
+def test_the_inspector_calls_the_tool_as_the_person_until_the_grant_ends(node, page, start, tmp_path):
+    callback = f"http://127.0.0.1:{free_port()}/oauth/callback"
+    with start(INSPECTOR * 2, MCP_OAUTH_CALLBACK_URL=callback, MCP_INSPECTOR_SECRET_STORE="file") as host:
+        consent(page, host.expect(CONSENT_URL)[1])
+        person = page.request.get(f"{node.url}/v1/me").json()["id"]
+        for _ in range(2):
+            host.expect(f"report.txt of {person}")
+    done = run_shell(node, END, tmp_path)
+    assert done.returncode == 0 and "MCP Inspector" in done.stdout, done.stderr
+    with start(INSPECTOR, MCP_OAUTH_CALLBACK_URL=callback, MCP_INSPECTOR_SECRET_STORE="file") as host:
+        host.expect(CONSENT_URL)
+
+
+def test_claude_code_logs_in_and_connects(page, start):
+    with start(CLAUDE, CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC="1") as host:
+        consent(page, host.expect(CONSENT_URL)[1])
+        host.expect('Authenticated with "files"')
+        host.expect(r"^files:.*✔ ?Connected")
+
+
+def test_codex_logs_in(page, start):
+    with start(CODEX) as host:
+        consent(page, host.expect(CONSENT_URL)[1])
+        host.expect("Successfully logged in")
+
+
+def test_gemini_cli_logs_in_and_connects(page, start, tmp_path):
+    (tmp_path / ".gemini").mkdir()
+    (tmp_path / ".gemini/settings.json").write_text(json.dumps(GEMINI_SETTINGS))
+    # No request for the model leaves this machine.
+    model = serve(response(b"{}", "400 Bad Request"))
+    with start(GEMINI + GEMINI_LOGIN, GEMINI_API_KEY="unused", GOOGLE_GEMINI_BASE_URL=model) as host:
+        host.expect(r"\[Y/n\]")
+        host.enter("y")
+        consent(page, host.expect(CONSENT_URL)[1])
+        host.expect(r"files:.* - Connected")
+
+
+def test_the_settings_for_editors_name_the_registered_server():
+    (resource,) = re.findall(r"resource create (\S+)", blocks("sh", PAGE)[0])
+    for settings in blocks("json", PAGE):
+        (servers,) = json.loads(settings).values()
+        assert servers["files"]["url"] == resource

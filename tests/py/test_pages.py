@@ -1,0 +1,100 @@
+"""The pages for people fit a phone, whatever strangers write on them. Consent and approval need no script."""
+
+from urllib.parse import parse_qs, urlencode, urlparse
+
+import pytest
+import requests
+
+from conftest import TIMEOUT_S
+from person import look_at, press
+from raw_server import response, serve
+
+RESOURCE = "https://files.example.com/mcp"
+SCOPES = {"files.read": "List and read your files", "files.share": "Share a file", "files.delete": "Delete files"}
+# Each test runs with ordinary names, and with a word that is wider than the page.
+NAMES = {"ordinary": "Cursor", "long": "W" * 100}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def tenant(node):
+    scopes = [{"name": name, "description": description} for name, description in SCOPES.items()]
+    node.post("/v1/resources", {"identifier": RESOURCE, "name": "Files", "scopes": scopes}, 201)
+    for name, effect, scope in (("Sharing", "require_approval", "files.share"), ("Keep files", "deny", "files.delete")):
+        node.post("/v1/policies", {"name": name, "rules": [{"effect": effect, "scopes": [scope]}]}, 201)
+
+
+@pytest.fixture
+def plain_page(browser):
+    """A tab as wide as a phone, in which no script runs."""
+    with browser.new_context(viewport={"width": 380, "height": 760}, java_script_enabled=False) as context:
+        yield context.new_page()
+
+
+def new_link(node, role):
+    return node.post("/v1/people", {"name": "Ada Lovelace", "roles": [role]}, 201)["sign_in_url"]
+
+
+def open_as(node, page, url, role):
+    """Opens a page, which first asks for a sign-in."""
+    page.goto(url)
+    look_at(page, "sign-in", "Sign in")
+    page.get_by_label("Paste your sign-in link").fill(new_link(node, role))
+    press(page, "Sign in")
+
+
+def test_a_link_works_once_and_only_its_button_uses_it(node, page):
+    link = new_link(node, "member")
+    page.goto(link)
+    look_at(page, "link", "Sign in with your link")
+    assert page.request.get(f"{node.url}/v1/me").status == 401
+    press(page, "Sign in")
+    assert page.request.get(f"{node.url}/v1/me").status == 200
+    page.goto(link)
+    press(page, "Sign in")
+    look_at(page, "link-used", "link does not work")
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_person_consents_and_denies_without_a_script(name, node, plain_page):
+    page, redirect = plain_page, serve(response(b"done")) + "/callback"
+    metadata = {"client_name": NAMES[name], "redirect_uris": [redirect]}
+    client = requests.post(f"{node.url}/oauth/register", json=metadata, timeout=TIMEOUT_S).json()["client_id"]
+    query = {"response_type": "code", "client_id": client, "redirect_uri": redirect, "scope": " ".join(SCOPES)}
+    query |= {"code_challenge": "A" * 43, "code_challenge_method": "S256", "state": "1"}
+    url = f"{node.url}/oauth/authorize?{urlencode(query)}"
+
+    open_as(node, page, url, "member")
+    facts = ("Ada Lovelace", "not verified", urlparse(redirect).netloc, RESOURCE, *SCOPES.values())
+    look_at(page, f"consent-{name}", *facts, "asks each time", "Keep files")
+    press(page, "Allow")
+    assert parse_qs(urlparse(page.url).query).keys() == {"code", "state", "iss"}
+    page.goto(url)
+    press(page, "Deny")
+    assert parse_qs(urlparse(page.url).query) == {"error": ["access_denied"], "state": ["1"], "iss": [node.url]}
+
+    page.goto(f"{node.url}/oauth/authorize?" + urlencode(query | {"redirect_uri": f"https://a.example/{NAMES[name]}"}))
+    look_at(page, f"consent-error-{name}", "redirect")
+    assert page.url.startswith(node.url)
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
+    page, word = plain_page, NAMES[name]
+    details = [{"type": "share", "file": f"report for {word}.pdf", "with": {"name": word, "days": 7}}]
+    request = {"agent_id": node.agent(name=word)["id"], "scope": ["files.share"], "target_service": RESOURCE}
+    request |= {"intent": f"{word} needs the report", "authorization_details": details, "single_use": True}
+    first, second = (node.post("/v1/tokens", request | {"ttl": ttl}, 202) for ttl in (60, 120))
+
+    open_as(node, page, first["approval_url"], "approver")
+    look_at(page, f"approval-{name}", "Approve this action?", f"report for {word}.pdf", "files.share")
+    press(page, "Approve")
+    look_at(page, f"approval-approved-{name}", "Approved by Ada Lovelace")
+    page.goto(second["approval_url"])
+    page.get_by_role("link", name="Deny").click()
+    look_at(page, f"approval-deny-{name}", "Deny this request?")
+    press(page, "Deny")
+    statuses = [node.call("GET", f"/v1/approvals/{it['approval_id']}").json()["status"] for it in (first, second)]
+    assert statuses == ["approved", "denied"]
+
+    page.goto(f"{node.url}/approvals/{word}")
+    look_at(page, f"error-{name}", "approval")
