@@ -48,6 +48,12 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
             let count = if path.starts_with("/v1/policies") { 33_000 } else { 2_500 };
             let refused = send(caller, method.clone(), &path, objects(count)).await;
             assert!(refused.text.contains("too many values"), "{method} {path}: {}", refused.text);
+            if path.starts_with("/oauth/") {
+                assert_eq!(refused.expect(400)["error"], "invalid_client_metadata");
+                let refused = send(caller, method, &path, deep.clone()).await.expect(400);
+                assert!(text(&refused, "error_description").contains("levels deep"), "{path}");
+                continue;
+            }
             assert_eq!(refused.expect(422)["errors"][0]["field"], "token");
             let refused = send(caller, method, &path, deep.clone()).await;
             assert!(text(&refused.expect(400), "detail").contains("levels deep"), "{path}");

@@ -11,6 +11,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, Caller, TestNode, text};
+use crate::people::support::Person;
 
 /// Sends these bytes as JSON.
 async fn send_raw(caller: &Caller, path: &str, body: Vec<u8>) -> Answer {
@@ -178,9 +179,11 @@ async fn descriptions_and_intents_can_have_several_lines_but_no_other_control_ch
 #[tokio::test]
 async fn an_unknown_query_parameter_is_a_422_on_every_method() {
     let node = TestNode::start().await;
+    let person = Person::new(&node.api, "Sam", &["member"]).await.browser.caller("live");
     let routes = authrai::api::route_table();
     for route in routes.iter().filter(|route| route.path.starts_with("/v1/")) {
         let caller = if route.access.operator { &node.operator } else { &node.api };
+        let caller = if route.path.starts_with("/v1/me") { &person } else { caller };
         let path = route.path.replace(['{', '}'], "");
         let method: Method = route.method.parse().expect("a method");
         let answer = caller.send(method, &format!("{path}?dry_run=true"), Some(&json!({}))).await;

@@ -51,7 +51,7 @@ fn changed(route: &str, mut body: Value) -> Value {
         "/v1/policies/apply" => ("changes", json!([])),
         "/v1/resources" => ("identifier", json!("https://b.example")),
         "/v1/tokens" => ("intent", json!("other")),
-        "/v1/trusted-issuers" => ("issuer", json!("https://b.example")),
+        "/v1/trusted-issuers" | "/v1/identity-providers" => ("issuer", json!("https://b.example")),
         "/v1/webhooks" => ("description", json!("other")),
         _ => ("name", json!("other")),
     };
@@ -60,7 +60,8 @@ fn changed(route: &str, mut body: Value) -> Value {
 }
 
 /// The routes that accept each name or URL once.
-const UNIQUE: [&str; 3] = ["/v1/domains", "/v1/resources", "/v1/trusted-issuers"];
+const UNIQUE: [&str; 4] =
+    ["/v1/domains", "/v1/identity-providers", "/v1/resources", "/v1/trusted-issuers"];
 
 #[tokio::test]
 async fn creating_requests_with_the_same_key_run_once_and_get_the_same_response() {
@@ -80,6 +81,11 @@ async fn creating_requests_with_the_same_key_run_once_and_get_the_same_response(
     let issuer = json!({"name": "a", "kind": "workload", "issuer": "https://a.example"});
     let resource =
         json!({"name": "a", "identifier": "https://a.example", "scopes": [{"name": "a"}]});
+    let provider = json!({"name": "a", "issuer": "https://a.example"});
+    let other = json!({"name": "p", "issuer": "https://p.example"});
+    let with_scim = text(&node.api.post("/v1/identity-providers", &other).await.expect(201), "id");
+    let person = json!({"name": "Sam", "roles": ["member"]});
+    let with_link = text(&node.api.post("/v1/people", &person).await.expect(201), "id");
     let mut tried = BTreeSet::new();
     for (caller, route, id, body) in [
         (&node.api, "/v1/agents", "", Some(an_agent())),
@@ -91,6 +97,10 @@ async fn creating_requests_with_the_same_key_run_once_and_get_the_same_response(
         (&node.api, "/v1/webhooks", "", Some(hook)),
         (&node.api, "/v1/resources", "", Some(resource)),
         (&node.api, "/v1/trusted-issuers", "", Some(issuer)),
+        (&node.api, "/v1/identity-providers", "", Some(provider)),
+        (&node.api, "/v1/identity-providers/{id}/scim-secret", with_scim.as_str(), None),
+        (&node.api, "/v1/people", "", Some(person)),
+        (&node.api, "/v1/people/{id}/sign-in-link", with_link.as_str(), None),
         (&node.api, "/v1/agents/{id}/identities", agent.as_str(), Some(identity)),
         (&node.api, "/v1/webhooks/{id}/rotate-secret", webhook.as_str(), None),
         (&node.api, "/v1/agents/{id}/rotate-key", agent.as_str(), None),
@@ -117,6 +127,9 @@ async fn creating_requests_with_the_same_key_run_once_and_get_the_same_response(
     let documented = documented_routes(&node.api).await;
     assert_eq!(tried, documented, "this test must cover every route with the header");
     assert_eq!(node.api.get("/v1/agents").await.expect(200)["total"], 3);
+    node.api.delete(&format!("/v1/people/{with_link}")).await.expect(200);
+    let of_erased = format!("/v1/people/{with_link}/sign-in-link");
+    post(&node.api, &of_erased, None, "once").await.expect_problem(404, "not_found");
     node.stop().await;
 }
 

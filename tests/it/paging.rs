@@ -4,6 +4,10 @@ use serde_json::{Value, json};
 
 use crate::{
     harness::{Caller, TestNode, text, until_true},
+    people::{
+        host::{self, Host},
+        support::Person,
+    },
     receiver::{Receiver, deliveries},
     remote::User,
 };
@@ -63,6 +67,8 @@ async fn fill(node: &TestNode, receiver: &Receiver) -> (String, String) {
         let issuer = create(api, "trusted-issuers", issuer).await;
         let identity = json!({"trusted_issuer_id": issuer, "claims": {"sub": "job"}});
         create(api, &format!("agents/{agent}/identities"), identity).await;
+        create(api, "identity-providers", json!({"issuer": url, "name": "p"})).await;
+        create(api, "people", json!({"name": "p", "roles": ["member"]})).await;
         create(operator, "organizations", json!({"name": "o"})).await;
         create(operator, "cluster/operator-keys", json!({"name": "o"})).await;
         assert!(operator.post("/v1/cluster/keys/rotate", &json!({})).await.status.is_success());
@@ -71,9 +77,20 @@ async fn fill(node: &TestNode, receiver: &Receiver) -> (String, String) {
     (agent, webhook)
 }
 
+/// Returns a person with sessions and grants.
+async fn busy_person(api: &Caller) -> Caller {
+    host::resource(api).await;
+    let (person, host) = (Person::new(api, "Sam", &["member"]).await, Host::register(api).await);
+    for _ in 0..ITEMS {
+        host.connect(&person.another_browser(api).await, &[]).await;
+    }
+    person.browser.caller("live")
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_list_of_the_openapi_document_continues_after_an_item() {
     let (node, receiver) = (TestNode::start().await, Receiver::start().await);
+    let person = busy_person(&node.api).await;
     let (agent, webhook) = fill(&node, &receiver).await;
     let document = node.api.get("/openapi.json").await.expect(200);
     let mut lists = 0;
@@ -89,6 +106,7 @@ async fn every_list_of_the_openapi_document_continues_after_an_item() {
         assert!(parameters.iter().any(|it| it["name"] == "starting_after"), "{path}");
         let by_operator = item["get"]["security"][0].get("operator_key").is_some();
         let caller = if by_operator { &node.operator } else { &node.api };
+        let caller = if path.starts_with("/v1/me/") { &person } else { caller };
         let path = path.replace("{id}", if path.contains("agents") { &agent } else { &webhook });
         // Only a restored cluster has suspensions, and the tests of backups walk them.
         if path.ends_with("/suspensions") {
@@ -99,7 +117,7 @@ async fn every_list_of_the_openapi_document_continues_after_an_item() {
         assert!(all.len() >= ITEMS, "add items to {path}");
         assert_eq!(walk(caller, &format!("{path}?"), async |_| ()).await, all, "{path}");
     }
-    assert!(lists >= 17, "{lists} lists");
+    assert!(lists >= 22, "{lists} lists");
     let of_another_kind = node.api.get(&format!("/v1/agents?starting_after={webhook}")).await;
     of_another_kind.expect_problem(422, "validation_failed");
     node.stop().await;

@@ -18,7 +18,7 @@ use authrai_core::{
     id::AgentId,
     limits,
     organization::DefaultEffect,
-    policy::{Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
+    policy::{Approvers, Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
 };
 
 use super::{
@@ -72,6 +72,8 @@ struct CompiledRule {
     groups: Option<Vec<Glob>>,
     signed: Option<bool>,
     when: RuleCondition,
+    /// Whether the condition can depend on the requested scopes.
+    reads_scope: bool,
 }
 
 /// The id of an agent matches only that agent, not another agent with this id as its name.
@@ -147,8 +149,8 @@ impl PolicySet {
                 }
                 None => throttles.push(rule.at),
                 Some(decision) => {
-                    let bypassed = rule.bypassed(input, matches.map(|(later, _)| later));
-                    let decision = bypassed.map_or(decision, |at| PolicyDecision::Deny(Some(at)));
+                    let later = matches.map(|(later, _)| later);
+                    let decision = rule.bypassed(input, later, default).unwrap_or(decision);
                     return PolicyResult { throttles, decision };
                 }
             }
@@ -267,6 +269,7 @@ impl CompiledRule {
             groups: globs(rule.groups.as_ref()),
             signed: rule.signed,
             when,
+            reads_scope: rule.condition.as_ref().is_some_and(|text| text.contains("scope")),
         }
     }
 
@@ -292,26 +295,37 @@ impl CompiledRule {
             }
     }
 
-    /// Returns a later rule whose terms of approval the request would escape, because this rule requires a
-    /// weaker approval for only a part of the request.
+    /// Returns a denial if this rule requires an approval for only a part of the request, and the rest would
+    /// escape a later rule: one that requires a stricter approval, or, if the subject confirms, one that denies.
     fn bypassed<'a>(
         &self,
         input: &PolicyInput<'_>,
         later: impl Iterator<Item = &'a Self>,
-    ) -> Option<RuleRef> {
+        default: DefaultEffect,
+    ) -> Option<PolicyDecision> {
         let Effect::RequireApproval(own) = &self.effect else { return None };
-        if self.covers(input) {
+        // A condition can match because of one scope among several.
+        let decides_all =
+            |rule: &Self| rule.covers(input) && !(rule.reads_scope && input.scope.len() > 1);
+        if decides_all(self) {
             return None;
         }
+        let is_of_subject = own.approvers == Approvers::Subject(());
         for rule in later {
-            match &rule.effect {
-                Effect::RequireApproval(other) if !own.satisfies(other) => return Some(rule.at),
-                Effect::Throttle(_) => {}
-                _ if rule.covers(input) => break,
-                Effect::Allow(_) | Effect::Deny(()) | Effect::RequireApproval(_) => {}
+            let is_stricter = match &rule.effect {
+                Effect::RequireApproval(other) => !own.satisfies(other),
+                Effect::Deny(()) => is_of_subject,
+                Effect::Allow(_) => return None,
+                Effect::Throttle(_) => continue,
+            };
+            if is_stricter {
+                return Some(PolicyDecision::Deny(Some(rule.at)));
+            }
+            if decides_all(rule) {
+                return None;
             }
         }
-        None
+        (is_of_subject && default == DefaultEffect::Deny).then_some(PolicyDecision::Deny(None))
     }
 
     fn covers(&self, input: &PolicyInput<'_>) -> bool {

@@ -104,7 +104,8 @@ impl Company<'_> {
         let (_, person) = self.sign_in("gus").await.expect("a session");
         self.admin.delete(&person).await.expect(200);
         expect_error(&self.scim.patch(&user, json!([])).await, 404, None);
-        self.scim.create("gus").await;
+        let again = json!({"userName": "gus@example.com", "externalId": "gus"});
+        expect_error(&self.scim.send(Method::POST, "/Users", &again).await, 403, None);
         assert!(self.sign_in("gus").await.is_none());
         self.admin.delete(&format!("{person}/block")).await.expect(200);
         assert_ne!(self.sign_in("gus").await.expect("a session").1, person);

@@ -72,7 +72,7 @@ fn in_flight() -> Vec<Command> {
         Credential::AgentSignature(0),
         Credential::Workload(proof(1, 1, 1)),
     ];
-    let others = [by_person(1, EndSession(ses(1))), by_provider(new_scim_user(1))];
+    let others = [by_person(1, EndSession(ses(1))), by_provider(new_scim_user(2))];
     of_keys
         .into_iter()
         .map(of_key)

@@ -305,14 +305,35 @@ fn adding_a_scope_never_weakens_an_approval() {
     let (first_decides, denied) =
         (PolicyDecision::RequireApproval(at(0)), PolicyDecision::Deny(Some(at(1))));
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
+    let condition = Some("'mail.send' in request.scope".into());
+    let by_condition = Rule { scopes: None, condition, ..needs("", 1, false) };
     for (first, second, expected) in [
         (needs("mail.*", 1, false), needs("pay.*", 3, false), denied),
         (needs("mail.*", 1, false), needs("pay.*", 1, true), denied),
         (Rule { effect: APPROVAL, ..needs("mail.*", 1, false) }, needs("pay.*", 1, false), denied),
+        (by_condition, needs("pay.*", 3, false), denied),
         (needs("mail.*", 2, true), needs("pay.*", 1, false), first_decides),
         (needs("*", 1, false), needs("pay.*", 3, true), first_decides),
     ] {
         let set = PolicySet::new([&policy(1, 100, vec![first, second])]);
         assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
     }
+}
+
+#[test]
+fn a_subject_confirms_no_scope_that_would_be_denied() {
+    let of = |scope: &str, effect| vec![Rule { scopes: Some(vec![scope.into()]), ..rule(effect) }];
+    let (confirms, denies) =
+        (policy(1, 200, of("mail.*", APPROVAL)), policy(2, 100, of("db.*", DENY)));
+    let (agent, scope) = (agent(), ["mail.send".to_owned(), "db.drop".to_owned()]);
+    let decide = |set: PolicySet, default| set.decide(&request(&agent, &scope), default).decision;
+    let of_denial = RuleRef { policy: PolicyId::from_ulid(2), rule: 0 };
+    assert_eq!(
+        decide(PolicySet::new([&confirms, &denies]), DefaultEffect::Allow),
+        PolicyDecision::Deny(Some(of_denial))
+    );
+    assert_eq!(
+        decide(PolicySet::new([&confirms]), DefaultEffect::Deny),
+        PolicyDecision::Deny(None)
+    );
 }
