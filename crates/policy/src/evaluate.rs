@@ -138,7 +138,7 @@ impl PolicySet {
     pub fn decide(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {
         let mut throttles = Vec::new();
         let mut matches = self.matching(input);
-        while let Some((rule, _)) = matches.next() {
+        while let Some((rule, error)) = matches.next() {
             match decision_of(rule) {
                 // More counters would take too long, and a throttle cannot be ignored.
                 None if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
@@ -149,9 +149,9 @@ impl PolicySet {
                 }
                 None => throttles.push(rule.at),
                 Some(decision) => {
-                    let later = matches.map(|(later, _)| later);
-                    let decision = rule.bypassed(input, later, default).unwrap_or(decision);
-                    return PolicyResult { throttles, decision };
+                    let later = matches.map(|(later, error)| (later, error.is_some()));
+                    let denial = rule.bypassed(error.is_some(), input, later, default);
+                    return PolicyResult { throttles, decision: denial.unwrap_or(decision) };
                 }
             }
         }
@@ -295,37 +295,43 @@ impl CompiledRule {
             }
     }
 
-    /// Returns a denial if this rule requires an approval for only a part of the request, and the rest would
-    /// escape a later rule: one that requires a stricter approval, or, if the subject confirms, one that denies.
+    /// Returns a denial if this rule requires an approval, perhaps does not apply to the whole request, and would
+    /// let it escape a later rule. So no requester can choose the weaker terms.
+    ///
+    /// A rule perhaps does not apply if it names only some of the scopes, or if its condition has failed. A later rule
+    /// counts if it requires a stricter approval. One that denies counts unless reviewers are asked about a request
+    /// that this rule certainly names. `later` has the further matches, each with whether its condition has failed.
     fn bypassed<'a>(
         &self,
+        has_failed: bool,
         input: &PolicyInput<'_>,
-        later: impl Iterator<Item = &'a Self>,
+        later: impl Iterator<Item = (&'a Self, bool)>,
         default: DefaultEffect,
     ) -> Option<PolicyDecision> {
         let Effect::RequireApproval(own) = &self.effect else { return None };
         // A condition can match because of one scope among several.
-        let decides_all =
-            |rule: &Self| rule.covers(input) && !(rule.reads_scope && input.scope.len() > 1);
-        if decides_all(self) {
+        let decides_all = |rule: &Self, has_failed: bool| {
+            !has_failed && rule.covers(input) && !(rule.reads_scope && input.scope.len() > 1)
+        };
+        if decides_all(self, has_failed) {
             return None;
         }
-        let is_of_subject = own.approvers == Approvers::Subject(());
-        for rule in later {
+        let denials_count = has_failed || own.approvers == Approvers::Subject(());
+        for (rule, has_failed) in later {
             let is_stricter = match &rule.effect {
                 Effect::RequireApproval(other) => !own.satisfies(other),
-                Effect::Deny(()) => is_of_subject,
+                Effect::Deny(()) => denials_count,
                 Effect::Allow(_) => return None,
                 Effect::Throttle(_) => continue,
             };
             if is_stricter {
                 return Some(PolicyDecision::Deny(Some(rule.at)));
             }
-            if decides_all(rule) {
+            if decides_all(rule, has_failed) {
                 return None;
             }
         }
-        (is_of_subject && default == DefaultEffect::Deny).then_some(PolicyDecision::Deny(None))
+        (denials_count && default == DefaultEffect::Deny).then_some(PolicyDecision::Deny(None))
     }
 
     fn covers(&self, input: &PolicyInput<'_>) -> bool {

@@ -294,13 +294,38 @@ fn a_rule_with_groups_matches_only_a_person_in_one_of_them() {
     }
 }
 
+/// Returns a rule that requires `count` reviewers for a scope.
+fn needs(scope: &str, count: u8, single_use: bool) -> Rule {
+    let approvers = Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false });
+    let effect = RequireApproval { approval_ttl_s: 60, single_use, approvers };
+    Rule { scopes: Some(vec![scope.into()]), ..rule(Effect::RequireApproval(effect)) }
+}
+
+#[test]
+fn making_a_condition_fail_never_weakens_an_approval() {
+    let failing = |rule| Rule { condition: Some("request.details[0].cents <= 100".into()), ..rule };
+    let at = |id| RuleRef { policy: PolicyId::from_ulid(id), rule: 0 };
+    let (agent, scope) = (agent(), ["pay.send".to_owned()]);
+    let (weak, strict) = (needs("pay.*", 1, false), needs("pay.*", 2, true));
+    let (allow, deny) = (DefaultEffect::Allow, DefaultEffect::Deny);
+    for (later, default, expected) in [
+        (vec![strict.clone()], allow, PolicyDecision::Deny(Some(at(2)))),
+        (vec![failing(weak.clone()), strict], allow, PolicyDecision::Deny(Some(at(3)))),
+        (vec![rule(DENY)], allow, PolicyDecision::Deny(Some(at(2)))),
+        (vec![], deny, PolicyDecision::Deny(None)),
+        (vec![weak.clone()], deny, PolicyDecision::RequireApproval(at(1))),
+        (vec![], allow, PolicyDecision::RequireApproval(at(1))),
+    ] {
+        let rules = [failing(weak.clone())].into_iter().chain(later).zip(1..);
+        let policies: Vec<_> =
+            rules.map(|(rule, n): (_, u16)| policy(n.into(), 100 - n, vec![rule])).collect();
+        let result = PolicySet::new(&policies).decide(&request(&agent, &scope), default);
+        assert_eq!(result.decision, expected);
+    }
+}
+
 #[test]
 fn adding_a_scope_never_weakens_an_approval() {
-    let needs = |scope: &str, count, single_use| {
-        let approvers = Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false });
-        let effect = RequireApproval { approval_ttl_s: 60, single_use, approvers };
-        Rule { scopes: Some(vec![scope.into()]), ..rule(Effect::RequireApproval(effect)) }
-    };
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
     let (first_decides, denied) =
         (PolicyDecision::RequireApproval(at(0)), PolicyDecision::Deny(Some(at(1))));
