@@ -49,7 +49,8 @@ impl Decide for Approve {
         }
         let mut new = Approval::clone(old);
         new.reviews.retain(|review| state.review_stands(old, review, at));
-        new.reviews.push(Review { by, backers: caller.backers(), at });
+        let epoch = caller.session().map_or(0, |session| session.epoch);
+        new.reviews.push(Review { by, backers: caller.backers(), epoch, at });
         if new.reviews.len() < new.approvers.count() {
             return Ok(Decision::storing(new.tenant, new, ApprovalEvent::Reviewed));
         }

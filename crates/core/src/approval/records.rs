@@ -58,6 +58,8 @@ pub struct Review {
     pub by: Party,
     /// The approver, and the parties that stood behind them.
     pub backers: Backers,
+    /// The epoch of the person at the time of the review, or 0 for a key.
+    pub epoch: u64,
     pub at: Millis,
 }
 

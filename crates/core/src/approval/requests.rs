@@ -147,20 +147,20 @@ pub(crate) fn collect(
 }
 
 impl State {
-    /// Returns whether a review still counts: the person behind it has not lost the right to give it.
+    /// Returns whether a review still counts: the person behind it has not lost the right to give it, nor the session
+    /// in which they gave it to a suspension or a revocation of all their tokens.
     pub(super) fn review_stands(&self, approval: &Approval, review: &Review, at: Millis) -> bool {
         match review.by {
-            Party::Person(id) => self.people.get(&id).is_some_and(|person| {
+            Party::Person(id) => self.person_at(id, review.epoch).is_some_and(|person| {
                 let held = self.permissions_of(person, approval.tenant.environment);
-                let has_right = match &approval.approvers {
+                match &approval.approvers {
                     Approvers::Subject(()) => true,
                     Approvers::Reviewers(rule) => {
                         let is_member = |groups| !self.facts_of(person).groups.is_disjoint(groups);
                         held.contains(Permission::ApprovalsWrite)
                             && rule.groups.as_ref().is_none_or(is_member)
                     }
-                };
-                has_right && self.can_act(person)
+                }
             }),
             // A key behind which a person stands must still work.
             Party::ApiKey(id) => {

@@ -260,3 +260,18 @@ fn the_review_of_a_suspended_person_no_longer_counts() {
     let token = by_key(1, collect(&world, world.service_token(2, 1)));
     assert_eq!(world.refusal(&token), Some(Refusal::ApprovalStale(())));
 }
+
+#[test]
+fn a_review_ends_for_good_with_the_sessions_of_its_person() {
+    let reactivated = vec![suspend_person(2, true), suspend_person(2, false)];
+    for actions in [vec![crate::person::RevokePersonTokens(usr(2)).into()], reactivated] {
+        let mut world = world(reviewers(1, false), false);
+        world.events(ALICE, ask(&world, 1, world.service_token(2, 1)).into());
+        assert_eq!(world.accepts(&approve(2)), ["approval.approved"]);
+        for action in actions {
+            world.events(ALICE, action);
+        }
+        let token = by_key(1, collect(&world, world.service_token(2, 1)));
+        assert_eq!(world.refusal(&token), Some(Refusal::ApprovalStale(())));
+    }
+}
