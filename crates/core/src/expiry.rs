@@ -17,6 +17,7 @@ use super::{
     grant::GrantEvent,
     id::Tenant,
     idempotency::IdempotencyEvent,
+    person::PersonEvent,
     policy::PolicyEvent,
     scim_user::ScimUserEvent,
     session::SessionEvent,
@@ -73,6 +74,8 @@ impl State {
         let sessions = self.sessions.due(at).map(|it| SessionEvent::Forgotten(it.id));
         let grants = self.grants.due(at).take(most_large).map(|it| GrantEvent::Forgotten(it.id));
         let users = self.scim_users.orphans().take(most_large).map(ScimUserEvent::Forgotten);
+        let people = self.organizations.deleted().flat_map(|org| self.people.ids_of(org));
+        let people = people.take(most_large).map(PersonEvent::Forgotten);
         let replies = self.replies.records.expired(at);
         let replies = replies.map(|id| IdempotencyEvent::ReplyForgotten(*id));
         let approvals = self.approvals.due(at).take(most_large).map(expire_approval);
@@ -88,6 +91,7 @@ impl State {
             .chain(sessions.map(system))
             .chain(grants.map(system))
             .chain(users.map(system))
+            .chain(people.map(system))
             .chain(approvals)
             .chain(agents.map(system))
     }

@@ -11,6 +11,7 @@ use crate::{
     billing,
     dns_domain::DomainEvent,
     id::{OrgId, Tenant},
+    identity_provider::IdentityProviderEvent,
     limits,
     organization::{DefaultEffect, Organization, OrganizationEvent, OrganizationStatus, Settings},
     reply::Deleted,
@@ -152,8 +153,8 @@ impl Decide for UpdateSettings {
     }
 }
 
-/// Deletes an organisation: ends its API keys and tokens for ever, and deletes its webhook endpoints
-/// and domains. Its audit log remains.
+/// Deletes an organisation: ends its API keys and tokens for ever, and deletes its webhook endpoints,
+/// domains and identity providers. Ticks then remove its people. Its audit log remains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteOrganization(pub OrgId);
 
@@ -170,9 +171,15 @@ impl Decide for DeleteOrganization {
         let webhooks = webhooks.map(|it| Event::new(it.tenant, WebhookEvent::Deleted(it, at)));
         let domains = state.domains.list(&org.id).cloned();
         let domains = domains.map(|it| Event::new(it.chain(), DomainEvent::Deleted(it)));
+        let providers = state.identity_providers.list(&org.id).cloned();
+        let providers = providers
+            .map(|it| Event::new(Tenant::live(org.id), IdentityProviderEvent::Deleted(it)));
         let status = OrganizationStatus::Deleted;
         let deleted = Organization { status, updated_at: at, ..Organization::clone(org) };
         let deleted = Event::new(Tenant::SYSTEM, OrganizationEvent::Deleted(Arc::new(deleted)));
-        Ok(Decision::of(webhooks.chain(domains).chain([deleted]).collect(), Deleted))
+        Ok(Decision::of(
+            webhooks.chain(domains).chain(providers).chain([deleted]).collect(),
+            Deleted,
+        ))
     }
 }

@@ -134,6 +134,12 @@ impl Organizations {
         self.inactive.get(&id).copied().unwrap_or_default()
     }
 
+    /// Returns the ids of the organisations that were deleted.
+    pub(crate) fn deleted(&self) -> impl Iterator<Item = OrgId> {
+        let inactive = self.inactive.iter();
+        inactive.filter(|(_, status)| **status == OrganizationStatus::Deleted).map(|(id, _)| *id)
+    }
+
     /// Returns the settings of an environment.
     pub fn settings(&self, tenant: Tenant) -> &Settings {
         static DEFAULT: LazyLock<Settings> = LazyLock::new(Settings::default);

@@ -35,7 +35,10 @@ events! {
     }
     bookkeeping {
         /// The record has changed in a way that gives no right, such as a new name.
-        Renewed(Arc<Person>);
+                Renewed(Arc<Person>);
+        /// The person's organisation was deleted.
+        Forgotten(PersonId);
+
     }
 }
 
@@ -66,17 +69,15 @@ impl PersonEvent {
             | Self::Reactivated(_)
             | Self::TokensRevoked(_)
             | Self::Erased(_)
-            | Self::Unblocked(_) => None,
+            | Self::Unblocked(_)
+            | Self::Forgotten(_) => None,
         }
     }
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
             // A local person has no account that could sign in again.
-            Self::Erased(person) if person.link.is_none() => {
-                state.people.remove(&person.id);
-                state.suspended_anchors.remove(&TrustAnchor::Person(person.id));
-            }
+            Self::Erased(person) if person.link.is_none() => forget(state, person.id),
             Self::Created(person, _)
             | Self::Updated(person, _)
             | Self::LinkCreated(person)
@@ -87,9 +88,12 @@ impl PersonEvent {
             | Self::Renewed(person) => {
                 state.people.insert(Arc::clone(person));
             }
-            Self::Unblocked(id) => {
-                state.people.remove(id);
-            }
+            Self::Unblocked(id) | Self::Forgotten(id) => forget(state, *id),
         }
     }
+}
+
+fn forget(state: &mut State, id: PersonId) {
+    state.people.remove(&id);
+    state.suspended_anchors.remove(&TrustAnchor::Person(id));
 }

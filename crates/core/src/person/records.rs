@@ -146,6 +146,11 @@ impl People {
         self.by_secret(mac).filter(|person| person.link.as_ref().is_some_and(is_linked))
     }
 
+    /// Returns the ids of all records of `org`, erased ones included.
+    pub(crate) fn ids_of(&self, org: OrgId) -> impl Iterator<Item = PersonId> {
+        PersonStatus::ALL.iter().flat_map(move |status| self.list(&(org, *status))).map(|it| it.id)
+    }
+
     /// Returns the number of records of `org`, erased ones included.
     pub(super) fn count_all(&self, org: OrgId) -> usize {
         PersonStatus::ALL.iter().map(|status| self.count(&(org, *status))).sum()

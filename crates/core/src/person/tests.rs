@@ -90,6 +90,17 @@ fn an_erased_person_cannot_sign_in_until_the_block_is_removed() {
 }
 
 #[test]
+fn the_state_forgets_the_people_of_a_deleted_organization() {
+    let mut world = world();
+    world.accepts(&by_provider(new_scim_user(1)));
+    world.events(OPERATOR, organization::DeleteOrganization(org(1)).into());
+    world.events(NODE, expiry::Tick.into());
+    let state = &world.state;
+    assert!(state.people.is_empty() && state.scim_users.is_empty());
+    assert!(state.identity_providers.is_empty());
+}
+
+#[test]
 fn an_id_jag_creates_a_person_only_with_a_role_and_never_changes_groups() {
     let mut world = World::with_people();
     assert_eq!(world.refusal(&world.admit(2)), Some(refused(PersonRefusal::NoRole)));
