@@ -69,7 +69,8 @@ impl Company<'_> {
 
     async fn a_user_who_ends_before_the_first_sign_in_cannot_sign_in(&self) {
         let (inactive, deleted) = (self.scim.create("cy").await, self.scim.create("di").await);
-        self.scim.set_active(&inactive, false).await;
+        let without_subject = json!({"userName": "cy", "active": false});
+        self.scim.send(reqwest::Method::PUT, &inactive, &without_subject).await.expect(200);
         assert_eq!(self.scim.delete(&deleted).await.status, 204);
         let people = self.admin.count("person.created").await;
         assert!(self.sign_in("cy").await.is_none() && self.sign_in("di").await.is_none());

@@ -48,13 +48,15 @@ impl Decide for PutScimUser {
         }
         let has_person = |link: &Hash| state.people.linked(provider.id, link).is_some();
         let (external_id, link) = self.external_id.clone().unzip();
+        // A user who loses the `externalId` must still block that account.
+        let old_link = old.and_then(|old| old.link);
         let mut user = ScimUser {
             id: self.id,
             org: provider.org,
             provider: provider.id,
             user_name: self.user_name.clone(),
             external_id,
-            link: old.and_then(|old| old.link).filter(has_person).or(link),
+            link: old_link.filter(has_person).or(link).or(old_link),
             status: if self.active { ScimStatus::Active } else { ScimStatus::Inactive },
             attributes: self.attributes.clone(),
             version: self.replaces.unwrap_or(0),
