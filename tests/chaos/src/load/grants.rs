@@ -28,6 +28,8 @@ pub const SCOPE: &str = "tools.call";
 const NEXT_SERVICE: &str = "https://storage.chaos.test";
 
 /// A person who has signed in.
+#[derive(Clone)]
+
 pub struct Person {
     pub number: u32,
     pub id: String,

@@ -9,27 +9,31 @@ use tokio::{task::JoinSet, time::sleep};
 
 use super::{
     AGAIN, World,
+    grants::Person,
     pool::{Grant, Token},
     verifying::BATCH,
 };
-use crate::history::{Event, Outcome, Target};
+use crate::{
+    client::oauth::Host,
+    history::{Event, Outcome, Target},
+};
 
 /// The number of consents of the people of each client. A person can have 100 grants, and a further consent
 /// would end one of them.
 pub const GRANTS: [usize; 2] = [100, 3];
+/// The consents that a person gives at the same time, so that few faults fall between the first and the last.
+const TABS: usize = 4;
 /// The most tokens that derive from the first one of a chain.
 const DEPTH_MAX: usize = 2;
 /// The pause for each consent between two people, which bounds the grants that the final checks refresh.
-const PAUSE: Duration = Duration::from_millis(500);
+const PAUSE: Duration = Duration::from_millis(250);
 
 /// Lets one person after the other consent this many times and leave, until the load stops.
 pub async fn come_and_leave(world: World, consents: usize, mut rng: fastrand::Rng) {
     let Some(host) = world.host(&mut rng).await else { return };
-    while let Some(mut person) = world.person(&mut rng).await {
-        let mut grants = Vec::new();
-        while person.consents < consents && !world.stopped() {
-            grants.extend(world.grant(&host, &mut person, &mut rng).await);
-        }
+    while let Some(person) = world.person(&mut rng).await {
+        let mut grants = consent(&world, &host, &person, consents, &mut rng).await;
+
         let suspension = Revoke {
             target: Target::Person(person.number),
             method: Method::PATCH,
@@ -47,6 +51,29 @@ pub async fn come_and_leave(world: World, consents: usize, mut rng: fastrand::Rn
             sleep(PAUSE).await;
         }
     }
+}
+
+/// Lets the person consent this many times, and returns the grants that the host has received.
+async fn consent(
+    world: &World,
+    host: &Arc<Host>,
+    person: &Person,
+    consents: usize,
+    rng: &mut fastrand::Rng,
+) -> Vec<Grant> {
+    let mut tabs = JoinSet::new();
+    for share in (0..TABS).map(|tab| (consents + tab) / TABS) {
+        let (world, host) = (world.clone(), Arc::clone(host));
+        let (mut person, mut rng) = (person.clone(), rng.fork());
+        tabs.spawn(async move {
+            let mut grants = Vec::new();
+            while person.consents < share && !world.stopped() {
+                grants.extend(world.grant(&host, &mut person, &mut rng).await);
+            }
+            grants
+        });
+    }
+    tabs.join_all().await.concat()
 }
 
 /// A request that ends grants.
