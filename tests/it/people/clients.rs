@@ -103,6 +103,9 @@ async fn a_document_is_fetched_for_people_only_and_its_host_gets_one_agent() {
     admin.delete(&format!("/v1/agents/{}", text(&agents["data"][0], "id"))).await.expect(200);
     assert_ne!(admin.verdict(&token).await, "valid");
     assert_refused(&browser.get(&host.authorize_url(&[])).await, 403, "--client-metadata-url");
+    let renamed = documents.host(admin, "good?again").await.authorize_url(&[]);
+    assert_refused(&browser.get(&renamed).await, 403, "--client-metadata-url");
+
     let mut agent =
         json!({"name": "again", "owner": "hosts", "client_metadata_url": host.client_id});
     admin.post("/v1/agents", &agent).await.expect(201);

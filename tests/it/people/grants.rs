@@ -10,7 +10,7 @@ use super::{
     host::{self, Host, RESOURCE, VERIFIER},
     support::{Browser, Person},
 };
-use crate::harness::{Answer, Caller, TestNode, assert_fields, text};
+use crate::harness::{Answer, Caller, TestNode, assert_fields, text, until_true};
 
 const ALL_SCOPES: (&str, &str) = ("scope", "files.read files.write files.delete");
 
@@ -228,6 +228,39 @@ async fn refreshes_can_race_and_give_only_what_is_still_allowed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_revocation_waits_for_every_node_and_an_invented_one_writes_nothing() {
+    let scene = Scene::start().await;
+    let (tokens, stranger) = (scene.connect().await, scene.node.api.with_key(None));
+    let revoke = async |token: &str| {
+        let form = [("client_id", scene.host.client_id.as_str()), ("token", token)];
+        assert_eq!(post(&stranger, &scene.host, "revoke", &form).await.status, 200);
+    };
+    revoke(&tokens.refresh).await;
+    scene.assert_ended(&scene.host, &tokens).await;
+    let length = scene.log_index();
+    revoke(&tokens.refresh).await;
+    assert!(scene.log_index() > length);
+    assert_no_write(&scene, async || revoke("rai_rt_AAAA").await).await;
+    scene.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_grant_causes_only_so_many_writes_in_a_minute() {
+    let scene = Scene::start().await;
+    let (greedy, other) = (scene.connect().await, scene.connect().await);
+    until_true("a refresh is refused", async || {
+        let answers = join_all((0..20).map(|_| scene.host.refresh(&greedy.refresh))).await;
+        answers.iter().any(|it| it.status == 429 && it.text.contains("requests for one grant"))
+    })
+    .await;
+    until_true("the other grant works", async || {
+        scene.host.refresh(&other.refresh).await.status == 200
+    })
+    .await;
+    scene.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_service_learns_only_the_facts_about_a_person_that_its_claims_name() {
     let scene = Scene::start().await;
     let Scene { node, host, resource, .. } = &scene;
@@ -296,7 +329,9 @@ async fn a_grant_is_listed_until_it_ends_with_all_that_derives_from_it() {
     assert_eq!(listed.expect(200)["total"], 0);
     of_test.delete(&ended.grant_path()).await.expect_problem(404, "not_found");
 
-    api.delete(&ended.grant_path()).await.expect(200);
+    let own = format!("/v1/me/grants/{grant}");
+    colleague.browser.delete(&own).await.expect_problem(404, "not_found");
+    person.browser.delete(&own).await.expect(200);
     scene.assert_ended(host, &ended).await;
     assert_eq!(api.verdict(&derived).await, "origin_revoked");
     assert_eq!(api.verdict(&kept.access).await, "valid");

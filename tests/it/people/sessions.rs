@@ -128,6 +128,10 @@ async fn the_later_sign_in_counts_and_signing_out_ends_every_copy_of_the_cookie(
     browser.delete("/v1/session").await.expect(200);
     assert_eq!(browser.cookies(), "");
     stolen.get("/v1/me").await.expect_problem(401, "invalid_session");
+    // The first attempt can have failed before every node knew, so a repetition waits for them in the log.
+    let length = node.server().app().handle.last_log_index();
+    stolen.delete("/v1/session").await.expect(200);
+    assert!(node.server().app().handle.last_log_index() > length);
     assert_eq!(node.api.count("person.signed_out").await, 1);
 
     // Nobody but the person ends one of their sessions, and a key has none.
