@@ -162,7 +162,7 @@ codes! {
         "Send the body without compression.";
     422 VALIDATION_FAILED = "validation_failed", "The request is not valid",
         "`errors` names each wrong field and the allowed values.";
-    422 IDENTITY_TOO_WIDE = "identity_too_wide", "The identity could match the workloads of others",
+    422 IDENTITY_TOO_WIDE = "identity_too_wide", "The identity or the provider could match the workloads or people of others",
         "Add a claim that names the owner, as `detail` describes.";
     422 INVALID_AUTHORIZATION_DETAILS = "invalid_authorization_details", "The service does not accept this type of details",
         "Use one of the `detail_types` of the resource, or add the type there.";
