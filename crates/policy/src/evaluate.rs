@@ -5,7 +5,7 @@
 //! matching rule decides. A throttle only counts the request and continues with the next rules. So
 //! a decision consists of the matching throttles and the first other matching rule, or the default.
 //! A request that matches too many throttles is denied, and so is one that would get a weaker approval by
-//! adding a scope.
+//! asking for more.
 //!
 //! In doubt, rules deny. A rule other than `allow` matches if a requested scope or target overlaps
 //! one of its own, and if its condition fails with an error. An `allow` rule must cover the whole
@@ -19,6 +19,7 @@ use authrai_core::{
     limits,
     organization::DefaultEffect,
     policy::{Approvers, Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
+    token::ANY_TARGET,
 };
 
 use super::{
@@ -72,8 +73,38 @@ struct CompiledRule {
     groups: Option<Vec<Glob>>,
     signed: Option<bool>,
     when: RuleCondition,
-    /// Whether the condition can depend on the requested scopes.
-    reads_scope: bool,
+    /// The parts of the request on which the condition can depend.
+    reads: Parts,
+}
+
+/// A selection of the parts with which a request can ask for several things at once.
+#[derive(Debug, Clone, Copy)]
+struct Parts {
+    scope: bool,
+    target: bool,
+    details: bool,
+}
+
+impl Parts {
+    /// Returns the parts that the condition with this text names.
+    fn named_in(text: &str) -> Self {
+        let has = |name| text.contains(name);
+        Self { scope: has("scope"), target: has("target_service"), details: has("details") }
+    }
+
+    /// Returns the parts in which `input` asks for more than one scope, service or action.
+    fn wide_in(input: &PolicyInput<'_>) -> Self {
+        let is_one_action = |json| serde_json::from_str::<[serde_json::Value; 1]>(json).is_ok();
+        Self {
+            scope: !matches!(input.scope, [scope] if !scope.contains('*')),
+            target: input.target_service == ANY_TARGET,
+            details: !input.details.is_some_and(is_one_action),
+        }
+    }
+
+    fn overlaps(self, other: Self) -> bool {
+        self.scope && other.scope || self.target && other.target || self.details && other.details
+    }
 }
 
 /// The id of an agent matches only that agent, not another agent with this id as its name.
@@ -269,7 +300,7 @@ impl CompiledRule {
             groups: globs(rule.groups.as_ref()),
             signed: rule.signed,
             when,
-            reads_scope: rule.condition.as_ref().is_some_and(|text| text.contains("scope")),
+            reads: Parts::named_in(rule.condition.as_deref().unwrap_or_default()),
         }
     }
 
@@ -298,9 +329,10 @@ impl CompiledRule {
     /// Returns a denial if this rule requires an approval, perhaps does not apply to the whole request, and would
     /// let it escape a later rule. So no requester can choose the weaker terms.
     ///
-    /// A rule perhaps does not apply if it names only some of the scopes, or if its condition has failed. A later rule
-    /// counts if it requires a stricter approval. One that denies counts unless reviewers are asked about a request
-    /// that this rule certainly names. `later` has the further matches, each with whether its condition has failed.
+    /// A rule perhaps does not apply if it names only a part of the request, if its condition can be true because of
+    /// such a part, or if its condition has failed. A later rule counts if it requires a stricter approval. One that
+    /// denies counts if the condition has failed, or if only the subject is asked. `later` has the further matches,
+    /// each with whether its condition has failed.
     fn bypassed<'a>(
         &self,
         has_failed: bool,
@@ -309,9 +341,9 @@ impl CompiledRule {
         default: DefaultEffect,
     ) -> Option<PolicyDecision> {
         let Effect::RequireApproval(own) = &self.effect else { return None };
-        // A condition can match because of one scope among several.
+        let wide = Parts::wide_in(input);
         let decides_all = |rule: &Self, has_failed: bool| {
-            !has_failed && rule.covers(input) && !(rule.reads_scope && input.scope.len() > 1)
+            !has_failed && rule.covers(input) && !rule.reads.overlaps(wide)
         };
         if decides_all(self, has_failed) {
             return None;

@@ -325,6 +325,30 @@ fn making_a_condition_fail_never_weakens_an_approval() {
 }
 
 #[test]
+fn asking_for_more_than_a_condition_means_never_weakens_an_approval() {
+    let (agent, one, all) = (agent(), ["db.read".to_owned()], ["db.*".to_owned()]);
+    let (refund, target_service) = (Some(r#"[{"type":"refund"}]"#), "https://mail.example");
+    let narrow = || PolicyInput { details: refund, target_service, ..request(&agent, &one) };
+    let both = Some(r#"[{"type":"wire"},{"type":"refund"}]"#);
+    for (condition, wide) in [
+        ("!('db.drop' in request.scope)", PolicyInput { scope: &all, ..narrow() }),
+        ("request.target_service != 'pay'", PolicyInput { target_service: "any", ..narrow() }),
+        (
+            "request.details.exists(d, d.type == 'refund')",
+            PolicyInput { details: both, ..narrow() },
+        ),
+        ("request.details.all(d, d.type == 'refund')", PolicyInput { details: None, ..narrow() }),
+    ] {
+        let weak = Rule { condition: Some(condition.into()), ..needs("*", 1, false) };
+        let set = PolicySet::new([&policy(1, 100, vec![weak, needs("*", 3, true)])]);
+        let decide = |input| set.decide(&input, DefaultEffect::Allow).decision;
+        let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
+        assert_eq!(decide(narrow()), PolicyDecision::RequireApproval(at(0)), "{condition}");
+        assert_eq!(decide(wide), PolicyDecision::Deny(Some(at(1))), "{condition}");
+    }
+}
+
+#[test]
 fn adding_a_scope_never_weakens_an_approval() {
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
     let (first_decides, denied) =
