@@ -157,6 +157,16 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
         <Party label="On behalf of" id={request.subject} />
         <Party label="Derived from" id={request.parent_token_id} />
         <Party label="Can be passed to" id={request.may_act} />
+        {request.authorization_details && (
+          <>
+            <dt>Details</dt>
+            <dd>
+              <code>{inAscii(JSON.stringify(request.authorization_details))}</code>
+            </dd>
+          </>
+        )}
+        <dt>Works</dt>
+        <dd>{request.single_use ? "once" : "any number of times"}</dd>
         <dt>Lifetime</dt>
         <dd>{request.ttl} s</dd>
         <dt>Target</dt>
@@ -169,16 +179,6 @@ function Waiting({ approval, place }: { approval: Approval; place: number }) {
             <code key={scope}>{scope} </code>
           ))}
         </dd>
-        {request.authorization_details && (
-          <>
-            <dt>Details</dt>
-            <dd>
-              <code>{inAscii(JSON.stringify(request.authorization_details))}</code>
-            </dd>
-          </>
-        )}
-        <dt>Works</dt>
-        <dd>{request.single_use ? "once" : "any number of times"}</dd>
       </dl>
       {mutation.error && <Notice error={mutation.error} />}
       <div className="actions">
