@@ -4,8 +4,8 @@
 //! require_approval, throttle, allow), then by age of the policy and place in it. The first
 //! matching rule decides. A throttle only counts the request and continues with the next rules. So
 //! a decision consists of the matching throttles and the first other matching rule, or the default.
-//! A request that matches too many throttles is denied, and so is one that would get a weaker approval by
-//! asking for more.
+//! A request that matches too many throttles is denied, and of several rules that require an approval, the
+//! strictest decides (see `approval.rs`).
 //!
 //! In doubt, rules deny. A rule other than `allow` matches if a requested scope or target overlaps
 //! one of its own, and if its condition fails with an error. An `allow` rule must cover the whole
@@ -14,16 +14,16 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    agent::Agent,
-    id::AgentId,
     limits,
     organization::DefaultEffect,
-    policy::{Approvers, Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
-    token::ANY_TARGET,
+    policy::{Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
 };
 
-use super::{
-    Condition, Glob, Patterns, PolicyInput, Variables, condition, target_pattern::TargetPattern,
+use crate::{
+    Patterns, PolicyInput, Variables,
+    approval::Candidates,
+    condition,
+    rule::{CompiledRule, RuleCondition},
 };
 
 /// A matching rule.
@@ -48,70 +48,6 @@ pub struct Explanation {
     pub matched: Vec<Matched>,
     /// Number of further matching rules.
     pub more: u64,
-}
-
-#[derive(Debug)]
-enum RuleCondition {
-    Always,
-    If(Condition),
-    /// A stored condition that this version cannot compile.
-    Unknown,
-}
-
-#[derive(Debug)]
-struct CompiledRule {
-    at: RuleRef,
-    priority: u16,
-    effect: Effect,
-    scopes: Option<Vec<Glob>>,
-    agents: Option<Vec<AgentPattern>>,
-    target_services: Option<Vec<TargetPattern>>,
-    owners: Option<Vec<Glob>>,
-    model_providers: Option<Vec<Glob>>,
-    model_names: Option<Vec<Glob>>,
-    frameworks: Option<Vec<Glob>>,
-    groups: Option<Vec<Glob>>,
-    signed: Option<bool>,
-    when: RuleCondition,
-    /// The parts of the request on which the condition can depend.
-    reads: Parts,
-}
-
-/// A selection of the parts with which a request can ask for several things at once.
-#[derive(Debug, Clone, Copy)]
-struct Parts {
-    scope: bool,
-    target: bool,
-    details: bool,
-}
-
-impl Parts {
-    /// Returns the parts that the condition with this text names.
-    fn named_in(text: &str) -> Self {
-        let has = |name| text.contains(name);
-        Self { scope: has("scope"), target: has("target_service"), details: has("details") }
-    }
-
-    /// Returns the parts in which `input` asks for more than one scope, service or action.
-    fn wide_in(input: &PolicyInput<'_>) -> Self {
-        let is_one_action = |json| serde_json::from_str::<[serde_json::Value; 1]>(json).is_ok();
-        Self {
-            scope: !matches!(input.scope, [scope] if !scope.contains('*')),
-            target: input.target_service == ANY_TARGET,
-            details: !input.details.is_some_and(is_one_action),
-        }
-    }
-
-    fn overlaps(self, other: Self) -> bool {
-        self.scope && other.scope || self.target && other.target || self.details && other.details
-    }
-}
-
-/// The id of an agent matches only that agent, not another agent with this id as its name.
-#[derive(Debug)]
-enum AgentPattern {
-    Id(AgentId),
-    Glob(Glob),
 }
 
 /// A policy in its compiled form. Clones share the rules.
@@ -167,26 +103,36 @@ impl PolicySet {
 
     /// Decides `input`. `default` applies if no rule matches.
     pub fn decide(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {
-        let mut throttles = Vec::new();
-        let mut matches = self.matching(input);
-        while let Some((rule, error)) = matches.next() {
-            match decision_of(rule) {
+        let (mut throttles, mut approval) = (Vec::new(), None::<Candidates<'_>>);
+        let mut decision = default_decision(default);
+        for (rule, error) in self.matching(input) {
+            if approval.as_ref().is_some_and(|it| it.is_complete_before(rule)) {
+                break;
+            }
+            match &rule.effect {
                 // More counters would take too long, and a throttle cannot be ignored.
-                None if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
-                    return PolicyResult {
-                        throttles,
-                        decision: PolicyDecision::Deny(Some(rule.at)),
-                    };
+                Effect::Throttle(_) if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
+                    let decision = PolicyDecision::Deny(Some(rule.at));
+                    return PolicyResult { throttles, decision };
                 }
-                None => throttles.push(rule.at),
-                Some(decision) => {
-                    let later = matches.map(|(later, error)| (later, error.is_some()));
-                    let denial = rule.bypassed(error.is_some(), input, later, default);
-                    return PolicyResult { throttles, decision: denial.unwrap_or(decision) };
+                Effect::Throttle(_) => throttles.push(rule.at),
+                Effect::RequireApproval(terms) => {
+                    let candidates = approval.get_or_insert_with(|| Candidates::new(input));
+                    candidates.add(rule, terms, error.is_some());
+                }
+                Effect::Deny(())
+                    if approval.as_ref().is_some_and(Candidates::overrules_denials) => {}
+                Effect::Deny(()) => {
+                    decision = PolicyDecision::Deny(Some(rule.at));
+                    break;
+                }
+                Effect::Allow(_) => {
+                    decision = PolicyDecision::Allow(Some(rule.at));
+                    break;
                 }
             }
         }
-        PolicyResult { throttles, decision: default_decision(default) }
+        PolicyResult { throttles, decision: approval.map_or(decision, |it| it.decide(decision)) }
     }
 
     /// Decides `input` and returns all matching rules, even those after the decisive one.
@@ -242,148 +188,11 @@ fn shortened(mut why: String) -> String {
     why
 }
 
-fn decision_of(rule: &CompiledRule) -> Option<PolicyDecision> {
-    match rule.effect {
-        Effect::Allow(_) => Some(PolicyDecision::Allow(Some(rule.at))),
-        Effect::Deny(()) => Some(PolicyDecision::Deny(Some(rule.at))),
-        Effect::RequireApproval(_) => Some(PolicyDecision::RequireApproval(rule.at)),
-        Effect::Throttle(_) => None,
-    }
-}
-
 /// Returns the decision about a request that no rule matches.
 pub fn default_decision(default: DefaultEffect) -> PolicyDecision {
     match default {
         DefaultEffect::Allow => PolicyDecision::Allow(None),
         DefaultEffect::Deny => PolicyDecision::Deny(None),
-    }
-}
-
-fn globs(list: Option<&Vec<String>>) -> Option<Vec<Glob>> {
-    list.map(|list| list.iter().map(|pattern| Glob::new(pattern)).collect())
-}
-
-fn target_patterns(patterns: &[String]) -> Vec<TargetPattern> {
-    patterns.iter().flat_map(|pattern| TargetPattern::forms(pattern)).collect()
-}
-
-/// Returns whether one of the patterns matches. A missing list matches everything.
-fn any<P>(list: Option<&Vec<P>>, matches: impl Fn(&P) -> bool) -> bool {
-    list.is_none_or(|list| list.iter().any(matches))
-}
-
-impl RuleCondition {
-    fn of(rule: &Rule) -> Self {
-        match &rule.condition {
-            None => Self::Always,
-            Some(text) => Condition::compile_known(text).map_or(Self::Unknown, Self::If),
-        }
-    }
-}
-
-impl CompiledRule {
-    fn new(policy: &Policy, place: usize, rule: &Rule, when: RuleCondition) -> Self {
-        let agent_pattern = |text: &String| {
-            text.parse().map_or_else(|_| AgentPattern::Glob(Glob::new(text)), AgentPattern::Id)
-        };
-        Self {
-            at: RuleRef { policy: policy.id, rule: u16::try_from(place).unwrap_or(u16::MAX) },
-            priority: policy.priority,
-            effect: rule.effect.clone(),
-            scopes: globs(rule.scopes.as_ref()),
-            agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
-            owners: globs(rule.owners.as_ref()),
-            target_services: rule.target_services.as_deref().map(target_patterns),
-            model_providers: globs(rule.model_providers.as_ref()),
-            model_names: globs(rule.model_names.as_ref()),
-            frameworks: globs(rule.frameworks.as_ref()),
-            groups: globs(rule.groups.as_ref()),
-            signed: rule.signed,
-            when,
-            reads: Parts::named_in(rule.condition.as_deref().unwrap_or_default()),
-        }
-    }
-
-    fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
-        let agent = input.agent;
-        let text =
-            |list: &Option<Vec<Glob>>, value: &str| any(list.as_ref(), |glob| glob.matches(value));
-        let groups = || input.person.into_iter().flat_map(|person| &person.groups);
-        self.signed.is_none_or(|signed| signed == input.signed)
-            && text(&self.owners, &agent.owner)
-            && text(&self.model_providers, agent.model_provider.as_deref().unwrap_or_default())
-            && text(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
-            && text(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
-            && any(self.agents.as_ref(), |pattern| pattern.matches(agent))
-            && any(self.groups.as_ref(), |glob| groups().any(|group| glob.matches(group)))
-            && match self.effect {
-                Effect::Allow(allow) => {
-                    allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most) && self.covers(input)
-                }
-                Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
-                    self.overlaps(input)
-                }
-            }
-    }
-
-    /// Returns a denial if this rule requires an approval, perhaps does not apply to the whole request, and would
-    /// let it escape a later rule. So no requester can choose the weaker terms.
-    ///
-    /// A rule perhaps does not apply if it names only a part of the request, if its condition can be true because of
-    /// such a part, or if its condition has failed. A later rule counts if it requires a stricter approval. One that
-    /// denies counts if the condition has failed, or if only the subject is asked. `later` has the further matches,
-    /// each with whether its condition has failed.
-    fn bypassed<'a>(
-        &self,
-        has_failed: bool,
-        input: &PolicyInput<'_>,
-        later: impl Iterator<Item = (&'a Self, bool)>,
-        default: DefaultEffect,
-    ) -> Option<PolicyDecision> {
-        let Effect::RequireApproval(own) = &self.effect else { return None };
-        let wide = Parts::wide_in(input);
-        let decides_all = |rule: &Self, has_failed: bool| {
-            !has_failed && rule.covers(input) && !rule.reads.overlaps(wide)
-        };
-        if decides_all(self, has_failed) {
-            return None;
-        }
-        let denials_count = has_failed || own.approvers == Approvers::Subject(());
-        for (rule, has_failed) in later {
-            let is_stricter = match &rule.effect {
-                Effect::RequireApproval(other) => !own.satisfies(other),
-                Effect::Deny(()) => denials_count,
-                Effect::Allow(_) => return None,
-                Effect::Throttle(_) => continue,
-            };
-            if is_stricter {
-                return Some(PolicyDecision::Deny(Some(rule.at)));
-            }
-            if decides_all(rule, has_failed) {
-                return None;
-            }
-        }
-        (denials_count && default == DefaultEffect::Deny).then_some(PolicyDecision::Deny(None))
-    }
-
-    fn covers(&self, input: &PolicyInput<'_>) -> bool {
-        input.scope.iter().all(|scope| any(self.scopes.as_ref(), |glob| glob.covers_scope(scope)))
-            && any(self.target_services.as_ref(), |it| it.covers(input.target_service))
-    }
-
-    fn overlaps(&self, input: &PolicyInput<'_>) -> bool {
-        let scopes = self.scopes.as_ref();
-        any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
-            && any(self.target_services.as_ref(), |it| it.overlaps(input.target_service))
-    }
-}
-
-impl AgentPattern {
-    fn matches(&self, agent: &Agent) -> bool {
-        match self {
-            Self::Id(id) => *id == agent.id,
-            Self::Glob(glob) => glob.matches(&agent.name) || glob.matches(&agent.id.to_string()),
-        }
     }
 }
 

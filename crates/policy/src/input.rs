@@ -25,6 +25,8 @@ pub struct RequestOrigin {
     pub subject: String,
     /// The agent whose token the agent exchanges.
     pub parent_agent: String,
+    /// The requested scopes that the token to exchange lacks, and that only an approval can give.
+    pub on_approval: Vec<String>,
 }
 
 impl RequestOrigin {
@@ -41,6 +43,7 @@ impl RequestOrigin {
             depth: u8::try_from(lineage.ancestors.len()).unwrap_or(u8::MAX),
             subject: if is_for_another { lineage.subject() } else { String::new() },
             parent_agent: parent_agent.map(|id| id.to_string()).unwrap_or_default(),
+            on_approval: parties.on_approval.clone(),
         }
     }
 }

@@ -4,6 +4,7 @@
 //! [`PolicySet`]. A decision is a pure function of the set and a [`PolicyInput`]. This crate does
 //! not know counters, the origin of a request, actors or HTTP.
 
+mod approval;
 mod check;
 mod condition;
 mod evaluate;
@@ -11,6 +12,7 @@ mod evaluate;
 mod fixtures;
 mod glob;
 mod input;
+mod rule;
 mod target_pattern;
 
 pub use check::{Effort, FieldFault, RuleDraft, check};

@@ -84,7 +84,7 @@ codes! {
     403 POLICY_DENIED = "policy_denied", "The policies deny the token",
         "`policy_id` names the policy. Request another scope or service, or change the policy: \
          the simulator of the dashboard shows the effect. If the rule requires an approval, request one scope, \
-         one service and one action.";
+         one service and one action, or give one of the policies a higher priority.";
     403 PLAN_NOT_SELF_SERVICE = "plan_not_self_service", "Only an operator can assign this plan",
         "Ask an operator of the cluster to assign the plan.";
     403 API_KEY_SUSPENDED = "api_key_suspended", "The key is suspended after a restore",

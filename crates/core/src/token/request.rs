@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use authrai_token::{Claims, PersonClaims, Prefix};
+use authrai_token::{Claims, PersonClaims, Prefix, scope};
 use serde::{Deserialize, Serialize};
 
 use super::{AuthorizationDetails, Lineage, PersonProof, SignedRequest, TokenSource};
@@ -58,6 +58,8 @@ pub struct Parties {
     pub lineage: Lineage,
     /// The holder of the token to exchange.
     pub parent_agent: Option<AgentId>,
+    /// The requested scopes that the token to exchange lacks. A grant can allow them with an approval.
+    pub on_approval: Vec<String>,
     /// The latest expiry of the token: that of its parent, or of its grant.
     pub expires_by: Seconds,
     /// The issuer that vouches for the agent.
@@ -80,6 +82,7 @@ impl Parties {
             agent,
             lineage,
             parent_agent: None,
+            on_approval: Vec::new(),
             expires_by: Seconds::MAX,
             trusted_issuer: None,
             provider: None,
@@ -124,7 +127,11 @@ impl TokenRequest {
         if let Some(parent) = self.source.parent.and_then(|id| state.tokens.get(&id)) {
             parties.lineage = state.lineage(parent).extended(parent.live.id, self.agent);
             parties.parent_agent = Some(parent.live.agent);
+            let held = parent.access.as_ref().map_or(&[][..], |access| &access.scope);
+            let is_held = |one: &&String| held.iter().any(|own| scope::covers(own, one));
+            parties.on_approval = self.scope.iter().filter(|one| !is_held(one)).cloned().collect();
             parties.expires_by = parent.live.expires_at.into();
+
             parties.details = parent.details_bound().cloned().or(parties.details);
         }
         let mandate = self.mandate(state);

@@ -1,14 +1,18 @@
 //! Tests of decisions: tables, and all combinations of rules against a reference implementation.
 
-use authrai_core::id::{PersonId, PolicyId};
 use authrai_core::{
+    agent::Agent,
+    id::{AgentId, PersonId, PolicyId},
     person::PersonFacts,
     policy::{Allow, Approvers, Per, RequireApproval, Reviewers, Throttle},
     testing::samples::rule,
 };
 
 use super::*;
-use crate::fixtures::{agent, request};
+use crate::{
+    RequestOrigin,
+    fixtures::{agent, request},
+};
 
 fn policy(id: u128, priority: u16, rules: Vec<Rule>) -> CompiledPolicy {
     CompiledPolicy::new(&Arc::new(Policy {
@@ -309,8 +313,8 @@ fn making_a_condition_fail_never_weakens_an_approval() {
     let (weak, strict) = (needs("pay.*", 1, false), needs("pay.*", 2, true));
     let (allow, deny) = (DefaultEffect::Allow, DefaultEffect::Deny);
     for (later, default, expected) in [
-        (vec![strict.clone()], allow, PolicyDecision::Deny(Some(at(2)))),
-        (vec![failing(weak.clone()), strict], allow, PolicyDecision::Deny(Some(at(3)))),
+        (vec![strict.clone()], allow, PolicyDecision::RequireApproval(at(2))),
+        (vec![failing(weak.clone()), strict], allow, PolicyDecision::RequireApproval(at(3))),
         (vec![rule(DENY)], allow, PolicyDecision::Deny(Some(at(2)))),
         (vec![], deny, PolicyDecision::Deny(None)),
         (vec![weak.clone()], deny, PolicyDecision::RequireApproval(at(1))),
@@ -344,7 +348,7 @@ fn asking_for_more_than_a_condition_means_never_weakens_an_approval() {
         let decide = |input| set.decide(&input, DefaultEffect::Allow).decision;
         let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
         assert_eq!(decide(narrow()), PolicyDecision::RequireApproval(at(0)), "{condition}");
-        assert_eq!(decide(wide), PolicyDecision::Deny(Some(at(1))), "{condition}");
+        assert_eq!(decide(wide), PolicyDecision::RequireApproval(at(1)), "{condition}");
     }
 }
 
@@ -353,19 +357,68 @@ fn adding_a_scope_never_weakens_an_approval() {
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
     let (first_decides, denied) =
         (PolicyDecision::RequireApproval(at(0)), PolicyDecision::Deny(Some(at(1))));
+    let second_decides = PolicyDecision::RequireApproval(at(1));
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
     let condition = Some("'mail.send' in request.scope".into());
     let by_condition = Rule { scopes: None, condition, ..needs("", 1, false) };
     for (first, second, expected) in [
-        (needs("mail.*", 1, false), needs("pay.*", 3, false), denied),
-        (needs("mail.*", 1, false), needs("pay.*", 1, true), denied),
+        (needs("mail.*", 1, false), needs("pay.*", 3, false), second_decides),
+        (needs("mail.*", 1, false), needs("pay.*", 1, true), second_decides),
+        (needs("mail.*", 2, false), needs("pay.*", 1, true), denied),
         (Rule { effect: APPROVAL, ..needs("mail.*", 1, false) }, needs("pay.*", 1, false), denied),
-        (by_condition, needs("pay.*", 3, false), denied),
+        (by_condition, needs("pay.*", 3, false), second_decides),
         (needs("mail.*", 2, true), needs("pay.*", 1, false), first_decides),
         (needs("*", 1, false), needs("pay.*", 3, true), first_decides),
     ] {
         let set = PolicySet::new([&policy(1, 100, vec![first, second])]);
         assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
+    }
+}
+
+#[test]
+fn among_policies_of_one_priority_the_strictest_approval_decides() {
+    let (agent, scope) = (agent(), ["pay.send".to_owned()]);
+    let at = |id| RuleRef { policy: PolicyId::from_ulid(id), rule: 0 };
+    let older = policy(1, 100, vec![needs("*", 2, false)]);
+    for (priority, rules, expected) in [
+        (100, vec![needs("pay.*", 3, true)], PolicyDecision::RequireApproval(at(2))),
+        (100, vec![needs("pay.*", 1, true)], PolicyDecision::Deny(Some(at(2)))),
+        (
+            100,
+            vec![needs("*", 1, false), needs("*", 3, true)],
+            PolicyDecision::RequireApproval(at(1)),
+        ),
+        (99, vec![needs("pay.*", 3, true)], PolicyDecision::RequireApproval(at(1))),
+    ] {
+        let set = PolicySet::new([&older, &policy(2, priority, rules)]);
+        assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
+    }
+}
+
+#[test]
+fn adding_a_scope_that_needs_an_approval_escapes_no_throttle() {
+    let (agent, scope) = (agent(), ["mail.send".to_owned(), "db.migrate".to_owned()]);
+    let throttle = Rule { scopes: Some(vec!["db.*".into()]), ..rule(THROTTLE) };
+    let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1, false), throttle])]);
+    let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
+    assert_eq!(
+        set.decide(&request(&agent, &scope), DefaultEffect::Allow),
+        PolicyResult { throttles: vec![at(1)], decision: PolicyDecision::RequireApproval(at(0)) }
+    );
+}
+
+#[test]
+fn an_exchange_gets_a_scope_beyond_its_token_only_by_a_rule_that_names_it() {
+    let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
+    let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1, false)])]);
+    let at = RuleRef { policy: PolicyId::from_ulid(1), rule: 0 };
+    for (beyond, expected) in [
+        ("mail.send", PolicyDecision::RequireApproval(at)),
+        ("pay.send", PolicyDecision::Deny(Some(at))),
+    ] {
+        let origin = &RequestOrigin { on_approval: vec![beyond.into()], ..Default::default() };
+        let input = PolicyInput { origin, ..request(&agent, &scope) };
+        assert_eq!(set.decide(&input, DefaultEffect::Allow).decision, expected);
     }
 }
 
