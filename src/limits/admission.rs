@@ -4,6 +4,9 @@ use authrai_token::json::Limits;
 
 /// The limits on the JSON of any body. The schema of a route gives it lower ones.
 pub const BODY_JSON: Limits = Limits { values: 256 * 1024, depth: 32 };
+/// Most values in the body of a route that needs no credential. A batch of verifications with the largest
+/// `authorization_details` would have more.
+pub const OPEN_BODY_VALUES_MAX: usize = 16 * 1024;
 /// Values and levels that a body can have beyond those of its schema, after the values are doubled.
 /// So a usual mistake gets the error of its field.
 pub const BODY_JSON_MARGIN: Limits = Limits { values: 256, depth: 6 };

@@ -1,7 +1,7 @@
 //! The limits on the JSON of each route's body, which follow from its schema in the OpenAPI document.
 //!
 //! The document limits every list and every object, so a new route needs no limits of its own, and no
-//! valid body exceeds them. This module must not know any route.
+//! valid body exceeds them unless a stranger can send it. This module must not know any route.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -9,7 +9,7 @@ use authrai_token::json::{Limits, OBJECT_VALUES};
 use axum::http::Method;
 use serde_json::Value;
 
-use crate::limits::admission::{BODY_JSON, BODY_JSON_MARGIN};
+use crate::limits::admission::{BODY_JSON, BODY_JSON_MARGIN, OPEN_BODY_VALUES_MAX};
 
 /// The limits of the routes with a body, by path and method. Clones share them.
 #[derive(Debug, Clone)]
@@ -21,7 +21,8 @@ impl BodyLimits {
         let of_operation = |(method, operation): (&String, &Value)| {
             let schema = operation["requestBody"]["content"]["application/json"].get("schema")?;
             let Limits { values, depth } = largest(document, schema);
-            let values = (2 * values + BODY_JSON_MARGIN.values).min(BODY_JSON.values);
+            let most = if is_open(operation) { OPEN_BODY_VALUES_MAX } else { BODY_JSON.values };
+            let values = (2 * values + BODY_JSON_MARGIN.values).min(most);
             let depth = (depth + BODY_JSON_MARGIN.depth).min(BODY_JSON.depth);
             Some((method.to_uppercase(), Limits { values, depth }))
         };
@@ -36,6 +37,12 @@ impl BodyLimits {
         let found = self.0.get(route)?.iter().find(|(known, _)| known == method.as_str());
         found.map(|(_, limits)| *limits)
     }
+}
+
+/// Returns whether the operation needs no credential.
+fn is_open(operation: &Value) -> bool {
+    let mut ways = operation["security"].as_array().into_iter().flatten();
+    ways.any(|way| members(way).next().is_none())
 }
 
 fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
