@@ -3,22 +3,20 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Action, Decide, Millis, Party, State, approval::Approve, collections::Span, id::ApprovalId,
+    Action, Decide, Party, State, approval::Approve, collections::Span, id::ApprovalId,
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::{
-    api::{
-        App,
-        extract::{
-            Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written,
-            perm, permissions::Requires,
-        },
-        openapi::schema,
-        wire::approval::{Approval, ApprovalFilter, DenyApproval},
+use crate::api::{
+    App,
+    extract::{
+        Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written, perm,
+        permissions::Requires,
     },
-    sys::clock,
+    freshness::serving::now_ms,
+    openapi::schema,
+    wire::approval::{Approval, ApprovalFilter, DenyApproval},
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -27,11 +25,6 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(get))
         .routes(routes!(approve))
         .routes(routes!(deny))
-}
-
-/// Returns the time by which approvals of `state` expire.
-fn now(state: &State) -> Millis {
-    clock::now_ms().max(state.clock)
 }
 
 /// Refuses a person without the permissions `P`, unless the agent asks on their behalf. The refusal does not show
@@ -60,9 +53,9 @@ async fn list(
     caller: Caller<perm::ApprovalsRead>,
     Query((filter, span)): Query<(ApprovalFilter, Span<ApprovalId>)>,
 ) -> Answer<Response> {
-    let tenant = caller.tenant();
+    let (app, tenant) = (caller.app.clone(), caller.tenant());
     let make = move |state: &State| {
-        let at = now(state);
+        let at = now_ms(&app, state);
         let mut found = state.approvals.page_of(tenant, filter.status, span);
         // Within a second after an approval has expired, `total` can still count it as open.
         found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));
@@ -89,7 +82,7 @@ async fn get(
     admit(&caller, id).await?;
     let find = |state: &State| {
         let approval = state.approvals.find(caller.tenant(), id)?;
-        Some(Json(Approval::new(state, approval, now(state))))
+        Some(Json(Approval::new(state, approval, now_ms(&caller.app, state))))
     };
     caller.find(ApprovalId::KIND, find).await
 }
@@ -147,5 +140,7 @@ async fn decide<P>(
 ) -> Written<Approval> {
     let completed = caller.propose(command).await?;
     let state = &caller.app.views.without_lease().state;
-    Ok(Reply::ok(completed.map(|approval| Approval::new(state, &approval, now(state)))))
+    Ok(Reply::ok(
+        completed.map(|approval| Approval::new(state, &approval, now_ms(&caller.app, state))),
+    ))
 }
