@@ -6,11 +6,12 @@
 //! module must not know the meaning of items.
 
 use authrai_cluster::limits::{
-    COMMAND_MAX_BYTES, QUESTION_MAX_BYTES, RECORD_MAX_BYTES, REPLY_MAX_BYTES,
+    COMMAND_MAX_BYTES, QUESTION_MAX_BYTES, RECORD_MAX_BYTES, RECORD_TAGS_MAX, REPLY_MAX_BYTES,
+    TAG_MAX_BYTES,
 };
 use authrai_core::limits::{
-    EVENT_MAX_BYTES, IDEMPOTENCY_REPLY_MAX_BYTES, ITEM_MAX_BYTES, POLICY_MAX_BYTES,
-    PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES,
+    EVENT_MAX_BYTES, EVENT_TAG_MAX_BYTES, EVENT_TAGS_MAX, IDEMPOTENCY_REPLY_MAX_BYTES,
+    ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES,
 };
 
 use crate::limits::{BODY_MAX_BYTES, FORWARDED_ANSWER_MAX_BYTES, audit::AUDIT_ROW_MAX_BYTES};
@@ -38,8 +39,11 @@ const _: () = assert!(FORWARDED_ANSWER_MAX_BYTES >= 7 * PROPOSED_MAX_BYTES);
 const _: () = assert!(AUDIT_ROW_MAX_BYTES >= 3 * RECORD_MAX_BYTES);
 // `State::decide` limits events and items to less than half of the later limits.
 const _: () = assert!(2 * EVENT_MAX_BYTES < RECORD_MAX_BYTES);
+const _: () = assert!(EVENT_TAGS_MAX <= RECORD_TAGS_MAX);
+const _: () = assert!(EVENT_TAG_MAX_BYTES <= TAG_MAX_BYTES);
 const _: () = assert!(2 * ITEM_MAX_BYTES < STORED_ITEM_MAX_BYTES);
 const _: () = assert!(2 * ITEM_MAX_BYTES < REPLY_MAX_BYTES);
-const _: () = assert!(6 * POLICY_MAX_BYTES < EVENT_MAX_BYTES);
+// The event of a change has the old and the new rules of a policy, with the longest escapes.
+const _: () = assert!(2 * 6 * POLICY_MAX_BYTES < EVENT_MAX_BYTES);
 const _: () = assert!(2 * POLICY_MAX_BYTES < ITEM_MAX_BYTES);
 const _: () = assert!(2 * IDEMPOTENCY_REPLY_MAX_BYTES as usize <= ITEM_MAX_BYTES);

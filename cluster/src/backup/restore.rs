@@ -220,7 +220,7 @@ fn first_meta(config: &Config, identity: Identity, index: u64) -> SnapshotMeta {
         // The node updates its address when it starts.
         if peers.advertise.is_empty() { peers.listen.to_string() } else { peers.advertise.clone() }
     });
-    let member = Member { address, directory: identity.directory };
+    let member = Member::new(address, identity.directory);
     let voters = vec![BTreeSet::from([identity.node])];
     let nodes = BTreeMap::from([(identity.node, member)]);
     // `new` fails only if a voter is not a member.

@@ -103,7 +103,7 @@ mod tests {
 
     fn state(voters: &[&[u64]], nodes: &[(u64, &str)]) -> ClusterState {
         let voters = voters.iter().map(|ids| ids.iter().copied().collect()).collect();
-        let member = |address: &str| Member { address: address.into(), directory: 1 };
+        let member = |address: &str| Member::new(address.into(), 1);
         let nodes = nodes.iter().map(|(id, at)| (*id, member(at))).collect::<BTreeMap<_, _>>();
         let membership = Membership::new(voters, nodes).expect("valid");
         ClusterState {

@@ -115,7 +115,7 @@ pub trait Machine: Send + Sync + 'static {
     fn skip(&mut self, position: LogPosition, sha256: &[u8; 32]) -> Vec<Record>;
 
     /// Records a change to the cluster itself. Returns the records for the history. Deterministic
-    /// like [`Machine::apply`]. The timestamp is 0 if the log entry has none.
+    /// like [`Machine::apply`]. If the log entry has no timestamp, it is an earlier one, or 0.
     fn record_event(&mut self, _position: LogPosition, _event: &LogEvent) -> Vec<Record> {
         Vec::new()
     }

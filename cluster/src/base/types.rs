@@ -115,6 +115,15 @@ pub(crate) struct Member {
     /// The id of the node's data directory. A node with a new directory does not have the data that
     /// the old one acknowledged.
     pub directory: DirectoryId,
+    /// The time at which the node founded the cluster, before the log had any timestamp; 0 for other members.
+    pub founded_ms: u64,
+}
+
+impl Member {
+    /// Returns a member whose entry does not found the cluster.
+    pub(crate) fn new(address: String, directory: DirectoryId) -> Member {
+        Member { address, directory, founded_ms: 0 }
+    }
 }
 
 openraft::declare_raft_types!(

@@ -163,8 +163,8 @@ impl<M: Machine> Node<M> {
         };
         let EngineNetwork { links, peer_roles, log, .. } = network.clone();
         let (address, directory) = (endpoint.address.clone(), identity.directory);
-        let founder =
-            (new_directory == NewDirectory::Found).then_some(Member { address, directory });
+        let own = Member { address, directory, founded_ms: config.wall_clock.now_ms() };
+        let founder = (new_directory == NewDirectory::Found).then_some(own);
         let starting =
             start_raft(&config, identity, rebuilding, founder, network, parts.log, parts.apply);
         let raft = match starting.await {

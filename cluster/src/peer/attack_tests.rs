@@ -119,7 +119,7 @@ impl Victim {
     }
 
     async fn learner(&self, node: u64, address: String) {
-        let nodes = BTreeMap::from([(node, Member { address, directory: directory(node) })]);
+        let nodes = BTreeMap::from([(node, Member::new(address, directory(node)))]);
         let handle = self.handle();
         let raft = &handle.core.raft;
         raft.change_membership(ChangeMembers::AddNodes(nodes), true).await.expect("commits");

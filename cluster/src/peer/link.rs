@@ -57,7 +57,7 @@ pub(crate) struct Target {
 
 impl Target {
     pub(crate) fn member(node: u64, member: &Member) -> Target {
-        let Member { address, directory } = member.clone();
+        let Member { address, directory, .. } = member.clone();
         Target { node, address, directory: Some(directory) }
     }
 }

@@ -118,7 +118,7 @@ fn node_of(peer_role: PeerRole) -> u64 {
 
 fn membership(voters: &[&[u64]]) -> StoredMembership {
     let voters = voters.iter().map(|ids| ids.iter().copied().collect()).collect();
-    let member = |id| Member { address: "a".into(), directory: directory(id) };
+    let member = |id| Member::new("a".into(), directory(id));
     let nodes = (1..=4).map(|id| (id, member(id))).collect::<BTreeMap<_, _>>();
     StoredMembership::new(None, Membership::new(voters, nodes).expect("valid"))
 }

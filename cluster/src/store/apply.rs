@@ -243,11 +243,12 @@ impl<M: Machine> Apply<M> {
                 EntryPayload::Blank => {}
                 EntryPayload::Membership(membership) => {
                     let before = self.cluster.state();
+                    // A change of the membership has no timestamp of its own. It counts as
+                    // simultaneous with the founding, or else with the last command.
+                    let founded_ms = membership.nodes().map(|(_, it)| it.founded_ms).max();
+                    let position = LogPosition { index, at_ms: founded_ms.unwrap_or(0) };
                     let membership = StoredMembership::new(Some(entry.log_id), membership);
                     self.cluster.replace(before.with_membership(membership));
-                    // A change of the membership has no timestamp of its own. It counts as
-                    // simultaneous with the last command.
-                    let position = LogPosition { index, at_ms: 0 };
                     for event in LogEvent::between(&before, &self.cluster.state()) {
                         records.extend(self.machine.record_event(position, &event));
                     }

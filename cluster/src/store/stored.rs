@@ -179,7 +179,7 @@ mod tests {
     use crate::base::types::Admitted;
 
     fn member(address: &str, directory: u64) -> Member {
-        Member { address: address.into(), directory }
+        Member::new(address.into(), directory)
     }
 
     fn id(index: u64) -> types::LogId {
@@ -221,7 +221,10 @@ mod tests {
             ),
             (
                 EntryPayload::Membership(membership.expect("valid")),
-                &[1, 2, 3, 7, 2, 0, 15, 1, 1, 1, 1, 2, 1, 3, b'a', b':', b'1', 5, 2, 1, b'b', 6],
+                &[
+                    1, 2, 3, 7, 2, 0, 17, 1, 1, 1, 1, 2, 1, 3, b'a', b':', b'1', 5, 0, 2, 1, b'b',
+                    6, 0,
+                ],
             ),
         ];
         payloads.map(|(payload, bytes)| (types::Entry { log_id: id(7), payload }, bytes))

@@ -169,14 +169,34 @@ pub(super) fn set<T: PartialEq + Clone>(
         && field != value
     {
         field.clone_from(value);
-        changed.push(name);
+        changed.extend((!changed.contains(&name)).then_some(name));
     }
 }
 
-/// Returns the members that are named in `changed`, and the member `id`.
-pub(super) fn only(mut all: Data, changed: &[&'static str], id: &str) -> Data {
-    all.retain(|name, _| name == id || changed.contains(&name.as_str()));
+/// Returns the members with these names.
+pub(super) fn only(mut all: Data, names: &[&str]) -> Data {
+    all.retain(|name, _| names.contains(&name.as_str()));
     all
+}
+
+/// Returns the data of a change: the members `kept` of `new`, and `changes`, which has each `changed` field as
+/// `{"from":…,"to":…}`. A field is `{}` if the data hides what has changed: a secret, personal data, or the query
+/// of a URL.
+pub(super) fn change(mut old: Data, new: Data, changed: &[&str], kept: &[&str]) -> Data {
+    let field = |name: &&str| {
+        let values = old.remove(*name).zip(new.get(*name)).filter(|(from, to)| from != *to);
+        let values = values.map(|(from, to)| [("from".into(), from), ("to".into(), to.clone())]);
+        ((*name).to_owned(), Value::Object(values.into_iter().flatten().collect()))
+    };
+    let changes: Data = changed.iter().map(field).collect();
+    let mut data = only(new, kept);
+    data.insert("changes".into(), changes.into());
+    data
+}
+
+/// Returns the names of the fields that are marked as changed.
+pub(super) fn marked(fields: &[(&'static str, bool)]) -> Vec<&'static str> {
+    fields.iter().filter(|(_, is_changed)| *is_changed).map(|(name, _)| *name).collect()
 }
 
 /// Returns a URL without its user and password, its query and its fragment: with many services they hold a

@@ -2,7 +2,9 @@
 //!
 //! The tests of the core compare every event that they cause with its shape, so the two cannot drift apart.
 
-use Type::{Boolean, Integer, List, Nullable, Object, Optional, Record, Schema, Text, Time};
+use Type::{
+    Boolean, Changes, Integer, List, Nullable, Object, Optional, Record, Schema, Text, Time,
+};
 
 /// The type of a JSON value.
 #[derive(Debug, Clone, Copy)]
@@ -18,6 +20,9 @@ pub enum Type {
     Schema(&'static str),
     /// An object with known members.
     Record(&'static Shape),
+    /// The members of this shape that have changed, each as `{"from":…,"to":…}`. A field that must stay hidden is
+    /// `{}`, and need not be in the shape.
+    Changes(&'static Shape),
     List(&'static Type),
     Nullable(&'static Type),
     /// The type of a member that can be absent.
@@ -40,8 +45,6 @@ pub struct Shape {
     own: &'static [Member],
     /// A shape whose members this one has too.
     extends: Option<&'static Shape>,
-    /// A shape of whose members this one has those that have changed.
-    changes: Option<&'static Shape>,
 }
 
 impl Shape {
@@ -49,10 +52,6 @@ impl Shape {
     pub fn members(&self) -> Vec<(&'static str, Type, bool)> {
         let mut members: Vec<_> = self.own.iter().map(presence).collect();
         members.extend(self.extends.map(Self::members).unwrap_or_default());
-        let changed = self.changes.map(Self::members).unwrap_or_default().into_iter();
-        let is_own = |name| self.own.iter().any(|(own, _)| *own == name);
-        members
-            .extend(changed.filter(|it| !is_own(it.0)).map(|(name, kind, _)| (name, kind, false)));
         members
     }
 }
@@ -68,7 +67,7 @@ pub fn presence(member: &Member) -> (&'static str, Type, bool) {
 macro_rules! shapes {
     ($(
         #[doc = $description:literal]
-        $name:ident $(for $($event:literal)+)? $(about $subjects:ident)? $(extends $base:ident)? $(changes $whole:ident)?
+        $name:ident $(for $($event:literal)+)? $(about $subjects:ident)? $(extends $base:ident)?
         { $($member:ident: $kind:expr),* $(,)? }
     )+) => {
         $(
@@ -80,7 +79,6 @@ macro_rules! shapes {
                 subjects: [$($subjects,)? &[]][0],
                 own: &[$((stringify!($member), $kind)),*],
                 extends: [$(Some(&$base),)? None][0],
-                changes: [$(Some(&$whole),)? None][0],
             };
         )+
 
@@ -115,7 +113,7 @@ shapes! {
         redirect_uris: TEXTS, public_client: Boolean, client_metadata_url: TEXT_OR_NULL,
     }
     /// The fields of an agent that have changed.
-    AgentUpdated for "agent.updated" about AN_AGENT changes AgentCreated {}
+    AgentUpdated for "agent.updated" about AN_AGENT { name: Text, changes: Changes(&AgentCreated) }
     /// The new status of an agent.
     AgentStatus for "agent.paused" "agent.activated" "agent.suspension_lifted" about AN_AGENT { name: Text, status: Text }
     /// The new key of an agent.
@@ -170,16 +168,18 @@ shapes! {
         description: TEXT_OR_NULL, priority: Integer, rules: List(&Schema("Rule")),
     }
     /// The fields of a policy that have changed.
-    PolicyUpdated for "policy.updated" about A_POLICY changes Policy { name: Text }
+    PolicyUpdated for "policy.updated" about A_POLICY { name: Text, changes: Changes(&Policy) }
     /// Whether a policy applies from now on.
     PolicyStatus for "policy.activated" "policy.deactivated" about A_POLICY { name: Text, is_active: Boolean }
     /// The clients that people can connect. Null stands for the default list.
     ClientSettings { documents: TEXTS_OR_NULL, dynamic_registration: Boolean, redirects: TEXTS_OR_NULL }
-    /// The settings of an environment that have changed.
-    SettingsUpdated for "settings.updated" {
-        environment: Text, default_effect: Optional(&Text), verify_requires_target: Optional(&Boolean),
-        registered_resources_only: Optional(&Boolean), clients: Optional(&Record(&ClientSettings)),
+    /// The settings of an environment.
+    Settings {
+        default_effect: Text, verify_requires_target: Boolean, registered_resources_only: Boolean,
+        clients: Record(&ClientSettings), audit_retention: Text,
     }
+    /// The settings of an environment that have changed.
+    SettingsUpdated for "settings.updated" { environment: Text, changes: Changes(&Settings) }
 
     /// An API key, without its secret.
     ApiKey for "api_key.created" "api_key.deleted" "api_key.suspension_lifted" {
@@ -187,91 +187,99 @@ shapes! {
         adopted: Boolean, expires_at: TIME_OR_NULL,
     }
     /// The fields of an API key that have changed.
-    ApiKeyUpdated for "api_key.updated" changes ApiKey { api_key_id: Text }
+    ApiKeyUpdated for "api_key.updated" { api_key_id: Text, name: Text, changes: Changes(&ApiKey) }
     /// An API key with a new secret.
     ApiKeyRotated for "api_key.rotated" { api_key_id: Text, name: Text, last_four: Text, old_secret_works_until: TIME_OR_NULL }
 
     /// A webhook. Its URL lacks the parts that can hold a secret.
     WebhookEndpoint for "webhook.created" "webhook.deleted" { webhook_id: Text, url: Text, events: TEXTS, description: TEXT_OR_NULL }
     /// The fields of a webhook that have changed.
-    WebhookUpdated for "webhook.updated" changes WebhookEndpoint { webhook_id: Text }
+    WebhookUpdated for "webhook.updated" { webhook_id: Text, url: Text, changes: Changes(&WebhookEndpoint) }
     /// Whether a webhook gets events from now on, and why not.
-    WebhookStatus for "webhook.enabled" "webhook.disabled" { webhook_id: Text, enabled: Boolean, reason: TEXT_OR_NULL }
+    WebhookStatus for "webhook.enabled" "webhook.disabled" { webhook_id: Text, url: Text, enabled: Boolean, reason: TEXT_OR_NULL }
     /// A webhook with a new secret.
-    WebhookSecretRotated for "webhook.secret_rotated" { webhook_id: Text, old_secret_works_until: TIME_OR_NULL }
+    WebhookSecretRotated for "webhook.secret_rotated" { webhook_id: Text, url: Text, old_secret_works_until: TIME_OR_NULL }
 
     /// A domain of the organisation.
     Domain for "domain.created" "domain.verified" "domain.deleted" { domain_id: Text, domain: Text, status: Text }
     /// A domain whose record is missing, and the TXT records that the lookup has found.
     DomainUnverified for "domain.failed" "domain.lost" extends Domain { seen: TEXTS }
 
-    /// A newly registered service. `token_ttl` is in seconds.
-    ResourceCreated for "resource.created" extends ResourceDeleted {
-        name: Text, scopes: TEXTS, default_scope: TEXTS_OR_NULL, token_format: Text, token_ttl: Integer, person_claims: TEXTS,
+    /// A scope of a registered service.
+    DescribedScope { name: Text, description: TEXT_OR_NULL }
+    /// A registered service. `token_ttl` is in seconds.
+    Resource for "resource.created" "resource.deleted" {
+        resource_id: Text, identifier: Text, name: Text, scopes: List(&Record(&DescribedScope)),
+        default_scope: TEXTS_OR_NULL, token_format: Text, token_ttl: Integer, person_claims: TEXTS,
         detail_types: TEXTS_OR_NULL, agent_id: TEXT_OR_NULL, documentation: TEXT_OR_NULL,
     }
     /// The fields of a registered service that have changed.
-    ResourceUpdated for "resource.updated" changes ResourceCreated { resource_id: Text }
-    /// A service that is no longer registered.
-    ResourceDeleted for "resource.deleted" { resource_id: Text, identifier: Text }
+    ResourceUpdated for "resource.updated" { resource_id: Text, name: Text, changes: Changes(&Resource) }
 
-    /// A platform whose tokens agents can use from now on.
-    TrustedIssuerCreated for "trusted_issuer.created" extends TrustedIssuerDeleted {
+    /// A platform whose tokens agents can use.
+    TrustedIssuer for "trusted_issuer.created" "trusted_issuer.deleted" {
+        trusted_issuer_id: Text, issuer: Text,
         name: Text, kind: Text, audiences: TEXTS, jwks: KEYS, jwks_uri: TEXT_OR_NULL, algorithms: TEXTS,
         max_age_seconds: Integer, single_use: Boolean, enabled: Boolean, dedicated: Boolean,
     }
     /// The fields of a trusted issuer that have changed.
-    TrustedIssuerUpdated for "trusted_issuer.updated" changes TrustedIssuerCreated { trusted_issuer_id: Text }
-    /// An issuer that is no longer trusted.
-    TrustedIssuerDeleted for "trusted_issuer.deleted" { trusted_issuer_id: Text, issuer: Text }
+    TrustedIssuerUpdated for "trusted_issuer.updated" { trusted_issuer_id: Text, name: Text, changes: Changes(&TrustedIssuer) }
 
     /// A role that the members of a group get.
     GroupRole { group: Text, role: Text }
-    /// A new identity provider. `required_claims` has only the names of the claims.
-    IdentityProviderCreated for "identity_provider.created" extends IdentityProviderDeleted {
+    /// An identity provider. `required_claims` has only the names of the claims.
+    IdentityProvider for "identity_provider.created" "identity_provider.deleted" {
+        identity_provider_id: Text, issuer: Text,
         name: Text, subject_claim: Text, client_id: TEXT_OR_NULL, has_client_secret: Boolean, has_scim_secret: Boolean,
         scopes: TEXTS, groups_claim: Text, groups: TEXTS, required_claims: TEXTS, role_mappings: List(&Record(&GroupRole)),
         default_role: TEXT_OR_NULL, accept_id_jag: Boolean, jwks: KEYS, enabled: Boolean,
     }
     /// The fields of an identity provider that have changed.
-    IdentityProviderUpdated for "identity_provider.updated" changes IdentityProviderCreated { identity_provider_id: Text }
-    /// An identity provider that was deleted.
-    IdentityProviderDeleted for "identity_provider.deleted" { identity_provider_id: Text, issuer: Text }
+    IdentityProviderUpdated for "identity_provider.updated" {
+        identity_provider_id: Text, name: Text, has_client_secret: Boolean, has_scim_secret: Boolean,
+        changes: Changes(&IdentityProvider),
+    }
 
     /// A person. Events name people only by their id, so that they can be erased.
     Person for "person.link_created" "person.suspended" "person.reactivated" "person.tokens_revoked" "person.erased"
         "person.unblocked" { person_id: Text }
     /// The roles of a person: all, and those that were assigned by hand.
-    PersonRoles for "person.created" "person.updated" extends Person {
+    PersonRoles for "person.created" extends Person {
         identity_provider_id: TEXT_OR_NULL, roles: TEXTS, assigned_roles: TEXTS,
     }
+    /// The roles of a person that have changed, and whether the groups have.
+    PersonUpdated for "person.updated" extends Person { changes: Changes(&PersonRoles) }
     /// A session of a person.
     Session for "person.signed_in" "person.signed_out" extends Person { session_id: Text }
     /// A user that an identity provider manages with SCIM.
-    ScimUser for "scim_user.created" "scim_user.updated" "scim_user.deleted" {
+    ScimUser for "scim_user.created" "scim_user.deleted" {
         scim_user_id: Text, identity_provider_id: Text, status: Text,
     }
+    /// The fields of a SCIM user that have changed. Only `status` has values.
+    ScimUserUpdated for "scim_user.updated" { scim_user_id: Text, identity_provider_id: Text, changes: Changes(&ScimUser) }
     /// The consent of a person. The scopes in `on_approval` need an approval for each call.
     GrantCreated for "grant.created" about AN_AGENT extends GrantEnded {
-        resource_id: Text, scope: TEXTS, on_approval: TEXTS, expires_at: Time,
+        scope: TEXTS, on_approval: TEXTS, expires_at: Time,
     }
     /// A grant that has ended, with all its tokens.
-    GrantEnded for "grant.revoked" "grant.reuse_detected" about AN_AGENT extends Person { grant_id: Text }
+    GrantEnded for "grant.revoked" "grant.reuse_detected" about AN_AGENT extends Person { grant_id: Text, resource_id: Text }
 
     /// A new organisation.
     OrganizationCreated for "organization.created" extends Organization { plan: Text }
     /// The fields of an organisation that have changed.
-    OrganizationUpdated for "organization.updated" changes OrganizationCreated { organization_id: Text }
+    OrganizationUpdated for "organization.updated" extends Organization { changes: Changes(&OrganizationCreated) }
     /// An organisation whose status an operator has changed.
     Organization for "organization.suspended" "organization.activated" "organization.deleted" { organization_id: Text, name: Text }
     /// The limits of a plan. Null stands for no limit.
     Limits { agents: INTEGER_OR_NULL, tokens_per_month: INTEGER_OR_NULL, webhooks: INTEGER_OR_NULL, requests_per_second: Integer }
     /// The names of the old and the new plan of an organisation, and its new limits.
-    PlanChanged for "billing.plan_upgraded" "billing.plan_downgraded" { from: Text, to: Text, limits: Record(&Limits) }
+    PlanChanged for "billing.plan_upgraded" "billing.plan_downgraded" { changes: Changes(&OrganizationCreated), limits: Record(&Limits) }
     /// A plan of the cluster.
     Plan { name: Text, price: Text, is_offered: Boolean, self_service: Boolean, limits: Record(&Limits) }
-    /// All plans of the cluster from now on.
-    PlansUpdated for "plans.updated" { plans: List(&Record(&Plan)) }
+    /// All plans of the cluster.
+    Plans { plans: List(&Record(&Plan)) }
+    /// The old and the new plans of the cluster.
+    PlansUpdated for "plans.updated" { changes: Changes(&Plans) }
 
     /// An operator key, without its secret.
     OperatorKey for "operator_key.created" "operator_key.deleted" { operator_key_id: Text, name: Text, last_four: Text }
@@ -296,10 +304,12 @@ shapes! {
     EntrySkipped for "cluster.entry_skipped" { index: Integer, sha256: Text }
     /// A new log key, and the one that it replaces. Both are public halves in hex.
     LogKey for "log_key.registered" { name: Text, public_key: Text, replaces: Nullable(&Text) }
-    /// The archive and the retention of the cluster. Without a retention, the nodes keep events for ever.
-    AuditSettings for "audit.settings_changed" { archive_url: Nullable(&Text), retention_seconds: Nullable(&Integer) }
-    /// The retention that now applies to an organisation. Without one, the nodes keep its events for ever.
-    AuditRetention for "audit.retention_changed" { organization_id: Text, retention_seconds: Nullable(&Integer) }
+    /// The archive of the cluster, and its retention, such as `30d` or `forever`.
+    AuditSettings { archive_url: TEXT_OR_NULL, retention: Text }
+    /// The settings of the audit log that have changed.
+    AuditSettingsChanged for "audit.settings_changed" { changes: Changes(&AuditSettings) }
+    /// The old and the new `audit_retention` of an organisation.
+    AuditRetention for "audit.retention_changed" { organization_id: Text, changes: Changes(&Settings) }
     /// The events that have left the nodes, whether the archive has them, and the root (base64) of the tree up to the last.
     AuditPruned for "audit.pruned" { from_seq: Integer, through_seq: Integer, root: Text, archived: Boolean }
     /// The backup of a restore, and the tree (root in base64) from which the chain continues. Only the cluster's own chain has the optional members.

@@ -263,8 +263,13 @@ pub const REQUESTS_PER_SECOND_MAX: u32 = 1_000_000;
 pub const URGENT_BODY_MAX_BYTES: usize = 16 * 1024;
 
 /// Largest text of an audit event, envelope included. A command that would cause a larger one is
-/// refused. A journal record can be many times as large.
-pub const EVENT_MAX_BYTES: usize = 480 * 1024;
+/// refused. The event of a change shows two records, so each fits in half of this. A journal record can be
+/// many times as large.
+pub const EVENT_MAX_BYTES: usize = 960 * 1024;
+/// Most tags of an audit event in the journal.
+pub const EVENT_TAGS_MAX: usize = 8;
+/// Longest such tag.
+pub const EVENT_TAG_MAX_BYTES: usize = 64;
 /// Longest name of an audit event.
 pub const EVENT_NAME_MAX_BYTES: usize = 60;
 

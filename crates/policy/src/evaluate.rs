@@ -23,6 +23,7 @@ use authrai_core::{
 
 use crate::{
     Patterns, PolicyInput, Variables,
+    agents::order,
     approval::Candidates,
     condition,
     rule::{CompiledRule, RuleCondition},
@@ -93,7 +94,7 @@ impl PolicySet {
             .filter(|policy| policy.source.is_active)
             .flat_map(|policy| policy.rules.iter().map(Arc::clone))
             .collect();
-        rules.sort_by_key(|rule| (u16::MAX - rule.priority, rule.effect.rank(), rule.at));
+        rules.sort_by_key(|rule| order(rule.priority, &rule.effect, rule.at));
         let mut patterns = Patterns::new();
         for rule in &rules {
             if let RuleCondition::If(condition) = &rule.when {

@@ -16,6 +16,16 @@ pub struct Glob {
     tail: Option<String>,
 }
 
+/// Parses a list of patterns, if there is one.
+pub fn globs(list: Option<&Vec<String>>) -> Option<Vec<Glob>> {
+    list.map(|list| list.iter().map(|pattern| Glob::new(pattern)).collect())
+}
+
+/// Returns whether one of the patterns matches. A missing list matches everything.
+pub fn any<P>(list: Option<&Vec<P>>, matches: impl Fn(&P) -> bool) -> bool {
+    list.is_none_or(|list| list.iter().any(matches))
+}
+
 impl Glob {
     /// Parses a pattern. Every text is valid.
     pub fn new(text: &str) -> Self {

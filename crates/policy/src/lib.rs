@@ -4,6 +4,7 @@
 //! [`PolicySet`]. A decision is a pure function of the set and a [`PolicyInput`]. This crate does
 //! not know counters, the origin of a request, actors or HTTP.
 
+mod agents;
 mod approval;
 mod check;
 mod condition;
@@ -15,6 +16,7 @@ mod input;
 mod rule;
 mod target_pattern;
 
+pub use agents::rules_for;
 pub use check::{Effort, FieldFault, RuleDraft, check};
 pub use condition::{Condition, ConditionError, Patterns, Variables, on_parser_stack};
 pub use evaluate::{

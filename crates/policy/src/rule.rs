@@ -1,13 +1,16 @@
 //! One rule in its compiled form, and the requests that its lists match. This module must not know other rules.
 
 use authrai_core::{
-    agent::Agent,
-    id::AgentId,
     policy::{Effect, Policy, Rule, RuleRef},
     token::ANY_TARGET,
 };
 
-use crate::{Condition, Glob, PolicyInput, target_pattern::TargetPattern};
+use crate::{
+    Condition, PolicyInput,
+    agents::AgentLists,
+    glob::{Glob, any, globs},
+    target_pattern::TargetPattern,
+};
 
 #[derive(Debug)]
 pub enum RuleCondition {
@@ -23,12 +26,8 @@ pub struct CompiledRule {
     pub priority: u16,
     pub effect: Effect,
     scopes: Option<Vec<Glob>>,
-    agents: Option<Vec<AgentPattern>>,
+    agents: AgentLists,
     target_services: Option<Vec<TargetPattern>>,
-    owners: Option<Vec<Glob>>,
-    model_providers: Option<Vec<Glob>>,
-    model_names: Option<Vec<Glob>>,
-    frameworks: Option<Vec<Glob>>,
     groups: Option<Vec<Glob>>,
     signed: Option<bool>,
     pub when: RuleCondition,
@@ -66,24 +65,8 @@ impl Parts {
     }
 }
 
-/// The id of an agent matches only that agent, not another agent with this id as its name.
-#[derive(Debug)]
-enum AgentPattern {
-    Id(AgentId),
-    Glob(Glob),
-}
-
-fn globs(list: Option<&Vec<String>>) -> Option<Vec<Glob>> {
-    list.map(|list| list.iter().map(|pattern| Glob::new(pattern)).collect())
-}
-
 fn target_patterns(patterns: &[String]) -> Vec<TargetPattern> {
     patterns.iter().flat_map(|pattern| TargetPattern::forms(pattern)).collect()
-}
-
-/// Returns whether one of the patterns matches. A missing list matches everything.
-fn any<P>(list: Option<&Vec<P>>, matches: impl Fn(&P) -> bool) -> bool {
-    list.is_none_or(|list| list.iter().any(matches))
 }
 
 impl RuleCondition {
@@ -97,20 +80,13 @@ impl RuleCondition {
 
 impl CompiledRule {
     pub fn new(policy: &Policy, place: usize, rule: &Rule, when: RuleCondition) -> Self {
-        let agent_pattern = |text: &String| {
-            text.parse().map_or_else(|_| AgentPattern::Glob(Glob::new(text)), AgentPattern::Id)
-        };
         Self {
             at: RuleRef { policy: policy.id, rule: u16::try_from(place).unwrap_or(u16::MAX) },
             priority: policy.priority,
             effect: rule.effect.clone(),
             scopes: globs(rule.scopes.as_ref()),
-            agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
-            owners: globs(rule.owners.as_ref()),
+            agents: AgentLists::of(rule),
             target_services: rule.target_services.as_deref().map(target_patterns),
-            model_providers: globs(rule.model_providers.as_ref()),
-            model_names: globs(rule.model_names.as_ref()),
-            frameworks: globs(rule.frameworks.as_ref()),
             groups: globs(rule.groups.as_ref()),
             signed: rule.signed,
             when,
@@ -119,16 +95,9 @@ impl CompiledRule {
     }
 
     pub fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
-        let agent = input.agent;
-        let text =
-            |list: &Option<Vec<Glob>>, value: &str| any(list.as_ref(), |glob| glob.matches(value));
         let groups = || input.person.into_iter().flat_map(|person| &person.groups);
         self.signed.is_none_or(|signed| signed == input.signed)
-            && text(&self.owners, &agent.owner)
-            && text(&self.model_providers, agent.model_provider.as_deref().unwrap_or_default())
-            && text(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
-            && text(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
-            && any(self.agents.as_ref(), |pattern| pattern.matches(agent))
+            && self.agents.matches(input.agent)
             && any(self.groups.as_ref(), |glob| groups().any(|group| glob.matches(group)))
             && match self.effect {
                 Effect::Allow(allow) => {
@@ -171,14 +140,5 @@ impl CompiledRule {
         let scopes = self.scopes.as_ref();
         any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
             && any(self.target_services.as_ref(), |it| it.overlaps(input.target_service))
-    }
-}
-
-impl AgentPattern {
-    fn matches(&self, agent: &Agent) -> bool {
-        match self {
-            Self::Id(id) => *id == agent.id,
-            Self::Glob(glob) => glob.matches(&agent.name) || glob.matches(&agent.id.to_string()),
-        }
     }
 }

@@ -393,9 +393,8 @@ fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {
 fn the_events_of_the_largest_commands_are_within_the_limits() {
     let events: Vec<_> = [ESCAPED, WIDEST].into_iter().flat_map(largest_events).collect();
     for (what, bytes) in &events {
-        let most =
-            if *what == "policy" { limits::EVENT_MAX_BYTES } else { limits::EVENT_MAX_BYTES / 2 };
-        assert!(*bytes <= most, "{what}: {bytes} bytes");
+        // A change from one such record to another shows both.
+        assert!(2 * *bytes <= limits::EVENT_MAX_BYTES, "{what}: {bytes} bytes");
     }
     let longest = |what: &str| events.iter().filter(|known| known.0 == what).map(|r| r.1).max();
     assert!(longest("policy") > Some(5 * limits::POLICY_MAX_BYTES), "{events:?}");

@@ -64,7 +64,7 @@ impl<M: Machine> Core<M> {
             return JoinAnswer::Refused(Refusal::TooOld);
         }
         let membership = metrics.membership_config.membership();
-        let desired = Member { address: join.address.clone(), directory: join.directory };
+        let desired = Member::new(join.address.clone(), join.directory);
         let fits = |admitted: &&Admitted| {
             (admitted.fingerprint, admitted.directory) == (fingerprint, join.directory)
         };

@@ -48,7 +48,7 @@ fn messages_of_a_leader_keep_their_bytes() {
     };
     golden(&heartbeat, &[1, 2, 3, 1, 0, 0, 0]);
     golden(&Transfer::new(Vote::new_committed(2, 3), 4, Some(id(9))), &[1, 2, 3, 1, 4, 1, 2, 3, 9]);
-    let members = BTreeMap::from([(1, Member { address: "a".into(), directory: 5 })]);
+    let members = BTreeMap::from([(1, Member::new("a".into(), 5))]);
     let membership = Membership::new(vec![BTreeSet::from([1])], members).expect("valid");
     let meta = SnapshotMeta {
         last_log_id: Some(id(9)),
@@ -56,7 +56,7 @@ fn messages_of_a_leader_keep_their_bytes() {
     };
     golden(
         &SnapshotHead { vote: Vote::new_committed(2, 3), meta },
-        &[1, 2, 3, 1, 1, 2, 3, 9, 1, 2, 3, 1, 1, 1, 1, 1, 1, 1, b'a', 5],
+        &[1, 2, 3, 1, 1, 2, 3, 9, 1, 2, 3, 1, 1, 1, 1, 1, 1, 1, b'a', 5, 0],
     );
 }
 

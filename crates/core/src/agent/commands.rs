@@ -280,7 +280,9 @@ impl Decide for UpdateAgent {
         }
         if !changed.is_empty() {
             agent.updated_at = at;
-            facts.push(AgentEvent::Updated(Arc::new(agent.clone()), changed).into());
+            facts.push(
+                AgentEvent::Updated(Arc::new(agent.clone()), Arc::clone(old), changed).into(),
+            );
         }
         let is_paused = agent.status == AgentStatus::Paused;
         if let Some(paused) = self.paused.filter(|paused| *paused != is_paused) {

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::{
     Data, State,
     agent::{Agent, AgentStatus},
-    audited::{events, object, only, without_secrets},
+    audited::{change, events, object, only, without_secrets},
     capacity::stored::Size,
     id::AgentId,
     jwk,
@@ -19,9 +19,9 @@ events! {
     pub enum AgentEvent {
         /// The agent was created.
         Created(agent: Arc<Agent>) = "agent.created" about agent.id, data(agent);
-        /// The named fields were changed.
-        Updated(agent: Arc<Agent>, changed: Vec<&'static str>) =
-            "agent.updated" about agent.id, only(data(agent), changed, "agent_id");
+        /// The named fields of the old record were changed.
+        Updated(agent: Arc<Agent>, old: Arc<Agent>, changed: Vec<&'static str>) =
+            "agent.updated" about agent.id, change(data(old), data(agent), changed, &["name"]);
         /// The agent was paused.
         Paused(agent: Arc<Agent>) = "agent.paused" about agent.id, status(agent);
         /// The agent was activated.
@@ -68,7 +68,7 @@ fn data(agent: &Agent) -> Data {
 }
 
 fn rotation(agent: &Agent) -> Data {
-    let mut data = only(data(agent), &["key_thumbprint"], "name");
+    let mut data = only(data(agent), &["name", "key_thumbprint"]);
     data.insert("key_epoch".into(), agent.key_epoch.into());
     data
 }
@@ -87,7 +87,7 @@ impl AgentEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(agent) => Size::new("metadata", agent),
-            Self::Updated(agent, _) => {
+            Self::Updated(agent, ..) => {
                 Size::changed("metadata", agent, state.agents.get(&agent.id))
             }
             Self::Paused(_)
@@ -105,7 +105,7 @@ impl AgentEvent {
             Self::Created(agent) | Self::Paused(agent) | Self::Activated(agent) => {
                 state.agents.insert(Arc::clone(agent));
             }
-            Self::Updated(agent, changed) => {
+            Self::Updated(agent, _, changed) => {
                 // An evaluation can have granted a token because the agent had an `allowed_scope`.
                 if changed.contains(&"allowed_scope") && agent.client.allowed_scope.is_none() {
                     state.policies.advance_epoch(agent.tenant);

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Backers, Hash, Millis, Party,
+    Backers, Hash, Millis, Party, Seconds,
     codec::{self, stored_tags},
-    collections::{Counts, Found, Record, Span, Table, deref_to_table},
+    collections::{Counts, Found, Record, Span, Table, Tree, deref_to_table},
     id::{AgentId, OrgId, PersonId, Tenant},
     limits,
 };
@@ -220,6 +220,8 @@ pub struct AgentConditions {
     pub owner: Option<String>,
     /// The beginning of the name.
     pub name: Option<String>,
+    /// A part of the name or of the owner, or the id; in lower case.
+    pub text: Option<String>,
     /// Entries of the metadata.
     pub metadata: BTreeMap<String, String>,
 }
@@ -227,11 +229,16 @@ pub struct AgentConditions {
 impl AgentConditions {
     /// Returns whether only the status matters, for which there are lists.
     fn only_status(&self) -> bool {
-        self.owner.is_none() && self.name.is_none() && self.metadata.is_empty()
+        *self == Self { status: self.status, ..Self::default() }
     }
 
     fn are_met_by(&self, agent: &Agent) -> bool {
-        self.owner.as_ref().is_none_or(|owner| agent.owner == *owner)
+        let has_text = |wanted: &String| {
+            let mut texts = [&agent.name, &agent.owner].into_iter();
+            texts.any(|it| it.to_lowercase().contains(wanted)) || wanted.parse() == Ok(agent.id)
+        };
+        self.text.as_ref().is_none_or(has_text)
+            && self.owner.as_ref().is_none_or(|owner| agent.owner == *owner)
             && self.name.as_ref().is_none_or(|start| agent.name.starts_with(start))
             && self.metadata.iter().all(|(key, value)| agent.metadata.get(key) == Some(value))
     }
@@ -255,6 +262,8 @@ pub struct Agents {
     pub suspended: OrdSet<AgentId>,
     /// The bytes of the revoked agents.
     pub(crate) revoked: RevokedBytes,
+    /// The second of each agent's newest token. It is not in the agent's record, which every token would copy.
+    pub(crate) last_token: Tree<AgentId, Seconds>,
     hosts: OrdSet<HostEntry>,
     seen_by: OrdSet<(PersonId, AgentId)>,
 }
@@ -267,6 +276,18 @@ deref_to_table!(Agents, Agent);
 impl Agents {
     pub fn tenant_of(&self, id: AgentId) -> Option<Tenant> {
         self.get(&id).map(|agent| agent.tenant)
+    }
+
+    /// Returns the second in which an agent got its newest token; `None` if it never got one.
+    pub fn last_token_at(&self, id: AgentId) -> Option<Seconds> {
+        self.last_token.get(&id).copied()
+    }
+
+    /// Records that an agent got a token. A busy agent changes the state only once a second.
+    pub(crate) fn note_token(&mut self, id: AgentId, issued_at: Seconds) {
+        if self.last_token_at(id) < Some(issued_at) {
+            self.last_token.insert(id, issued_at);
+        }
     }
 
     /// Returns a page of a tenant's agents that meet the conditions, the newest first.
@@ -334,6 +355,7 @@ impl Agents {
         self.unindex(id);
         self.table.remove(&id);
         self.digests.remove(&id);
+        self.last_token.remove(&id);
     }
 
     /// Inserts an agent, or replaces the one with its id.

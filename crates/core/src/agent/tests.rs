@@ -61,7 +61,7 @@ fn the_event_of_an_update_names_exactly_the_changed_fields() {
         change.paused = Some(true);
     });
     let decision = world.state.decide(T0 + 5, &command(ALICE, both.clone())).expect("accepted");
-    let Fact::Agent(AgentEvent::Updated(_, changed)) = &decision.events[0].fact else {
+    let Fact::Agent(AgentEvent::Updated(.., changed)) = &decision.events[0].fact else {
         panic!("another event")
     };
     assert_eq!(*changed, ["description", "model_provider", "metadata", "require_signature"]);

@@ -194,7 +194,7 @@ impl Decide for UpdateApiKey {
         if new.enabled && !old.enabled {
             check_grant(caller, new.permissions)?;
         }
-        let event = |it| ApiKeyEvent::Updated(it, changed);
+        let event = |it| ApiKeyEvent::Updated(it, Arc::clone(old), changed);
         Ok(Decision::storing(Tenant::live(new.tenant.org), new, event))
     }
 }
@@ -297,7 +297,7 @@ impl Decide for AdoptApiKey {
         }
         let key = ApiKey { is_adopted: true, ..ApiKey::clone(old) };
         Ok(Decision::storing(Tenant::live(key.tenant.org), key, |it| {
-            ApiKeyEvent::Updated(it, vec!["adopted"])
+            ApiKeyEvent::Updated(it, Arc::clone(old), vec!["adopted"])
         }))
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::{
     Data, Hash, Millis, Permission, State,
     api_key::ApiKey,
-    audited::{events, object, only, time},
+    audited::{change, events, object, time},
     capacity::stored::Size,
     id::{ApiKeyId, OrgId},
     limits,
@@ -19,9 +19,9 @@ events! {
     pub enum ApiKeyEvent {
         /// The key was created.
         Created(key: Arc<ApiKey>) = "api_key.created", data(key);
-        /// The named fields were changed.
-        Updated(key: Arc<ApiKey>, changed: Vec<&'static str>) =
-            "api_key.updated", only(data(key), changed, "api_key_id");
+        /// The named fields of the old record were changed.
+        Updated(key: Arc<ApiKey>, old: Arc<ApiKey>, changed: Vec<&'static str>) =
+            "api_key.updated", change(data(old), data(key), changed, &["api_key_id", "name"]);
         /// The secret with this hash was replaced at this time.
         Rotated(key: Arc<ApiKey>, old_hash: Hash, at: Millis) = "api_key.rotated", rotation(key);
         /// The key was deleted at this time.
@@ -65,7 +65,7 @@ impl ApiKeyEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(key) => Size::new("name", key),
-            Self::Updated(key, _) | Self::Rotated(key, ..) => Size::uncounted("name", key),
+            Self::Updated(key, ..) | Self::Rotated(key, ..) => Size::uncounted("name", key),
             Self::Deleted(..)
             | Self::SuspensionLifted(_)
             | Self::Used(..)
@@ -77,7 +77,7 @@ impl ApiKeyEvent {
     pub(crate) fn apply(&self, state: &mut State) {
         let keys = &mut state.api_keys;
         match self {
-            Self::Created(key) | Self::Updated(key, _) => keys.insert(Arc::clone(key)),
+            Self::Created(key) | Self::Updated(key, ..) => keys.insert(Arc::clone(key)),
             Self::Rotated(key, old_hash, at) => {
                 keys.insert(Arc::clone(key));
                 state.retire_secret(*old_hash, *at, key.tenant.org);

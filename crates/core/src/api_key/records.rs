@@ -76,7 +76,7 @@ impl ApiKey {
     }
 
     /// Returns whether the secret with this hash is the present one at `at`, or in its grace period.
-    pub(crate) fn has_secret(&self, hash: &Hash, at: Millis) -> bool {
+    pub fn has_secret(&self, hash: &Hash, at: Millis) -> bool {
         self.secret_hash == *hash
             || self.previous.as_ref().is_some_and(|old| old.hash == *hash && at < old.works_until)
     }

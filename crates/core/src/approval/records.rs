@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     Backers, Hash, Millis, Party, Seconds,
     codec::{self, stored_tags},
-    collections::{Found, Record, Span, Table, deref_to_table},
+    collections::{Record, Table, deref_to_table},
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
     person::Mandate,
@@ -204,18 +204,6 @@ impl Approvals {
     /// Returns the approval if `tenant` has it.
     pub fn find(&self, tenant: Tenant, id: ApprovalId) -> Option<&Arc<Approval>> {
         self.get(&id).filter(|approval| approval.tenant == tenant)
-    }
-
-    /// Returns a page of a tenant's approvals, the newest first, of one status or of all.
-    pub fn page_of(
-        &self,
-        tenant: Tenant,
-        status: Option<ApprovalStatus>,
-        span: Span<ApprovalId>,
-    ) -> Found<ApprovalId, Arc<Approval>> {
-        let statuses = status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
-        let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
-        self.page(&lists, span)
     }
 
     /// Returns the number of a tenant's approvals.

@@ -15,6 +15,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
+use super::tags;
 use crate::{
     Actor, Event, Hash, Head, Millis, Text,
     id::{AgentId, EventId, PolicyId, Tenant, TokenId},
@@ -30,7 +31,7 @@ pub const STORED_LEVEL: u32 = 4;
 pub struct Row {
     /// The sequence number of the event in its chain, from 1.
     pub seq: u64,
-    /// The index entries: [`name_tag`], and [`agent_tag`] if the event concerns an agent.
+    /// The index entries, which [`tags`] describes.
     pub tags: Vec<Vec<u8>>,
     /// The hash, the roots and the text.
     pub bytes: Vec<u8>,
@@ -45,16 +46,6 @@ pub enum ChainError {
     /// The hash is not that of the previous hash and the text.
     #[error("the hash does not follow from the event and the one before it")]
     WrongHash,
-}
-
-/// Returns the tag of all events with this name.
-pub fn name_tag(name: &str) -> Vec<u8> {
-    [b"e:", name.as_bytes()].concat()
-}
-
-/// Returns the tag of all events that concern this agent.
-pub fn agent_tag(agent: AgentId) -> Vec<u8> {
-    [b"a:", agent.0.as_slice()].concat()
 }
 
 /// Links `event` to the chain that ends at `head`, and advances the head. Returns `None` for
@@ -85,8 +76,7 @@ pub fn link(
     let mut text = Vec::with_capacity(USUAL_TEXT_BYTES);
     serde_json::to_writer(&mut text, &content).expect("strings and integers have a JSON form");
     let bytes = append(head, &text);
-    let mut tags = vec![name_tag(name)];
-    tags.extend(subject.agent.map(agent_tag));
+    let tags = tags::of(name, &event.fact, &content.data, actor);
     Some(Row { seq, tags, bytes })
 }
 
@@ -271,7 +261,8 @@ mod tests {
         assert_eq!(first.bytes, [hash.as_slice(), &[0], text.as_bytes()].concat());
         assert_eq!(first.seq, 1);
         let agent = [b"a:".as_slice(), &AgentId::from_ulid(2).0].concat();
-        assert_eq!(first.tags, [b"e:token.revoked".to_vec(), agent]);
+        let actor = b"i:key_00000000000000000000000004".to_vec();
+        assert_eq!(first.tags, [b"e:token.revoked".to_vec(), agent, actor]);
         assert_eq!((head.seq, head.hash), (1, hash.into()));
         assert_eq!(id.minted_at_ms(), 1_782_914_400_123);
 
@@ -301,7 +292,6 @@ mod tests {
         let event: Map<String, Value> = serde_json::from_str(text).expect("JSON");
         let members: Vec<&String> = event.keys().collect();
         assert_eq!(members, ["actor", "at", "data", "event", "id", "request_id", "seq"]);
-        assert_eq!(only.tags, [b"e:organization.created".to_vec()]);
     }
 
     #[test]

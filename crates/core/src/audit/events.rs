@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Head, LogKeys, Retention};
 use crate::{
     Data, State,
-    audited::{events, object, without_secrets},
+    audited::{change, events, marked, object, without_secrets},
     capacity::stored::Size,
     id::{OrgId, Tenant},
 };
@@ -17,18 +17,12 @@ events! {
     pub enum AuditEvent {
         /// The first of these keys is new, and replaces the second.
         LogKeyRegistered(keys: Arc<LogKeys>) = "log_key.registered", log_key(keys);
-        /// The cluster has this archive and this retention.
-        SettingsChanged(archive_url: Option<String>, retention: Retention) =
-            "audit.settings_changed", object(json!({
-                "archive_url": archive_url.as_deref().map(without_secrets),
-                "retention_seconds": retention.seconds(),
-            }));
-        /// An organisation has its `own` retention, or none. The `effective` one results.
-        RetentionChanged(org: OrgId, own: Option<Retention>, effective: Retention) =
-            "audit.retention_changed", object(json!({
-                "organization_id": org.to_string(),
-                "retention_seconds": effective.seconds(),
-            }));
+        /// The cluster has this archive and this retention, instead of the old ones.
+        SettingsChanged(new: (Option<String>, Retention), old: (Option<String>, Retention)) =
+            "audit.settings_changed", settings_change(old, new);
+        /// An organisation has its `own` retention, or none. The `effective` one results, instead of the old one.
+        RetentionChanged(org: OrgId, own: Option<Retention>, effective: Retention, old: Retention) =
+            "audit.retention_changed", retention_change(*org, *old, *effective);
         /// The events of a chain from `first` up to the head `through` leave the nodes.
         Pruned(chain: Tenant, first: u64, through: Head, is_archived: bool) =
             "audit.pruned", object(json!({
@@ -51,6 +45,24 @@ fn log_key(LogKeys { name, keys }: &LogKeys) -> Data {
     object(json!({ "name": name, "public_key": public_key(0), "replaces": public_key(1) }))
 }
 
+fn settings_change(old: &(Option<String>, Retention), new: &(Option<String>, Retention)) -> Data {
+    let data = |(url, retention): &(Option<String>, Retention)| {
+        let url = url.as_deref().map(without_secrets);
+        object(json!({ "archive_url": url, "retention": retention.to_string() }))
+    };
+    let changed = marked(&[("archive_url", old.0 != new.0), ("retention", old.1 != new.1)]);
+    change(data(old), data(new), &changed, &[])
+}
+
+fn retention_change(org: OrgId, old: Retention, new: Retention) -> Data {
+    let data = |retention: Retention| {
+        object(
+            json!({ "organization_id": org.to_string(), "audit_retention": retention.to_string() }),
+        )
+    };
+    change(data(old), data(new), &["audit_retention"], &["organization_id"])
+}
+
 impl AuditEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         None
@@ -59,14 +71,14 @@ impl AuditEvent {
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
             Self::LogKeyRegistered(keys) => state.log_keys = Arc::clone(keys),
-            Self::SettingsChanged(archive_url, retention) => {
+            Self::SettingsChanged((archive_url, retention), _) => {
                 state.audit.archive_url.clone_from(archive_url);
                 state.audit.retention = *retention;
             }
-            Self::RetentionChanged(org, Some(own), _) => {
+            Self::RetentionChanged(org, Some(own), ..) => {
                 state.audit.retention_of.insert(*org, *own);
             }
-            Self::RetentionChanged(org, None, _) => {
+            Self::RetentionChanged(org, None, ..) => {
                 state.audit.retention_of.remove(org);
             }
             Self::Pruned(tenant, _, through, _) => {

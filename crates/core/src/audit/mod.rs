@@ -11,6 +11,7 @@ mod head;
 mod log_keys;
 mod records;
 mod retention;
+pub mod tags;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod tree;

@@ -1,5 +1,7 @@
 //! What the state keeps of the audit log: the ends of each chain, the settings, and the log keys.
 
+use std::fmt;
+
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +66,16 @@ impl Retention {
             Self::Forever(()) => None,
             Self::Seconds(seconds) => Some(seconds),
         }
+    }
+}
+
+/// The spelling of the configuration and the API: `forever`, or a number of the largest unit that is exact.
+impl fmt::Display for Retention {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(period) = self.seconds() else { return f.write_str("forever") };
+        let mut units = [('d', 86_400), ('h', 3_600), ('m', 60)].into_iter();
+        let (unit, seconds) = units.find(|it| period.is_multiple_of(it.1)).unwrap_or(('s', 1));
+        write!(f, "{}{unit}", period / seconds)
     }
 }
 

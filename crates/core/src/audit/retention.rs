@@ -53,7 +53,8 @@ impl Decide for SetAuditSettings {
         if let Some(url) = url {
             text::filled("archive_url", url, limits::ARCHIVE_URL_MAX_CHARS)?;
         }
-        let event = AuditEvent::SettingsChanged(url.clone(), self.retention);
+        let old = (state.audit.archive_url.clone(), state.audit.retention);
+        let event = AuditEvent::SettingsChanged((url.clone(), self.retention), old);
         Ok(Decision::one(Tenant::SYSTEM, event, ()))
     }
 }
@@ -79,7 +80,8 @@ impl Decide for SetRetention {
         }
         self.retention.map_or(Ok(()), check_retention)?;
         let effective = self.retention.unwrap_or(state.audit.retention);
-        let event = AuditEvent::RetentionChanged(self.org, self.retention, effective);
+        let old = state.retention(self.org);
+        let event = AuditEvent::RetentionChanged(self.org, self.retention, effective, old);
         Ok(Decision::one(Tenant::live(self.org), event, ()))
     }
 }

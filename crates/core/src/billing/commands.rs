@@ -44,7 +44,8 @@ impl Decide for SetPlans {
         if plans == state.plans.by_name {
             return Ok(Decision::unchanged(()));
         }
-        Ok(Decision::one(Tenant::SYSTEM, BillingEvent::PlansSet(plans), ()))
+        let event = BillingEvent::PlansSet(plans, state.plans.by_name.clone());
+        Ok(Decision::one(Tenant::SYSTEM, event, ()))
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{Plan, PlanLimits};
 use crate::{
     Data, State,
-    audited::{events, object},
+    audited::{change, events, object},
     capacity::stored::Size,
     organization::Organization,
 };
@@ -16,14 +16,15 @@ use crate::{
 events! {
     /// An event of plans.
     pub enum BillingEvent {
-        /// All plans were replaced by these.
-        PlansSet(plans: OrdMap<String, Arc<Plan>>) = "plans.updated", catalogue(plans);
+        /// These plans have replaced the old ones.
+        PlansSet(plans: OrdMap<String, Arc<Plan>>, old: OrdMap<String, Arc<Plan>>) =
+            "plans.updated", change(catalogue(old), catalogue(plans), &["plans"], &[]);
         /// The organisation changed from the plan of this name to a higher one.
         PlanUpgraded(org: Arc<Organization>, from: String, to: Arc<Plan>) =
-            "billing.plan_upgraded", change(from, to);
+            "billing.plan_upgraded", change_data(from, to);
         /// The organisation changed from the plan of this name to a lower one.
         PlanDowngraded(org: Arc<Organization>, from: String, to: Arc<Plan>) =
-            "billing.plan_downgraded", change(from, to);
+            "billing.plan_downgraded", change_data(from, to);
     }
     bookkeeping {}
 }
@@ -43,8 +44,9 @@ fn catalogue(plans: &OrdMap<String, Arc<Plan>>) -> Data {
     object(json!({ "plans": plans.into_iter().map(plan).collect::<Vec<_>>() }))
 }
 
-fn change(from: &str, to: &Plan) -> Data {
-    object(json!({ "from": from, "to": to.name, "limits": limits(&to.limits) }))
+fn change_data(from: &str, to: &Plan) -> Data {
+    let new = object(json!({ "plan": to.name, "limits": limits(&to.limits) }));
+    change(object(json!({ "plan": from })), new, &["plan"], &["limits"])
 }
 
 fn limits(limits: &PlanLimits) -> Value {
@@ -60,7 +62,7 @@ impl BillingEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             // Each plan is a record of its own, and the event shows all of them.
-            Self::PlansSet(plans) => {
+            Self::PlansSet(plans, _) => {
                 Size::of_bytes("plans", plans.values().map(crate::codec::encoded_len).sum(), false)
             }
             Self::PlanUpgraded(..) | Self::PlanDowngraded(..) => None,
@@ -69,7 +71,7 @@ impl BillingEvent {
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::PlansSet(plans) => state.plans.by_name.clone_from(plans),
+            Self::PlansSet(plans, _) => state.plans.by_name.clone_from(plans),
             Self::PlanUpgraded(org, ..) | Self::PlanDowngraded(org, ..) => {
                 state.organizations.insert(Arc::clone(org));
             }

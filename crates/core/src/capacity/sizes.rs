@@ -35,7 +35,8 @@ fn check_one(size: &Size, event: &Event) -> Result<(), Refusal> {
         return Err(too_large(size, size.bytes, limits::ITEM_MAX_BYTES));
     }
     let at_most = ESCAPED_MAX_BYTES * size.bytes + FRAME_MAX_BYTES;
-    if at_most <= limits::EVENT_MAX_BYTES || event.fact.name().is_none() {
+    // The other half is for the old record in the event of a change.
+    if at_most <= limits::EVENT_MAX_BYTES / 2 || event.fact.name().is_none() {
         return Ok(());
     }
     // The event can be too large, which depends on the length of its text.

@@ -1,7 +1,7 @@
 //! Records by id, with the indexes that most kinds of records need: lists for pages, the order in
 //! which records are due, secrets, and the bytes that count towards an organisation's quota.
 
-use std::{fmt::Debug, ops::Bound, sync::Arc};
+use std::{cmp::Reverse, fmt::Debug, ops::Bound, sync::Arc};
 
 use imbl::{OrdMap, OrdSet};
 
@@ -133,9 +133,26 @@ impl<R: Record> Table<R> {
 
     /// Returns a page of the union of `lists`, the newest record first.
     pub fn page(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
+        self.page_in(self.newest(lists, span.after), lists, span)
+    }
+
+    /// Does the same with the oldest record first.
+    pub fn page_from_oldest(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
+        let newer = (span.after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let ranges = lists.iter().filter_map(|list| self.lists.get(list));
+        let ranges = ranges.map(|ids| ids.range::<_, R::Id>(newer).map(|id| (Reverse(*id), ())));
+        self.page_in(merge(ranges).map(|(id, ())| id.0), lists, span)
+    }
+
+    /// Returns a page of `lists`, whose `ids` after [`Span::after`] are given in their order.
+    fn page_in(
+        &self,
+        ids: impl Iterator<Item = R::Id>,
+        lists: &[R::List],
+        span: Span<R::Id>,
+    ) -> Found<R::Id, Arc<R>> {
         let total = lists.iter().map(|list| self.count(list) as u64).sum();
-        let ids = self.newest(lists, span.after).skip(span.offset);
-        let records = ids.filter_map(|id| Some((id, Arc::clone(self.get(&id)?))));
+        let records = ids.skip(span.offset).filter_map(|id| Some((id, Arc::clone(self.get(&id)?))));
         Span { offset: 0, ..span }.cut(records, total)
     }
 

@@ -43,7 +43,7 @@ fn data(grant: &Grant) -> Data {
 }
 
 fn ids(grant: &Grant) -> Data {
-    only(data(grant), &["person_id"], "grant_id")
+    only(data(grant), &["grant_id", "person_id", "resource_id"])
 }
 
 impl GrantEvent {

@@ -46,7 +46,7 @@ impl ProviderChanges {
         set(&mut to.name, &self.name, "name", &mut changed);
         set(&mut to.client_id, &self.client_id, "client_id", &mut changed);
         let secret = &mut to.sealed_client_secret;
-        set(secret, &self.sealed_client_secret, "has_client_secret", &mut changed);
+        set(secret, &self.sealed_client_secret, "client_secret", &mut changed);
         set(&mut to.scopes, &self.scopes, "scopes", &mut changed);
         set(&mut to.groups_claim, &self.groups_claim, "groups_claim", &mut changed);
         set(&mut to.groups, &self.groups, "groups", &mut changed);
@@ -189,7 +189,7 @@ impl Decide for UpdateIdentityProvider {
         new.revision = old.revision.saturating_add(1);
         new.since = old.since.after(&new.settings, new.revision);
         new.updated_at = at;
-        let event = |it| IdentityProviderEvent::Updated(it, changed);
+        let event = |it| IdentityProviderEvent::Updated(it, Arc::clone(old), changed);
         Ok(Decision::storing(Tenant::live(old.org), new, event))
     }
 }
@@ -217,7 +217,7 @@ impl Decide for SetScimSecret {
             updated_at: at,
             ..IdentityProvider::clone(old)
         };
-        let event = |it| IdentityProviderEvent::Updated(it, vec!["has_scim_secret"]);
+        let event = |it| IdentityProviderEvent::Updated(it, Arc::clone(old), vec!["scim_secret"]);
         Ok(Decision::storing(Tenant::live(old.org), new, event))
     }
 }

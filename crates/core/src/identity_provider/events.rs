@@ -7,7 +7,7 @@ use serde_json::json;
 use super::IdentityProvider;
 use crate::{
     Data, Role, State,
-    audited::{events, object, only, without_secrets},
+    audited::{change, events, object, without_secrets},
     capacity::stored::Size,
     cluster::TrustAnchor,
     jwk,
@@ -20,12 +20,11 @@ events! {
     pub enum IdentityProviderEvent {
         /// The organisation has a new provider.
         Created(provider: Arc<IdentityProvider>) = "identity_provider.created", data(provider);
-        /// The named fields were changed.
-        Updated(provider: Arc<IdentityProvider>, changed: Vec<&'static str>) =
-            "identity_provider.updated", only(data(provider), changed, ID);
+        /// The named fields of the old record were changed.
+        Updated(provider: Arc<IdentityProvider>, old: Arc<IdentityProvider>, changed: Vec<&'static str>) =
+            "identity_provider.updated", change_data(old, provider, changed);
         /// The provider was deleted.
-        Deleted(provider: Arc<IdentityProvider>) =
-            "identity_provider.deleted", only(data(provider), &["issuer"], ID);
+        Deleted(provider: Arc<IdentityProvider>) = "identity_provider.deleted", data(provider);
     }
     bookkeeping {}
 }
@@ -53,10 +52,17 @@ fn data(provider: &IdentityProvider) -> Data {
     }))
 }
 
+fn change_data(old: &IdentityProvider, new: &IdentityProvider, changed: &[&str]) -> Data {
+    let mut old = data(old);
+    // The names of the claims are only a part of this field.
+    old.remove("required_claims");
+    change(old, data(new), changed, &[ID, "name", "has_client_secret", "has_scim_secret"])
+}
+
 impl IdentityProviderEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
-            Self::Created(provider) | Self::Updated(provider, _) => {
+            Self::Created(provider) | Self::Updated(provider, ..) => {
                 Size::changed("role_mappings", provider, state.identity_providers.get(&provider.id))
             }
             Self::Deleted(_) => None,
@@ -65,7 +71,7 @@ impl IdentityProviderEvent {
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(provider) | Self::Updated(provider, _) => {
+            Self::Created(provider) | Self::Updated(provider, ..) => {
                 state.identity_providers.insert(Arc::clone(provider));
             }
             Self::Deleted(provider) => {

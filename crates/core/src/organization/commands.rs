@@ -78,8 +78,9 @@ impl Decide for UpdateOrganization {
         let changed = |org: &Organization| Organization { updated_at: at, ..org.clone() };
         if let Some(name) = self.name.clone().filter(|name| *name != org.name) {
             text::name("name", &name)?;
-            org = Arc::new(Organization { name, ..changed(&org) });
-            events.push(system(OrganizationEvent::Updated(Arc::clone(&org), vec!["name"])));
+            let old = Arc::clone(&org);
+            org = Arc::new(Organization { name, ..changed(&old) });
+            events.push(system(OrganizationEvent::Updated(Arc::clone(&org), old, vec!["name"])));
         }
         let is_suspended = org.status == OrganizationStatus::Suspended;
         if let Some(suspended) = self.suspended.filter(|suspended| *suspended != is_suspended) {
@@ -132,7 +133,8 @@ impl Decide for UpdateSettings {
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Settings> {
         let tenant = caller.tenant()?;
-        let mut new = state.organizations.settings(tenant).clone();
+        let old = state.organizations.settings(tenant);
+        let mut new = old.clone();
         let mut changed = Vec::new();
         set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
         let target = &mut new.verify_requires_target;
@@ -149,7 +151,8 @@ impl Decide for UpdateSettings {
         if changed.is_empty() {
             return Ok(Decision::unchanged(new));
         }
-        Ok(Decision::one(tenant, OrganizationEvent::Configured(tenant, new.clone(), changed), new))
+        let event = OrganizationEvent::Configured(tenant, new.clone(), old.clone(), changed);
+        Ok(Decision::one(tenant, event, new))
     }
 }
 

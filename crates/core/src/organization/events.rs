@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     Data, State,
-    audited::{events, object, only},
+    audited::{change, events, object, only},
     capacity::stored::Size,
     id::Tenant,
     organization::{Organization, Settings},
@@ -17,12 +17,12 @@ events! {
     pub enum OrganizationEvent {
         /// The organisation was created.
         Created(org: Arc<Organization>) = "organization.created", data(org);
-        /// The named fields were changed.
-        Updated(org: Arc<Organization>, changed: Vec<&'static str>) =
-            "organization.updated", only(data(org), changed, "organization_id");
+        /// The named fields of the old record were changed.
+        Updated(org: Arc<Organization>, old: Arc<Organization>, changed: Vec<&'static str>) =
+            "organization.updated", change(data(old), data(org), changed, &["organization_id", "name"]);
         /// The named settings of an environment were changed.
-        Configured(tenant: Tenant, settings: Settings, changed: Vec<&'static str>) =
-            "settings.updated", only(settings_data(*tenant, settings), changed, "environment");
+        Configured(tenant: Tenant, settings: Settings, old: Settings, changed: Vec<&'static str>) = "settings.updated",
+            change(settings_data(*tenant, old), settings_data(*tenant, settings), changed, &["environment"]);
         /// An operator suspended the organisation.
         Suspended(org: Arc<Organization>) = "organization.suspended", name(org);
         /// An operator ended the suspension of the organisation.
@@ -56,14 +56,14 @@ fn settings_data(tenant: Tenant, settings: &Settings) -> Data {
 }
 
 fn name(org: &Organization) -> Data {
-    only(data(org), &["name"], "organization_id")
+    only(data(org), &["organization_id", "name"])
 }
 
 impl OrganizationEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(org) | Self::Updated(org, ..) => Size::uncounted("name", org),
-            Self::Configured(_, settings, _) => Size::uncounted("clients", settings),
+            Self::Configured(_, settings, ..) => Size::uncounted("clients", settings),
             Self::Suspended(..) | Self::Activated(..) | Self::Deleted(..) => None,
         }
     }
@@ -71,13 +71,13 @@ impl OrganizationEvent {
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
             Self::Created(org)
-            | Self::Updated(org, _)
+            | Self::Updated(org, ..)
             | Self::Suspended(org)
             | Self::Activated(org)
             | Self::Deleted(org) => {
                 state.organizations.insert(Arc::clone(org));
             }
-            Self::Configured(tenant, settings, changed) => {
+            Self::Configured(tenant, settings, _, changed) => {
                 state.organizations.configure(*tenant, settings.clone());
                 if changed.contains(&"default_effect") {
                     state.policies.advance_epoch(*tenant);

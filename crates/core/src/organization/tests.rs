@@ -110,7 +110,8 @@ fn settings_belong_to_one_environment_and_their_event_shows_the_change() {
     let decision =
         world.state.decide(T0, &command(ALICE, change.clone().into())).expect("accepted");
     let data = data_of(&decision.events[0].fact);
-    assert_eq!(data, json!({"environment": "live", "default_effect": "deny"}));
+    let changes = json!({"default_effect": {"from": "allow", "to": "deny"}});
+    assert_eq!(data, json!({"environment": "live", "changes": changes}));
     assert_eq!(world.events(ALICE, change.clone().into()), ["settings.updated"]);
     assert_eq!(world.events(ALICE, change.into()), [""; 0]);
     let effects = org(1).tenants().map(|it| world.state.organizations.settings(it).default_effect);

@@ -151,7 +151,7 @@ impl Decide for UpdatePerson {
         if let Some(roles) = self.roles.clone().filter(|roles| *roles != person.roles) {
             check_can_give(caller, &roles.difference(&person.roles).copied().collect())?;
             person = Arc::new(Person { roles, updated_at: at, ..state.renewed(&person) });
-            facts.push(PersonEvent::Updated(Arc::clone(&person), state.roles_of(&person)).into());
+            facts.push(PersonEvent::updated(state, &person).into());
         }
         if let Some(suspended) = self.suspended {
             if !suspended && person.status == PersonStatus::Suspended {

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::Person;
 use crate::{
     Data, Roles, State,
-    audited::{events, object},
+    audited::{change, events, marked, object},
     capacity::stored::Size,
     cluster::TrustAnchor,
     id::PersonId,
@@ -18,8 +18,9 @@ events! {
     pub enum PersonEvent {
         /// The organisation has a new person, with these roles.
         Created(person: Arc<Person>, roles: Roles) = "person.created", data(person, roles);
-        /// The assigned roles or the groups have changed, and the person now has these roles.
-        Updated(person: Arc<Person>, roles: Roles) = "person.updated", data(person, roles);
+        /// The assigned roles or the groups of the old record have changed. Each record comes with all its roles.
+        Updated(person: Arc<Person>, roles: Roles, old: Arc<Person>, old_roles: Roles) =
+            "person.updated", change_data((old, old_roles), (person, roles));
         /// The local person has a new sign-in link.
         LinkCreated(person: Arc<Person>) = "person.link_created", id(person.id);
         /// The person was suspended.
@@ -35,10 +36,9 @@ events! {
     }
     bookkeeping {
         /// The record has changed in a way that gives no right, such as a new name.
-                Renewed(Arc<Person>);
+        Renewed(Arc<Person>);
         /// The person's organisation was deleted.
         Forgotten(PersonId);
-
     }
 }
 
@@ -56,11 +56,26 @@ fn data(person: &Person, roles: &Roles) -> Data {
     }))
 }
 
+fn change_data((old, old_roles): (&Person, &Roles), (new, roles): (&Person, &Roles)) -> Data {
+    let changed = marked(&[
+        ("roles", old_roles != roles),
+        ("assigned_roles", old.roles != new.roles),
+        ("groups", old.groups != new.groups),
+    ]);
+    change(data(old, old_roles), data(new, roles), &changed, &["person_id"])
+}
+
 impl PersonEvent {
+    /// Returns the event by which `new` replaces the record that `state` has of the person.
+    pub(crate) fn updated(state: &State, new: &Arc<Person>) -> Self {
+        let old = state.people.get(&new.id).unwrap_or(new);
+        Self::Updated(Arc::clone(new), state.roles_of(new), Arc::clone(old), state.roles_of(old))
+    }
+
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(person, _)
-            | Self::Updated(person, _)
+            | Self::Updated(person, ..)
             | Self::LinkCreated(person)
             | Self::Renewed(person) => {
                 Size::changed("groups", person, state.people.get(&person.id))
@@ -79,7 +94,7 @@ impl PersonEvent {
             // A local person has no account that could sign in again.
             Self::Erased(person) if person.link.is_none() => forget(state, person.id),
             Self::Created(person, _)
-            | Self::Updated(person, _)
+            | Self::Updated(person, ..)
             | Self::LinkCreated(person)
             | Self::Suspended(person)
             | Self::Reactivated(person)

@@ -232,7 +232,9 @@ impl UpdatePolicy {
         if !changed.is_empty() {
             check_size(&policy)?;
             (policy.updated_at, policy.revision) = (at, revision);
-            facts.push(PolicyEvent::Updated(Arc::new(policy.clone()), changed).into());
+            facts.push(
+                PolicyEvent::Updated(Arc::new(policy.clone()), Arc::clone(old), changed).into(),
+            );
         }
         if let Some(is_active) = self.is_active.filter(|is_active| *is_active != policy.is_active) {
             policy.is_active = is_active;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{Effect, Policy, Rule, ThrottleKey, Window};
 use crate::{
     Data, State,
-    audited::{events, object, only},
+    audited::{change, events, object},
     capacity::stored::Size,
 };
 
@@ -17,9 +17,9 @@ events! {
     pub enum PolicyEvent {
         /// The policy was created.
         Created(policy: Arc<Policy>) = "policy.created" about policy.id, data(policy);
-        /// The named fields were changed.
-        Updated(policy: Arc<Policy>, changed: Vec<&'static str>) =
-            "policy.updated" about policy.id, changed_data(policy, changed);
+        /// The named fields of the old record were changed.
+        Updated(policy: Arc<Policy>, old: Arc<Policy>, changed: Vec<&'static str>) =
+            "policy.updated" about policy.id, change_data(old, policy, changed);
         /// The policy applies from now on.
         Activated(policy: Arc<Policy>) = "policy.activated" about policy.id, status(policy);
         /// The policy no longer applies.
@@ -42,9 +42,9 @@ fn data(policy: &Policy) -> Data {
 }
 
 /// Renders the rules, of which there can be thousands of patterns, only if they have changed.
-fn changed_data(policy: &Policy, changed: &[&'static str]) -> Data {
-    let all = changed.contains(&"rules");
-    only(if all { data(policy) } else { data_without_rules(policy) }, changed, "name")
+fn change_data(old: &Policy, new: &Policy, changed: &[&str]) -> Data {
+    let shown = if changed.contains(&"rules") { data } else { data_without_rules };
+    change(shown(old), shown(new), changed, &["name"])
 }
 
 fn data_without_rules(policy: &Policy) -> Data {
@@ -97,7 +97,7 @@ impl PolicyEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(policy) => Size::of_bytes("rules", policy.stored_bytes(), true),
-            Self::Updated(policy, _) => {
+            Self::Updated(policy, ..) => {
                 let bytes = policy.stored_bytes();
                 let old = state.policies.get(&policy.id).map(|old| old.stored_bytes());
                 Size::of_bytes("rules", bytes, old.is_none_or(|old| bytes > old))
@@ -114,7 +114,7 @@ impl PolicyEvent {
         let policies = &mut state.policies;
         match self {
             Self::Created(policy)
-            | Self::Updated(policy, _)
+            | Self::Updated(policy, ..)
             | Self::Activated(policy)
             | Self::Deactivated(policy) => {
                 policies.insert(Arc::clone(policy));

@@ -193,7 +193,8 @@ impl Decide for UpdateResource {
         }
         check(state, caller, &new)?;
         new.updated_at = at;
-        Ok(Decision::storing(new.tenant, new, |it| ProtectedResourceEvent::Updated(it, changed)))
+        let event = |it| ProtectedResourceEvent::Updated(it, Arc::clone(old), changed);
+        Ok(Decision::storing(new.tenant, new, event))
     }
 }
 

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::ProtectedResource;
 use crate::{
     Data, State,
-    audited::{events, object, only, without_secrets},
+    audited::{change, events, object, without_secrets},
     capacity::stored::Size,
     cluster::TrustAnchor,
 };
@@ -18,18 +18,18 @@ events! {
     pub enum ProtectedResourceEvent {
         /// The resource was registered.
         Created(resource: Arc<ProtectedResource>) = "resource.created", data(resource);
-        /// The named fields were changed.
-        Updated(resource: Arc<ProtectedResource>, changed: Vec<&'static str>) =
-            "resource.updated", only(data(resource), changed, "resource_id");
+        /// The named fields of the old record were changed.
+        Updated(resource: Arc<ProtectedResource>, old: Arc<ProtectedResource>, changed: Vec<&'static str>) =
+            "resource.updated", change(data(old), data(resource), changed, &["resource_id", "name"]);
         /// The resource was deleted.
-        Deleted(resource: Arc<ProtectedResource>) =
-            "resource.deleted", only(data(resource), &["identifier"], "resource_id");
+        Deleted(resource: Arc<ProtectedResource>) = "resource.deleted", data(resource);
     }
     bookkeeping {}
 }
 
 fn data(resource: &ProtectedResource) -> Data {
-    let scopes = resource.scopes.iter().map(|scope| scope.name.as_str());
+    let scopes =
+        resource.scopes.iter().map(|it| json!({ "name": it.name, "description": it.description }));
     object(json!({
         "resource_id": resource.id.to_string(),
         "identifier": without_secrets(&resource.identifier),
@@ -49,7 +49,7 @@ impl ProtectedResourceEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(resource) => Size::new("scopes", resource),
-            Self::Updated(resource, _) => {
+            Self::Updated(resource, ..) => {
                 Size::changed("scopes", resource, state.resources.get(&resource.id))
             }
             Self::Deleted(_) => None,
@@ -58,7 +58,7 @@ impl ProtectedResourceEvent {
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(resource) | Self::Updated(resource, _) => {
+            Self::Created(resource) | Self::Updated(resource, ..) => {
                 state.resources.insert(Arc::clone(resource));
             }
             Self::Deleted(resource) => {

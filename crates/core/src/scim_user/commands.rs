@@ -74,8 +74,11 @@ impl Decide for PutScimUser {
             (user.version, user.updated_at) = (user.version.saturating_add(1), at);
         }
         let user = Arc::new(user);
-        let event = if old.is_some() { ScimUserEvent::Updated } else { ScimUserEvent::Created };
-        facts.extend(is_changed.then(|| event(Arc::clone(&user)).into()));
+        let event = match old {
+            Some(old) => ScimUserEvent::Updated(Arc::clone(&user), Arc::clone(old)),
+            None => ScimUserEvent::Created(Arc::clone(&user)),
+        };
+        facts.extend(is_changed.then(|| event.into()));
         facts.extend(follow(state, at, &user));
         Ok(Decision::all(Tenant::live(provider.org), facts, user))
     }
@@ -157,11 +160,11 @@ impl Decide for EndScimUser {
         let (status, version) = (ScimStatus::Inactive, old.version.saturating_add(1));
         let inactive = ScimUser { status, version, updated_at: at, ..ScimUser::clone(old) };
         let suspension = follow(state, at, &inactive);
-        let (user, event): (_, fn(_) -> _) = match self.deletes {
-            true => (deleted(state, &inactive), ScimUserEvent::Deleted),
-            false => (inactive, ScimUserEvent::Updated),
+        let event = match self.deletes {
+            true => ScimUserEvent::Deleted(Arc::new(deleted(state, &inactive))),
+            false => ScimUserEvent::Updated(Arc::new(inactive), Arc::clone(old)),
         };
-        let facts = [event(Arc::new(user)).into()].into_iter().chain(suspension);
+        let facts = [event.into()].into_iter().chain(suspension);
         Ok(Decision::all(chain, facts, Deleted))
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::ScimUser;
 use crate::{
     Data, State,
-    audited::{events, object},
+    audited::{change, events, marked, object},
     capacity::stored::Size,
     id::ScimUserId,
 };
@@ -17,8 +17,8 @@ events! {
     pub enum ScimUserEvent {
         /// The provider has created the user.
         Created(user: Arc<ScimUser>) = "scim_user.created", data(user);
-        /// The provider has changed the user.
-        Updated(user: Arc<ScimUser>) = "scim_user.updated", data(user);
+        /// The provider has changed the old record of the user.
+        Updated(user: Arc<ScimUser>, old: Arc<ScimUser>) = "scim_user.updated", change_data(old, user);
         /// The provider has deleted the user. The record stays if it has a link.
         Deleted(user: Arc<ScimUser>) = "scim_user.deleted", data(user);
     }
@@ -36,10 +36,20 @@ fn data(user: &ScimUser) -> Data {
     }))
 }
 
+fn change_data(old: &ScimUser, new: &ScimUser) -> Data {
+    let changed = marked(&[
+        ("status", old.status != new.status),
+        ("user_name", old.user_name != new.user_name),
+        ("external_id", old.external_id != new.external_id),
+        ("attributes", old.attributes != new.attributes),
+    ]);
+    change(data(old), data(new), &changed, &["scim_user_id", "identity_provider_id"])
+}
+
 impl ScimUserEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
-            Self::Created(user) | Self::Updated(user) => {
+            Self::Created(user) | Self::Updated(user, _) => {
                 Size::changed("attributes", user, state.scim_users.get(&user.id))
             }
             Self::Deleted(_) | Self::Forgotten(_) => None,
@@ -49,7 +59,7 @@ impl ScimUserEvent {
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
             Self::Deleted(user) if user.link.is_none() => state.scim_users.remove(user.id),
-            Self::Created(user) | Self::Updated(user) | Self::Deleted(user) => {
+            Self::Created(user) | Self::Updated(user, _) | Self::Deleted(user) => {
                 state.scim_users.insert(Arc::clone(user));
             }
             Self::Forgotten(id) => state.scim_users.remove(*id),

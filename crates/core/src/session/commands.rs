@@ -90,7 +90,7 @@ impl Decide for SignIn {
                 return Err(refused(PersonRefusal::NoRole));
             }
             let person = Arc::new(Person { updated_at: at, ..new });
-            let event = PersonEvent::Updated(Arc::clone(&person), roles);
+            let event = PersonEvent::updated(state, &person);
             return Ok(Decision::one(person.chain(), event, SignedIn { person, session: None }));
         }
         let (name, email) = (self.account.name.clone(), self.account.email.clone());
@@ -98,7 +98,7 @@ impl Decide for SignIn {
             Arc::new(Person { name, email, last_sign_in_at: Some(at), updated_at: at, ..new });
         let event = match old {
             None => PersonEvent::Created(Arc::clone(&person), roles),
-            Some(_) if has_other_groups => PersonEvent::Updated(Arc::clone(&person), roles),
+            Some(_) if has_other_groups => PersonEvent::updated(state, &person),
             Some(_) => PersonEvent::Renewed(Arc::clone(&person)),
         };
         self.session.start(state, at, person, Backers::default(), vec![event.into()])

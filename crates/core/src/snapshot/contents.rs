@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Hash, Millis, State,
+    Hash, Millis, Seconds, State,
     agent::Agent,
     api_key::ApiKey,
     approval::Approval,
@@ -191,6 +191,10 @@ contents! { state, no_other;
         state.tokens.consumed.iter().map(|(id, attempt)| (*id, *attempt)),
         id.0, state.tokens.consumed.insert(id, attempt),
         needs state.tokens.get(id).is_some(), "the consumption of an unknown token";
+    15 LastToken((id, at) => (AgentId, Seconds)):
+        state.agents.last_token.iter().map(|(id, at)| (*id, *at)),
+        id.0, state.agents.note_token(id, at),
+        needs state.agents.contains(id), "the last token of an unknown agent";
     20 Policy(policy => Arc<Policy>): state.policies.values().cloned(),
         policy.id.0, state.policies.insert(policy),
         needs state.organizations.contains(&policy.tenant.org),

@@ -86,6 +86,7 @@ fn every_snapshot_record_keeps_its_meaning() {
             Record::Retention((org(1), Retention::Forever(()))),
             "01e80000000000000000000000000000000101",
         ),
+        (Record::LastToken((agent(1), 2)), "010f0000000000000000000000000000000102"),
         (Record::End(3), "010c03"),
         (
             Record::Policy(Arc::new(a_policy())),

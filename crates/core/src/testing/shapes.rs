@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::{
     Fact,
-    event_shapes::{SHAPES, Type, presence},
+    event_shapes::{SHAPES, Shape, Type, presence},
     rfc3339,
 };
 
@@ -46,6 +46,12 @@ fn has_members(value: &Value, members: &[(&str, Type, bool)]) -> bool {
         })
 }
 
+fn is_change(change: &Value, field: &str, shape: &Shape) -> bool {
+    let kind = shape.members().into_iter().find(|member| member.0 == field).map(|it| it.1);
+    let has_values = |kind| has_members(change, &[("from", kind, true), ("to", kind, true)]);
+    *change == json!({}) || kind.is_some_and(has_values)
+}
+
 fn has_type(value: &Value, kind: Type) -> bool {
     match kind {
         Type::Text => value.is_string(),
@@ -54,6 +60,9 @@ fn has_type(value: &Value, kind: Type) -> bool {
         Type::Boolean => value.is_boolean(),
         Type::Object | Type::Schema(_) => value.is_object(),
         Type::Record(shape) => has_members(value, &shape.members()),
+        Type::Changes(shape) => value.as_object().is_some_and(|changes| {
+            changes.iter().all(|(field, change)| is_change(change, field, shape))
+        }),
         Type::List(item) => {
             value.as_array().is_some_and(|all| all.iter().all(|it| has_type(it, *item)))
         }

@@ -72,20 +72,19 @@ fn the_event_of_a_token_shows_the_request_where_it_differs_from_the_token() {
 }
 
 #[test]
-fn the_event_of_an_update_shows_only_the_changed_fields() {
+fn the_event_of_an_update_shows_the_old_and_the_new_values_of_the_changed_fields() {
     let mut world = World::new();
+    let owner = json!({ "from": world.state.agents[&agent(1)].owner, "to": "ops" });
     let change = UpdateAgent { owner: Some("ops".into()), paused: Some(true), ..update_agent(1) };
     assert_eq!(
         audited(&mut world, ALICE, Action::UpdateAgent(change)),
         [
-            ("agent.updated", json!({ "owner": "ops" })),
+            ("agent.updated", json!({ "name": "Agent 1", "changes": { "owner": owner } })),
             ("agent.paused", json!({ "name": "Agent 1", "status": "paused" })),
         ]
     );
-    assert_eq!(
-        audited(&mut world, OPERATOR, update_key(1, None, Some(false))),
-        [("api_key.updated", json!({ "api_key_id": key(1).to_string(), "enabled": false }))]
-    );
+    let events = audited(&mut world, OPERATOR, update_key(1, None, Some(false)));
+    assert_eq!(events[0].1["changes"], json!({ "enabled": { "from": true, "to": false } }));
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn a_tick_removes_fewer_large_records() {
     let open = world
         .state
         .approvals
-        .page_of(ALICE_TENANT, Some(ApprovalStatus::Pending), collections::Span::new(0, 1))
+        .page(&[(ALICE_TENANT, ApprovalStatus::Pending)], collections::Span::new(0, 1))
         .ids();
     assert_eq!(open.1, 0);
 }

@@ -43,7 +43,7 @@ fn the_size_of_a_policy_is_limited_however_it_grows() {
     assert_eq!(refused_field(&world, large.clone()), "rules");
     let just_fits = policy_of(limits::POLICY_MAX_BYTES - 600);
     let text = longest_event(&world, Action::CreatePolicy(just_fits.clone()));
-    assert!(text > 5 * limits::POLICY_MAX_BYTES && text < limits::EVENT_MAX_BYTES, "{text}");
+    assert!(text > 5 * limits::POLICY_MAX_BYTES && 2 * text < limits::EVENT_MAX_BYTES, "{text}");
     world.events(ALICE, Action::CreatePolicy(just_fits));
     let description = "é".repeat(limits::DESCRIPTION_MAX_CHARS);
     let longer_description = Action::UpdatePolicy(patch(&description));
@@ -52,6 +52,18 @@ fn the_size_of_a_policy_is_limited_however_it_grows() {
     let more_rules = UpdatePolicy { rules, ..update_policy(1) };
     assert_eq!(refused_field(&world, Action::UpdatePolicy(more_rules)), "rules");
     assert_eq!(world.events(ALICE, Action::UpdatePolicy(patch("d"))), ["policy.updated"]);
+}
+
+#[test]
+fn the_largest_rules_can_replace_other_rules_of_that_size() {
+    let mut world = World::new();
+    let old = policy_of(limits::POLICY_MAX_BYTES - 600);
+    let other = |rule: &Rule| Rule { signed: Some(true), ..rule.clone() };
+    let rules = CheckedRules { rules: old.rules.rules.iter().map(other).collect(), ..old.rules };
+    world.events(ALICE, Action::CreatePolicy(old));
+    let text =
+        longest_event(&world, UpdatePolicy { rules: Some(rules), ..update_policy(1) }.into());
+    assert!(text > 10 * limits::POLICY_MAX_BYTES && text < limits::EVENT_MAX_BYTES, "{text}");
 }
 
 #[test]

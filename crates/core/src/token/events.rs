@@ -171,6 +171,21 @@ fn denial_data(denial: &Denial) -> Data {
 }
 
 impl TokenEvent {
+    /// Returns how a token was requested, if the event answers a request.
+    pub(crate) fn provenance(&self) -> Option<&Provenance> {
+        match self {
+            Self::Issued(.., provenance) => Some(provenance),
+            Self::Denied(denial) => Some(&denial.provenance),
+            Self::Revoked(..)
+            | Self::Consumed(..)
+            | Self::NonceUsed(..)
+            | Self::NonceForgotten(..)
+            | Self::DenialForgotten(_)
+            | Self::Expired(_)
+            | Self::Forgotten(_) => None,
+        }
+    }
+
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Issued(details, _, _, origin, _) => Size::new("scope", &(details, origin)),
@@ -245,6 +260,7 @@ impl State {
         // The event of a token follows that of its agent.
         let Some(tenant) = self.agents.tenant_of(details.agent) else { return };
         self.usage.tokens.insert(tenant.org, count);
+        self.agents.note_token(details.agent, details.issued_at);
         self.tokens.insert(tenant, details.hash, live);
         if let Some(origin) = origin {
             self.tokens.set_origin(tenant, details.id, Arc::clone(origin));

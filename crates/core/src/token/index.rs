@@ -58,6 +58,11 @@ impl Tokens {
         self.get(&fingerprint.id).filter(|record| record.hash == fingerprint.hash)
     }
 
+    /// Returns whether an attempt has consumed the token.
+    pub fn is_consumed(&self, id: TokenId) -> bool {
+        self.consumed.contains_key(&id)
+    }
+
     /// Returns the number of records, revoked and expired tokens included.
     pub fn len(&self) -> usize {
         self.records.len()

@@ -111,11 +111,35 @@ impl State {
             (None, Some(root), ..) => Kin::Root(root),
             (None, None, Some(grant), _) => Kin::Grant(grant),
             (None, None, None, Some(TokenSubject::Person(id))) => Kin::Person(tenant, id),
+            (None, None, None, Some(TokenSubject::Agent(subject))) if search.agent.is_none() => {
+                let Some(ids) = self.chains_of(tenant, subject) else {
+                    return Box::new(self.tokens.lists.newest(tenant, None, after, 0));
+                };
+                let is_older = move |id: &TokenId| after.is_none_or(|after| *id < after);
+                return Box::new(ids.into_iter().rev().filter(is_older));
+            }
             (None, None, None, Some(TokenSubject::Agent(_)) | None) => {
                 return Box::new(self.tokens.lists.newest(tenant, search.agent, after, 0));
             }
         };
         Box::new(self.tokens.kin.newest(relation, after))
+    }
+
+    /// Returns the tokens of an agent and of the chains that they begin, the oldest first, unless
+    /// they are more than a search examines.
+    fn chains_of(&self, tenant: Tenant, agent: AgentId) -> Option<Vec<TokenId>> {
+        if self.agents.tenant_of(agent) != Some(tenant) {
+            return Some(Vec::new());
+        }
+        let own = self.tokens.lists.newest(tenant, Some(agent), None, 0);
+        let mut all = own.flat_map(|id| self.tokens.kin.newest(Kin::Root(id), None).chain([id]));
+        let mut ids: Vec<TokenId> = all.by_ref().take(limits::SEARCHED_MAX_ITEMS).collect();
+        if all.next().is_some() {
+            return None;
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        Some(ids)
     }
 
     fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {

@@ -182,7 +182,9 @@ impl Decide for UpdateTrustedIssuer {
             .epoch
             .checked_add(1)
             .ok_or_else(|| Refusal::too_many("changes of this trusted issuer", u32::MAX.into()))?;
-        Ok(Decision::storing(new.tenant, new, |it| TrustEvent::Updated(it, changed)))
+        Ok(Decision::storing(new.tenant, new, |it| {
+            TrustEvent::Updated(it, Arc::clone(old), changed)
+        }))
     }
 }
 

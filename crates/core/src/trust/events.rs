@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Identity, TrustedIssuer};
 use crate::{
     Data, State,
-    audited::{events, object, only, without_secrets},
+    audited::{change, events, object, without_secrets},
     capacity::stored::Size,
     cluster::TrustAnchor,
     jwk,
@@ -19,12 +19,11 @@ events! {
     pub enum TrustEvent {
         /// The tenant trusts the issuer.
         Created(issuer: Arc<TrustedIssuer>) = "trusted_issuer.created", data(issuer);
-        /// The named fields were changed.
-        Updated(issuer: Arc<TrustedIssuer>, changed: Vec<&'static str>) =
-            "trusted_issuer.updated", only(data(issuer), changed, "trusted_issuer_id");
+        /// The named fields of the old record were changed.
+        Updated(issuer: Arc<TrustedIssuer>, old: Arc<TrustedIssuer>, changed: Vec<&'static str>) =
+            "trusted_issuer.updated", change(data(old), data(issuer), changed, &["trusted_issuer_id", "name"]);
         /// The tenant no longer trusts the issuer.
-        Deleted(issuer: Arc<TrustedIssuer>) =
-            "trusted_issuer.deleted", only(data(issuer), &["issuer"], "trusted_issuer_id");
+        Deleted(issuer: Arc<TrustedIssuer>) = "trusted_issuer.deleted", data(issuer);
         /// An agent has a new identity.
         IdentityAdded(identity: Arc<Identity>) =
             "agent.identity_added" about identity.agent, identity_data(identity);
@@ -66,7 +65,7 @@ impl TrustEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(issuer) => Size::new("jwks", issuer),
-            Self::Updated(issuer, _) => {
+            Self::Updated(issuer, ..) => {
                 Size::changed("jwks", issuer, state.trusted_issuers.get(&issuer.id))
             }
             Self::IdentityAdded(identity) => Size::new("claims", identity),
@@ -76,7 +75,7 @@ impl TrustEvent {
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(issuer) | Self::Updated(issuer, _) => {
+            Self::Created(issuer) | Self::Updated(issuer, ..) => {
                 state.trusted_issuers.insert(Arc::clone(issuer));
             }
             Self::Deleted(issuer) => {

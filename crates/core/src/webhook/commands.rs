@@ -168,7 +168,9 @@ impl Decide for UpdateWebhook {
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
             webhook.updated_at = at;
-            facts.push(WebhookEvent::Updated(Arc::new(webhook.clone()), changed).into());
+            facts.push(
+                WebhookEvent::Updated(Arc::new(webhook.clone()), Arc::clone(old), changed).into(),
+            );
         }
         let end = end.saturating_add(facts.len() as u64);
         // Lifting the suspension of a restore would enable the endpoint.

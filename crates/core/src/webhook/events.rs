@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::{Outbox, SealedSecret, Webhook};
 use crate::{
     Data, Hash, Millis, State,
-    audited::{events, object, only, time, without_secrets},
+    audited::{change, events, object, time, without_secrets},
     capacity::stored::Size,
     cluster::TrustAnchor,
     id::WebhookId,
@@ -20,9 +20,9 @@ events! {
     pub enum WebhookEvent {
         /// The endpoint was created, with this outbox.
         Created(webhook: Arc<Webhook>, outbox: Arc<Outbox>) = "webhook.created", data(webhook);
-        /// The named fields were changed.
-        Updated(webhook: Arc<Webhook>, changed: Vec<&'static str>) =
-            "webhook.updated", only(data(webhook), changed, "webhook_id");
+        /// The named fields of the old record were changed.
+        Updated(webhook: Arc<Webhook>, old: Arc<Webhook>, changed: Vec<&'static str>) =
+            "webhook.updated", change(data(old), data(webhook), changed, &["webhook_id", "url"]);
         /// The endpoint was enabled, with this outbox.
         Enabled(webhook: Arc<Webhook>, outbox: Arc<Outbox>) = "webhook.enabled", status(webhook);
         /// The endpoint was disabled.
@@ -52,6 +52,7 @@ fn data(webhook: &Webhook) -> Data {
 fn status(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
+        "url": without_secrets(&webhook.url),
         "enabled": webhook.disabled.is_none(),
         "reason": webhook.disabled.map(|(reason, _)| reason.as_str()),
     }))
@@ -60,6 +61,7 @@ fn status(webhook: &Webhook) -> Data {
 fn rotation(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
+        "url": without_secrets(&webhook.url),
         "old_secret_works_until": webhook.previous.as_ref().map(|old| time(old.works_until)),
     }))
 }
@@ -73,7 +75,7 @@ impl WebhookEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(webhook, _) => Size::new("events", webhook),
-            Self::Updated(webhook, _) => {
+            Self::Updated(webhook, ..) => {
                 Size::changed("events", webhook, state.webhooks.get(&webhook.id))
             }
             Self::Enabled(webhook, _) | Self::Disabled(webhook) | Self::SecretRotated(webhook) => {
@@ -97,7 +99,7 @@ impl WebhookEvent {
                 webhooks.insert(Arc::clone(webhook));
                 webhooks.insert_outbox(webhook.id, Arc::clone(outbox));
             }
-            Self::Updated(webhook, _) | Self::Disabled(webhook) | Self::SecretRotated(webhook) => {
+            Self::Updated(webhook, ..) | Self::Disabled(webhook) | Self::SecretRotated(webhook) => {
                 webhooks.insert(Arc::clone(webhook));
             }
             Self::Deleted(webhook, at) => {

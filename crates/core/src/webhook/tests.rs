@@ -167,7 +167,7 @@ fn events_of_an_endpoint_show_neither_its_secret_nor_the_query_of_its_url() {
     let outbox = world.state.webhooks.outboxes[&wh(1)].clone();
     for fact in [
         WebhookEvent::Created(webhook.clone(), outbox.clone()),
-        WebhookEvent::Updated(webhook.clone(), vec!["url"]),
+        WebhookEvent::Updated(webhook.clone(), webhook.clone(), vec!["url"]),
         WebhookEvent::Enabled(webhook.clone(), outbox),
         WebhookEvent::Disabled(webhook.clone()),
         WebhookEvent::SecretRotated(webhook.clone()),

@@ -150,7 +150,7 @@ impl Checker {
         match fields_of(name) {
             Some(fields) => error(
                 at,
-                format!("`{name}` is not a value; use one of its fields: {}", names(fields)),
+                format!("`{name}` is not a value; use one of its fields: {}", names(name, fields)),
             ),
             None => error(
                 at,
@@ -166,7 +166,7 @@ impl Checker {
             && !self.variables.iter().any(|(known, _)| *known == name)
         {
             if name == "request" && field == DELEGATION {
-                let names = names(DELEGATION_FIELDS);
+                let names = names(DELEGATION, DELEGATION_FIELDS);
                 let message =
                     format!("`{name}.{field}` is not a value; use one of its fields: {names}");
                 return error(at, message);
@@ -174,7 +174,7 @@ impl Checker {
             let Some((_, shape)) = fields.iter().find(|(known, _)| known == field) else {
                 return error(
                     at,
-                    format!("`{name}` has no field `{field}`; it has {}", names(fields)),
+                    format!("`{name}` has no field `{field}`; it has {}", names(&name, fields)),
                 );
             };
             self.reads_details |= name == "request" && field == "details";

@@ -71,7 +71,8 @@ pub fn record(part: &Expr) -> Option<(String, &'static [Field])> {
     }
 }
 
-/// Returns the names of the fields, for a message.
-pub fn names(fields: &[Field]) -> String {
-    fields.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+/// Returns the names of all that can follow `record` and a dot, for a message.
+pub fn names(record: &str, fields: &[Field]) -> String {
+    let nested = (record == "request").then_some(DELEGATION);
+    fields.iter().map(|(name, _)| *name).chain(nested).collect::<Vec<_>>().join(", ")
 }

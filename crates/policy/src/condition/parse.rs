@@ -82,6 +82,8 @@ fn syntax_error(errors: &cel::ParseErrors) -> ConditionError {
     };
     let message = if first.msg.contains("Recursion limit") {
         check::too_deep()
+    } else if first.msg.contains("token recognition error at: '=") {
+        "`=` is no operator: compare with `==`".to_owned()
     } else {
         first.msg.replace("Syntax error: ", "")
     };
