@@ -20,6 +20,7 @@ import retention
 import revoke
 import services
 import sizes
+import stats
 import store
 import verify
 from figures import Row
@@ -43,6 +44,7 @@ def five_million(session: Session) -> list[Row]:
     return [
         issue.beside_empty(session, "5 M"),
         *proofs.times(session, "5 M"),
+        *stats.times(session, "5 M"),
         *store.starts(session.large.node, "5 M events", 5),
     ]
 
@@ -65,8 +67,9 @@ GROUPS = {
     "offset": Group("a page from the end of a long list", store.offset),
     "growth": Group("tokens issued with 1.2 M events in the store", issue.with_many_events),
     "proofs": Group("a receipt and a consistency proof with 1.2 M events", proofs.with_many_events),
+    "stats": Group("statistics of a million events", stats.with_many_events),
     "start": Group("time until a node serves", store.start),
-    "five": Group("the last three with 5 M events (needs --full)", five_million, "full"),
+    "five": Group("the last four with 5 M events (needs --full)", five_million, "full"),
     "short": Group("disk and memory after 5 M tokens (needs --full)", store.short_lived, "full"),
     "core": Group("verifying in memory, as `cargo bench` measures it", core.in_process),
 }

@@ -9,6 +9,7 @@
 //! - `webhooks`: deliveries, with one actor for each endpoint;
 //! - `domains`: repeated DNS lookups for verified domains;
 //! - `archive`: uploads to the archive of the audit log, and its pruning;
+//! - `summaries`: the files from which statistics are counted;
 //! - `upkeep`: commands that become due with time.
 //!
 //! Callers use typed handles such as [`Agents`] and [`Keys`], which stay valid when an actor is
@@ -28,6 +29,7 @@ mod node;
 mod policies;
 mod proposals;
 mod slot;
+mod summaries;
 mod supervisor;
 mod trust;
 mod upkeep;

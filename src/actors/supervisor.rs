@@ -17,6 +17,7 @@ use super::{
     keys::KeysActor,
     policies::PoliciesActor,
     slot::Slot,
+    summaries::SummariesActor,
     upkeep::UpkeepActor,
     webhooks::{DeliveryContext, WebhooksActor, WebhooksMessage},
 };
@@ -134,9 +135,10 @@ enum Child {
     Webhooks,
     Rechecks,
     Archive,
+    Summaries,
 }
 
-const CHILDREN: [Child; 7] = [
+const CHILDREN: [Child; 8] = [
     Child::Keys,
     Child::Policies,
     Child::Agents,
@@ -144,6 +146,7 @@ const CHILDREN: [Child; 7] = [
     Child::Webhooks,
     Child::Rechecks,
     Child::Archive,
+    Child::Summaries,
 ];
 
 impl Actors {
@@ -170,6 +173,7 @@ impl Actors {
             Child::Archive => {
                 spawn(ArchiveActor, (node, self.archive.clone()), &Slot::default(), root).await
             }
+            Child::Summaries => spawn(SummariesActor(node), (), &Slot::default(), root).await,
             Child::Rechecks => spawn(RechecksActor, node, &Slot::default(), root).await,
         }
     }

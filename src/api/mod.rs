@@ -23,6 +23,7 @@ mod problem;
 mod providers;
 mod routes;
 mod scim;
+mod search;
 mod wire;
 
 use std::sync::Arc;
@@ -108,6 +109,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::audit::router())
         .merge(routes::audit_stream::router())
         .merge(routes::proofs::router())
+        .merge(routes::stats::router())
         .merge(routes::api_keys::router())
         .merge(routes::domains::router())
         .merge(routes::resources::router())
@@ -123,6 +125,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::billing::router())
         .merge(routes::people::router())
         .merge(routes::me::router())
+        .merge(routes::search::router())
         .merge(routes::session::router())
         .merge(routes::health::router())
 }

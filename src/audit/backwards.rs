@@ -3,7 +3,7 @@
 //! The journal is only fast to read upwards, so each step reads one window of positions upwards, and returns it
 //! reversed. This module must not know the data of events.
 
-use authrai_core::{Millis, audit::chain::name_tag, id::Tenant, rfc3339};
+use authrai_core::{Millis, audit::tags::name_tag, id::Tenant, rfc3339};
 
 use super::{
     log::AuditLog,

@@ -4,7 +4,7 @@
 //! gives its thread back after each chunk, so a slow client holds no thread, and the work ends when
 //! the client disconnects. This module does not know HTTP.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use authrai_cluster::ClusterId;
 use authrai_core::{
@@ -23,6 +23,7 @@ use super::{
     record::Entry,
     selection::Order,
     source::{ArchivePlace, AuditError, Chain, EventReader, Records},
+    stats::summaries::Summaries,
 };
 use crate::{
     fair::{Capacity, FairQueue, Full, Limiter, Permit},
@@ -34,8 +35,12 @@ use crate::{
             AUDIT_WAITING_MAX, AUDIT_WAITING_PER_ORGANIZATION_MAX,
         },
         connections::AUDIT_STREAM_MAX_BYTES,
+        stats::{STATS_COUNTING_MAX, STATS_COUNTING_PER_ORGANIZATION_MAX},
     },
 };
+
+/// Directory of the summaries, below the data directory.
+const SUMMARIES: &str = "summaries";
 
 /// The audit log of a node. Clones share it.
 #[derive(Clone)]
@@ -47,6 +52,9 @@ pub struct AuditLog {
     waiting: Limiter<OrgId>,
     exports: Limiter<OrgId>,
     streams: Limiter<OrgId>,
+    /// The queries for statistics that hold groups in memory.
+    pub(super) counting: FairQueue<OrgId>,
+    pub(super) summaries: Summaries,
 }
 
 /// The cost of a read in the fair queue, given the most records that it reads.
@@ -56,7 +64,12 @@ const fn cost(records: u64) -> u64 {
 
 impl AuditLog {
     /// Creates the audit log of the journal `records`, whose chains have their bounds in `views`.
-    pub fn new(records: Arc<dyn Records>, views: Views, cluster: ClusterId) -> Self {
+    pub fn new(
+        records: Arc<dyn Records>,
+        views: Views,
+        cluster: ClusterId,
+        data_dir: &Path,
+    ) -> Self {
         Self {
             records,
             views,
@@ -68,6 +81,11 @@ impl AuditLog {
             waiting: limiter(AUDIT_WAITING_MAX, AUDIT_WAITING_PER_ORGANIZATION_MAX),
             exports: limiter(AUDIT_EXPORTS_MAX, AUDIT_EXPORTS_PER_ORGANIZATION_MAX),
             streams: limiter(AUDIT_STREAMS_MAX, AUDIT_STREAMS_PER_ORGANIZATION_MAX),
+            counting: FairQueue::new(Capacity::new(
+                STATS_COUNTING_MAX,
+                STATS_COUNTING_PER_ORGANIZATION_MAX,
+            )),
+            summaries: Summaries(data_dir.join(SUMMARIES).into()),
         }
     }
 
@@ -120,7 +138,9 @@ impl AuditLog {
         filter: Filter,
         format: Format,
     ) -> Result<Export, AuditError> {
-        self.read(tenant, cost(0), move |chain| Export::new(chain, &filter, format)).await
+        // The start looks for the first event of a token.
+        let cost = cost(filter.token.map_or(0, |_| AUDIT_SCAN_MAX_RECORDS));
+        self.read(tenant, cost, move |chain| Export::new(chain, &filter, format)).await
     }
 
     /// Returns the next non-empty chunk with the rest of the export, or `None` at the end.
@@ -224,14 +244,14 @@ impl AuditLog {
     }
 
     /// Returns the chain as it is now, if it begins later than `earlier`.
-    fn pruned_since(&self, earlier: &Chain) -> Option<Chain> {
+    pub(super) fn pruned_since(&self, earlier: &Chain) -> Option<Chain> {
         let chain = self.chain(earlier.tenant);
         (chain.state.first_seq() > earlier.state.first_seq()).then_some(chain)
     }
 
     /// Runs `work` on a blocking thread once the fair queue admits the organisation. The queue slot
     /// is held until `work` ends, even if the caller is dropped.
-    pub(super) async fn run<T: Send + 'static>(
+    pub async fn run<T: Send + 'static>(
         &self,
         tenant: Tenant,
         cost: u64,
@@ -266,19 +286,21 @@ mod tests {
 
     #[test]
     fn one_organisation_cannot_block_the_audit_log_for_others() {
-        let log = AuditLog::new(Arc::new(Memory::sample(1)), Views::default(), [0; 16]);
+        let log =
+            AuditLog::new(Arc::new(Memory::sample(1)), Views::default(), [0; 16], "".as_ref());
         let [attacker, other] = [1, 2].map(OrgId::from_ulid);
         for limiter in [&log.waiting, &log.exports, &log.streams] {
             assert_fair_limiter(limiter, attacker, other);
         }
         assert_fair_queue(&log.readers, attacker, other);
+        assert_fair_queue(&log.counting, attacker, other);
     }
 
     #[tokio::test]
     async fn a_tenant_that_uses_up_its_reads_does_not_stop_the_archive() {
         let (views, tenant) = (Views::default(), Tenant::SYSTEM);
         views.publish(View { index: 1, state: sample::state(0, 3) });
-        let log = AuditLog::new(Arc::new(Memory::sample(3)), views, [0; 16]);
+        let log = AuditLog::new(Arc::new(Memory::sample(3)), views, [0; 16], "".as_ref());
         let _held: Vec<_> = std::iter::from_fn(|| log.waiting_permit(tenant).ok()).collect();
         let page = log.page(tenant, Filter::default(), Order::Ascending, Span::new(0, 1)).await;
         assert!(page.is_err());

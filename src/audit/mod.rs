@@ -9,6 +9,7 @@ mod check;
 mod export;
 mod format;
 mod growth;
+mod issuance;
 mod log;
 pub mod ocsf;
 pub mod offline;
@@ -18,6 +19,7 @@ mod record;
 mod selection;
 mod signer;
 mod source;
+pub mod stats;
 mod table;
 
 #[cfg(test)]

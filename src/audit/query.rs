@@ -1,14 +1,15 @@
 //! Queries: one page of the events that match a filter, in either order.
 //!
-//! Posting lists find events by `event` and `agent`. `from`, `to` and `token` limit the range,
-//! since `at` never decreases within a chain. `token` and `actor` have no index, so such a query
-//! reads the remaining events one by one, at most [`AUDIT_SCAN_MAX_RECORDS`] for a page. A page
-//! that ends early returns [`Page::next_seq`]; a client that continues there sees every match
-//! exactly once. An offset beyond the limit is refused. A query covers the events that were not pruned,
-//! and fails if it names a position among the others. This module does not know HTTP.
+//! Posting lists find events by `events`, `agent` and `about`, and narrow the search for `token` and
+//! most actors. `from`, `to` and `token` limit the range, since `at` never decreases within a chain.
+//! A query with `token` or `actor` reads the remaining events one by one, at most
+//! [`AUDIT_SCAN_MAX_RECORDS`] for a page. A page that ends early returns [`Page::next_seq`]; a client
+//! that continues there sees every match exactly once. An offset beyond the limit is refused. A query
+//! covers the events that were not pruned, and fails if it names a position among the others. This
+//! module does not know HTTP.
 
 use authrai_core::{
-    audit::chain,
+    audit::tags::{about_tags, actor_tags, agent_tag, name_tag},
     collections::Span,
     id::{AgentId, TokenId},
     limits::TTL_MAX_S,
@@ -16,8 +17,9 @@ use authrai_core::{
 };
 
 use super::{
+    issuance,
     record::{Entry, EventFields},
-    selection::{Order, Selection},
+    selection::{Key, Order, Selection},
     source::{AuditError, Chain, EventReader},
 };
 use crate::limits::{
@@ -31,8 +33,10 @@ const READ_TOGETHER_RECORDS: usize = 16;
 /// The conditions of a query. An event must match all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// The name of the event.
-    pub event: Option<String>,
+    /// The different names of which the event has one; empty for all.
+    pub events: Vec<&'static str>,
+    /// The id of an object, other than a token, to whose history the event belongs.
+    pub about: Option<String>,
     /// The agent that the event concerns.
     pub agent: Option<AgentId>,
     /// The token that the event concerns.
@@ -48,8 +52,21 @@ pub struct Filter {
 }
 
 impl Filter {
-    fn tags(&self) -> [Option<Vec<u8>>; 2] {
-        [self.event.as_deref().map(chain::name_tag), self.agent.map(chain::agent_tag)]
+    /// What the posting lists of `chain` know of the matches.
+    fn conditions(&self, chain: &Chain) -> Result<Vec<Vec<Key>>, AuditError> {
+        let tags: [Vec<Vec<u8>>; 4] = [
+            self.events.iter().copied().map(name_tag).collect(),
+            self.agent.into_iter().map(agent_tag).collect(),
+            self.about.as_deref().map(about_tags).unwrap_or_default(),
+            self.actor.as_deref().map(actor_tags).unwrap_or_default(),
+        ];
+        let tags = tags.into_iter().filter(|tags| !tags.is_empty());
+        let mut all: Vec<_> = tags.map(|tags| tags.into_iter().map(Key::Tag).collect()).collect();
+        if let Some(token) = self.token {
+            let near = first_seq_at(chain, token.minted_at_ms())?;
+            all.extend(issuance::conditions(chain, token, near)?);
+        }
+        Ok(all)
     }
 
     /// Whether the posting lists alone can count the matches in the whole chain.
@@ -175,9 +192,10 @@ impl Search {
             Some(to) => first_seq_at(&chain, to)? - 1,
             None => chain.state.head.seq,
         };
+        let conditions = filter.conditions(&chain)?;
         Ok(Self {
             reader: EventReader::new(chain.clone()),
-            selection: Selection::new(chain, filter.tags(), after, last)?,
+            selection: Selection::new(chain, conditions, after, last)?,
             read_together: 1,
             unexamined: Vec::new(),
             token: filter.token.map(|id| id.to_string()),

@@ -1,8 +1,8 @@
 //! Selects the events of a chain that can match a filter, from the posting lists alone.
 //!
-//! Without a tag, the selection is a plain range. One tag selects its posting list. For two tags,
-//! the rarer list is read, and the other one is only searched near those positions, so neither is
-//! read in full because of the other. This module does not know the content of events.
+//! Without a condition, the selection is a plain range. A condition is met by any of its keys. The lists of the
+//! rarest condition are read, and the others are only searched near those positions, so none is read in full
+//! because of another. This module does not know the content of events.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -11,12 +11,12 @@ use super::source::{AuditError, Chain};
 /// Number of positions that are read from a posting list at a time.
 const FETCH: usize = 4_096;
 
-/// The order of events.
+/// The order of events, or of approvals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// The oldest event comes first.
+    /// The oldest comes first.
     Ascending,
-    /// The newest event comes first.
+    /// The newest comes first.
     Descending,
 }
 
@@ -33,11 +33,38 @@ impl Order {
     }
 }
 
+/// A set of positions in a chain.
+#[derive(Debug, Clone)]
+pub enum Key {
+    /// Those of the records with this tag.
+    Tag(Vec<u8>),
+    At(u64),
+}
+
+impl Key {
+    /// Returns the number of its positions after `after`.
+    fn count(&self, chain: &Chain, after: u64) -> Result<u64, AuditError> {
+        match self {
+            Self::Tag(tag) => chain.count(tag, after),
+            Self::At(seq) => Ok(u64::from(*seq > after)),
+        }
+    }
+
+    /// Returns its next [`FETCH`] positions after `after`, without the first `skip`.
+    fn seqs(&self, chain: &Chain, after: u64, skip: u64) -> Result<Vec<u64>, AuditError> {
+        match self {
+            Self::Tag(tag) => chain.seqs(tag, after, skip, FETCH),
+            Self::At(seq) => Ok(Vec::from_iter((*seq > after && skip == 0).then_some(*seq))),
+        }
+    }
+}
+
 /// An iterator over positions in one chain.
 #[derive(Clone)]
 pub struct Selection {
     chain: Chain,
-    tags: Arc<Tags>,
+    /// The rarest comes first.
+    conditions: Arc<[Vec<Key>]>,
     order: Order,
     /// The positions in `after + 1..=last` were not returned yet, and are not in `buffer`.
     after: u64,
@@ -45,32 +72,23 @@ pub struct Selection {
     buffer: VecDeque<u64>,
 }
 
-enum Tags {
-    None,
-    One(Vec<u8>),
-    Both { rare: Vec<u8>, common: Vec<u8> },
-}
-
 impl Selection {
-    /// Selects the positions in `after + 1..=last` whose records carry all `tags`, in ascending order.
+    /// Selects the positions in `after + 1..=last` that are in a key of each condition, in ascending order. The keys
+    /// of one condition must have no position in common.
     pub fn new(
         chain: Chain,
-        tags: [Option<Vec<u8>>; 2],
+        mut conditions: Vec<Vec<Key>>,
         after: u64,
         last: u64,
     ) -> Result<Self, AuditError> {
-        let tags = match tags {
-            [None, None] => Tags::None,
-            [Some(tag), None] | [None, Some(tag)] => Tags::One(tag),
-            [Some(one), Some(other)]
-                if chain.count(&one, after)? <= chain.count(&other, after)? =>
-            {
-                Tags::Both { rare: one, common: other }
-            }
-            [Some(one), Some(other)] => Tags::Both { rare: other, common: one },
-        };
-        let (tags, order) = (Arc::new(tags), Order::Ascending);
-        Ok(Self { chain, tags, order, after, last, buffer: VecDeque::new() })
+        if conditions.len() > 1 {
+            let count = |keys: &Vec<Key>| keys.iter().map(|key| key.count(&chain, after)).sum();
+            let counts: Vec<u64> = conditions.iter().map(count).collect::<Result<_, _>>()?;
+            let rarest = (0..counts.len()).min_by_key(|nth| counts[*nth]);
+            conditions.swap(0, rarest.unwrap_or(0));
+        }
+        let (conditions, order) = (conditions.into(), Order::Ascending);
+        Ok(Self { chain, conditions, order, after, last, buffer: VecDeque::new() })
     }
 
     /// Sets the order, and leaves out `after` and the positions that precede it in this order. Call
@@ -84,24 +102,24 @@ impl Selection {
         }
     }
 
-    /// Number of selected positions, before the first call of `next`. With two tags, it is `None`
+    /// Number of selected positions, before the first call of `next`. With several conditions, it is `None`
     /// unless the selection spans the `whole` chain.
     pub fn total(&self, whole: bool) -> Result<Option<u64>, AuditError> {
-        match &*self.tags {
-            Tags::None => Ok(Some(self.last.saturating_sub(self.after))),
-            Tags::One(tag) => self.tagged(tag).map(Some),
-            Tags::Both { .. } if whole => self.clone().count().map(Some),
-            Tags::Both { .. } => Ok(None),
+        match &*self.conditions {
+            [] => Ok(Some(self.last.saturating_sub(self.after))),
+            [keys] => keys.iter().map(|key| self.within(key)).sum::<Result<_, _>>().map(Some),
+            _ if whole => self.clone().count().map(Some),
+            _ => Ok(None),
         }
     }
 
-    /// Number of positions with this tag in the range.
-    fn tagged(&self, tag: &[u8]) -> Result<u64, AuditError> {
+    /// Number of the key's positions in the range.
+    fn within(&self, key: &Key) -> Result<u64, AuditError> {
         let (chain, after, last) = (&self.chain, self.after, self.last);
         // This is too little by the records that the journal gets between the two counts.
-        let mut total = chain.count(tag, after)?.saturating_sub(chain.count(tag, last.max(after))?);
+        let mut total = key.count(chain, after)?.saturating_sub(key.count(chain, last.max(after))?);
         loop {
-            let more = chain.seqs(tag, after, total, FETCH)?.partition_point(|seq| *seq <= last);
+            let more = key.seqs(chain, after, total)?.partition_point(|seq| *seq <= last);
             total += more as u64;
             if more < FETCH {
                 return Ok(total);
@@ -120,19 +138,19 @@ impl Selection {
 
     /// Skips `positions` positions, without reading each where the index allows it.
     pub fn skip(&mut self, positions: u64) -> Result<(), AuditError> {
-        match &*self.tags {
-            Tags::None => match self.order {
+        match &*self.conditions {
+            [] => match self.order {
                 Order::Ascending => self.after = self.after.saturating_add(positions),
                 Order::Descending => self.last = self.last.saturating_sub(positions),
             },
-            Tags::One(_) => {
+            [keys] if keys.len() == 1 => {
                 let fetched = self.buffer.len() as u64;
                 self.buffer.drain(..fetched.min(positions) as usize);
                 if positions > fetched {
                     self.fetch(positions - fetched)?;
                 }
             }
-            Tags::Both { .. } => {
+            _ => {
                 let mut left = positions;
                 while left > 0 && self.next()?.is_some() {
                     left -= 1;
@@ -144,7 +162,7 @@ impl Selection {
 
     /// Returns the next position.
     pub fn next(&mut self) -> Result<Option<u64>, AuditError> {
-        if matches!(*self.tags, Tags::None) {
+        if self.conditions.is_empty() {
             let next = (self.after < self.last).then(|| match self.order {
                 Order::Ascending => self.after + 1,
                 Order::Descending => self.last,
@@ -158,68 +176,72 @@ impl Selection {
         Ok(self.buffer.pop_front())
     }
 
-    /// Fills the empty buffer after skipping `skip` positions. Returns false at the end.
+    /// Fills the empty buffer. Only a single key can `skip` positions first. Returns false at the end.
     fn fetch(&mut self, skip: u64) -> Result<bool, AuditError> {
-        match &*Arc::clone(&self.tags) {
-            Tags::None => {}
-            Tags::One(tag) => self.buffer = self.take_batch(tag, skip)?.into(),
-            Tags::Both { rare, common } => {
-                while self.buffer.is_empty() && self.after < self.last {
-                    let batch = self.take_batch(rare, 0)?;
-                    let mut common =
-                        TagCursor { chain: &self.chain, tag: common, buffer: VecDeque::new() };
-                    for seq in batch {
-                        if common.contains(seq)? {
-                            self.buffer.push_back(seq);
-                        }
-                    }
-                }
+        let conditions = Arc::clone(&self.conditions);
+        let Some((rarest, others)) = conditions.split_first() else { return Ok(false) };
+        while self.buffer.is_empty() && self.after < self.last {
+            let mut batch = self.take_batch(rarest, skip)?;
+            for keys in others {
+                batch = self.common(&batch, keys)?;
             }
-        }
-        if self.order == Order::Descending {
-            self.buffer.make_contiguous().reverse();
+            if self.order == Order::Descending {
+                batch.reverse();
+            }
+            self.buffer = batch.into();
         }
         Ok(!self.buffer.is_empty())
     }
 
-    /// Takes the next positions with this tag out of the range, after skipping `skip`. They ascend in
-    /// either order.
-    fn take_batch(&mut self, tag: &[u8], skip: u64) -> Result<Vec<u64>, AuditError> {
-        let (after, last) = (self.after, self.last);
-        let mut found;
-        match self.order {
-            Order::Ascending => {
-                found = self.chain.seqs(tag, after, skip, FETCH)?;
-                self.after = found.last().map_or(last, |seq| (*seq).min(last));
-            }
-            Order::Descending => {
-                let end = self.tagged(tag)?.saturating_sub(skip);
-                let first = end.saturating_sub(FETCH as u64);
-                found = self.chain.seqs(tag, after, first, FETCH)?;
-                found.truncate((end - first) as usize);
-                self.last = found.first().map_or(after, |seq| seq.saturating_sub(1));
-            }
+    /// Takes the next positions of these keys out of the range. They ascend in either order.
+    fn take_batch(&mut self, keys: &[Key], skip: u64) -> Result<Vec<u64>, AuditError> {
+        let (after, last, mut found) = (self.after, self.last, Vec::new());
+        for key in keys {
+            found.extend(self.next_of(key, skip)?);
         }
         found.retain(|seq| after < *seq && *seq <= last);
+        found.sort();
+        // Beyond its first positions, the batch can lack some of a key that has more.
+        let is_all = found.len() < FETCH;
+        match self.order {
+            Order::Ascending => {
+                found.truncate(FETCH);
+                self.after = if is_all { last } else { found[FETCH - 1] };
+            }
+            Order::Descending => {
+                found.drain(..found.len().saturating_sub(FETCH));
+                self.last = if is_all { after } else { found[0] - 1 };
+            }
+        }
         Ok(found)
     }
-}
 
-/// Searches a posting list for ascending positions.
-struct TagCursor<'a> {
-    chain: &'a Chain,
-    tag: &'a [u8],
-    buffer: VecDeque<u64>,
-}
+    /// Returns the key's next [`FETCH`] positions in the order of the selection, after `skip` others. They ascend.
+    fn next_of(&self, key: &Key, skip: u64) -> Result<Vec<u64>, AuditError> {
+        if self.order == Order::Ascending {
+            return key.seqs(&self.chain, self.after, skip);
+        }
+        let end = self.within(key)?.saturating_sub(skip);
+        let first = end.saturating_sub(FETCH as u64);
+        let mut found = key.seqs(&self.chain, self.after, first)?;
+        found.truncate((end - first) as usize);
+        Ok(found)
+    }
 
-impl TagCursor<'_> {
-    fn contains(&mut self, seq: u64) -> Result<bool, AuditError> {
-        if self.buffer.back().is_none_or(|last| *last < seq) {
-            self.buffer = self.chain.seqs(self.tag, seq - 1, 0, FETCH)?.into();
+    /// Returns those of the ascending `positions` that one of the keys has.
+    fn common(&self, positions: &[u64], keys: &[Key]) -> Result<Vec<u64>, AuditError> {
+        let mut common = Vec::new();
+        for key in keys {
+            let mut rest = positions;
+            while let Some(first) = rest.first() {
+                let near = key.seqs(&self.chain, first - 1, 0)?;
+                let end = near.get(FETCH - 1).unwrap_or(&u64::MAX);
+                let (covered, later) = rest.split_at(rest.partition_point(|seq| seq <= end));
+                common.extend(covered.iter().filter(|seq| near.binary_search(seq).is_ok()));
+                rest = later;
+            }
         }
-        while self.buffer.front().is_some_and(|first| *first < seq) {
-            self.buffer.pop_front();
-        }
-        Ok(self.buffer.front() == Some(&seq))
+        common.sort();
+        Ok(common)
     }
 }

@@ -20,7 +20,7 @@ use authrai_core::{
 use super::record::Entry;
 use crate::{
     fair::Full,
-    limits::audit::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS},
+    limits::audit::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_RECORD_BYTES},
 };
 
 /// Records with their positions.
@@ -210,7 +210,7 @@ pub struct EventReader {
     previous: Hash,
     /// Number of records of the next read. Doubles while access is sequential.
     batch: usize,
-    /// Number of records read so far, including those read ahead.
+    /// Number of records read so far, including those read ahead. A large one counts several times.
     pub records_read: u64,
 }
 
@@ -262,7 +262,8 @@ impl EventReader {
 
     fn read_ahead(&mut self) -> Result<(), AuditError> {
         self.ahead = self.chain.read(self.next, self.batch)?.into();
-        self.records_read += self.ahead.len() as u64;
+        let weights = self.ahead.iter().map(|(_, it)| 1 + it.len() / AUDIT_SCAN_RECORD_BYTES);
+        self.records_read += weights.sum::<usize>() as u64;
         self.batch = (self.batch * 2).min(AUDIT_CHUNK_MAX_RECORDS);
         Ok(())
     }

@@ -73,14 +73,6 @@ impl Setting for Retention {
     }
 }
 
-/// Returns a retention as the configuration and the API spell it, in the largest unit that is exact.
-pub fn retention_text(retention: Retention) -> String {
-    let Some(period) = retention.seconds() else { return "forever".to_owned() };
-    let exact = UNITS.into_iter().find(|(_, seconds, _)| period.is_multiple_of(*seconds));
-    let (unit, seconds, _) = exact.unwrap_or(('s', 1, 0));
-    format!("{}{unit}", period / seconds)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,7 +105,7 @@ mod tests {
         for (text, shown) in
             [("90s", "90s"), ("120s", "2m"), ("720h", "30d"), ("forever", "forever")]
         {
-            assert_eq!(Retention::parse(text).map(retention_text).unwrap(), shown);
+            assert_eq!(Retention::parse(text).unwrap().to_string(), shown);
         }
     }
 }

@@ -16,7 +16,7 @@ mod show;
 pub mod spelling;
 
 pub use addresses::{Hosts, ProxyUrl};
-pub use audit::{Period, RETENTION_PATTERN, retention_text};
+pub use audit::{Period, RETENTION_PATTERN};
 pub use key::{Initial, Key, Origin};
 pub use layers::{ConfigError, Flag, Profile, Resolved, Sources};
 pub use schema::{Audit, Config, KEYS, Lease, Outbound, Peers, Server, Tls};

@@ -19,6 +19,7 @@
 //! | policy evaluations, simulations, checks | organisation | limit, then queue for threads |
 //! | replays | organisation | limit, then turns in the queues of the policy threads and of the readers |
 //! | reads of the audit log | organisation | limit, then queue for threads |
+//! | statistics | organisation | the limit of reads, a queue for memory, then turns in the queue of the readers |
 //! | exports and streams of the audit log | organisation | limit |
 //! | pages of lists | organisation | limit, then queue for threads |
 //! | read-index rounds, waits for an index | organisation or network | separate limits |

@@ -2,6 +2,8 @@
 
 /// Records that one audit query reads when a filter has no index. Then the page ends early.
 pub const AUDIT_SCAN_MAX_RECORDS: u64 = 20_000;
+/// A large record counts towards that limit once more for each of these parts.
+pub const AUDIT_SCAN_RECORD_BYTES: usize = 4 * 1024;
 /// Records that an export, a check or a scan of the audit log holds in memory at a time.
 pub const AUDIT_CHUNK_MAX_RECORDS: usize = 256;
 /// Bytes of records that an export, a check or a scan of the audit log holds in memory at a time.
@@ -48,8 +50,8 @@ pub const AUDIT_GROWTH_PERIOD_MAX_S: u64 = 86_400;
 pub const AUDIT_GROWTH_PERIOD_MIN_S: u64 = 60;
 /// The space on disk of an event in a chain that is too short to measure it: that of a token's event.
 pub const AUDIT_EVENT_USUAL_BYTES: u64 = 150;
-/// The space that the posting lists take for an event.
-pub const AUDIT_EVENT_INDEX_BYTES: u64 = 10;
+/// The space that the posting lists and the summaries take for an event.
+pub const AUDIT_EVENT_INDEX_BYTES: u64 = 30;
 /// How long after the end of its retention an event can wait for the archive or for a webhook, before
 /// the forecast of the disk assumes that the chain is no longer pruned. Uploads are hourly.
 pub const AUDIT_PRUNING_OVERDUE_S: u64 = 3 * 3_600;

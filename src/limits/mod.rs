@@ -13,6 +13,7 @@ pub mod pages;
 pub mod replay;
 pub mod scim;
 pub mod sign_in;
+pub mod stats;
 pub mod token_requests;
 pub mod verification;
 pub mod webhooks;

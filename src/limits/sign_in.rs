@@ -31,3 +31,5 @@ pub const ADMINISTRATORS_NAMED_MAX: usize = 3;
 pub const ADMINISTRATORS_SEARCHED_MAX: usize = 1_000;
 /// Most people without a SCIM user that the check of a provider lists.
 pub const UNLINKED_PEOPLE_NAMED_MAX: usize = 100;
+/// Most approvals of each status, the newest first, among which the page of an approval counts earlier answers.
+pub const ANSWERS_SEARCHED_MAX: usize = 250;

@@ -8,8 +8,10 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 
 use crate::secrets::KeyFile;
 
-const CODE_PREFIX: &str = "rai_ac_";
-const REFRESH_PREFIX: &str = "rai_rt_";
+/// The first characters of a code.
+pub const CODE_PREFIX: &str = "rai_ac_";
+/// The first characters of a refresh token.
+pub const REFRESH_PREFIX: &str = "rai_rt_";
 
 /// The purposes of the MACs, so that neither secret can pass as the other.
 const CODE: &str = "authorization code";

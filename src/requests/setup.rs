@@ -80,6 +80,8 @@ pub async fn plans(requests: &Requests, plans: &[Plan]) -> Result<(), CommandErr
 /// The desired contents of a development node.
 #[derive(Debug)]
 pub struct DevSetup<'a> {
+    /// The name of a new organisation.
+    pub organization: &'a str,
     /// A live API key to create if it does not exist.
     pub api_key: Option<Secret>,
     /// The configured plans.
@@ -96,7 +98,8 @@ pub async fn development(
     requests: &Requests,
     setup: DevSetup<'_>,
 ) -> Result<DevKeys, CommandError> {
-    let DevSetup { api_key: fixed, plans: configured, plan, default_plan } = setup;
+    let DevSetup { organization: name, api_key: fixed, plans: configured, plan, default_plan } =
+        setup;
     plans(requests, configured).await?;
     let operator_key = first_operator_key(requests, |_| Ok(())).await?;
     let existing = requests.views().load().state.organizations.values().next().cloned();
@@ -105,7 +108,7 @@ pub async fn development(
         Some(organization) => organization,
         None => {
             let plan = plan.unwrap_or(default_plan).to_owned();
-            let name = "development".to_owned();
+            let name = name.to_owned();
             let create = CreateOrganization { id: OrgId::from_ulid(mint::ulid()), name, plan };
             when_ready(requests.propose(context(), create)).await?
         }
@@ -116,11 +119,22 @@ pub async fn development(
     }
     let name = if fixed.is_some() { "fixed" } else { "development" };
     let api_key = fixed.or_else(|| is_new.then(|| Secret::mint(KeyKind::ApiLive)));
-    let exists =
-        |key: &&Secret| requests.views().load().state.api_keys.by_secret(&key.hash()).is_some();
-    if let Some(secret) = api_key.as_ref().filter(|key| !exists(key)) {
+    if let Some(secret) = &api_key {
+        development_key(requests, organization.id, name, secret).await?;
+    }
+    Ok(DevKeys { org: organization.id, api_key, operator_key })
+}
+
+/// Creates a live API key with all permissions and this secret, unless it exists.
+pub async fn development_key(
+    requests: &Requests,
+    org: OrgId,
+    name: &str,
+    secret: &Secret,
+) -> Result<(), CommandError> {
+    if requests.views().load().state.api_keys.by_secret(&secret.hash()).is_none() {
         let new = NewApiKey {
-            org: organization.id,
+            org,
             environment: Environment::Live,
             name: name.into(),
             permissions: Permissions::all(),
@@ -128,7 +142,7 @@ pub async fn development(
         };
         when_ready(requests.propose(context(), new.with_secret(secret))).await?;
     }
-    Ok(DevKeys { org: organization.id, api_key, operator_key })
+    Ok(())
 }
 
 /// The name of the person whose sign-in link a development node shows.

@@ -172,9 +172,10 @@ impl Server {
         let deliverer = Deliverer::new(Guard::of_system(config.webhooks.allow_private), &network);
         let fetcher = Fetcher::new(Guard::of_system(config.oauth.allow_private), &network);
         let cluster = node.handle().status().cluster_id;
-        let audit = AuditLog::new(Arc::new(node.handle().journal()), views.clone(), cluster);
         let log_signer = Signer::new(cluster, Arc::clone(&key_file));
         let (journal, newest) = (node.handle().journal(), views.clone());
+        let audit =
+            AuditLog::new(Arc::new(journal.clone()), views.clone(), cluster, &config.data_dir);
         let host = Host::watch(config, move || growths(&journal, &newest.load().state));
         let sessions = Arc::clone(&key_file);
         let issuer: Arc<str> = config.tokens.issuer.0.as_str().into();

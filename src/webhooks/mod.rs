@@ -9,4 +9,4 @@ mod secret;
 
 pub use deliver::{Answer, Deliverer, OutgoingMessage};
 pub use message::{Message, NotAnEvent, TEST_NAME};
-pub use secret::{SigningSecret, signature};
+pub use secret::{SIGNING_SECRET_PREFIX, SigningSecret, signature};

@@ -18,7 +18,8 @@ use zeroize::Zeroizing;
 
 use crate::secrets::{self, KeyFile, OpenError};
 
-const PREFIX: &str = "whsec_";
+/// The first characters of a signing secret.
+pub const SIGNING_SECRET_PREFIX: &str = "whsec_";
 const SECRET_BYTES: usize = 32;
 
 /// A signing secret. Erased from memory when dropped.
@@ -37,15 +38,16 @@ impl SigningSecret {
 
     /// Parses the result of [`SigningSecret::text`].
     pub fn read(text: &str) -> Option<Self> {
-        let bytes = Zeroizing::new(STANDARD.decode(text.strip_prefix(PREFIX)?).ok()?);
+        let bytes =
+            Zeroizing::new(STANDARD.decode(text.strip_prefix(SIGNING_SECRET_PREFIX)?).ok()?);
         Some(Self(Zeroizing::new(bytes.as_slice().try_into().ok()?)))
     }
 
     /// Returns the text of the secret, which is shown once.
     pub fn text(&self) -> Zeroizing<String> {
         // Allocated at full size, since a growing string leaves copies in memory.
-        let mut text = Zeroizing::new(String::with_capacity(PREFIX.len() + 44));
-        text.push_str(PREFIX);
+        let mut text = Zeroizing::new(String::with_capacity(SIGNING_SECRET_PREFIX.len() + 44));
+        text.push_str(SIGNING_SECRET_PREFIX);
         STANDARD.encode_string(self.0.as_slice(), &mut text);
         text
     }

@@ -80,6 +80,19 @@ impl PageRenderer {
     ) -> Answer<Response> {
         self.permit(org).await?.render(move || Ok(make())).await
     }
+
+    /// Does the same for `work` that prepares a page, and returns its result.
+    ///
+    /// # Errors
+    ///
+    /// As [`PageRenderer::permit`].
+    pub async fn run<T: Send + 'static>(
+        &self,
+        org: OrgId,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Answer<T> {
+        Ok(self.permit(org).await?.run(move || Ok(work())).await?.0)
+    }
 }
 
 impl PagePermit {
@@ -92,23 +105,33 @@ impl PagePermit {
         self,
         make: impl FnOnce() -> Answer<T> + Send + 'static,
     ) -> Answer<Response> {
-        let Self { charge, slot, permit } = self;
-        // Both are held until the page is rendered, even if the client is gone.
-        let made = spawn_blocking(move || {
-            let _held = (slot, permit);
-            let json = serde_json::to_vec(&make()?).map_err(|error| {
+        let written = self.run(move || {
+            serde_json::to_vec(&make()?).map_err(|error| {
                 tracing::error!(%error, "cannot write a page as JSON: this is an error in AuthRAI");
                 internal_error()
-            })?;
-            Ok::<_, Problem>((json, charge))
+            })
         });
-        let (json, charge) = match made.await {
-            Ok(made) => made?,
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            Err(_) => return Err(shutting_down()),
-        };
+        let (json, charge) = written.await?;
         let kind = [(header::CONTENT_TYPE, "application/json")];
         Ok((Extension(Reserved(Arc::new(charge))), kind, Body::from(json)).into_response())
+    }
+
+    /// Runs `work` on a thread, and returns its result with the reserved bytes.
+    async fn run<T: Send + 'static>(
+        self,
+        work: impl FnOnce() -> Answer<T> + Send + 'static,
+    ) -> Answer<(T, Charge)> {
+        let Self { charge, slot, permit } = self;
+        // Both are held until the work ends, even if the client is gone.
+        let done = spawn_blocking(move || {
+            let _held = (slot, permit);
+            Ok((work()?, charge))
+        });
+        match done.await {
+            Ok(result) => result,
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Err(_) => Err(shutting_down()),
+        }
     }
 }
 

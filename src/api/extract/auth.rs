@@ -40,6 +40,7 @@ use crate::{
             serving::unavailable,
         },
         problem::{Code, Problem, error},
+        wire::objects::Reader,
     },
     sys::clock,
 };
@@ -58,6 +59,9 @@ pub struct Caller<P, K = Tenant> {
 
 /// The caller of a route for operators, with a valid operator key.
 pub type Operator = Caller<(), OperatorKeyId>;
+
+/// A caller with any valid credential. The route filters its answer by the caller's permissions.
+pub type AnyCaller = Caller<(), ()>;
 
 impl<P, K> Caller<P, K> {
     /// Admits the caller of a request who needs `needed`, waits for the log index that the request names, and
@@ -79,12 +83,20 @@ impl<P, K> Caller<P, K> {
             check(&principal)?;
         }
         let idempotency = IdempotencyKey::read(parts, &sender(&principal), credential.text)?;
+        if let Principal::ApiKey(key) = &principal {
+            app.key_use.note(key.id, clock::now_ms());
+        }
         Ok(Self { app: app.clone(), principal, own, context, idempotency, permission: PhantomData })
     }
 
     /// Returns the organisation of the caller; [`OrgId::SYSTEM`] for an operator key.
     pub fn org(&self) -> OrgId {
         self.context.org
+    }
+
+    /// Returns what decides which objects the caller can read.
+    pub fn reader(&self) -> Reader {
+        self.principal.reader()
     }
 
     /// Returns the request context with the caller's authority.
@@ -125,13 +137,14 @@ impl<P, K> Caller<P, K> {
         found.ok_or_else(|| error::not_found(kind))
     }
 
-    /// Renders the page that `make` selects from the state of this node.
+    /// Renders the page that `make` selects from the state of this node, with the names that the caller can read.
     pub async fn list<T: Serialize>(
         &self,
         make: impl FnOnce(&State) -> List<T> + Send + 'static,
     ) -> Answer<Response> {
-        let view = self.app.views.without_lease();
-        self.app.pages.render(self.org(), move || make(&view.state)).await
+        let (view, reader) = (self.app.views.without_lease(), self.reader());
+        let make = move || make(&view.state).named(&view.state, &reader);
+        self.app.pages.render(self.org(), make).await
     }
 
     /// Does the same for the records that `find` selects for `span`, each shown as a `T`.
@@ -240,11 +253,7 @@ impl<P: Requires> FromRequestParts<App> for Caller<P> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Answer<Self> {
-        let caller = Self::new(app, parts, P::permissions().collect(), check_rights::<P>).await?;
-        if let Principal::ApiKey(key) = &caller.principal {
-            app.key_use.note(key.id, clock::now_ms());
-        }
-        Ok(caller)
+        Self::new(app, parts, P::permissions().collect(), check_rights::<P>).await
     }
 }
 
@@ -257,6 +266,14 @@ impl FromRequestParts<App> for Operator {
             other => Err(wrong_kind("an operator key (rai_op_…)", kind_of(other))),
         })
         .await
+    }
+}
+
+impl FromRequestParts<App> for AnyCaller {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Answer<Self> {
+        Self::new(app, parts, Permissions::default(), |_| Ok(())).await
     }
 }
 
@@ -324,13 +341,13 @@ pub fn identify(app: &App, parts: &Parts) -> Answer<Principal> {
     Ok(principal)
 }
 
-/// Whether the credential in `headers` is valid and has permission `P`, or is an operator key.
-pub fn is_still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> bool {
-    principal_in(app, headers).is_some_and(|principal| permits::<P>(&principal))
+/// Returns what the credential in `headers` can read now, if it is valid and has permission `P`, or is an operator key.
+pub fn still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> Option<Reader> {
+    principal_in(app, headers).filter(permits::<P>).map(|principal| principal.reader())
 }
 
-/// Does the same for a request with a slow body or a long answer. Needs no lease, unlike
-/// [`is_still_permitted`], so that a long download survives a change of leader.
+/// Checks the same for a request with a slow body or a long answer. Needs no lease, unlike
+/// [`still_permitted`], so that a long download survives a change of leader.
 ///
 /// # Errors
 ///

@@ -6,12 +6,18 @@
 
 use std::{fmt::Display, io, str::FromStr};
 
-use authrai_core::collections::{Found, Span};
+use authrai_core::{
+    State,
+    collections::{Found, Span},
+};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::query::{FromQuery, Parameters};
-use crate::limits;
+use crate::{
+    api::wire::{names::Names, objects::Reader},
+    limits,
+};
 
 /// The part of a list that a request selects.
 #[derive(Debug, IntoParams)]
@@ -51,6 +57,8 @@ impl<Id: FromStr> FromQuery for Span<Id> {
 pub struct List<T> {
     /// The results, newest first.
     pub data: Vec<T>,
+    /// The names of the objects that the results mention.
+    pub names: Names,
     /// The number of results in all pages.
     pub total: u64,
     /// The `limit` that was applied. It is smaller than the requested one if the page would
@@ -89,6 +97,7 @@ impl<T: Serialize> List<T> {
         }
         Self {
             data,
+            names: Names::default(),
             total,
             limit: limit as u64,
             offset: span.offset as u64,
@@ -96,6 +105,12 @@ impl<T: Serialize> List<T> {
             next_starting_after: next.map(|id| id.to_string()),
             searched,
         }
+    }
+
+    /// Adds the names that `reader` can read.
+    pub fn named(self, state: &State, reader: &Reader) -> Self {
+        let readable = Names::of(state, reader, &self.data);
+        Self { names: [self.names, readable].into_iter().collect(), ..self }
     }
 }
 

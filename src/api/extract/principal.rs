@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Actor, Hash, Millis, Permissions, State,
+    Actor, Hash, Millis, Party, Permissions, State,
     api_key::ApiKey,
     id::{Environment, OrgId, Tenant},
     operator_key::OperatorKey,
@@ -32,6 +32,7 @@ use crate::{
         freshness::serving::serve,
         layers::request_id::RequestId,
         problem::{Problem, error},
+        wire::objects::Reader,
     },
 };
 
@@ -101,6 +102,16 @@ impl Principal {
             Self::Person(.., permissions) => *permissions,
             Self::Operator(_) => Permissions::default(),
         }
+    }
+
+    /// Returns what decides which objects the principal can read.
+    pub fn reader(&self) -> Reader {
+        let party = match self {
+            Self::ApiKey(key) => Some(Party::ApiKey(key.id)),
+            Self::Person(it, ..) => Some(Party::Person(it.person.id)),
+            Self::Operator(_) => None,
+        };
+        Reader { tenant: self.tenant(), permissions: self.permissions(), party }
     }
 
     /// Returns the person and their session, if the principal is a person.

@@ -1,8 +1,8 @@
 //! The schemas of events, in the audit log and in webhooks: a choice by the name of the event, so that a
 //! generated client knows the type of `data`.
 //!
-//! The core has the table of shapes. A shape `X` gives the schemas `XData` and `XEvent` for the audit log, and
-//! `XMessage` for webhooks. This module must not know any event.
+//! The core has the table of shapes. A shape `X` gives the schemas `XData` for the audit log, and `XMessage` for
+//! webhooks. An event `a.b` has the schema `ABEvent`, with its sentence. This module must not know any event.
 
 use authrai_core::{
     event_shapes::{SHAPES, Shape, Type, presence},
@@ -10,6 +10,7 @@ use authrai_core::{
 };
 use serde_json::{Map, Value, json};
 
+use super::sentences;
 use crate::webhooks::TEST_NAME;
 
 type Schemas = Map<String, Value>;
@@ -27,7 +28,7 @@ pub fn describe(document: &mut Value) {
         let data = format!("{}Data", shape.name);
         schemas.insert(data.clone(), object(shape.description, shape.members()));
         if !shape.events.is_empty() {
-            events.add(format!("{}Event", shape.name), shape.events, &data);
+            shape.events.iter().for_each(|name| events.add(schema_name(name), &[name], &data));
             let data = data_of_message(schemas, shape).unwrap_or(data);
             messages.add(format!("{}Message", shape.name), shape.events, &data);
         }
@@ -50,6 +51,10 @@ pub fn describe(document: &mut Value) {
     let required = event["required"].as_array_mut().into_iter();
     required.for_each(|all| all.retain(|it| it.as_str().is_some_and(is_shared)));
     events.finish(schemas, "AuditEvent", "An event of the audit log.", event);
+    for name in authrai_core::event_names() {
+        schemas[&schema_name(name)]["x-sentence"] = json!(sentences::of(name));
+    }
+    schemas.insert("Change".into(), change());
     messages.finish(schemas, "WebhookMessage", "The body of a request to a webhook.", message());
     document["webhooks"] = json!({"event": {"post": {
         "operationId": "receiveEvent", "tags": ["Webhooks"], "summary": "Receive an event",
@@ -60,6 +65,21 @@ pub fn describe(document: &mut Value) {
         },
         "responses": {"2XX": {"description": "The receiver has accepted the event."}},
     }}});
+}
+
+/// Returns `AgentKeyRotatedEvent` for `agent.key_rotated`.
+fn schema_name(event: &str) -> String {
+    let words = event.split(['.', '_']).filter_map(|word| word.split_at_checked(1));
+    words.map(|(first, rest)| first.to_uppercase() + rest).collect::<String>() + "Event"
+}
+
+fn change() -> Value {
+    json!({
+        "type": "object",
+        "description": "The old and the new value of a field. Both are absent if the change concerns a secret, \
+                        personal data, or only the query of a URL.",
+        "properties": {"from": {"description": "The old value."}, "to": {"description": "The new value."}},
+    })
 }
 
 /// Adds the schema of the data in a webhook and returns its name, if the data has more than in the audit log.
@@ -150,6 +170,10 @@ fn schema(kind: Type) -> Value {
         Type::Object => json!({"type": "object"}),
         Type::Schema(name) => reference(name),
         Type::Record(shape) => reference(&format!("{}Data", shape.name)),
+        Type::Changes(shape) => json!({
+            "type": "object", "additionalProperties": reference("Change"),
+            "description": format!("The changed fields, with values as in `{}Data`.", shape.name),
+        }),
         Type::List(item) => json!({"type": "array", "items": schema(*item)}),
         Type::Nullable(inner) => json!({"oneOf": [schema(*inner), {"type": "null"}]}),
         Type::Optional(inner) => schema(*inner),

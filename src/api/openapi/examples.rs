@@ -26,6 +26,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "authorization_details": [{"type": "refund", "order": 8, "amount": "5.00 EUR"}],
         }),
         "verifyTokenBatch" => json!({"tokens": [TOKEN], "required_scope": ["db.write"]}),
+        "searchSecret" => json!({"q": TOKEN}),
         "revokeToken" => json!({"token": TOKEN}),
         "createPerson" => {
             json!({"name": "Ada Lovelace", "email": "ada@example.com", "roles": ["approver"]})

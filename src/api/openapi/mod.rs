@@ -12,6 +12,7 @@ mod repetition;
 pub mod route;
 pub mod rule_schema;
 pub mod schema;
+mod sentences;
 
 use authrai_core::{Permission, limits};
 use axum::{Router, body::Bytes, http::header, middleware, response::Response, routing::get};
@@ -77,6 +78,7 @@ write.";
         (name = "Approvals", description = "Token requests that wait for an approver."),
         (name = "Webhooks", description = "Endpoints that receive events."),
         (name = "Audit Log", description = "Events in a hash chain, which makes changes evident."),
+        (name = "Search", description = "Objects by name, by id, or by a pasted secret."),
         (name = "Verified Domains", description = "Domains that organisations control."),
         (name = "Grants", description = "The consents of people to MCP hosts and other clients."),
         (name = "Resources", description = "Services that accept tokens, such as MCP servers."),
@@ -336,9 +338,10 @@ const fn description_of(status: u16) -> &'static str {
 }
 
 /// Whether a route writes to the log. Public routes, simulations, replays, tests of webhooks, checks of foreign
-/// tokens, sessions and confirmations of a node's own clock do not.
+/// tokens, searches, sessions and confirmations of a node's own clock do not.
 fn is_write(path: &str, method: &str, access: &Access) -> bool {
-    let exempt = ["/simulate", "/replay", "/test", "/check", "/cluster/clock", "/session"];
+    let exempt =
+        ["/simulate", "/replay", "/test", "/check", "/cluster/clock", "/session", "/search"];
     let is_exempt = exempt.iter().any(|end| path.ends_with(end));
     method != "get" && !access.is_public() && !is_exempt
 }

@@ -18,6 +18,7 @@ const REPEATABLE_POSTS: &[&str] = &[
     "revokePersonTokens",
     "revokeSigningKey",
     "revokeToken",
+    "searchSecret",
     "simulatePolicies",
     "transferLeader",
     "verifyDomain",

@@ -20,7 +20,10 @@ use super::builders::{
     url, words,
 };
 use crate::{
-    audit::{Format, Order},
+    audit::{
+        Format, Order,
+        stats::{Dimension, Ranking},
+    },
     limits::sign_in::CLIENT_SECRET_MAX_BYTES,
     sys::host,
 };
@@ -30,6 +33,11 @@ pub const STARTING: &str = "starting";
 /// The reason of a voter without a signing key.
 pub const NO_SIGNING_KEY: &str = "no_signing_key";
 
+/// The prefixes of the ids whose objects have a history in the audit log.
+pub const HISTORY_PREFIXES: [&str; 17] = [
+    "agent", "apr", "dom", "grt", "idn", "idp", "key", "op", "org", "pol", "res", "scim", "sig",
+    "tis", "tok", "usr", "wh",
+];
 /// The kinds of resources that a restore suspends.
 pub const SUSPENDED_KINDS: [&str; 9] = [
     "api_key",
@@ -322,6 +330,12 @@ schemas! {
     /// The name of an audit event.
     EventName(String) =
         matching("^[a-z_]+\\.[a-z_]+$", limits::EVENT_NAME_MAX_BYTES, "token.issued");
+    /// Names of audit events, separated by commas. A name that ends in `*` stands for all that begin like it.
+    EventNames = string().examples([json!("token.denied,policy.*")]);
+    /// The id of an object that has a history in the audit log.
+    HistoryId = string()
+        .pattern(Some(format!("^({})_[0-7][0-9a-hjkmnp-tv-z]{{25}}$", HISTORY_PREFIXES.join("|"))))
+        .examples([json!("pol_01j1qz4zk8e6m2v7x9c3b5n0ah")]);
     /// The kind of actor that caused an event.
     ActorType = words(authrai_core::Actor::TYPES);
     /// The id of the actor that caused an event.
@@ -332,8 +346,13 @@ schemas! {
     HashHex(String) = limited(64, "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")
         .pattern(Some("^[0-9a-f]{64}$"));
     ExportFormatName = words(Format::ALL.map(Format::as_str));
-    /// The order of audit events.
+    /// The order of audit events or of approvals.
     OrderName = words(Order::ALL.map(Order::as_str));
+    /// The length of a bucket of statistics, in seconds.
+    IntervalSeconds(u64) = integer(1, crate::limits::stats::STATS_INTERVAL_MAX_S).examples([3_600]);
+    StatsDimension = words(Dimension::ALL.map(Dimension::as_str));
+    StatsRanking = words(Ranking::ALL.map(Ranking::as_str));
+    StatsLimit = integer(1, crate::limits::stats::STATS_MAX_GROUPS);
     OrganizationId(String) = id("org");
     /// A webhook endpoint's id.
     WebhookId(String) = id("wh");
@@ -379,12 +398,17 @@ schemas! {
         .examples([json!(["developer"])]);
     /// A part of a name or of an email address, or a whole subject.
     PersonQuery = not_blank(limits::EMAIL_MAX_CHARS, "ada");
+    /// A text to search for.
+    SearchText = text(crate::limits::pages::SEARCH_MAX_CHARS, "mail");
+    /// A text that can contain a secret.
+    PastedText = limited(crate::limits::pages::SEARCH_MAX_CHARS, "Bearer rai_live_eyJhbGciOiJFZER…");
     /// Whether a person can act.
     PersonStatus(Word) = words(authrai_core::person::PersonStatus::ALL.map(authrai_core::person::PersonStatus::as_str));
     /// A status that a client can set. Only an erasure can set the other one.
     SettablePersonStatus = words(SETTABLE_PERSON_STATUSES.map(authrai_core::person::PersonStatus::as_str));
     /// An email address.
-    Email = not_blank(limits::EMAIL_MAX_CHARS, "ada@example.com");
+    Email = text(limits::EMAIL_MAX_CHARS, "ada@example.com")
+        .pattern(Some("^[^@\\u0000-\\u0020\\u007F-\\u009F]+@[^@\\u0000-\\u0020\\u007F-\\u009F]+$"));
     /// An API key or a person.
     PartyId(String) = id("key").pattern(Some("^(key|usr)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
     /// An agent, or a person on whose behalf agents act.

@@ -1,7 +1,7 @@
 //! The frame of every page that the node renders: its header, its style and its security headers.
 //!
-//! A page cannot be framed or cached, and loads nothing. `style.css` describes the classes that a body can
-//! use. This module must not know the content of a page.
+//! A page cannot be framed or cached, and loads only the dashboard's font. `style.css` describes the classes that
+//! a body can use. This module must not know the content of a page.
 
 use std::sync::LazyLock;
 
@@ -30,6 +30,9 @@ use crate::{
 };
 
 const STYLE: &str = include_str!("style.css");
+/// The icon of the browser's tab, which the dashboard also has.
+const ICON: &str = "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E\
+    %3Cpath fill='%234f46e5' d='M8 0l7 3v5c0 4-3 7-7 8-4-1-7-4-7-8V3z'/%3E%3C/svg%3E";
 static STYLE_SOURCE: LazyLock<String> = LazyLock::new(|| hash_source(STYLE));
 
 /// A page for a person.
@@ -103,13 +106,13 @@ impl Page {
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="robots" content="noindex";
                     title { (line(&self.title)) " · AuthRAI" }
-                    link rel="icon" href="data:,";
+                    link rel="icon" href=(ICON);
                     style { (PreEscaped(STYLE)) }
                 }
                 body {
                     header {
                         (shield())
-                        span { @match &self.place { Some(place) => (place), None => "AuthRAI" } }
+                        span.place { @match &self.place { Some(place) => (place), None => "AuthRAI" } }
                         @if let Some(aside) = &self.aside { span.aside { (aside) } }
                     }
                     main { h1 { (line(&self.title)) } (self.body) }
@@ -125,8 +128,8 @@ impl IntoResponse for Page {
         let script = self.script.map_or_else(|| "'none'".into(), hash_source);
         // Without `form-action`, which Chromium also applies to the redirects that follow a form.
         let policy = format!(
-            "default-src 'none'; script-src {script}; style-src {}; img-src data:; base-uri 'none'; \
-             frame-ancestors 'none'",
+            "default-src 'none'; script-src {script}; style-src {}; img-src data:; font-src 'self'; \
+             base-uri 'none'; frame-ancestors 'none'",
             *STYLE_SOURCE
         );
         let headers = [
@@ -158,7 +161,7 @@ fn with_code(detail: &str) -> Markup {
 
 fn shield() -> Markup {
     html! {
-        svg width="16" height="16" viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2"
+        svg.logo viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2"
             stroke-linecap="round" stroke-linejoin="round" aria-hidden="true" {
             path d="M12 2 4 5v7c0 5 3.5 8.5 8 10 4.5-1.5 8-5 8-10V5zM9 12l2 2 4-4" {}
         }

@@ -204,6 +204,7 @@ impl Problem {
     /// Returns the 422 for a request with these invalid fields.
     pub fn invalid(errors: Vec<FieldError>) -> Self {
         let detail = match errors.as_slice() {
+            [only] if only.message.ends_with('?') => format!("{} {}", only.field, only.message),
             [only] => format!("{} {}.", only.field, only.message),
             many if many.len() >= limits::FAULTS_NAMED_MAX => {
                 format!("{} fields or more are not valid; see errors for the first.", many.len())

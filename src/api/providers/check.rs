@@ -84,8 +84,16 @@ fn check_settings(state: &State, provider: &IdentityProvider, found: &mut Checke
              `client_secret` here.",
         );
     }
-    let has_mapped_role = settings.client_id.is_some() && !settings.role_mappings.is_empty();
-    if settings.default_role.is_none() && !has_mapped_role {
+    if settings.default_role.is_some() {
+        return;
+    }
+    if settings.client_id.is_none() && settings.accept_id_jag {
+        found.problem(
+            "Nobody gets a role, so every new person is refused: an assertion brings no groups, and \
+             without a `client_id` nobody signs in.",
+            "Set a `default_role`. `role_mappings` apply only to people who sign in.",
+        );
+    } else if settings.role_mappings.is_empty() {
         found.problem(
             "Nobody gets a role, so every new person is refused.",
             "Set a `default_role`, or `role_mappings` for the groups of those who sign in.",

@@ -1,6 +1,6 @@
 //! Agents, the identities to which tokens are issued.
 
-use authrai_core::{agent, collections::Span, id::AgentId};
+use authrai_core::{State, agent, collections::Span, id::AgentId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -43,7 +43,7 @@ async fn create(
     caller.check_unread_answers()?;
     let new = body.into_new(caller.tenant());
     let completed = caller.app.requests.agents().create(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(completed.map(AgentWithSecret::from)))
+    Ok(Reply::created(completed.map(AgentWithSecret::of)))
 }
 
 /// List agents
@@ -62,7 +62,12 @@ async fn list(
     Query((filter, span)): Query<(agent::AgentConditions, Span<AgentId>)>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    caller.page::<Agent, _, _>(span, move |state| state.agents.search(tenant, &filter, span)).await
+    let make = move |state: &State| {
+        List::of(&span, state.agents.search(tenant, &filter, span), |agent| {
+            Agent::of(&agent, state)
+        })
+    };
+    caller.list(make).await
 }
 
 /// Get an agent
@@ -76,7 +81,8 @@ async fn list(
     security(("api_key" = ["agents:read"])),
 )]
 async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Json<Agent>> {
-    Ok(Json(caller.find_agent(id).await?.as_ref().into()))
+    let agent = caller.find_agent(id).await?;
+    Ok(Json(Agent::of(&agent, &caller.app.views.without_lease().state)))
 }
 
 /// Update an agent
@@ -102,7 +108,8 @@ async fn update(
     caller.check_unread_answers()?;
     let completed =
         caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
-    Ok(Reply::ok(completed.map(|agent| agent.as_ref().into())))
+    let state = &caller.app.views.without_lease().state;
+    Ok(Reply::ok(completed.map(|agent| Agent::of(&agent, state))))
 }
 
 /// Rotate an agent's secret key
@@ -126,7 +133,7 @@ async fn rotate_key(
 ) -> Written<AgentWithSecret> {
     let (context, environment) = (caller.idempotent_context(), caller.tenant().environment);
     let completed = caller.app.requests.agents().rotate_key(context, id, environment).await?;
-    Ok(Reply::ok(completed.map(AgentWithSecret::from)))
+    Ok(Reply::ok(completed.map(AgentWithSecret::of)))
 }
 
 /// Revoke an agent's tokens

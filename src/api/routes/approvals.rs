@@ -3,20 +3,26 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Action, Decide, Party, State, approval::Approve, collections::Span, id::ApprovalId,
+    Action, Decide, Party, State,
+    approval::{ApprovalStatus, Approve},
+    collections::Span,
+    id::ApprovalId,
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    App,
-    extract::{
-        Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written, perm,
-        permissions::Requires,
+use crate::{
+    api::{
+        App,
+        extract::{
+            Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written,
+            perm, permissions::Requires,
+        },
+        freshness::serving::now_ms,
+        openapi::schema,
+        wire::approval::{Approval, ApprovalFilter, DenyApproval, names_of},
     },
-    freshness::serving::now_ms,
-    openapi::schema,
-    wire::approval::{Approval, ApprovalFilter, DenyApproval},
+    audit::Order,
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -41,8 +47,8 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrSubject<P>>, id: ApprovalId)
 
 /// List approvals
 ///
-/// Returns the approvals of the environment, newest first. An approval is deleted 7 days after its
-/// `expires_at`.
+/// Returns the approvals of the environment, newest first, or with `order=asc` in the order of a queue. An approval
+/// is deleted 7 days after its `expires_at`.
 #[utoipa::path(
     get, path = "/v1/approvals", tag = "Approvals", operation_id = "listApprovals",
     params(Page, ApprovalFilter),
@@ -56,10 +62,16 @@ async fn list(
     let (app, tenant) = (caller.app.clone(), caller.tenant());
     let make = move |state: &State| {
         let at = now_ms(&app, state);
-        let mut found = state.approvals.page_of(tenant, filter.status, span);
+        let statuses = filter.status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
+        let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
+        let mut found = match filter.order {
+            Order::Ascending => state.approvals.page_from_oldest(&lists, span),
+            Order::Descending => state.approvals.page(&lists, span),
+        };
         // Within a second after an approval has expired, `total` can still count it as open.
         found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));
-        List::of(&span, found, |approval| Approval::new(state, &approval, at))
+        let names = found.page.iter().map(|(_, approval)| names_of(state, approval)).collect();
+        List { names, ..List::of(&span, found, |approval| Approval::new(state, &approval, at)) }
     };
     caller.list(make).await
 }

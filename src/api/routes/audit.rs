@@ -30,8 +30,12 @@ use crate::{
             credential::presented, perm,
         },
         problem::{Code, Extension, Problem, ProblemBody, error},
-        wire::audit::{
-            AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
+        wire::{
+            audit::{
+                AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery,
+                ExportFormat,
+            },
+            objects::Reader,
         },
     },
     audit::{ArchivePlace, AuditError, Export, Filter, Format, Order, QueryError},
@@ -52,6 +56,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 pub(super) struct Auditor {
     pub(super) app: App,
     pub(super) tenant: Tenant,
+    reader: Reader,
     /// The key from the request, to check later whether it is still valid.
     pub(super) presented: HeaderMap,
 }
@@ -61,16 +66,15 @@ impl FromRequestParts<App> for Auditor {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let caller = Caller::<perm::AuditRead>::from_request_parts(parts, app).await;
-        let tenant = match caller {
-            Ok(caller) => caller.tenant(),
+        let reader = match caller {
+            Ok(caller) => caller.reader(),
             Err(problem) if problem.code == Code::WRONG_KIND_OF_KEY => {
-                Operator::from_request_parts(parts, app).await?;
-                Tenant::SYSTEM
+                Operator::from_request_parts(parts, app).await?.reader()
             }
             Err(problem) => return Err(problem),
         };
         let presented = presented(&parts.headers);
-        Ok(Self { app: app.clone(), tenant, presented })
+        Ok(Self { app: app.clone(), tenant: reader.tenant, reader, presented })
     }
 }
 
@@ -127,12 +131,13 @@ async fn query(
     Query((chain, query)): Query<(ChainQuery, PageQuery)>,
 ) -> Answer<Response> {
     let (span, (order, filter)) = query;
-    let Auditor { app, tenant, .. } = auditor.of(&chain)?;
+    let Auditor { app, tenant, reader, .. } = auditor.of(&chain)?;
     // Reserves memory for the page before anything is read.
     let permit = app.pages.permit(tenant.org).await?;
     let found = app.audit.page(tenant, filter, order, span).await?;
     let make = move || {
-        AuditPage::new(order, span, &found).map_err(|error| {
+        let state = &app.views.without_lease().state;
+        AuditPage::new(state, &reader, order, span, &found).map_err(|error| {
             tracing::error!(%error, ?tenant, "the audit log is damaged: an event is not JSON");
             Code::AUDIT_DAMAGED.problem("An event on this page is damaged: it is not JSON.")
         })
@@ -213,7 +218,7 @@ fn pieces(
     stream::try_unfold((first, None, permit), move |(first, export, permit)| {
         let auditor = Arc::clone(&auditor);
         async move {
-            let Auditor { app, tenant, presented } = &*auditor;
+            let Auditor { app, tenant, presented, .. } = &*auditor;
             let piece = match (first, export) {
                 (Some(first), _) => Some(first),
                 (None, Some(export)) => {

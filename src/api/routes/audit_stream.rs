@@ -21,9 +21,13 @@ use super::audit::{Auditor, too_many};
 use crate::{
     api::{
         App,
-        extract::{Answer, Query, auth::is_still_permitted, perm},
+        extract::{Answer, Query, auth::still_permitted, perm},
         problem::{Problem, ProblemBody},
-        wire::audit::{AuditMessage, ChainQuery, StreamQuery},
+        wire::{
+            audit::{AuditMessage, ChainQuery, StreamQuery},
+            names::Names,
+            objects::Reader,
+        },
     },
     audit::{AuditError, Entry},
     fair::Permit,
@@ -41,6 +45,9 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// Sends events as they happen, as server-sent events. The `id` of a message is the `seq` of the
 /// event, `event` is its name, and `data` contains the whole event as JSON.
+///
+/// A message with the name `names` and without an `id` comes before events that mention objects. Its data has their
+/// current names by id, like the `names` of a page.
 ///
 /// A client that reconnects with the header `Last-Event-ID` misses no event. Without this header
 /// and `after_seq`, the stream begins with the next event. The first message is the comment
@@ -140,19 +147,21 @@ impl Follower {
                 }));
             }
             self.applied.borrow_and_update();
-            let Auditor { app, tenant, presented } = &self.auditor;
+            let Auditor { app, tenant, presented, .. } = &self.auditor;
             if self.ended || app.stopping.is_cancelled() {
                 return None;
             }
             let read = app.audit.after(*tenant, self.after).await;
             // After every read, so that the stream contains no event from after the end of the key.
-            if !is_still_permitted::<perm::AuditRead>(app, presented) {
-                return None;
-            }
+            let reader = still_permitted::<perm::AuditRead>(app, presented)?;
             match read {
                 Ok(entries) => {
                     self.after = entries.last().map_or(self.after, |last| last.seq);
+                    let names = names(&self.auditor, reader, &entries).await;
                     self.queue = entries.into_iter();
+                    if names.is_some() {
+                        return names;
+                    }
                 }
                 Err(error) => return Some(self.fail(error)),
             }
@@ -185,6 +194,20 @@ impl Follower {
         let problem = serde_json::json!({ "code": code.name, "detail": detail });
         Event::default().event("problem").data(problem.to_string())
     }
+}
+
+/// Returns the message with the names that `entries` need, if they need any. It has no id, so it does not move the
+/// position of the client. An event can have thousands of URLs, so they are looked up on a thread of the audit log.
+async fn names(auditor: &Auditor, reader: Reader, entries: &[Entry]) -> Option<Event> {
+    if entries.is_empty() {
+        return None;
+    }
+    let json: String = entries.iter().map(|entry| entry.text.as_str()).collect();
+    let view = auditor.app.views.without_lease();
+    let find = move || Names::in_json(&view.state, &reader, &json);
+    let names = auditor.app.audit.run(auditor.tenant, 1, find).await.ok()?;
+    let data = serde_json::to_string(&names).ok().filter(|_| !names.is_empty())?;
+    Some(Event::default().event("names").data(data))
 }
 
 fn sse(entry: &Entry) -> Result<Event, String> {

@@ -19,7 +19,7 @@ use crate::api::{
     openapi::schema,
     wire::{
         Deleted,
-        grant::{Grant, GrantFilter},
+        grant::{Grant, GrantFilter, page},
     },
 };
 
@@ -47,6 +47,7 @@ async fn list(
         let is_wanted = |grant: &grant::Grant| {
             grant.tenant == tenant
                 && filter.agent_id.is_none_or(|agent| agent == grant.agent)
+                && filter.resource_id.is_none_or(|resource| resource == grant.resource)
                 && state.is_live(grant, at)
         };
         let found = match filter.person_id {
@@ -56,7 +57,7 @@ async fn list(
                 span.sort(wanted.map(|grant| (grant.id, Arc::clone(grant))))
             }
         };
-        List::of(&span, found, |grant| Grant::new(state, &grant))
+        page(state, &span, found)
     };
     caller.list(make).await
 }

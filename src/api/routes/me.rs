@@ -15,7 +15,12 @@ use crate::api::{
     extract::{Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm},
     freshness::serving::now_ms,
     openapi::schema,
-    wire::{Deleted, grant::Grant, person::Person, session::Session},
+    wire::{
+        Deleted,
+        grant::{Grant, page},
+        person::Person,
+        session::Session,
+    },
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -98,8 +103,7 @@ async fn grants(
         .list(move |state| {
             let at = now_ms(&app, state);
             let working = state.grants.of_person(person).filter(|it| state.is_live(it, at));
-            let found = span.sort(working.map(|grant| (grant.id, grant)));
-            List::of(&span, found, |grant| Grant::new(state, grant))
+            page(state, &span, span.sort(working.map(|grant| (grant.id, grant.as_ref()))))
         })
         .await
 }

@@ -2,7 +2,12 @@
 
 use std::time::Instant;
 
-use authrai_core::{State, collections::Span, id::PolicyId, limits, policy};
+use authrai_core::{
+    State,
+    collections::Span,
+    id::{AgentId, PolicyId},
+    limits, policy,
+};
 use authrai_policy::{Effort, FieldFault};
 use axum::{
     Extension,
@@ -28,6 +33,7 @@ use crate::{
             policy::{
                 CreatePolicy, PatchPolicy, Policy, PolicyFilter,
                 change::{AppliedChanges, ApplyPolicies, PolicyChange},
+                of_agent::AgentRules,
                 replay::{Replay, ReplayPolicies},
                 simulation::{Simulate, Simulation},
             },
@@ -43,6 +49,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(simulate))
         .routes(routes!(replay))
         .routes(routes!(get, update, delete))
+        .routes(routes!(of_agent))
 }
 
 impl From<CheckError> for Problem {
@@ -114,6 +121,27 @@ async fn list(
         move |policy: &policy::Policy| filter.is_active.is_none_or(|it| policy.is_active == it);
     let find = move |state: &State| state.policies.search(&[tenant], most, span, is_wanted);
     caller.page::<Policy, _, _>(span, find).await
+}
+
+/// List the rules of an agent
+///
+/// Returns the rules of the active policies whose `agents`, `owners`, `model_providers`, `model_names` and
+/// `frameworks` match the agent, in the order of their evaluation. Whether such a rule applies to a request also
+/// depends on its other fields and on its `condition`; a simulation shows that.
+#[utoipa::path(
+    get, path = "/v1/agents/{id}/rules", tag = "Agents", operation_id = "listAgentRules",
+    params(("id" = schema::AgentId, Path, description = "The agent's id.")),
+    responses((status = 200, description = "The rules that can apply.", body = AgentRules)),
+    security(("api_key" = ["agents:read", "policies:read"])),
+)]
+async fn of_agent(
+    caller: Caller<(perm::AgentsRead, perm::PoliciesRead)>,
+    Id(id): Id<AgentId>,
+) -> Answer<Response> {
+    let agent = caller.find_agent(id).await?;
+    let (view, reader) = (caller.app.views.without_lease(), caller.reader());
+    let make = move || AgentRules::new(&view.state, &reader, &agent);
+    caller.app.pages.render(caller.org(), make).await
 }
 
 /// Get a policy
@@ -235,6 +263,7 @@ fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
 /// Evaluates a token request without issuing a token. Returns the decision, the rule that
 /// determines it, and all matching rules. A simulation does not change any data and does not count
 /// towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
+/// It checks only the policies: a real request must also stay within the agent's `allowed_scope`.
 ///
 /// Fails with 404 `not_found` if the environment has no such agent, and with 422
 /// `validation_failed` if the scopes would make the token longer than 8 KiB.

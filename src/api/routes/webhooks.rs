@@ -64,7 +64,8 @@ async fn create(
     check_url(&caller.app, &url)?;
     let (context, tenant) = (caller.idempotent_context(), caller.tenant());
     let created = caller.app.requests.create_webhook(context, tenant, url, events, description);
-    Ok(Reply::created(created.await?.map(Webhook::from)))
+    let (created, view) = (created.await?, caller.app.views.without_lease());
+    Ok(Reply::created(created.map(|made| Webhook::with_secret(&view.state, &made))))
 }
 
 /// List webhooks
@@ -81,7 +82,10 @@ async fn list(
     Query(span): Query<Span<WebhookId>>,
 ) -> Answer<Response> {
     let tenant = caller.tenant();
-    caller.page::<Webhook, _, _>(span, move |state| state.webhooks.page(&[tenant], span)).await
+    let make = move |state: &State| {
+        List::of(&span, state.webhooks.page(&[tenant], span), |it| Webhook::new(state, &it))
+    };
+    caller.list(make).await
 }
 
 /// Get a webhook
@@ -95,7 +99,8 @@ async fn list(
     security(("api_key" = ["webhooks:read"])),
 )]
 async fn get(caller: Caller<perm::WebhooksRead>, Id(id): Id<WebhookId>) -> Answer<Json<Webhook>> {
-    Ok(Json(find_webhook(&caller, id).await?.as_ref().into()))
+    let webhook = find_webhook(&caller, id).await?;
+    Ok(Json(Webhook::new(&caller.app.views.without_lease().state, &webhook)))
 }
 
 /// Returns the webhook with this id, if the caller's tenant has it.
@@ -126,7 +131,8 @@ async fn update(
         check_url(&caller.app, url)?;
     }
     let completed = caller.propose(UpdateWebhook { id, url, events, description, enabled }).await?;
-    Ok(Reply::ok(completed.map(|webhook| webhook.as_ref().into())))
+    let state = &caller.app.views.without_lease().state;
+    Ok(Reply::ok(completed.map(|webhook| Webhook::new(state, &webhook))))
 }
 
 /// Delete a webhook
@@ -197,7 +203,8 @@ async fn rotate_secret(
     let (context, webhook) = (caller.idempotent_context(), find_webhook(&caller, id).await?);
     let grace_s = body.grace_seconds.unwrap_or(limits::WEBHOOK_GRACE_DEFAULT_S);
     let completed = caller.app.requests.rotate_webhook_secret(context, &webhook, grace_s).await?;
-    Ok(Reply::ok(completed.map(Webhook::from)))
+    let state = &caller.app.views.without_lease().state;
+    Ok(Reply::ok(completed.map(|made| Webhook::with_secret(state, &made))))
 }
 
 /// List deliveries
@@ -219,11 +226,11 @@ async fn deliveries(
         state.webhooks.find(caller.tenant(), id).and_then(|_| state.webhooks.outbox(&id)).cloned()
     };
     let outbox = caller.find(WebhookId::KIND, find).await?;
-    let make = move || {
+    let make = move |_: &State| {
         let found = span.sort(outbox.log.iter().map(|delivery| (delivery.id, delivery.as_ref())));
         List::of(&span, found, Delivery::from)
     };
-    caller.app.pages.render(caller.org(), make).await
+    caller.list(make).await
 }
 
 /// Retry a delivery

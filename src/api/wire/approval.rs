@@ -6,8 +6,13 @@ use authrai_core::{Millis, Party, State, agent::Agent, approval::ApprovalStatus}
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{description, policy::approvers::Approvers, schema, time, token::details::shown};
-use crate::api::extract::{FromQuery, Parameters, request_body};
+use super::{
+    description, names::Names, policy::approvers::Approvers, schema, time, token::details::shown,
+};
+use crate::{
+    api::extract::{FromQuery, Parameters, request_body},
+    audit::Order,
+};
 
 /// A token request that needs an approval. Send it again until the token comes.
 #[derive(Debug, Serialize, ToSchema)]
@@ -113,6 +118,19 @@ pub fn name_of(state: &State, party: Party) -> Option<String> {
         Party::ApiKey(id) => Some(state.api_keys.get(&id)?.name.clone()),
         Party::Person(id) => state.people.get(&id)?.name.clone(),
     }
+}
+
+/// Returns the names that the page of an approval shows to everybody who can read it.
+pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> Names {
+    let source = approval.source.as_ref();
+    let agents = source.and_then(|it| it.may_act).into_iter().chain([approval.agent]);
+    let parties = approval.reviews.iter().map(|review| review.by).chain(approval.answered_by);
+    let ids = agents.map(|id| id.to_string()).chain(parties.map(|party| party.to_string()));
+    // The agent chooses the target, so an id in its place must reveal nothing.
+    let target = Some(approval.target_service.clone()).filter(|target| target.contains(':'));
+    let others =
+        [source.map(|it| it.subject.clone()), Some(approval.rule.policy.to_string()), target];
+    Names::revealed(state, approval.tenant, ids.chain(others.into_iter().flatten()))
 }
 
 /// The consent of one approver.
@@ -249,10 +267,18 @@ pub struct ApprovalFilter {
     /// Only return approvals with this status.
     #[param(value_type = Option<schema::ApprovalStatus>, nullable = false)]
     pub status: Option<ApprovalStatus>,
+    /// `asc` for the oldest approval first. Defaults to `desc`, the newest first.
+    #[param(value_type = Option<schema::OrderName>, nullable = false)]
+    pub order: Order,
 }
 
 impl FromQuery for ApprovalFilter {
     fn read(parameters: &mut Parameters) -> Self {
-        Self { status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str) }
+        Self {
+            status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
+            order: parameters
+                .one_of("order", Order::ALL, Order::as_str)
+                .unwrap_or(Order::Descending),
+        }
     }
 }

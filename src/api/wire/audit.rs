@@ -4,6 +4,7 @@
 //! client can check it. [`AuditEvent`] describes this text.
 
 use authrai_core::{
+    State,
     collections::Span,
     id::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, TokenId},
     rfc3339,
@@ -12,7 +13,13 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{A_TOKEN_ID, AN_AGENT_ID, AN_ORGANIZATION_ID, NOT_A_TIME, schema};
+use super::{
+    A_TOKEN_ID, AN_AGENT_ID, AN_ORGANIZATION_ID, NOT_A_TIME,
+    audit_filter::{event_names, history_id},
+    names::Names,
+    objects::Reader,
+    schema,
+};
 use crate::{
     api::extract::{FromQuery, Parameters},
     audit::{self, Filter, Format, Order, Verdict},
@@ -80,8 +87,9 @@ pub struct AuditActor {
 #[derive(Debug, ToSchema)]
 #[allow(dead_code, reason = "describes messages, which axum writes")]
 pub struct AuditMessage {
-    /// The `seq` of the event. To resume the stream after this event, send it as `Last-Event-ID`.
-    #[schema(examples("17"))]
+    /// The `seq` of the event. To resume the stream after this event, send it as `Last-Event-ID`. The
+    /// messages `names` and `problem` have none.
+    #[schema(examples("17"), required = false)]
     pub id: String,
     /// The name of the event.
     #[schema(examples("token.revoked"))]
@@ -97,6 +105,8 @@ pub struct AuditPage {
     /// The events, in the requested order.
     #[schema(value_type = Vec<AuditEvent>)]
     pub data: Vec<Box<RawValue>>,
+    /// The names of the objects that the events mention.
+    pub names: Names,
     /// The number of matching events in all pages, or null if it is unknown because the filters
     /// need a search.
     #[schema(required, nullable)]
@@ -123,12 +133,20 @@ pub struct AuditPage {
 
 impl AuditPage {
     /// Returns the result of a query for `span`.
-    pub fn new(order: Order, span: Span<u64>, found: &audit::Page) -> serde_json::Result<Self> {
+    pub fn new(
+        state: &State,
+        reader: &Reader,
+        order: Order,
+        span: Span<u64>,
+        found: &audit::Page,
+    ) -> serde_json::Result<Self> {
         let bytes: usize = found.events.iter().map(|event| event.text.len()).sum();
         let is_full = bytes >= limits::pages::PAGE_MAX_BYTES;
         let events = found.events.iter().map(|event| RawValue::from_string(event.json()));
+        let data: Vec<_> = events.collect::<Result<_, _>>()?;
         Ok(Self {
-            data: events.collect::<Result<_, _>>()?,
+            names: Names::of(state, reader, &data),
+            data,
             total: found.total,
             limit: if is_full { found.events.len() } else { span.limit } as u64,
             offset: span.offset as u64,
@@ -178,9 +196,15 @@ impl From<Verdict> for AuditVerified {
 #[into_params(parameter_in = Query)]
 #[allow(dead_code, reason = "describes the fields of Filter")]
 pub struct AuditFilter {
-    /// Only return events with this name.
-    #[param(value_type = Option<schema::EventName>)]
+    /// Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+    /// policies. A name that no event has is refused.
+    #[param(value_type = Option<schema::EventNames>)]
     pub event: Option<String>,
+    /// Only return the history of the object with this id, even a deleted one: its changes, what it has done,
+    /// and the requests for tokens in which it had a part. The tokens that an API key has requested are not in its
+    /// history; `actor` finds them.
+    #[param(value_type = Option<schema::HistoryId>)]
+    pub about: Option<String>,
     /// Only return events that concern this agent.
     #[param(value_type = Option<schema::AgentId>)]
     pub agent_id: Option<AgentId>,
@@ -204,20 +228,31 @@ pub struct AuditFilter {
 
 impl FromQuery for Filter {
     fn read(parameters: &mut Parameters) -> Self {
-        let time = |text: &str| {
-            // A plus sign that was not percent-encoded arrives as a space.
-            rfc3339::parse_ms(&text.replace(' ', "+")).ok_or_else(|| NOT_A_TIME.to_owned())
-        };
+        let mut token = parameters.parsed("token_id", A_TOKEN_ID);
+        let mut about = parameters.read_with("about", history_id);
+        if let Some(id) = about.as_ref().and_then(|id| id.parse().ok()) {
+            about = None;
+            if token.replace(id).is_some_and(|other| other != id) {
+                parameters.refuse("about", "names another token than token_id; send one of them");
+            }
+        }
         Self {
-            event: parameters.read_with("event", event_name),
+            events: parameters.read_with("event", event_names).unwrap_or_default(),
+            about,
             agent: parameters.parsed("agent_id", AN_AGENT_ID),
-            token: parameters.parsed("token_id", A_TOKEN_ID),
+            token,
             actor: parameters.read_with("actor", actor_id),
-            from_ms: parameters.read_with("from", time),
-            to_ms: parameters.read_with("to", time),
+            from_ms: parameters.read_with("from", time_in_query),
+            to_ms: parameters.read_with("to", time_in_query),
             after_seq: parameters.integer("after_seq", 0..=limits::audit::SEQ_MAX),
         }
     }
+}
+
+/// Reads an RFC 3339 time, as milliseconds since the Unix epoch.
+pub(super) fn time_in_query(text: &str) -> Result<u64, String> {
+    // A plus sign that was not percent-encoded arrives as a space.
+    rfc3339::parse_ms(&text.replace(' ', "+")).ok_or_else(|| NOT_A_TIME.to_owned())
 }
 
 /// The order of a page of events.
@@ -234,17 +269,6 @@ pub struct AuditOrder {
 impl FromQuery for Order {
     fn read(parameters: &mut Parameters) -> Self {
         parameters.one_of("order", Self::ALL, Self::as_str).unwrap_or(Self::Ascending)
-    }
-}
-
-fn event_name(text: &str) -> Result<String, String> {
-    let is_word = |word: &str| {
-        !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')
-    };
-    let fits = text.len() <= authrai_core::limits::EVENT_NAME_MAX_BYTES;
-    match text.split_once('.') {
-        Some((noun, verb)) if fits && is_word(noun) && is_word(verb) => Ok(text.to_owned()),
-        _ => Err("must be the name of an event, such as token.issued".into()),
     }
 }
 
@@ -352,23 +376,11 @@ mod tests {
         let entry = audit::Entry::read(1, Head::START.hash, &linked.bytes).unwrap();
         let described: AuditEvent = serde_json::from_str(&entry.json()).unwrap();
         assert_eq!((described.seq, described.hash), (1, hex::encode(head.hash)));
-        assert!(event_name(&described.event).is_ok() && actor_id(&described.actor.id).is_ok());
+        assert!(event_names(&described.event).is_ok() && actor_id(&described.actor.id).is_ok());
     }
 
     #[test]
-    fn the_filters_accept_only_valid_names_and_actors() {
-        for (name, good) in [
-            ("token.issued", true),
-            ("api_key.created", true),
-            ("token", false),
-            ("token.", false),
-            (".issued", false),
-            ("Token.issued", false),
-            ("token.issued.twice", false),
-            ("tokén.issued", false),
-        ] {
-            assert_eq!(event_name(name).is_ok(), good, "{name}");
-        }
+    fn the_filter_accepts_only_valid_actors() {
         for (id, good) in [
             ("key_01j1qz4zk8e6m2v7x9c3b5n0ah", true),
             ("op_01j1qz4zk8e6m2v7x9c3b5n0ah", true),

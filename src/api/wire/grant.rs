@@ -1,14 +1,18 @@
 //! DTOs of grants.
 
+use std::ops::Deref;
+
 use authrai_core::{
-    State, grant,
-    id::{AgentId, PersonId},
+    State,
+    collections::{Found, Span},
+    grant,
+    id::{AgentId, GrantId, PersonId, ResourceId},
 };
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{AN_AGENT_ID, schema, time};
-use crate::api::extract::{FromQuery, Parameters};
+use super::{AN_AGENT_ID, names::Names, schema, time};
+use crate::api::extract::{FromQuery, List, Parameters};
 
 /// The consent of a person that a client gets tokens for one service.
 #[derive(Debug, Serialize, ToSchema)]
@@ -68,6 +72,19 @@ impl Grant {
     }
 }
 
+/// Returns a page of grants, with the names of their people, agents and services for everybody who can read it.
+pub fn page<G: Deref<Target = grant::Grant>>(
+    state: &State,
+    span: &Span<GrantId>,
+    found: Found<GrantId, G>,
+) -> List<Grant> {
+    let names = found.page.iter().map(|(_, it)| {
+        let ids = [it.person.to_string(), it.agent.to_string(), it.resource.to_string()];
+        Names::revealed(state, it.tenant, ids)
+    });
+    List { names: names.collect(), ..List::of(span, found, |grant| Grant::new(state, &grant)) }
+}
+
 /// The filter of the list of grants.
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -78,6 +95,9 @@ pub struct GrantFilter {
     /// Only return grants whose tokens this agent holds.
     #[param(value_type = Option<schema::AgentId>, nullable = false)]
     pub agent_id: Option<AgentId>,
+    /// Only return grants for this resource.
+    #[param(value_type = Option<schema::ResourceId>, nullable = false)]
+    pub resource_id: Option<ResourceId>,
 }
 
 impl FromQuery for GrantFilter {
@@ -85,6 +105,8 @@ impl FromQuery for GrantFilter {
         Self {
             person_id: parameters.parsed("person_id", "a person's id, usr_ and 26 characters"),
             agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
+            resource_id: parameters
+                .parsed("resource_id", "a resource's id, res_ and 26 characters"),
         }
     }
 }

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{billing::plan_name, name, schema, time};
 use crate::{
     api::extract::{Checked, request_body, rules},
-    config::{Setting, retention_text},
+    config::Setting,
 };
 
 request_body! {
@@ -70,7 +70,7 @@ impl Organization {
             name: organization.name.clone(),
             plan: schema::PlanName(organization.plan.clone()),
             status: schema::OrganizationStatus(organization.status.as_str()),
-            audit_retention: schema::Retention(retention_text(state.retention(organization.id))),
+            audit_retention: schema::Retention(state.retention(organization.id).to_string()),
             created_at: time(organization.created_at),
             updated_at: time(organization.updated_at),
         }

@@ -26,9 +26,19 @@ request_body! {
         /// The name that pages and the dashboard show.
         required name: String as schema::Name = name,
         /// The email address, for display only. AuthRAI sends no mail.
-        optional email: String as schema::Email = rules::text(1..=limits::EMAIL_MAX_CHARS),
+        optional email: String as schema::Email = email,
         /// The roles of the person.
         required roles: Roles as schema::FirstRoles = |value| roles(1, value),
+    }
+}
+
+/// Only what somebody types is checked: the address from an identity provider can have any form.
+fn email(value: Value) -> Checked<String> {
+    let text = rules::text(1..=limits::EMAIL_MAX_CHARS)(value)?;
+    let is_part = |part: &&str| !part.is_empty() && !part.contains(' ');
+    match text.split('@').collect::<Vec<_>>()[..] {
+        [name, host] if [name, host].iter().all(is_part) => Ok(text),
+        _ => Err("must be an email address, such as ada@example.com".to_owned().into()),
     }
 }
 

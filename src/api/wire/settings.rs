@@ -13,7 +13,6 @@ use utoipa::ToSchema;
 use super::schema;
 use crate::{
     api::extract::{Checked, fields, request_body, rules},
-    config::retention_text,
     oauth::clients::{ANY_DOCUMENT, AllowedClients, check_entry},
 };
 
@@ -132,7 +131,7 @@ impl Settings {
             verify_requires_target: settings.verify_requires_target,
             registered_resources_only: settings.registered_resources_only,
             clients: Clients { documents, dynamic_registration, redirects },
-            audit_retention: schema::Retention(retention_text(retention)),
+            audit_retention: schema::Retention(retention.to_string()),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::{event_names, limits, webhook};
+use authrai_core::{State, event_names, limits, webhook};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -97,6 +97,14 @@ pub struct Webhook {
     /// The time at which the webhook was disabled, or null if it is enabled.
     #[schema(required)]
     pub disabled_at: Option<schema::Timestamp>,
+    /// The time since which every attempt to deliver has failed, or null if the last one succeeded or there was
+    /// none. After five days, the webhook is disabled.
+    #[schema(required)]
+    pub failing_since: Option<schema::Timestamp>,
+    /// Why the last attempt failed, as a clause for people; null unless the webhook is failing. The list of
+    /// deliveries has the remedy.
+    #[schema(required, examples("the server's TLS certificate has expired"))]
+    pub last_error: Option<String>,
     /// The range of the audit log in which the webhook can have missed events: they still waited when it was
     /// disabled, and the retention removed them before it was last enabled. Null if there are none.
     #[schema(required)]
@@ -126,9 +134,12 @@ pub struct MissedEvents {
     pub through_seq: u64,
 }
 
-impl From<&authrai_core::webhook::Webhook> for Webhook {
-    fn from(webhook: &authrai_core::webhook::Webhook) -> Self {
+impl Webhook {
+    /// Returns the description of a webhook, with its health in `state`.
+    pub fn new(state: &State, webhook: &webhook::Webhook) -> Self {
         let enabled = webhook.disabled.is_none();
+        let outbox = state.webhooks.outbox(&webhook.id);
+        let failing_since = outbox.and_then(|outbox| outbox.progress.failing_since);
         Self {
             id: schema::WebhookId(webhook.id.to_string()),
             url: schema::WebhookUrl(webhook.url.clone()),
@@ -138,6 +149,8 @@ impl From<&authrai_core::webhook::Webhook> for Webhook {
             status: schema::WebhookStatus(schema::webhook_status(enabled)),
             disabled_reason: webhook.disabled.map(|(why, _)| schema::DisabledReason(why.as_str())),
             disabled_at: webhook.disabled.map(|(_, at)| time(at)),
+            failing_since: failing_since.map(time),
+            last_error: failing_since.and(outbox).map(|outbox| last_error(outbox)),
             missed_events: webhook
                 .missed
                 .map(|(from_seq, through_seq)| MissedEvents { from_seq, through_seq }),
@@ -147,12 +160,23 @@ impl From<&authrai_core::webhook::Webhook> for Webhook {
             updated_at: time(webhook.updated_at),
         }
     }
+
+    /// Does the same for a webhook with a new secret.
+    pub fn with_secret(state: &State, made: &WebhookWithSecret) -> Self {
+        Self { secret: Some(made.secret.text().to_string()), ..Self::new(state, &made.value) }
+    }
 }
 
-impl From<WebhookWithSecret> for Webhook {
-    fn from(made: WebhookWithSecret) -> Self {
-        let secret = Some(made.secret.text().to_string());
-        Self { secret, ..made.value.as_ref().into() }
+/// Returns the cause of the latest failure of an outbox that is failing.
+fn last_error(outbox: &webhook::Outbox) -> String {
+    let failures = outbox.log.iter().filter_map(|it| Some((it, it.fault?)));
+    match failures.max_by_key(|(it, _)| it.last_attempt_at) {
+        Some((delivery, cause)) => match delivery.response_status {
+            Some(status) => format!("the server answered with the status {status}"),
+            None => fault::cause(cause).to_owned(),
+        },
+        // A new checkpoint has replaced the delivery.
+        None => "the last checkpoint was not delivered".to_owned(),
     }
 }
 

@@ -6,7 +6,12 @@ pub mod sample;
 
 use std::sync::{Arc, atomic::Ordering};
 
-use authrai_core::{collections::Span, id::Tenant};
+use authrai_core::{
+    Head,
+    audit::tags::{about_tags, name_tag},
+    collections::Span,
+    id::Tenant,
+};
 use proptest::prelude::*;
 
 use super::{
@@ -15,10 +20,12 @@ use super::{
     format::Format,
     offline::{self, Expected},
     query::{self, Filter, Page, QueryError},
-    selection::Order,
+    selection::{Key, Order, Selection},
     source::{AuditError, Chain},
 };
-use crate::limits::audit::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS};
+use crate::limits::audit::{
+    AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS, AUDIT_SCAN_RECORD_BYTES,
+};
 
 use sample::{AGENTS, Memory, NAMES};
 
@@ -55,7 +62,11 @@ fn seqs(page: &Page) -> Vec<u64> {
 fn is_match(filter: &Filter, seq: u64) -> bool {
     let at = sample::at_ms(seq);
     filter.after_seq.is_none_or(|after| seq > after)
-        && filter.event.as_ref().is_none_or(|name| name == sample::name(seq))
+        && (filter.events.is_empty() || filter.events.contains(&sample::name(seq)))
+        && filter
+            .about
+            .as_ref()
+            .is_none_or(|id| *id == sample::actor(seq) || *id == sample::agent(seq).to_string())
         && filter.agent.is_none_or(|agent| agent == sample::agent(seq))
         && filter.token.is_none_or(|token| token == sample::token(seq))
         && filter.actor.as_ref().is_none_or(|actor| *actor == sample::actor(seq))
@@ -65,9 +76,11 @@ fn is_match(filter: &Filter, seq: u64) -> bool {
 
 fn some_filter(length: u64) -> impl Strategy<Value = Filter> {
     let time = || (0..length + 2).prop_map(sample::at_ms);
-    let names = NAMES.iter().chain(&["agent.paused"]).map(|name| (*name).to_owned());
+    let names = [NAMES.as_slice(), &["agent.paused"]].concat();
+    let about = vec![sample::actor(0), sample::agent(1).to_string()];
     (
-        prop::option::of(prop::sample::select(names.collect::<Vec<_>>())),
+        prop::sample::subsequence(names, 0..=3),
+        prop::option::of(prop::sample::select(about)),
         prop::option::of((0..AGENTS + 1).prop_map(|seq| match seq {
             AGENTS => authrai_core::id::AgentId::from_ulid(999),
             seq => sample::agent(seq),
@@ -78,8 +91,9 @@ fn some_filter(length: u64) -> impl Strategy<Value = Filter> {
         prop::option::of(time()),
         prop::option::of(0..length + 2),
     )
-        .prop_map(|(event, agent, token, actor, from_ms, to_ms, after_seq)| Filter {
-            event,
+        .prop_map(|(events, about, agent, token, actor, from_ms, to_ms, after_seq)| Filter {
+            events,
+            about,
             agent,
             token,
             actor,
@@ -94,7 +108,8 @@ fn some_filter(length: u64) -> impl Strategy<Value = Filter> {
 fn simplified(filter: Filter, keep: u8, pruned: u64) -> Filter {
     let kept = |bit: u8| keep & 1 << bit != 0;
     Filter {
-        event: filter.event.filter(|_| kept(0)),
+        events: if kept(0) { filter.events } else { Vec::new() },
+        about: filter.about.filter(|_| kept(7)),
         agent: filter.agent.filter(|_| kept(1)),
         token: filter.token.filter(|_| kept(2) && kept(3)),
         actor: filter.actor.filter(|_| kept(3)),
@@ -240,13 +255,9 @@ fn deep_offsets_and_indexed_filters_read_few_records() {
     let chain = chain(records.clone(), 0, 30_000);
     let indexed = [
         Filter::default(),
-        Filter { event: Some("token.issued".into()), ..Filter::default() },
+        Filter { events: vec!["token.issued"], ..Filter::default() },
         Filter { agent: Some(sample::agent(3)), ..Filter::default() },
-        Filter {
-            event: Some("token.issued".into()),
-            agent: Some(sample::agent(3)),
-            ..Filter::default()
-        },
+        Filter { events: vec!["token.issued"], agent: Some(sample::agent(3)), ..Filter::default() },
     ];
     for filter in indexed {
         let before = records.reads.load(Ordering::Relaxed);
@@ -289,10 +300,24 @@ fn a_client_can_continue_a_scan_that_ended_early() {
 }
 
 #[test]
+fn a_scan_of_large_events_ends_after_few_of_them() {
+    let (mut head, text) = (Head::START, "x".repeat(200 * AUDIT_SCAN_RECORD_BYTES));
+    let length = AUDIT_SCAN_MAX_RECORDS / 200 + 10;
+    let records = (1..=length).map(|seq| {
+        let mut event = sample::event(seq);
+        event["data"] = serde_json::json!({ "text": text });
+        authrai_core::audit::chain::append(&mut head, &serde_json::to_vec(&event).unwrap())
+    });
+    let filter = Filter { actor: Some("key_nobody".into()), ..Filter::default() };
+    let page = page(chain(Memory::of(records.collect()), 0, length), &filter, 0, 10).unwrap();
+    assert!(page.next_seq.is_some_and(|seq| seq < length), "{:?}", page.next_seq);
+}
+
+#[test]
 fn a_descending_walk_finds_every_match_of_a_long_chain() {
     let length = AUDIT_SCAN_MAX_RECORDS + 50;
     let chain = sample(length);
-    let event = Filter { event: Some(sample::name(1).into()), ..Filter::default() };
+    let event = Filter { events: vec![sample::name(1)], ..Filter::default() };
     let both = Filter { agent: Some(sample::agent(1)), ..event.clone() };
     for filter in [Filter { actor: Some(sample::actor(1)), ..Filter::default() }, event, both] {
         let (mut span, mut found) = (Span::new(0, 50_000), Vec::new());
@@ -305,6 +330,37 @@ fn a_descending_walk_finds_every_match_of_a_long_chain() {
         let all: Vec<u64> = (1..=length).rev().filter(|seq| is_match(&filter, *seq)).collect();
         assert_eq!(found, all);
     }
+}
+
+#[test]
+fn long_lists_of_several_tags_are_merged_without_a_gap_in_either_order() {
+    let (chain, names) = (sample(20_000), &NAMES[..2]);
+    let named = Vec::from_iter(names.iter().map(|name| Key::Tag(name_tag(name))));
+    let about = Vec::from_iter(about_tags(&sample::actor(1)).into_iter().map(Key::Tag));
+    for (conditions, step) in [(vec![named.clone()], 1), (vec![named, about], 2)] {
+        let mut all: Vec<u64> = (1..=20_000).step_by(step).collect();
+        all.retain(|seq| names.contains(&sample::name(*seq)));
+        for order in Order::ALL {
+            let mut selection =
+                Selection::new(chain.clone(), conditions.clone(), 0, 20_000).unwrap();
+            assert_eq!(selection.total(true), Ok(Some(all.len() as u64)));
+            selection.start(order, None);
+            assert_eq!(Vec::from_iter(std::iter::from_fn(|| selection.next().unwrap())), all);
+            all.reverse();
+        }
+    }
+}
+
+#[test]
+fn the_issuance_of_an_old_token_is_found_without_a_scan() {
+    let records = Arc::new(Memory::sample(30_000));
+    assert_eq!(sample::name(100), "token.issued");
+    let filter = Filter { token: Some(sample::token(100)), ..Filter::default() };
+    let filter = Filter { events: vec!["token.issued"], ..filter };
+    let chain = chain(records.clone(), 0, 30_000);
+    let page = query::page(chain, &filter, Order::Descending, Span::new(0, 20)).unwrap();
+    assert_eq!((seqs(&page), page.next_seq), (vec![100], None));
+    assert!(records.reads.load(Ordering::Relaxed) < 200);
 }
 
 #[test]

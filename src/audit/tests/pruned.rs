@@ -56,7 +56,7 @@ fn a_chain_without_remaining_events_is_empty() {
 
 #[test]
 fn an_export_that_the_retention_overtakes_fails() {
-    let by_name = Filter { event: Some(sample::name(1).into()), ..Filter::default() };
+    let by_name = Filter { events: vec![sample::name(1)], ..Filter::default() };
     for filter in [Filter::default(), by_name] {
         let records = Arc::new(Memory::sample(30));
         let chain = Chain::new(records.clone(), &sample::state(0, 30), Tenant::SYSTEM);
@@ -99,7 +99,8 @@ async fn a_read_during_a_removal_fails_only_if_it_needs_the_events() {
     let log = || {
         let views = Views::default();
         views.publish(View { index: 1, state: sample::state(0, 30) });
-        AuditLog::new(Arc::new(PrunedMeanwhile(Memory::sample(30), views.clone())), views, [0; 16])
+        let journal = Arc::new(PrunedMeanwhile(Memory::sample(30), views.clone()));
+        AuditLog::new(journal, views, [0; 16], "".as_ref())
     };
     let (tenant, span) = (Tenant::SYSTEM, Span::new(0, 2));
     let page = log().page(tenant, Filter::default(), Order::Ascending, span).await.unwrap();

@@ -11,7 +11,7 @@ use std::{
 use authrai_cluster::JournalError;
 use authrai_core::{
     Hash, Head, State,
-    audit::chain,
+    audit::{chain, tags},
     id::{AgentId, EventId, Tenant, TokenId},
     rfc3339,
 };
@@ -117,13 +117,17 @@ impl Memory {
         let mut memory = Self::default();
         for (link, seq) in links(length).zip(1..) {
             memory.records.push(link.record);
-            for tag in
-                [[b"e:", name(seq).as_bytes()].concat(), [&b"a:"[..], &agent(seq).0].concat()]
-            {
+            let own = [tags::name_tag(name(seq)), tags::agent_tag(agent(seq))];
+            for tag in own.into_iter().chain(tags::about_tags(&actor(seq))) {
                 memory.postings.entry(tag).or_default().push(seq);
             }
         }
         memory
+    }
+
+    /// Returns a journal with these records, and without posting lists.
+    pub fn of(records: Vec<Vec<u8>>) -> Self {
+        Self { records, ..Self::default() }
     }
 
     /// Flips one bit in the first root of record `seq`, or in its text if it has no root.

@@ -5,6 +5,7 @@
 //! not know who can approve: it asks the core.
 
 mod details;
+mod earlier;
 mod view;
 
 use std::sync::Arc;
@@ -54,6 +55,8 @@ struct Visit<'a> {
     parts: &'a Parts,
     signed_in: SignedIn,
     approval: Arc<Approval>,
+    /// Whether the person can also read the other approvals.
+    can_read: bool,
 }
 
 /// The result of opening the link.
@@ -91,7 +94,7 @@ impl<'a> Visit<'a> {
         let approval =
             approval.filter(|it| can_read || it.is_on_behalf_of(Party::Person(person.id)));
         let approval = Arc::clone(approval.ok_or_else(not_shown)?);
-        Ok(Arrival::Visit(Self { app, parts, signed_in, approval }))
+        Ok(Arrival::Visit(Self { app, parts, signed_in, approval, can_read }))
     }
 
     fn context(&self) -> RequestContext {
@@ -157,6 +160,7 @@ async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> Ans
     let choices = view::Choices {
         approve: visit.offer(state, APPROVE, Approve(approval.id)),
         can_deny: matches!(visit.offer_denial(state), Ok(Some(_))),
+        can_read: visit.can_read,
         path: path_of(approval.id),
     };
     Ok(view::request(state, now_ms(&app, state), approval, &choices).into_response())

@@ -14,7 +14,7 @@ use authrai_core::{
 use authrai_token::target::normalised;
 use maud::{Markup, html};
 
-use super::details;
+use super::{details, earlier};
 use crate::{
     api::{
         extract::Answer,
@@ -36,6 +36,8 @@ pub struct Choices {
     /// The token of the form that approves; `None` if that would change nothing, or why it is refused.
     pub approve: Answer<Option<String>>,
     pub can_deny: bool,
+    /// Whether the person can read the other approvals, and so learns how these were answered.
+    pub can_read: bool,
     /// The path of the page.
     pub path: String,
 }
@@ -52,6 +54,8 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Choices
         ApprovalStatus::Denied => ("Denied", "Requested"),
         ApprovalStatus::Expired => ("This request has expired", "Requested"),
     };
+    let is_relevant = choices.can_read && status == ApprovalStatus::Pending;
+    let earlier = is_relevant.then(|| earlier::answers(state, at, approval)).flatten();
     let body = html! {
         (asks(state, approval))
         (outcome(state, approval, status))
@@ -59,7 +63,7 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Choices
             div.card.quote { p.muted { "The agent's own words, not checked" } p { (words(intent)) } }
         }
         (access(state, approval, heading))
-        (progress(state, approval, status))
+        p.muted { (progress(state, approval, status)) @if let Some(earlier) = earlier { " " (earlier) } }
         (buttons(status, choices))
     };
     let page = Page::new(title, body).of(state, approval.tenant);
@@ -96,6 +100,8 @@ fn asks(state: &State, approval: &Approval) -> Markup {
             (agent(state, approval.agent)) " asks"
             @if let Some(source) = approval.source.as_ref().filter(|it| it.subject != approval.agent.to_string()) {
                 ", on behalf of " (name(subject_name(state, approval), &source.subject))
+            } @else {
+                " for a token"
             }
             "."
         }
@@ -173,22 +179,20 @@ fn progress(state: &State, approval: &Approval, status: ApprovalStatus) -> Marku
     let policy = state.policies.get(&approval.rule.policy).map(|policy| policy.name.clone());
     let (given, needed) = (approval.reviews.len(), approval.approvers.count());
     html! {
-        p.muted {
-            "Required by " (name(policy, &"a deleted policy")) ". "
-            @if status == ApprovalStatus::Pending {
-                @if approval.approvers == Approvers::Subject(()) { "The person on whose behalf the agent acts decides. " }
-                @if needed > 1 { (given) " of " (needed) " approvals so far. " }
-            }
-            @for (place, review) in approval.reviews.iter().enumerate() {
-                @if place == 0 { "Approved by " } @else { ", " }
-                (name(name_of(state, review.by), &review.by))
-                @if place + 1 == given { "." }
-            }
+        "Required by " (name(policy, &"a deleted policy")) ". "
+        @if status == ApprovalStatus::Pending {
+            @if approval.approvers == Approvers::Subject(()) { "The person on whose behalf the agent acts decides. " }
+            @if needed > 1 { (given) " of " (needed) " approvals so far. " }
+        }
+        @for (place, review) in approval.reviews.iter().enumerate() {
+            @if place == 0 { "Approved by " } @else { ", " }
+            (name(name_of(state, review.by), &review.by))
+            @if place + 1 == given { "." }
         }
     }
 }
 
-fn buttons(status: ApprovalStatus, Choices { approve, can_deny, path }: &Choices) -> Markup {
+fn buttons(status: ApprovalStatus, Choices { approve, can_deny, path, .. }: &Choices) -> Markup {
     let is_pending = status == ApprovalStatus::Pending;
     html! {
         @match approve {

@@ -30,6 +30,9 @@ pub struct AgentFilter {
     /// Only return agents whose name begins with this text.
     #[param(value_type = Option<schema::Name>, nullable = false)]
     pub name: Option<String>,
+    /// Only return agents whose name or owner contains this text, in any case, or whose id is this text.
+    #[param(value_type = Option<schema::Name>, nullable = false)]
+    pub q: Option<String>,
     /// Only return agents with these metadata: `metadata.<key>=<value>` for each entry.
     #[param(value_type = schema::MetadataFilter, required = false, style = Form, explode)]
     pub metadata: BTreeMap<String, String>,
@@ -42,6 +45,7 @@ impl FromQuery for AgentConditions {
             status: parameters.one_of("status", AgentStatus::ALL, AgentStatus::as_str),
             owner: parameters.text("owner", name_chars()),
             name: parameters.text("name", name_chars()),
+            text: parameters.text("q", name_chars()).map(|text| text.to_lowercase()),
             metadata: read_metadata(parameters),
         }
     }

@@ -5,6 +5,7 @@ pub mod filter;
 use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_core::{
+    State,
     agent::{AgentStatus, ClientChanges, ClientSettings, UpdateAgent},
     id::{AgentId, Tenant},
     limits,
@@ -18,7 +19,7 @@ use utoipa::ToSchema;
 use super::{
     description,
     jwks::{jwks, to_jwks},
-    name, public_key, schema, time,
+    name, public_key, schema, time, time_s,
     token::scopes,
 };
 use crate::{
@@ -275,10 +276,21 @@ pub struct Agent {
     /// The time at which the agent was revoked, or null if it was not.
     #[schema(required)]
     pub revoked_at: Option<schema::Timestamp>,
+    /// The time at which the agent got its newest token, or null if it never got one. Also null in an answer with a
+    /// new secret key, which an `Idempotency-Key` repeats exactly.
+    #[schema(required)]
+    pub last_token_at: Option<schema::Timestamp>,
 }
 
-impl From<&authrai_core::agent::Agent> for Agent {
-    fn from(agent: &authrai_core::agent::Agent) -> Self {
+impl Agent {
+    /// Describes `agent`, with the time of its newest token in `state`.
+    pub fn of(agent: &authrai_core::agent::Agent, state: &State) -> Self {
+        let last_token_at = state.agents.last_token_at(agent.id).map(time_s);
+        Self { last_token_at, ..Self::of_record(agent) }
+    }
+
+    /// Describes only what a stored reply has too.
+    fn of_record(agent: &authrai_core::agent::Agent) -> Self {
         let settings = agent.client.clone();
         Self {
             id: schema::AgentId(agent.id.to_string()),
@@ -304,6 +316,7 @@ impl From<&authrai_core::agent::Agent> for Agent {
             created_at: time(agent.created_at),
             updated_at: time(agent.updated_at),
             revoked_at: agent.revoked_at.map(time),
+            last_token_at: None,
         }
     }
 }
@@ -321,9 +334,13 @@ pub struct AgentWithSecret {
     pub secret_key: Option<String>,
 }
 
-impl From<(Arc<authrai_core::agent::Agent>, Option<Secret>)> for AgentWithSecret {
-    fn from((agent, secret): (Arc<authrai_core::agent::Agent>, Option<Secret>)) -> Self {
-        Self { agent: agent.as_ref().into(), secret_key: secret.map(|it| it.expose().to_owned()) }
+impl AgentWithSecret {
+    /// Describes an agent with its secret key, if there is one.
+    pub fn of((agent, secret): (Arc<authrai_core::agent::Agent>, Option<Secret>)) -> Self {
+        Self {
+            agent: Agent::of_record(&agent),
+            secret_key: secret.map(|it| it.expose().to_owned()),
+        }
     }
 }
 

@@ -10,7 +10,6 @@ use crate::{
         archive::backlog_events,
         wire::{schema, time},
     },
-    config::retention_text,
 };
 
 /// Where old audit events go, and what keeps them on the nodes.
@@ -59,7 +58,7 @@ impl ClusterAudit {
         };
         Self {
             archive_url: state.audit.archive_url.clone(),
-            retention: schema::Retention(retention_text(state.audit.retention)),
+            retention: schema::Retention(state.audit.retention.to_string()),
             backlog_events: backlog_events(state),
             backlog_since: report.backlog_since.map(time),
             failure: report.failure,

@@ -2,6 +2,7 @@
 
 pub mod approvers;
 pub mod change;
+pub mod of_agent;
 pub mod replay;
 pub mod simulation;
 

@@ -1,0 +1,67 @@
+//! Statistics: how many tokens were issued, denied and revoked, when, and for whom.
+
+use std::time::Duration;
+
+use authrai_core::{collections::Span, token::TokenSearch};
+use axum::response::Response;
+use tokio::time::timeout;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::{
+    api::{
+        App,
+        extract::{Answer, Caller, Query, perm},
+        freshness::serving::now_s,
+        problem::{Code, Problem},
+        wire::{
+            names::Names,
+            stats::{Stats, StatsParameters},
+        },
+    },
+    limits::{audit::AUDIT_RETRY_AFTER_S, stats::STATS_MAX_MS},
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new().routes(routes!(stats))
+}
+
+/// Count issued, denied and revoked tokens
+///
+/// Counts the events of the audit log that match all filters: in total, for each interval of the period, and
+/// with `group_by` for each agent, scope, target or policy. The counts are exact, and the period is not rounded.
+///
+/// A request with several scopes is in the group of each. Only a denial by a rule has a policy. A revocation has
+/// only an agent, so `revoked` is 0 in other groups, and with `target_service` or `policy_id`.
+#[utoipa::path(
+    get, path = "/v1/stats", tag = "Audit Log", operation_id = "getStats",
+    params(StatsParameters),
+    responses((status = 200, description = "The counts.", body = Stats)),
+    security(("api_key" = ["audit:read"])),
+)]
+async fn stats(
+    caller: Caller<perm::AuditRead>,
+    Query(parameters): Query<StatsParameters>,
+) -> Answer<Response> {
+    let (app, tenant, reader) = (&caller.app, caller.tenant(), caller.reader());
+    let query = parameters.into_query(now_s(app, &app.views.without_lease().state))?;
+    let counting = timeout(Duration::from_millis(STATS_MAX_MS), app.audit.stats(tenant, &query));
+    let found = counting.await.map_err(|_| too_long())??;
+    let view = app.views.without_lease();
+    let now_s = now_s(app, &view.state);
+    let make = move || {
+        let of_agent = TokenSearch { agent: query.agent, ..TokenSearch::default() };
+        let live_tokens = view.state.tokens_page(tenant, &of_agent, now_s, Span::new(0, 1)).total;
+        let stats = Stats::new(&query, found, live_tokens);
+        Stats { names: Names::of(&view.state, &reader, &stats.groups), ..stats }
+    };
+    app.pages.render(tenant.org, make).await
+}
+
+fn too_long() -> Problem {
+    let detail = format!(
+        "This node could not count the period within {} seconds: it has too many events, scopes or \
+         targets, or the node is still summarising its audit log. Choose a shorter period, or try again.",
+        STATS_MAX_MS / 1_000
+    );
+    Code::OVERLOADED.problem(detail).retry_after(AUDIT_RETRY_AFTER_S)
+}

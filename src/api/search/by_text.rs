@@ -1,0 +1,231 @@
+//! Finds objects by a part of their name, their address or their id, and orders them by how well they match.
+//!
+//! There is no index, which every write would pay for: a search reads the newest
+//! [`SEARCHED_MAX_ITEMS`] objects of each list, and 10,000 take a few milliseconds. Tokens have no text, so their
+//! number costs nothing.
+
+use std::cmp::Reverse;
+
+use authrai_core::{
+    agent::AgentStatus,
+    approval::{Approval, ApprovalStatus},
+    collections::{Record, Span, Table},
+    grant::Grant,
+    id::{Tenant, TokenId},
+    limits::SEARCHED_MAX_ITEMS,
+    person::PersonStatus,
+    token::TokenSearch,
+};
+
+use super::results::Sight;
+use crate::{
+    api::wire::{
+        objects::Object,
+        search::{SearchKind, SearchResults},
+    },
+    limits::pages::ID_PART_MIN_CHARS,
+};
+
+/// How well a text matches; the best comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    Whole,
+    Start,
+    StartOfWord,
+    Inside,
+    InAddress,
+    InId,
+}
+
+#[derive(Clone, Copy)]
+enum Candidate<'a> {
+    Object(Object<'a>),
+    Grant(&'a Grant),
+    Approval(&'a Approval),
+    Token(TokenId),
+}
+
+/// The order of results: by fit, those that have ended for good last, then the shortest name, then the newest.
+type Place = (Fit, bool, usize, Reverse<[u8; 16]>);
+
+/// The candidates that match so far.
+struct Matches<'a> {
+    sight: Sight<'a>,
+    /// The text of the search, in lower case.
+    wanted: String,
+    /// The resource whose URL the text is, in any spelling.
+    resource: Option<Object<'a>>,
+    /// The best `limit` matches, and at most as many others.
+    found: Vec<(Place, Candidate<'a>)>,
+    limit: usize,
+    /// The number of objects to examine in one list.
+    most: usize,
+    is_cut: bool,
+}
+
+/// Returns the `limit` best matches of `text`. The empty text matches everything, the newest first.
+pub fn find(sight: Sight<'_>, text: &str, kind: Option<SearchKind>, limit: usize) -> SearchResults {
+    let mut matches = Matches {
+        sight,
+        wanted: text.to_lowercase(),
+        resource: Object::with_url(sight.state, sight.reader.tenant, text),
+        found: Vec::new(),
+        limit,
+        most: if text.is_empty() { limit } else { SEARCHED_MAX_ITEMS },
+        is_cut: false,
+    };
+    for one in SearchKind::ALL.into_iter().filter(|one| sight.can_list(*one)) {
+        // Tokens and approvals would crowd out everything else.
+        if kind.map_or(!matches!(one, SearchKind::Token | SearchKind::Approval), |it| it == one) {
+            matches.examine_kind(one);
+        }
+    }
+    matches.keep_best();
+    let Matches { found, is_cut: truncated, .. } = matches;
+    let data = found.iter().filter_map(|(_, candidate)| match *candidate {
+        Candidate::Object(it) => sight.object(it),
+        Candidate::Grant(it) => sight.grant(it),
+        Candidate::Approval(it) => sight.approval(it),
+        Candidate::Token(id) => sight.token(sight.token_record(id)?),
+    });
+    SearchResults { data: data.collect(), truncated, ..SearchResults::default() }
+}
+
+impl<'a> Matches<'a> {
+    fn examine_kind(&mut self, kind: SearchKind) {
+        let Sight { state, reader, at } = self.sight;
+        let (tenant, org) = (reader.tenant, reader.tenant.org);
+        match kind {
+            SearchKind::Agent => {
+                self.objects(
+                    &state.agents,
+                    &AgentStatus::ALL.map(|it| (tenant, it)),
+                    Object::Agent,
+                );
+            }
+            SearchKind::Person => {
+                let lists = [PersonStatus::Active, PersonStatus::Suspended].map(|it| (org, it));
+                self.objects(&state.people, &lists, Object::Person);
+            }
+            SearchKind::ApiKey => {
+                let mut lists = org.tenants().to_vec();
+                lists.retain(|of| *of == tenant || tenant == Tenant::live(org));
+                self.objects(&state.api_keys, &lists, Object::ApiKey);
+            }
+            SearchKind::Policy => self.objects(&state.policies, &[tenant], Object::Policy),
+            SearchKind::Resource => self.objects(&state.resources, &[tenant], Object::Resource),
+            SearchKind::Webhook => self.objects(&state.webhooks, &[tenant], Object::Webhook),
+            SearchKind::Domain => self.objects(&state.domains, &[org], Object::Domain),
+            SearchKind::IdentityProvider => {
+                self.objects(&state.identity_providers, &[org], Object::IdentityProvider);
+            }
+            SearchKind::TrustedIssuer => {
+                self.objects(&state.trusted_issuers, &[tenant], Object::TrustedIssuer);
+            }
+            SearchKind::Organization if reader.is_operator() => {
+                self.objects(&state.organizations, &[()], Object::Organization);
+            }
+            SearchKind::Organization => {
+                let own = state.organizations.get(&org).into_iter();
+                self.examine(own.map(|it| Candidate::Object(Object::Organization(it))));
+            }
+            SearchKind::Grant => {
+                let live = state.grants.list(&tenant).rev().take(SEARCHED_MAX_ITEMS);
+                self.is_cut |= state.grants.count(&tenant) > SEARCHED_MAX_ITEMS;
+                self.examine(
+                    live.filter(|it| state.is_live(it, at)).map(|it| Candidate::Grant(it)),
+                );
+            }
+            SearchKind::Approval => {
+                for status in ApprovalStatus::ALL {
+                    let newest = state.approvals.list(&(tenant, status)).rev();
+                    self.examine(newest.map(|it| Candidate::Approval(it)));
+                }
+            }
+            SearchKind::Token => {
+                let (all, span) = (TokenSearch::default(), Span::new(0, self.most));
+                let newest = state.tokens_page(tenant, &all, at / 1000, span);
+                self.is_cut |= newest.next.is_some();
+                self.examine(newest.page.iter().map(|(id, _)| Candidate::Token(*id)));
+            }
+            // Events are not in the state.
+            SearchKind::Event => {}
+        }
+    }
+
+    fn objects<R: Record>(
+        &mut self,
+        table: &'a Table<R>,
+        lists: &[R::List],
+        object: fn(&'a R) -> Object<'a>,
+    ) {
+        for list in lists {
+            self.examine(table.list(list).rev().map(|it| Candidate::Object(object(it))));
+        }
+    }
+
+    fn examine(&mut self, mut newest: impl Iterator<Item = Candidate<'a>>) {
+        for candidate in newest.by_ref().take(self.most) {
+            let place = self.place(candidate);
+            self.found.extend(place.map(|place| (place, candidate)));
+            if self.found.len() >= 2 * self.limit {
+                self.keep_best();
+            }
+        }
+        self.is_cut |= newest.next().is_some();
+    }
+
+    /// Puts the matches in their order, and forgets those beyond the limit.
+    fn keep_best(&mut self) {
+        self.found.sort_unstable_by_key(|(place, _)| *place);
+        self.is_cut |= self.found.len() > self.limit;
+        self.found.truncate(self.limit);
+    }
+
+    fn place(&self, candidate: Candidate<'_>) -> Option<Place> {
+        let (id, has_ended) = match candidate {
+            Candidate::Object(Object::Agent(it)) => (it.id.0, it.status == AgentStatus::Revoked),
+            Candidate::Object(it) => (it.ulid(), false),
+            Candidate::Grant(it) => (it.id.0, false),
+            Candidate::Approval(it) => (it.id.0, false),
+            Candidate::Token(id) => (id.0, false),
+        };
+        let (fit, length) = match candidate {
+            _ if self.wanted.is_empty() => return Some((Fit::Whole, false, 0, Reverse(id))),
+            Candidate::Object(it) => (self.fit_of(it)?, it.label().map_or(0, |name| name.len())),
+            Candidate::Grant(it) => (self.fit(&it.client.name)?, it.client.name.len()),
+            Candidate::Approval(it) => {
+                (self.fit(&self.sight.state.agents.get(&it.agent)?.name)?, 0)
+            }
+            Candidate::Token(_) => return None,
+        };
+        Some((fit, has_ended, length, Reverse(id)))
+    }
+
+    fn fit_of(&self, object: Object<'_>) -> Option<Fit> {
+        if self.resource.is_some_and(|it| it.ulid() == object.ulid()) {
+            return Some(Fit::Whole);
+        }
+        let of_address = object.address().and_then(|it| self.fit(&it));
+        let of_address = of_address.map(|fit| if fit == Fit::Whole { fit } else { Fit::InAddress });
+        let of_name = object.name().and_then(|it| self.fit(&it));
+        let is_in_id =
+            || self.wanted.len() >= ID_PART_MIN_CHARS && self.fit(&object.id()).is_some();
+        of_name.into_iter().chain(of_address).min().or_else(|| is_in_id().then_some(Fit::InId))
+    }
+
+    fn fit(&self, text: &str) -> Option<Fit> {
+        let text = text.to_lowercase();
+        // A search first analyses what it looks for, however short the text is.
+        if text.len() < self.wanted.len() {
+            return None;
+        }
+        let fits = text.match_indices(&self.wanted).map(|(start, _)| match start {
+            0 if text.len() == self.wanted.len() => Fit::Whole,
+            0 => Fit::Start,
+            _ if text[..start].ends_with(char::is_alphanumeric) => Fit::Inside,
+            _ => Fit::StartOfWord,
+        });
+        fits.min()
+    }
+}

@@ -1,0 +1,192 @@
+//! Finds in the audit log what the state does not have: events, tokens that have expired, and deleted objects.
+
+use authrai_core::{
+    collections::Span,
+    event_names,
+    id::{AgentId, EventId, TokenId},
+    rfc3339,
+};
+use serde_json::Value;
+
+use super::results::Sight;
+use crate::{
+    api::{
+        extract::Answer,
+        wire::search::{SearchKind, SearchResult, SearchResults},
+    },
+    audit::{AuditLog, Filter, Order},
+    limits::{
+        audit::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_SCAN_MAX_RECORDS},
+        pages::{PAGE_MAX, SEARCH_LOG_MAX_RECORDS},
+    },
+};
+
+/// The kinds that can be deleted, by the prefix of their ids.
+const DELETABLE: [(&str, SearchKind); 11] = [
+    ("agent", SearchKind::Agent),
+    ("usr", SearchKind::Person),
+    ("key", SearchKind::ApiKey),
+    ("pol", SearchKind::Policy),
+    ("res", SearchKind::Resource),
+    ("grt", SearchKind::Grant),
+    ("apr", SearchKind::Approval),
+    ("wh", SearchKind::Webhook),
+    ("dom", SearchKind::Domain),
+    ("idp", SearchKind::IdentityProvider),
+    ("tis", SearchKind::TrustedIssuer),
+];
+
+/// The members of an event's data that can stand for the name of its object, the best first.
+const NAMES: [&str; 5] = ["name", "domain", "identifier", "issuer", "url"];
+
+/// The queries of one search in the caller's chain.
+pub struct History<'a> {
+    sight: Sight<'a>,
+    log: &'a AuditLog,
+    /// The records that the search can still read. A large one counts several times.
+    budget: u64,
+}
+
+impl<'a> History<'a> {
+    /// Begins with the whole budget.
+    pub const fn new(sight: Sight<'a>, log: &'a AuditLog) -> Self {
+        Self { sight, log, budget: SEARCH_LOG_MAX_RECORDS }
+    }
+
+    /// Whether the budget is spent, so that [`History::find`] can have missed something.
+    pub const fn is_spent(&self) -> bool {
+        self.budget == 0
+    }
+
+    /// Returns the `limit` newest events, for a caller who can list them.
+    pub async fn newest(&mut self, limit: usize) -> Answer<SearchResults> {
+        let (events, next) =
+            self.page(Filter::default(), Order::Descending, Span::new(0, limit)).await?;
+        let data = events.iter().map(of_event).collect();
+        Ok(SearchResults { data, truncated: next.is_some(), ..SearchResults::default() })
+    }
+
+    /// Returns what the log knows of an id that the state does not have.
+    pub async fn find(&mut self, id: &str) -> Answer<Option<SearchResult>> {
+        let prefix = id.split('_').next();
+        let kind = DELETABLE.iter().find(|(own, _)| prefix == Some(own)).map(|(_, kind)| *kind);
+        match (id.parse(), id.parse(), kind) {
+            _ if self.is_spent() || !self.sight.can_list(SearchKind::Event) => Ok(None),
+            (Ok(event), ..) => self.event(event).await,
+            (_, Ok(token), _) if self.sight.can_list(SearchKind::Token) => self.token(token).await,
+            (.., Some(kind)) if self.sight.can_list(kind) => self.deleted(kind, id).await,
+            _ => Ok(None),
+        }
+    }
+
+    /// The id of an event contains its time.
+    async fn event(&mut self, id: EventId) -> Answer<Option<SearchResult>> {
+        let (at, id) = (id.minted_at_ms(), id.to_string());
+        let filter = Filter { from_ms: Some(at), to_ms: Some(at + 1), ..Filter::default() };
+        let mut span = Span::new(0, PAGE_MAX as usize);
+        loop {
+            let (events, next) = self.page(filter.clone(), Order::Ascending, span).await?;
+            let found = events.iter().find(|event| event["id"] == id);
+            if found.is_some() || next.is_none() || self.is_spent() {
+                return Ok(found.map(of_event));
+            }
+            span.after = next;
+        }
+    }
+
+    async fn token(&mut self, id: TokenId) -> Answer<Option<SearchResult>> {
+        let events = vec!["token.issued", "token.consumed", "token.revoked"];
+        let span = Span::new(0, events.len());
+        let filter = Filter { token: Some(id), events, ..Filter::default() };
+        let (events, _) = self.page(filter, Order::Ascending, span).await?;
+        let named = |name: &str| events.iter().find(|event| event["event"] == name);
+        let issued =
+            named("token.issued").and_then(|it| Some((it, text(&it["agent_id"]).parse().ok()?)));
+        let Some((issued, agent)) = issued else {
+            // Only this case has needed a scan.
+            self.budget = self.budget.saturating_sub(AUDIT_SCAN_MAX_RECORDS);
+            return Ok(None);
+        };
+        let status = match (named("token.consumed"), named("token.revoked")) {
+            (Some(_), _) => "consumed",
+            (None, Some(_)) => "revoked",
+            (None, None) if self.has_revoked_all(agent, issued).await? => "revoked",
+            (None, None) => "expired",
+        };
+        let scope = issued["data"]["scope"].as_array().into_iter().flatten();
+        let scope: Vec<_> = scope.map(|it| text(it).to_owned()).collect();
+        Ok(Some(SearchResult {
+            detail: Some(self.sight.access(&scope, text(&issued["data"]["target_service"]))),
+            status: Some(status),
+            seq: issued["seq"].as_u64(),
+            ..self.sight.of_agent(SearchKind::Token, id, agent)
+        }))
+    }
+
+    /// Whether all tokens of `agent` were revoked during the life of the token of the event `issued`.
+    async fn has_revoked_all(&mut self, agent: AgentId, issued: &Value) -> Answer<bool> {
+        let filter = Filter {
+            events: vec!["agent.tokens_revoked", "agent.revoked"],
+            agent: Some(agent),
+            after_seq: issued["seq"].as_u64(),
+            to_ms: rfc3339::parse_ms(text(&issued["data"]["expires_at"])),
+            ..Filter::default()
+        };
+        Ok(!self.page(filter, Order::Ascending, Span::new(0, 1)).await?.0.is_empty())
+    }
+
+    /// Describes an object by the last event of its own kind in its history.
+    async fn deleted(&mut self, kind: SearchKind, id: &str) -> Answer<Option<SearchResult>> {
+        let noun = kind.as_str();
+        let events = event_names().iter().copied().filter(|it| it.split('.').next() == Some(noun));
+        let filter =
+            Filter { events: events.collect(), about: Some(id.into()), ..Filter::default() };
+        let (last, _) = self.page(filter, Order::Descending, Span::new(0, 1)).await?;
+        // The history of a key also has what it did to other keys.
+        let member = format!("{noun}_id");
+        let own = last.first().filter(|it| it[&member] == id || it["data"][&member] == id);
+        Ok(own.map(|event| {
+            let name = NAMES.iter().find_map(|name| event["data"][name].as_str()).unwrap_or(id);
+            let status = Some(match (kind, text(&event["data"]["status"])) {
+                (SearchKind::Grant, _) => "ended",
+                (SearchKind::Approval, "denied") => "denied",
+                (SearchKind::Approval, "consumed") => "consumed",
+                (SearchKind::Approval, _) => "expired",
+                _ => "deleted",
+            });
+            SearchResult { status, seq: event["seq"].as_u64(), ..SearchResult::new(kind, id, name) }
+        }))
+    }
+
+    /// Returns the events of one page, and the position after which the next one begins.
+    async fn page(
+        &mut self,
+        filter: Filter,
+        order: Order,
+        span: Span<u64>,
+    ) -> Answer<(Vec<Value>, Option<u64>)> {
+        self.budget = self.budget.saturating_sub(AUDIT_CHUNK_MAX_RECORDS as u64);
+        let tenant = self.sight.reader.tenant;
+        let page = self.log.page(tenant, filter, order, span).await?;
+        let bytes: usize = page.events.iter().map(|event| event.text.len()).sum();
+        self.budget = self.budget.saturating_sub(bytes as u64 / AUDIT_EVENT_USUAL_BYTES);
+        if page.events.is_empty() {
+            return Ok((Vec::new(), page.next_seq));
+        }
+        // A page can have megabytes, which must not hold up other requests.
+        let parse = move || {
+            let events = page.events.iter().filter_map(|it| serde_json::from_str(&it.text).ok());
+            (events.collect::<Vec<Value>>(), page.next_seq)
+        };
+        Ok(self.log.run(tenant, 1, parse).await?)
+    }
+}
+
+fn of_event(event: &Value) -> SearchResult {
+    let result = SearchResult::new(SearchKind::Event, text(&event["id"]), text(&event["event"]));
+    SearchResult { detail: Some(text(&event["at"]).into()), seq: event["seq"].as_u64(), ..result }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

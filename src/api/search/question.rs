@@ -1,0 +1,110 @@
+//! What the text of a search asks for. This module must not know the state.
+
+use std::collections::HashSet;
+
+use authrai_token::Prefix;
+
+use crate::{
+    api::wire::objects::ids_in,
+    limits::pages::{PAGE_MAX, SECRET_MIN_CHARS},
+    oauth::grant_secrets::{CODE_PREFIX, REFRESH_PREFIX},
+    secrets::KeyKind,
+    webhooks::SIGNING_SECRET_PREFIX,
+};
+
+/// The start of a JWT, which is what remains of a token without its prefix.
+pub const BARE_TOKEN: &str = "eyJ";
+
+/// The meaning of a text. It has no `Debug`, because it can hold a secret.
+pub enum Question {
+    /// The object to which this secret belongs.
+    Secret(String),
+    /// The objects with these ids, and the resources with these URLs; none twice.
+    Keys(Vec<String>),
+    /// The objects whose texts contain this one.
+    Text(String),
+}
+
+impl Question {
+    /// Reads the text of a search.
+    ///
+    /// # Errors
+    ///
+    /// The message for a list that is too long.
+    pub fn read(text: &str) -> Result<Self, String> {
+        if let Some(secret) = secret_in(text) {
+            return Ok(Self::Secret(secret.to_owned()));
+        }
+        let parts = || text.split(',').map(str::trim).filter(|part| !part.is_empty());
+        let is_list_of_urls = parts().count() > 1 && parts().any(|part| part.contains("://"));
+        if !is_list_of_urls && ids_in(text).next().is_none() {
+            return Ok(Self::Text(text.trim().to_owned()));
+        }
+        let mut seen = HashSet::new();
+        let keys =
+            parts().flat_map(|it| it.contains(':').then_some(it).into_iter().chain(ids_in(it)));
+        let keys: Vec<_> = keys.filter(|key| seen.insert(*key)).map(str::to_owned).collect();
+        match keys.len() as u64 {
+            ..=PAGE_MAX => Ok(Self::Keys(keys)),
+            more => Err(format!("must have at most {PAGE_MAX} ids or URLs; got {more}")),
+        }
+    }
+}
+
+/// Returns the first secret in a text, which can be a line of a log.
+fn secret_in(text: &str) -> Option<&str> {
+    let words = |signs: &'static str| {
+        text.split(move |c: char| !c.is_ascii_alphanumeric() && !signs.contains(c))
+    };
+    let of_webhook = || {
+        let mut tails = words("_+/=").filter_map(|it| it.get(it.find(SIGNING_SECRET_PREFIX)?..));
+        tails.find(|it| it.len() >= SIGNING_SECRET_PREFIX.len() + SECRET_MIN_CHARS)
+    };
+    words("_-.").find(|it| is_secret(it)).map(|it| it.trim_end_matches('.')).or_else(of_webhook)
+}
+
+/// Whether a word has the form of a secret of this cluster, or of a large part of one.
+fn is_secret(word: &str) -> bool {
+    let of_keys = KeyKind::ALL.map(KeyKind::prefix).into_iter();
+    let of_tokens = [Prefix::Live, Prefix::Test].map(Prefix::as_str);
+    let mut prefixes = of_keys.chain(of_tokens).chain([BARE_TOKEN, REFRESH_PREFIX, CODE_PREFIX]);
+    prefixes.any(|it| word.strip_prefix(it).is_some_and(|rest| rest.len() >= SECRET_MIN_CHARS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_is_a_secret_a_list_of_keys_or_a_part_of_a_name() {
+        let (id, key) =
+            ("agent_01j1qz4zk8e6m2v7x9c3b5n0ah", format!("sk_live_{}", "a-".repeat(24)));
+        for (text, expected) in [
+            (format!("Bearer {key}\n"), format!("secret {key}")),
+            (format!(r#"{id} sent {{"Authorization":"bearer {key}"}}"#), format!("secret {key}")),
+            (format!("It was {key}."), format!("secret {key}")),
+            (format!(" {id}, {id},"), format!("keys {id}")),
+            (format!(r#"denied agent="{id}"."#), format!("keys {id}")),
+            (
+                format!("secret=whsec_{}=", "+/".repeat(21)),
+                format!("secret whsec_{}=", "+/".repeat(21)),
+            ),
+            (id.replace("agent", "worker"), format!("text {}", id.replace("agent", "worker"))),
+            ("https://a.example,urn:b".into(), "keys https://a.example|urn:b".into()),
+            ("https://a.example".into(), "text https://a.example".into()),
+            (" sk_test_runner ".into(), "text sk_test_runner".into()),
+            ("Lovelace, Ada".into(), "text Lovelace, Ada".into()),
+            (
+                "nightly_export_of_the_sales_tables".into(),
+                "text nightly_export_of_the_sales_tables".into(),
+            ),
+        ] {
+            let read = match Question::read(&text).expect("short") {
+                Question::Secret(secret) => format!("secret {secret}"),
+                Question::Keys(keys) => format!("keys {}", keys.join("|")),
+                Question::Text(text) => format!("text {text}"),
+            };
+            assert_eq!(read, expected);
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! The result for each kind of object in the state, as far as the caller can read it.
+
+use std::{borrow::Cow, fmt::Display};
+
+use authrai_core::{
+    Millis, Party, Permission, State,
+    api_key::ApiKey,
+    approval::Approval,
+    grant::Grant,
+    id::{AgentId, TokenId},
+    token::{ANY_TARGET, OriginStatus, TokenRecord},
+    without_secrets,
+};
+
+use crate::api::wire::{
+    objects::{Object, Reader},
+    search::{SearchKind, SearchResult},
+};
+
+/// The state as one caller sees it at one time.
+#[derive(Clone, Copy)]
+pub struct Sight<'a> {
+    pub state: &'a State,
+    pub reader: Reader,
+    pub at: Millis,
+}
+
+impl<'a> Sight<'a> {
+    /// Whether the caller can list the objects of this kind.
+    pub fn can_list(self, kind: SearchKind) -> bool {
+        let is_own_chain = kind == SearchKind::Event && self.reader.is_operator();
+        is_own_chain || kind.permission().is_none_or(|it| self.reader.permissions.contains(it))
+    }
+
+    /// Returns the object with this id, or the resource with this URL.
+    pub fn with_key(self, key: &str) -> Option<SearchResult> {
+        let named = || self.object(self.reader.find(self.state, key)?);
+        named()
+            .or_else(|| self.token(self.token_record(key.parse().ok()?)?))
+            .or_else(|| self.grant(self.state.grants.get(&key.parse().ok()?)?))
+            .or_else(|| self.approval(self.state.approvals.get(&key.parse().ok()?)?))
+    }
+
+    /// Returns the result for an object with a name.
+    pub fn object(self, object: Object<'_>) -> Option<SearchResult> {
+        let switch = |is_on| Some(if is_on { "enabled" } else { "disabled" });
+        let (kind, status) = match object {
+            _ if !self.reader.can_read(object) => return None,
+            Object::Agent(it) => (SearchKind::Agent, Some(it.status.as_str())),
+            Object::Person(it) => (SearchKind::Person, Some(it.status.as_str())),
+            Object::ApiKey(it) => (SearchKind::ApiKey, Some(self.key_status(it))),
+            Object::Policy(it) => {
+                (SearchKind::Policy, Some(if it.is_active { "active" } else { "inactive" }))
+            }
+            Object::Resource(_) => (SearchKind::Resource, None),
+            Object::Webhook(it) => (SearchKind::Webhook, switch(it.disabled.is_none())),
+            Object::Domain(it) => (SearchKind::Domain, Some(it.status.as_str())),
+            Object::IdentityProvider(it) => {
+                (SearchKind::IdentityProvider, switch(it.settings.enabled))
+            }
+            Object::TrustedIssuer(it) => (SearchKind::TrustedIssuer, switch(it.enabled)),
+            Object::Organization(it) => (SearchKind::Organization, Some(it.status.as_str())),
+            Object::OperatorKey(_) => return None,
+        };
+        let id = object.id();
+        let name = object.label().map_or_else(|| id.clone(), Cow::into_owned);
+        Some(SearchResult { detail: detail(object), status, ..SearchResult::new(kind, id, name) })
+    }
+
+    fn key_status(self, key: &ApiKey) -> &'static str {
+        match self.state.key_works(key, self.at) {
+            true if self.state.api_keys.is_suspended(key.id) => "suspended",
+            true => "active",
+            false if key.expires_at.is_some_and(|end| end <= self.at) => "expired",
+            false => "disabled",
+        }
+    }
+
+    /// Returns the record of a token of the caller's tenant, which outlives the token by a minute.
+    pub fn token_record(self, id: TokenId) -> Option<&'a TokenRecord> {
+        let is_own = |it: &&TokenRecord| {
+            self.state.agents.tenant_of(it.live.agent) == Some(self.reader.tenant)
+        };
+        self.state.tokens.get(&id).filter(is_own)
+    }
+
+    /// Returns the result for a [`Sight::token_record`].
+    pub fn token(self, record: &TokenRecord) -> Option<SearchResult> {
+        let live = record.live;
+        let status = match self.state.standing(record) {
+            _ if !self.can_list(SearchKind::Token) => return None,
+            _ if self.state.tokens.is_consumed(live.id) => "consumed",
+            OriginStatus::Ended => "revoked",
+            _ if u64::from(live.expires_at) <= self.at / 1000 => "expired",
+            OriginStatus::Paused => "paused",
+            OriginStatus::Valid => "valid",
+        };
+        let detail = record.access.as_ref().map(|it| self.access(&it.scope, &it.target_service));
+        let result = self.of_agent(SearchKind::Token, live.id, live.agent);
+        Some(SearchResult { detail, status: Some(status), ..result })
+    }
+
+    /// Returns the result for a grant, which its person can read too.
+    pub fn grant(self, grant: &Grant) -> Option<SearchResult> {
+        let is_own = self.reader.party == Some(Party::Person(grant.person));
+        (is_own || self.reader.has(Permission::GrantsRead, grant.tenant)).then(|| SearchResult {
+            detail: self.state.people.get(&grant.person).and_then(|it| it.name.clone()),
+            status: Some(if self.state.is_live(grant, self.at) { "active" } else { "ended" }),
+            ..SearchResult::new(SearchKind::Grant, grant.id, &grant.client.name)
+                .of_agent(grant.agent)
+        })
+    }
+
+    /// Returns the result for an approval, which the person on whose behalf the agent asks can read too.
+    pub fn approval(self, approval: &Approval) -> Option<SearchResult> {
+        let is_own = approval.tenant == self.reader.tenant
+            && self.reader.party.is_some_and(|it| approval.is_on_behalf_of(it));
+        (is_own || self.reader.has(Permission::ApprovalsRead, approval.tenant)).then(|| {
+            SearchResult {
+                detail: Some(self.access(&approval.scope, &approval.target_service)),
+                status: Some(approval.status_at(self.at).as_str()),
+                ..self.of_agent(SearchKind::Approval, approval.id, approval.agent)
+            }
+        })
+    }
+
+    /// Returns a result that has the name of its agent.
+    pub fn of_agent(self, kind: SearchKind, id: impl Display, agent: AgentId) -> SearchResult {
+        let name = self.name_of(&agent.to_string());
+        SearchResult::new(kind, id, name).of_agent(agent)
+    }
+
+    /// Describes what a token allows, as in "files.read at Files".
+    pub fn access(self, scope: &[String], target: &str) -> String {
+        let service = match target {
+            ANY_TARGET => "any service".to_owned(),
+            url if url.contains(':') => self.name_of(&without_secrets(url)),
+            name => name.to_owned(),
+        };
+        format!("{} at {service}", scope.join(" "))
+    }
+
+    /// Returns the name for an id or a URL, or else that key itself.
+    fn name_of(self, key: &str) -> String {
+        let found = self.reader.find(self.state, key).and_then(Object::label);
+        found.map_or_else(|| key.to_owned(), Cow::into_owned)
+    }
+}
+
+fn detail(object: Object<'_>) -> Option<String> {
+    match object {
+        Object::Agent(it) => Some(it.owner.clone()),
+        Object::ApiKey(it) => Some(format!("{} key …{}", it.tenant.environment, it.last_four)),
+        Object::Policy(it) => it.description.clone(),
+        other => other.address().map(Cow::into_owned),
+    }
+}

@@ -1,0 +1,97 @@
+//! Reads the filters `event` and `about` of the audit log. Each error names what the caller probably meant.
+
+use std::collections::BTreeSet;
+
+use super::{objects::is_id, schema::HISTORY_PREFIXES};
+use crate::config::spelling::{nearest, nearest_in_parts};
+
+/// Returns the different events that a list such as `token.denied,policy.*` names.
+pub(super) fn event_names(list: &str) -> Result<Vec<&'static str>, String> {
+    let mut names = BTreeSet::new();
+    for pattern in BTreeSet::from_iter(list.split(',').map(str::trim)) {
+        let mut found = matching(pattern).peekable();
+        found.peek().ok_or_else(|| unknown(pattern))?;
+        names.extend(found);
+    }
+    Ok(names.into_iter().collect())
+}
+
+fn matching(pattern: &str) -> impl Iterator<Item = &'static str> {
+    authrai_core::event_names().iter().copied().filter(move |name| {
+        pattern.strip_suffix('*').map_or(*name == pattern, |start| name.starts_with(start))
+    })
+}
+
+fn unknown(pattern: &str) -> String {
+    let names = authrai_core::event_names().iter().copied();
+    let nouns = names.clone().filter_map(|name| name.split('.').next());
+    let nouns = BTreeSet::from_iter(nouns.map(|noun| format!("{noun}.*")));
+    let word = pattern.trim_end_matches(['.', '*']).to_lowercase();
+    let with_verb = names.clone().filter(|name| name.split('.').nth(1) == Some(word.as_str()));
+    let mut meant: Vec<&str> = with_verb.collect();
+    if meant.is_empty() {
+        let noun = || nearest(&format!("{word}.*"), nouns.iter().map(String::as_str));
+        let is_close = |noun: &str| noun.len() + 2 >= word.len() && noun.len() <= word.len() + 3;
+        let is_noun = !word.contains('.') && noun().is_some_and(is_close);
+        meant = match is_noun {
+            true => Vec::from_iter(noun()),
+            false => nearest_in_parts(&word, authrai_core::event_names()),
+        };
+    }
+    let shown = crate::untrusted::shortened(pattern, authrai_core::limits::EVENT_NAME_MAX_BYTES);
+    match meant.is_empty() {
+        true => {
+            format!(
+                "has the unknown name {shown:?}; there are {}",
+                Vec::from_iter(nouns).join(", ")
+            )
+        }
+        false => format!("has the unknown name {shown:?}; did you mean {}?", meant.join(" or ")),
+    }
+}
+
+/// Returns the id of an object that has a history.
+pub(super) fn history_id(text: &str) -> Result<String, String> {
+    match is_id(text) && !text.starts_with("evt_") {
+        true => Ok(text.to_owned()),
+        false => Err(format!(
+            "must be an id that begins with one of {}_; GET /v1/search finds the id of a name",
+            HISTORY_PREFIXES.join("_, ")
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_of_names_and_prefixes_names_each_event_once() {
+        let names = event_names("token.denied, resource.*,resource.created").unwrap();
+        assert_eq!(
+            names,
+            ["resource.created", "resource.deleted", "resource.updated", "token.denied"]
+        );
+    }
+
+    #[test]
+    fn an_unknown_name_gets_the_one_that_was_meant() {
+        for (given, meant) in [
+            ("token.isued", "token.issued"),
+            ("Token.Issued", "token.issued"),
+            ("token_issued", "token.issued"),
+            ("agent.created,tokens.revoked", "token.revoked"),
+            ("key.deleted", "api_key.deleted"),
+            ("resource.registered", "resource.created or resource.deleted or resource.updated"),
+            ("policy", "policy.*"),
+            ("policies.*", "policy.*"),
+            ("denied", "approval.denied or token.denied"),
+        ] {
+            let error = event_names(given).unwrap_err();
+            assert!(error.ends_with(&format!("did you mean {meant}?")), "{given}: {error}");
+        }
+        for hopeless in ["", "zzz", "token.issued,"] {
+            assert!(event_names(hopeless).unwrap_err().contains("there are agent.*, "));
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Answers one query from the summaries of a chain, one summary at a time.
+//!
+//! This module must not know on which threads it works.
+
+use authrai_core::{
+    Millis,
+    id::{AgentId, PolicyId},
+};
+
+use super::{
+    counted::{Counts, Dimension},
+    groups::{Groups, Ranking, Tally},
+    summaries::Summaries,
+    summary::{Row, Summary, counts_of, key_of, stretch_of},
+};
+use crate::audit::{
+    query::{first_seq_at, time_of},
+    source::{AuditError, Chain, EventReader},
+};
+
+/// What to count.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StatsQuery {
+    /// The start of the period, and of its first bucket.
+    pub from: Millis,
+    /// The end of the period (exclusive), which is after `from`. It can cut the last bucket short.
+    pub to: Millis,
+    /// The length of a bucket; not 0.
+    pub interval_ms: u64,
+    /// Only the events of this agent.
+    pub agent: Option<AgentId>,
+    /// Only the requests for this service, as events name it.
+    pub target: Option<String>,
+    /// Only the requests that this policy has denied.
+    pub policy: Option<PolicyId>,
+    /// The dimension of the groups; `None` for no groups.
+    pub group_by: Option<Dimension>,
+    /// The order of the groups.
+    pub ranking: Ranking,
+    /// The number of groups to return.
+    pub limit: usize,
+}
+
+/// The answer to a [`StatsQuery`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Statistics {
+    /// The counts of every bucket.
+    pub series: Vec<Counts>,
+    /// The largest groups with their keys.
+    pub groups: Vec<(String, Tally)>,
+    /// The number of all groups.
+    pub groups_total: u64,
+    /// The number of agents that got a token or were denied one.
+    pub active_agents: u64,
+    /// The time of the first event that the nodes have, if earlier ones were pruned.
+    pub complete_from: Option<Millis>,
+}
+
+/// A query in progress, over the events that its chain had at the start.
+pub struct Counter {
+    /// The events to count.
+    pub chain: Chain,
+    query: StatsQuery,
+    /// The keys that an event must have.
+    filters: Vec<(Dimension, Vec<u8>)>,
+    /// The first position of the first summary of a pass, and of the next one to count.
+    start: u64,
+    next: u64,
+    is_first_pass: bool,
+    series: Vec<Counts>,
+    /// The groups of the agents, and then those of the query if they are others.
+    groups: Vec<(Dimension, Groups)>,
+    complete_from: Option<Millis>,
+}
+
+impl Counter {
+    /// Finds the start of the period. The groups of a dimension take `bytes_max` of memory. This function blocks.
+    pub fn new(chain: Chain, query: StatsQuery, bytes_max: usize) -> Result<Self, AuditError> {
+        let first_seq = chain.state.first_seq();
+        let start = stretch_of(first_seq_at(&chain, query.from)?).max(first_seq);
+        // Pruning is an event too, so a pruned chain is never empty.
+        let kept =
+            (first_seq > 1).then(|| time_of(&mut EventReader::new(chain.clone()), first_seq));
+        let filters = [
+            query.agent.map(|id| (Dimension::Agent, id.0.to_vec())),
+            query.target.clone().map(|target| (Dimension::Target, target.into_bytes())),
+            query.policy.map(|id| (Dimension::Policy, id.to_string().into_bytes())),
+        ];
+        let other = query.group_by.filter(|it| *it != Dimension::Agent);
+        let dimensions = [Dimension::Agent].into_iter().chain(other);
+        let buckets = (query.to - query.from).div_ceil(query.interval_ms);
+        Ok(Self {
+            chain,
+            query,
+            filters: filters.into_iter().flatten().collect(),
+            start,
+            next: start,
+            is_first_pass: true,
+            series: vec![Counts::default(); buckets as usize],
+            groups: dimensions.map(|it| (it, Groups::new(bytes_max))).collect(),
+            complete_from: kept.transpose()?,
+        })
+    }
+
+    /// Counts the next summary. Returns the answer after the last one. This function blocks.
+    pub fn advance(&mut self, summaries: &Summaries) -> Result<Option<Statistics>, AuditError> {
+        let summary = summaries.get(&self.chain, self.next)?;
+        self.count(&summary);
+        self.next = summary.bounds.last + 1;
+        let is_past = summary.rows().last().is_some_and(|row| summary.time(row) >= self.query.to);
+        if !is_past && self.next <= self.chain.state.head.seq {
+            return Ok(None);
+        }
+        for (_, groups) in &mut self.groups {
+            groups.finish_pass(self.query.ranking, self.query.limit);
+        }
+        (self.next, self.is_first_pass) = (self.start, false);
+        Ok(self.groups.iter().all(|(_, groups)| groups.is_done()).then(|| self.answer()))
+    }
+
+    fn count(&mut self, summary: &Summary) {
+        let Some(rows) = self.matching(summary) else { return };
+        let counts = summary.counts();
+        let tally = |row: &Row| {
+            let at = summary.time(row);
+            Tally { counts: counts[counts_of(row)], first_at: at, last_at: at }
+        };
+        if self.is_first_pass {
+            self.fill_series(rows.iter().map(tally));
+        }
+        for (dimension, groups) in self.groups.iter_mut().filter(|(_, it)| !it.is_done()) {
+            // Rows are added up by the numbers of their keys, so that each key is looked up once.
+            let mut sums = vec![Tally::EMPTY; summary.keys(*dimension).count()];
+            for row in &rows {
+                sums[key_of(row, *dimension)].add(tally(row));
+            }
+            let keys = summary.keys(*dimension).zip(sums);
+            for (key, sum) in keys.filter(|(_, sum)| *sum != Tally::EMPTY) {
+                dimension.groups(key).for_each(|key| groups.add(key, sum));
+            }
+        }
+    }
+
+    /// Returns the rows in the period that pass the filters; `None` if the summary lacks the key of a filter.
+    fn matching(&self, summary: &Summary) -> Option<Vec<Row>> {
+        let period = self.query.from..self.query.to;
+        let mut rows = summary.rows_in(period, self.chain.state.head.seq).to_vec();
+        for (dimension, wanted) in &self.filters {
+            let number = summary.keys(*dimension).position(|key| key == wanted)?;
+            rows.retain(|row| key_of(row, *dimension) == number);
+        }
+        Some(rows)
+    }
+
+    /// Adds events of the period to their buckets. Their times ascend, which saves a division for each.
+    fn fill_series(&mut self, events: impl Iterator<Item = Tally>) {
+        let StatsQuery { from, interval_ms, .. } = self.query;
+        let (mut bucket, mut end) = (0, 0);
+        for event in events {
+            if event.first_at >= end {
+                bucket = (event.first_at - from) / interval_ms;
+                end = from + (bucket + 1) * interval_ms;
+            }
+            self.series[bucket as usize] += event.counts;
+        }
+    }
+
+    fn answer(&self) -> Statistics {
+        let of = |wanted| self.groups.iter().find(|(dimension, _)| *dimension == wanted);
+        let asked = self.query.group_by.and_then(of);
+        let groups = asked.into_iter().flat_map(|(dimension, groups)| {
+            groups.largest.iter().map(|(key, tally)| (dimension.text(key), *tally))
+        });
+        Statistics {
+            series: self.series.clone(),
+            groups: groups.collect(),
+            groups_total: asked.map_or(0, |(_, groups)| groups.total),
+            active_agents: of(Dimension::Agent).map_or(0, |(_, groups)| groups.requesting),
+            complete_from: self.complete_from,
+        }
+    }
+}
