@@ -9,9 +9,12 @@ use crate::{api::Code, config::spelling::nearest};
 /// If the code does not exist.
 pub fn run(code: Option<&str>) -> Result<(), Failure> {
     let Some(name) = code else { return print(&page()) };
-    let Some((code, remedy)) = codes().find(|(code, _)| code.name == name) else {
+    let spelt = name.to_lowercase().replace('-', "_");
+    let Some((code, remedy)) = codes().find(|(code, _)| code.name == spelt) else {
         let names = Code::ALL.iter().map(|code| code.name);
-        let hint = nearest(name, names).map(|name| format!(" Did you mean {name}?"));
+        let of_status = Code::ALL.iter().filter(|code| code.status.to_string() == name);
+        let near: Vec<_> = of_status.map(|code| code.name).chain(nearest(&spelt, names)).collect();
+        let hint = (!near.is_empty()).then(|| format!(" Did you mean {}?", near.join(" or ")));
         let message = format!(
             "there is no error code {name}.{} `authrai explain` lists all codes",
             hint.unwrap_or_default()

@@ -1,6 +1,6 @@
 //! Defines flags for the commands that are built at run time.
 
-use authrai_core::id::{Environment, OrgId, Tenant};
+use authrai_core::id::Environment;
 use clap::{Arg, ArgMatches};
 
 /// The variable with the file of additional certificates.
@@ -24,28 +24,20 @@ pub fn ca_file() -> Arg {
 /// Returns the flags with which an operator names an audit log.
 pub fn chain() -> [Arg; 2] {
     [
-        with_value("organization-id", "ID", "For an operator: the organisation whose log is meant")
-            .value_parser(|id: &str| id.parse::<OrgId>().map_err(|_| "not an organisation's id")),
+        with_value(
+            "organization-id",
+            "ORGANISATION",
+            "For an operator: whose log is meant, by name or id",
+        ),
         with_value("environment", "NAME", "Its environment [default: live]")
             .value_parser(Environment::ALL.map(Environment::as_str))
             .requires("organization-id"),
     ]
 }
 
-/// Returns the tenant that the flags of [`chain`] name.
-pub fn tenant(flags: &ArgMatches) -> Option<Tenant> {
+/// Returns the organisation, as it was typed, and the environment that the flags of [`chain`] name.
+pub fn tenant(flags: &ArgMatches) -> Option<(&str, Environment)> {
     let is_test = flags.get_one::<String>("environment").is_some_and(|name| name == "test");
     let environment = if is_test { Environment::Test } else { Environment::Live };
-    flags.get_one::<OrgId>("organization-id").map(|&org| Tenant { org, environment })
-}
-
-/// Returns the same as the query of a request; empty without these flags.
-pub fn chain_query(flags: &ArgMatches) -> Vec<(String, String)> {
-    let query = |Tenant { org, environment }| {
-        [
-            ("organization_id".into(), org.to_string()),
-            ("environment".into(), environment.to_string()),
-        ]
-    };
-    tenant(flags).into_iter().flat_map(query).collect()
+    flags.get_one::<String>("organization-id").map(|org| (org.as_str(), environment))
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::{Exit, Failure, cluster::operator::Target, flag::CA_FILE, http, print, remote::text};
+use super::{Exit, Failure, cluster::operator::Target, http, pasted, print, remote::text, times};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -13,8 +13,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// `authrai health`
 #[derive(Debug, Args)]
 pub struct Health {
-    /// Seconds to wait until the node is ready
-    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    /// How long to wait until the node is ready, such as 30s
+    #[arg(long, value_name = "DURATION", default_value_t = 0, value_parser = times::seconds)]
     wait: u64,
     /// Only ask whether the node can verify, as a load balancer should
     #[arg(long)]
@@ -37,15 +37,18 @@ pub async fn run(health: Health) -> Result<(), Failure> {
             "this command checks one node, and there are several URLs. Name one with --url";
         return Err(Failure::new(Exit::Usage, message));
     }
-    let url = format!("{}{node}{path}", if node.contains("://") { "" } else { "http://" });
-    let ca_file = std::env::var(CA_FILE).ok().filter(|_| !is_own_node);
+    let scheme = if node.contains("://") || node.starts_with(':') { "" } else { "http://" };
+    let url = pasted::node_urls(&format!("{scheme}{node}")) + path;
+    let ca_file = if is_own_node { None } else { health.target.access(Some(&node))?.ca_file };
     let client = http::client_with(&url, ca_file.as_deref(), |client| {
         client.timeout(TIMEOUT).tls_danger_accept_invalid_certs(is_own_node)
     })?;
-    let until = Instant::now() + Duration::from_secs(health.wait);
+    let started = Instant::now();
     loop {
         match check(&client, &url).await {
-            Err(_) if Instant::now() < until => tokio::time::sleep(PAUSE).await,
+            Err(_) if started.elapsed() < Duration::from_secs(health.wait) => {
+                tokio::time::sleep(PAUSE).await;
+            }
             Err(failure) => return Err(failure),
             Ok(()) => return print("ready\n"),
         }

@@ -15,7 +15,7 @@ use reqwest::{Certificate, Client, ClientBuilder, Response, redirect::Policy};
 use serde_json::Value;
 use url::Url;
 
-use super::{Exit, Failure, output::unreadable};
+use super::{Exit, Failure, output::unreadable, pasted};
 use crate::{
     outbound::{Fault, FetchError, fault},
     untrusted,
@@ -52,7 +52,7 @@ impl From<authrai_client::Error> for Failure {
         if let Some(cause) = source.and_then(|it| it.downcast_ref::<reqwest::Error>())
             && let Some(url) = cause.url()
         {
-            return no_answer(url.as_str().trim_end_matches('/'), cause);
+            return no_answer(&url.origin().ascii_serialization(), cause);
         }
         let exit = match error.kind() {
             _ if error.status().is_some_and(|status| status.is_client_error()) => Exit::Negative,
@@ -86,7 +86,13 @@ pub fn client_with(
     ca_file: Option<&str>,
     options: impl FnOnce(ClientBuilder) -> ClientBuilder,
 ) -> Result<Client, Failure> {
-    let wrong = |why: &str| Failure::new(Exit::Usage, format!("the URL {url} {why}"));
+    let wrong =
+        |why: &str| Failure::new(Exit::Usage, format!("the URL {} {why}", untrusted::quoted(url)));
+    if url.is_empty() {
+        let message =
+            "the URL is empty. Name a node with --url or AUTHRAI_URL, or unset that variable";
+        return Err(Failure::new(Exit::Usage, message));
+    }
     if !url.starts_with("http://") && !url.starts_with("https://") {
         // To add http:// could send the key over a network in plain text.
         return Err(wrong("must begin with http:// or https://"));
@@ -145,14 +151,28 @@ pub fn no_answer(url: &str, error: &reqwest::Error) -> Failure {
         }
         Fault::CertificateOfCa | Fault::BadCertificate => "Give the server another certificate",
         Fault::ClientCertificate => "The command line cannot send one; use curl with --cert",
-        Fault::NotTls | Fault::NotHttp => "Check the scheme and the port of the URL",
+        Fault::NotTls => {
+            "Check the scheme and the port: a node without a certificate needs http://"
+        }
+        Fault::NotHttp | Fault::Closed if url.starts_with("http://") => {
+            "Check the scheme and the port: a node with a certificate needs https://"
+        }
+        Fault::NotHttp => "Check the scheme and the port of the URL",
+        Fault::Refused if pasted::is_local(url) => {
+            "Check the port of the URL, and that the node runs: `authrai dev` starts one"
+        }
         _ if uses_proxy(url) => {
             "The request used a proxy: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY"
         }
         _ => "Check the URL, and that the node runs",
     };
-    let (cause, detail) = (fault::cause(fault), innermost(error));
-    Failure::new(Exit::Unavailable, format!("{url} does not answer: {cause} ({detail}). {remedy}"))
+    let detail = match fault {
+        // The system's words would only repeat the cause.
+        Fault::Refused | Fault::NotTls | Fault::NotHttp => String::new(),
+        _ => format!(" ({})", innermost(error)),
+    };
+    let cause = fault::cause(fault);
+    Failure::new(Exit::Unavailable, format!("{url} does not answer: {cause}{detail}. {remedy}"))
 }
 
 fn innermost(error: &reqwest::Error) -> String {

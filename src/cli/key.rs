@@ -1,10 +1,12 @@
 //! `authrai key`: generates keys offline.
 
+use std::io::{self, IsTerminal};
+
 use clap::{Subcommand, ValueEnum};
 
 use crate::secrets::{KeyKind, Secret};
 
-use super::{Failure, print};
+use super::{Failure, output, print};
 
 /// `authrai key`
 #[derive(Debug, Subcommand)]
@@ -36,5 +38,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Environment::Live => KeyKind::ApiLive,
         Environment::Test => KeyKind::ApiTest,
     };
+    if io::stdout().is_terminal() {
+        output::note(
+            "this key is only for `authrai dev --api-key`. `authrai key create` makes one for a node",
+        );
+    }
     print(&format!("{}\n", Secret::mint(kind).expose()))
 }

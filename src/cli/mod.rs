@@ -18,16 +18,18 @@ mod invocation;
 mod key;
 mod output;
 mod overrides;
+mod pasted;
 mod progress;
 mod remote;
 mod run;
 mod stopped;
 mod stopped_export;
+mod styled;
 mod suggestions;
+mod times;
 
 pub use exit::{Exit, Failure};
 
-use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -36,6 +38,7 @@ use clap_complete::{CompleteEnv, Shell};
 
 use output::print;
 use overrides::{NodeFlags, Overrides};
+use suggestions::Stop;
 
 /// Identity and short-lived tokens for AI agents.
 #[derive(Debug, Parser)]
@@ -59,7 +62,7 @@ Examples:
   authrai serve --config authrai.toml             run a node of the cluster
   authrai login http://127.0.0.1:8080             store the key for the commands below
   authrai agent create crawler --owner search     register an agent
-  authrai token issue AGENT --scope db.read       issue a token to it
+  authrai token issue crawler --scope db.read     issue a token to it
 
 `authrai COMMAND --help` describes a command. `authrai --help` lists the exit codes.";
 
@@ -87,6 +90,7 @@ API key and the operator key are shown at the first start.
 
 Examples:
   authrai dev
+  authrai dev --demo                                  with an invented company at work
   authrai dev --listen 127.0.0.1:9000 --data-dir /tmp/authrai
   authrai dev --api-key \"$(authrai key generate)\"     with a fixed key, for CI")]
     Dev(run::dev::Dev),
@@ -110,7 +114,7 @@ Examples:
     Config(config::Command),
     /// Ask a node whether it is ready; exits with 0 if so
     Health(health::Health),
-    /// Generate keys
+    /// Create, rotate and delete API keys
     #[command(subcommand)]
     Key(key::Command),
     /// Explain an error code of the API, and say what to do
@@ -153,10 +157,10 @@ pub fn run() -> ExitCode {
     // while that file is out of date.
     let is_local = first.is_some_and(|word| matches!(word.as_str(), "dev" | "serve" | "openapi"));
     let program = if is_local { Cli::command() } else { command() };
-    let matches = match program.clone().try_get_matches() {
+    let matches = match suggestions::parse(&program) {
         Ok(matches) => matches,
-        Err(error) => {
-            let error = suggestions::completed(error, &program);
+        Err(Stop::Mistake(failure)) => return report(Err(failure)),
+        Err(Stop::Clap(error)) => {
             // Standard error can be closed; the exit code still shows the result.
             let _ = error.print();
             return ExitCode::from(if error.use_stderr() { Exit::Usage as u8 } else { 0 });
@@ -200,10 +204,7 @@ fn report(result: Result<(), Failure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(Failure { exit, message }) => {
-            output::within_timeout(move || {
-                // Standard error can be closed; the exit code still shows the result.
-                let _ = writeln!(io::stderr(), "authrai: {}", crate::untrusted::harmless(&message));
-            });
+            output::within_timeout(move || output::note(&message));
             ExitCode::from(exit as u8)
         }
     }

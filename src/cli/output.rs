@@ -6,12 +6,13 @@ use std::{
     fs::{File, Permissions},
     io::{self, BufReader, Write},
     os::unix::fs::PermissionsExt,
-    path::Path,
+    path::{Path, PathBuf},
     sync::mpsc,
     thread,
     time::Duration,
 };
 
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use indicatif::ProgressBarIter;
 use tempfile::NamedTempFile;
 
@@ -54,12 +55,30 @@ pub fn draft(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<NamedTempFile> 
 
 /// Returns the failure for a file that cannot be read.
 pub fn unreadable(name: &dyn Display, error: &io::Error) -> Failure {
-    Failure::new(Exit::NoInput, format!("cannot read {name}: {error}"))
+    let here = std::env::current_dir().ok().filter(|_| error.kind() == io::ErrorKind::NotFound);
+    let remedy =
+        here.map(|here| format!(". Check the path; the working directory is {}", here.display()));
+    Failure::new(
+        Exit::NoInput,
+        format!("cannot read {name}: {error}{}", remedy.unwrap_or_default()),
+    )
 }
 
 /// Returns the failure for a file or a directory that cannot be written.
 pub fn unwritable(path: &Path, error: &io::Error) -> Failure {
-    Failure::new(Exit::CannotCreate, format!("cannot write {}: {error}", path.display()))
+    let why = match error.kind() {
+        io::ErrorKind::NotFound => "its directory does not exist. Create it first".to_owned(),
+        _ => error.to_string(),
+    };
+    Failure::new(Exit::CannotCreate, format!("cannot write {}: {why}", path.display()))
+}
+
+/// Returns the parser for the name of a file that a command writes, which cannot be standard output.
+pub fn new_file() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| match path.as_os_str() == "-" {
+        true => Err("this command cannot write to standard output. Name a file"),
+        false => Ok(path),
+    })
 }
 
 /// Returns a number with a noun whose plural ends in `s`: `1 agent`, `2 agents`.
@@ -82,6 +101,20 @@ pub fn within_timeout<T: Send + 'static>(write: impl FnOnce() -> T + Send + 'sta
     end.recv_timeout(Duration::from_millis(OUTPUT_PATIENCE_MS)).ok()
 }
 
+/// Writes `text` to standard output for a node, which keeps running if it cannot. `what` names the text in the log.
+pub fn show(what: &str, text: String) {
+    match within_timeout(move || print(&text)) {
+        Some(Ok(())) => {}
+        Some(Err(failure)) => tracing::warn!(error = %failure.message, "{what} cannot be shown"),
+        None => tracing::warn!("{what} are not shown yet: nothing reads standard output"),
+    }
+}
+
+/// Tells the user something beside the result, on standard error, which can be closed.
+pub fn note(text: &str) {
+    let _ = writeln!(io::stderr(), "authrai: {}", untrusted::harmless(text));
+}
+
 /// Writes a secret that can be shown only once to standard output.
 ///
 /// # Errors
@@ -102,11 +135,18 @@ pub fn print_once(text: &str) -> Result<(), String> {
 /// # Errors
 /// If standard output cannot be written for another reason.
 pub fn print(text: &str) -> Result<(), Failure> {
+    pass_on(&untrusted::harmless(text)).map(drop)
+}
+
+/// As [`print`], for text that is already safe, and whose only control characters are colours. Returns whether
+/// standard output still has a reader.
+pub(super) fn pass_on(text: &str) -> Result<bool, Failure> {
     let mut out = io::stdout().lock();
-    match out.write_all(untrusted::harmless(text).as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
+        Err(error) => {
             Err(Failure::new(Exit::Io, format!("cannot write to standard output: {error}")))
         }
-        _ => Ok(()),
     }
 }

@@ -7,13 +7,18 @@ use std::{
     sync::Arc,
 };
 
-use authrai_core::{audit::ChainState, id::Tenant};
+use authrai_core::{
+    audit::ChainState,
+    id::{Environment, Tenant},
+};
 use clap::{Arg, ArgMatches, value_parser};
+use serde_json::json;
 use tempfile::NamedTempFile;
 
 use super::{
     Exit, Failure, flag,
     output::{counted, print, unwritable},
+    remote::among,
     stopped::{Stopped, folder_of},
 };
 use crate::audit::{AuditError, Export, Format};
@@ -33,7 +38,7 @@ pub fn data_dir_flag() -> Arg {
 /// If a node runs in the directory, its data cannot be read, or a file cannot be written.
 pub fn run(data_dir: &Path, out: &Path, format: Format, flags: &ArgMatches) -> Result<(), Failure> {
     let stopped = Stopped::open(data_dir, folder_of(out), Vec::new())?;
-    let named = flag::tenant(flags);
+    let named = flag::tenant(flags).map(|named| tenant(&stopped, named)).transpose()?;
     let chains = &stopped.node.machine().state().chains;
     if Format::of_file(out).is_some() || named.is_some() {
         export(&stopped, named.unwrap_or(Tenant::SYSTEM), format, out)?;
@@ -48,6 +53,16 @@ pub fn run(data_dir: &Path, out: &Path, format: Format, flags: &ArgMatches) -> R
         }
     }
     print(&format!("\n{}", stopped.reach()))
+}
+
+/// Returns the tenant for the name or the id of an organisation.
+fn tenant(stopped: &Stopped, (given, environment): (&str, Environment)) -> Result<Tenant, Failure> {
+    let all = stopped.node.machine().state().organizations.values();
+    let all: Vec<_> = all.map(|it| json!({"id": it.id.to_string(), "name": it.name})).collect();
+    let org = among("organisation", &all, given)?.parse().map_err(|_| {
+        Failure::new(Exit::Usage, "--organization-id needs the name or the id of an organisation")
+    })?;
+    Ok(Tenant { org, environment })
 }
 
 /// Writes `file` completely or not at all.

@@ -37,6 +37,7 @@ const ORDER: &[(&str, &str)] = &[
     ("updatePolicy", "createPolicy"),
     ("simulatePolicies", ""),
     ("replayPolicies", ""),
+    ("searchSecret", ""),
     ("applyPolicies", ""),
     ("updateSettings", ""),
     ("denyApproval", "requestApproval"),

@@ -272,6 +272,8 @@ async fn a_key_reads_only_its_own_chain() {
 pub struct Stream {
     bytes: BoxStream<'static, reqwest::Result<axum::body::Bytes>>,
     text: String,
+    /// The data of the latest message `names`.
+    pub names: Value,
 }
 
 impl Stream {
@@ -283,7 +285,8 @@ impl Stream {
         let response = request.send().await.expect("an answer");
         assert_eq!(response.status(), 200);
         assert_eq!(response.headers()["content-type"], "text/event-stream");
-        let mut stream = Self { bytes: response.bytes_stream().boxed(), text: String::new() };
+        let bytes = response.bytes_stream().boxed();
+        let mut stream = Self { bytes, text: String::new(), names: Value::Null };
         let greeting = stream.block().await.expect("the first block");
         assert!(greeting.starts_with(": after "), "{greeting}");
         stream
@@ -313,6 +316,11 @@ impl Stream {
             let Some(data) = field("data") else { continue };
             let id = field("id").and_then(|id| id.parse().ok()).unwrap_or_default();
             let event = field("event").unwrap_or_default().to_owned();
+            if event == "names" {
+                assert_eq!(field("id"), None, "names must not move the position");
+                self.names = serde_json::from_str(data).expect("JSON");
+                continue;
+            }
             return Some((id, event, serde_json::from_str(data).expect("JSON")));
         }
     }
@@ -439,8 +447,13 @@ async fn caller_of_damaged(node: &TestNode, seq: u64) -> Caller {
     let views = Views::default();
     let view = node.server().app().views.without_lease();
     views.publish(View { index: view.index, state: view.state.clone() });
-    let audit = AuditLog::new(Arc::new(Damaged { journal, seq }), views, [0; 16]);
-    let app = App::from(Parts { audit, ..Parts::clone(node.server().app()) });
+    let audit = AuditLog::new(Arc::new(Damaged { journal, seq }), views, [0; 16], node.folder());
+    caller_of(node, Parts { audit, ..Parts::clone(node.server().app()) }).await
+}
+
+/// Serves the API of `node` with other parts.
+pub async fn caller_of(node: &TestNode, parts: Parts) -> Caller {
+    let app = App::from(parts);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address: SocketAddr = listener.local_addr().expect("an address");
     tokio::spawn(axum::serve(listener, api::router(app)).into_future());

@@ -199,7 +199,7 @@ async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     gone.get("/v1/agents").await.expect_problem(403, "api_key_suspended");
     let request = json!({"agent_id": agent, "scope": ["a"]});
     api.post("/v1/tokens", &request).await.expect_problem(409, "agent_suspended");
-    ask(&["backup", "lift", "--agent", &agent]);
+    ask(&["backup", "lift", "--agent", "a"]);
     let (new_token, _) = api.token(&agent, &["a"]).await;
     let request = json!({"agent_id": gone_agent, "scope": ["a"]});
     api.post("/v1/tokens", &request).await.expect_problem(409, "agent_suspended");

@@ -139,7 +139,7 @@ async fn keys_of_both_environments_read_the_plan_and_only_live_keys_change_it() 
     {
         let recorded = node.api.events(event).await;
         assert_eq!(recorded.len(), 1, "{event} must occur once in the live chain");
-        assert_fields(&recorded[0]["data"], json!({"from": from, "to": to}));
+        assert_fields(&recorded[0]["data"], json!({"changes": {"plan": {"from": from, "to": to}}}));
     }
     node.stop().await;
 }

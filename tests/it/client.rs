@@ -332,7 +332,8 @@ async fn the_command_line_works_while_the_leader_hangs_and_after_it_was_killed()
     let create = ["agent", "create", "a", "--owner", "o", "--allowed-scope", "a,b"];
     let created = run(&admin, &create).await;
     let pairs = created.split("export ").skip(1).flat_map(str::split_whitespace);
-    let pairs = pairs.filter_map(|pair| pair.split_once('='));
+    let secret = ("AUTHRAI_CLIENT_SECRET", created.lines().last().expect("a secret key"));
+    let pairs = pairs.filter_map(|pair| pair.split_once('=')).chain([secret]);
     let variables: Vec<_> = pairs.map(|(name, value)| (name.into(), value.into())).collect();
     assert!(variables.contains(&("AUTHRAI_ISSUER".into(), text(&info, "issuer"))), "{created}");
 

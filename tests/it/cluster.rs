@@ -410,6 +410,11 @@ async fn a_learner_verifies_exactly_and_forwards_writes() {
         through.post("/v1/tokens/revoke", &json!({"token_id": id})).await.expect(200);
         assert_eq!(api.verdict(&token).await, "revoked");
     }
+    // Each node counts from its own audit log.
+    for node in 0..4 {
+        let stats = caller(&info, node, "api_key").get("/v1/stats").await.expect(200);
+        assert_eq!(stats["totals"], json!({"issued": 21, "denied": 0, "revoked": 20}));
+    }
     // The leader counts the waits of revokes, and each node reports its own lease.
     let leads = leader(&operator).await.expect("a leader");
     let leading = caller(&info, leads, "api_key");

@@ -54,7 +54,9 @@ pub fn assert_fields(value: &Value, expected: Value) {
 /// Returns an HTTP client with the settings of a typical service.
 pub fn client() -> Client {
     authrai::server::install_crypto_provider();
-    Client::builder().timeout(TIMEOUT).build().expect("a client")
+    // A request would fail on an idle connection that the node is just closing.
+    let idle = Duration::from_secs(authrai::limits::connections::HEADER_READ_TIMEOUT_S / 2);
+    Client::builder().timeout(TIMEOUT).pool_idle_timeout(idle).build().expect("a client")
 }
 
 /// A response.
@@ -284,6 +286,7 @@ impl TestNode {
         let folder = tempfile::tempdir().expect("a folder");
         let (server, config) = open(folder.path(), settings).await;
         let options = DevSetup {
+            organization: "development",
             api_key: None,
             plans: &config.plans.offered.0,
             plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),

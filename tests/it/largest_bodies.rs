@@ -66,6 +66,7 @@ fn case(route: &str) -> Option<Case> {
         | "POST /v1/people"
         | "POST /v1/domains"
         | "POST /v1/policies"
+        | "POST /v1/search"
         | "PATCH /v1/settings"
         | "POST /v1/tokens/consume"
         | "POST /v1/tokens/verify"
@@ -335,8 +336,10 @@ async fn all_items(callers: &Callers) -> Vec<Value> {
     ] {
         let mut page = get_with_lease(caller, &format!("/v1/{list}?limit=100")).await.expect(200);
         for item in page["data"].as_array_mut().expect("a list") {
-            // This field is updated some time after the use.
-            item.as_object_mut().expect("an object").remove("last_used_at");
+            // The node updates these by itself, some time after a use or a delivery.
+            for field in ["last_used_at", "failing_since", "last_error"] {
+                item.as_object_mut().expect("an object").remove(field);
+            }
         }
         assert!(page["data"].as_array().is_some_and(|items| items.len() >= FILLS.len()), "{list}");
         all.push(page);

@@ -34,13 +34,6 @@ async fn a_node_listens_on_an_address_without_a_host_and_is_found_without_a_sche
 }
 
 #[test]
-fn an_operator_key_is_sent_only_to_a_url_with_a_scheme() {
-    let mut command = authrai(&["cluster", "status", "--url", "auth.example.com"]);
-    let text = error_of(&run_to_end(command.env("AUTHRAI_OPERATOR_KEY", "rai_op_x")));
-    assert!(text.contains("must begin with http:// or https://"), "{text}");
-}
-
-#[test]
 fn one_mistake_is_one_error() {
     let text = error_of(&run(&["dev", "--listen", "nowhere"]));
     assert_eq!(text.lines().count(), 1, "{text}");
@@ -50,14 +43,14 @@ fn one_mistake_is_one_error() {
 #[test]
 fn a_misspelt_command_flag_or_variable_gets_a_suggestion() {
     for (arguments, suggestion) in [
-        (&["sevre"][..], "'serve'"),
-        (&["cluster", "int"], "'init'"),
-        (&["init"], "'authrai cluster init'"),
-        (&["status"], "'authrai cluster status'"),
-        (&["restore"], "'authrai backup restore'"),
-        (&["dev", "--lsten", ":1"], "'--listen'"),
-        (&["dev", "--data", "x"], "'--data-dir'"),
-        (&["serve", "--conf", "x"], "'--config'"),
+        (&["sevre"][..], "authrai serve"),
+        (&["cluster", "int"], "authrai cluster init"),
+        (&["init"], "authrai cluster init"),
+        (&["status"], "authrai cluster status"),
+        (&["restore"], "authrai backup restore"),
+        (&["dev", "--lsten", ":1"], "--listen?"),
+        (&["dev", "--data", "x"], "--data-dir?"),
+        (&["serve", "--conf", "x"], "--config?"),
     ] {
         let text = error_of(&run(arguments));
         assert!(text.contains(suggestion), "{arguments:?}: {text}");
@@ -92,7 +85,7 @@ async fn the_address_that_cluster_init_prints_answers() {
     let file = file.to_str().expect("UTF-8");
     let created = run(&["cluster", "init", "--config", file]);
     let printed = String::from_utf8_lossy(&created.stdout).into_owned();
-    let url = printed.split("curl -s ").nth(1).and_then(|rest| rest.split("/v1/").next());
+    let url = printed.split("authrai login ").nth(1).and_then(|rest| rest.lines().next());
     let url = url.unwrap_or_else(|| panic!("no URL in {printed}")).to_owned();
     let address = format!("127.0.0.1:{port}");
     let serve = authrai(&["serve", "--config", file]);

@@ -187,11 +187,15 @@ async fn the_command_line_pages_by_id_and_shows_the_newest_events_first() {
     let [a, b, c] =
         [node.api.agent("a").await, node.api.agent("b").await, node.api.agent("c").await];
     let first = user.get(&["agent", "list", "--limit", "2"]).await;
-    assert!(first.contains(&format!("2 of 3; more: --starting-after {b}")), "{first}");
+    assert!(
+        first.contains(&format!("2 of 3. For more, add --all or --starting-after={b}")),
+        "{first}"
+    );
     assert_eq!(user.get(&["agent", "list", "-q", "--starting-after", &b]).await, a);
     let all = user.get(&["agent", "list", "-q", "--limit", "1", "--all"]).await;
     assert_eq!(all, format!("{c}\n{b}\n{a}"));
-    assert!(user.get(&["audit", "list", "--limit", "1"]).await.contains(&c));
-    assert!(!user.get(&["audit", "list", "--limit", "1", "--order", "asc"]).await.contains(&c));
+    let newest = ["audit", "list", "--limit", "1", "-o", "json"];
+    assert!(user.get(&newest).await.contains(&c));
+    assert!(!user.get(&[&newest[..], &["--order", "asc"]].concat()).await.contains(&c));
     node.stop().await;
 }

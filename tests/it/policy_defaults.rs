@@ -88,7 +88,8 @@ async fn each_environment_has_its_own_settings() {
     node.api.patch("/v1/settings", &json!({"registered_resources_only": true})).await.expect(200);
     assert_eq!(ask(&node.api, &agent, &form).await["error"], "invalid_target");
     let event = node.api.newest("settings.updated").await;
-    assert_eq!(event["data"], json!({"environment": "live", "registered_resources_only": true}));
+    let changes = json!({"registered_resources_only": {"from": false, "to": true}});
+    assert_eq!(event["data"], json!({"environment": "live", "changes": changes}));
     node.stop().await;
 }
 

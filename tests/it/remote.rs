@@ -85,7 +85,7 @@ async fn an_agent_gets_and_loses_a_token_from_the_command_line() {
 
     let invalid = user.run(&["agent", "create", " ", "--owner", "x"]).await;
     assert_eq!(invalid.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&invalid.stderr).contains("\n  name: "));
+    assert!(String::from_utf8_lossy(&invalid.stderr).contains("\n  NAME: "));
     let export = user.path("audit.json");
     let said = user.get(&["audit", "export", &export]).await;
     let check = said.rsplit("authrai ").next().expect("the next command");
@@ -105,8 +105,12 @@ async fn the_commands_of_operators_use_the_stored_key() {
     let node = TestNode::start().await;
     let user = User::log_in(&node.api.url, node.operator.key.as_deref().expect("a key")).await;
     assert!(user.get(&["cluster", "status"]).await.contains("leader 1"));
+    assert!(user.get(&["cluster", "status", "--context", "default"]).await.contains("leader 1"));
+    assert_eq!(user.get(&["health", "--context", "default"]).await, "ready");
     assert!(user.get(&["cluster", "operator-keys"]).await.contains("rai_op_"));
     let organization = user.get(&["org", "create", "Acme", "-q"]).await;
+    let log = user.get(&["audit", "checkpoint", "--organization-id", "Acme"]).await;
+    assert!(log.contains(&organization), "{log}");
     user.get(&["org", "delete", &organization]).await;
     assert!(user.get(&["org", "get", &organization]).await.contains("deleted"));
     node.stop().await;

@@ -16,6 +16,21 @@ async fn send(caller: &Caller, method: Method, path: &str, headers: &[(&str, &st
 }
 
 #[tokio::test]
+async fn every_address_of_the_dashboard_gets_its_start_page_unless_it_names_an_asset() {
+    let node = TestNode::start().await;
+    let nobody = node.api.with_key(None);
+    for path in
+        ["", "/?environment=test", "/services/https%3A%2F%2Fa.example%2Fb.js", "/agents/%FF"]
+    {
+        let page = nobody.get(&format!("/dashboard{path}")).await;
+        let kind = page.header("content-type");
+        assert_eq!((page.status.as_u16(), kind), (200, Some("text/html; charset=utf-8")), "{path}");
+    }
+    assert_eq!(nobody.get("/dashboard/assets/of-another-version.js").await.status, 404);
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_session_has_the_rights_of_its_key_and_ends_with_it() {
     let node = TestNode::start().await;
     let nobody = node.api.with_key(None);

@@ -109,7 +109,8 @@ async fn a_killed_node_yields_every_acknowledged_write_and_stays_unchanged() {
     for _ in 0..10 {
         api.agent("a;=1+2;b").await;
     }
-    let org = api.get("/v1/session").await.expect(200)["organization_id"].clone();
+    let session = api.get("/v1/session").await.expect(200);
+    let [org, name] = ["organization_id", "organization_name"].map(|field| &session[field]);
     let (org, before) = (org.as_str().expect("an id"), events(&api).await);
     node.kill();
 
@@ -119,7 +120,7 @@ async fn a_killed_node_yields_every_acknowledged_write_and_stays_unchanged() {
     place.read(EXPORT, "logs", &[], 0);
     let exported = fs::read(place.path(&format!("logs/{org}-live.json"))).expect("an export");
     assert_eq!(serde_json::from_slice::<Vec<Value>>(&exported).expect("JSON"), before);
-    place.read(EXPORT, "audit.csv", &["--organization-id", org], 0);
+    place.read(EXPORT, "audit.csv", &["--organization-id", name.as_str().expect("a name")], 0);
     let (csv, head) = (place.path("audit.csv"), &before.last().expect("an event")["hash"]);
     ended(&run(&["audit", "verify", &csv, "--head", head.as_str().expect("a hash")], ""), 0);
     assert!(!fs::read_to_string(csv).expect("text").contains(";="), "a formula");

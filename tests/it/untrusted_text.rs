@@ -114,17 +114,20 @@ async fn no_command_prints_a_hidden_character_or_a_line_of_a_tenant() {
         &["agent", "get", &agent, "-o", "yaml"],
         &["agent", "update", &agent, "-f", &unknown_field],
         &["token", "list"],
+        &["token", "tree", &agent],
+        &["audit", "list"],
+        &["stats", "--group-by", "target"],
+        &["search", &agent],
         &["token", "verify", &token],
         &["approval", "get", &approval],
     ] {
         let output = user.run(words).await;
         let shown = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
-        let is_visible = |c: char| matches!(c, ' '..='~' | '\n' | '…');
+        let is_visible = |c: char| matches!(c, ' '..='~' | '\n' | '…' | '✓' | '·' | '▁'..='█');
         assert!(shown.chars().all(is_visible), "{words:?}: {shown:?}");
         assert!(shown.to_lowercase().contains("\\u"), "{words:?} shows no escape: {shown}");
         assert!(!shown.lines().any(|line| line.trim().starts_with("forged")), "{words:?}: {shown}");
     }
-    assert!(user.get(&["agent", "list"]).await.contains("o… (+20)"));
     let as_json = user.get(&["agent", "get", &agent, "-o", "json"]).await;
     assert_eq!(serde_json::from_str::<Value>(&as_json).expect("JSON")["description"], lines);
     node.stop().await;

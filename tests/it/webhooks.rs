@@ -175,12 +175,18 @@ async fn a_failed_delivery_is_retried_with_the_same_id_and_its_response_is_store
     assert_fields(&failed, stored);
     assert_fields(&failed, json!({"status": "pending", "error": "bad_status"}));
     assert!(failed["next_attempt_at"].is_string());
+    let health = async || node.api.get(&format!("/v1/webhooks/{webhook}")).await.expect(200);
+    let failing = health().await;
+    assert_eq!(failing["last_error"], "the server answered with the status 500");
     until_true("a second attempt", async || receiver.arrived().len() >= 2).await;
+    let listed = node.api.get("/v1/webhooks").await.expect(200);
+    assert_eq!(listed["data"][0]["failing_since"], text(&failing, "failing_since"));
     receiver.answer_with(Reply::status(200));
     let delivered = delivery_with(&node.api, &webhook, "delivered").await;
     let arrived = receiver.arrived();
     let expected = json!({"id": failed["id"], "response_body": null, "attempts": arrived.len()});
     assert_fields(&delivered, expected);
+    assert_fields(&health().await, json!({"failing_since": null, "last_error": null}));
     assert_eq!(receiver.ids().len(), 1, "every attempt must have the same id");
     assert!(arrived.iter().all(|one| one.raw == arrived[0].raw && one.is_signed_with(&secret)));
     node.stop().await;

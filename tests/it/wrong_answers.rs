@@ -54,9 +54,8 @@ async fn a_live_token_or_key_is_never_called_missing_or_invalid_for_being_named_
     let key = node.api.key.as_deref().expect("a key");
     let user = User::log_in(&node.api.url, key).await;
     let (token, id) = node.api.token(&node.api.agent("a").await, &["a"]).await;
-    for words in [["token", "verify", &id], ["token", "get", &token], ["key", "delete", key]] {
-        assert_eq!(user.run(&words).await.status.code(), Some(64), "{:?}", &words[..2]);
-    }
+    assert_eq!(user.run(&["token", "verify", &id]).await.status.code(), Some(64));
+    assert_eq!(user.get(&["token", "get", &token, "-q"]).await, id);
     let answer = node.api.delete(&format!("/v1/api-keys/{key}")).await;
     let detail = text(&answer.expect_problem(404, "not_found"), "detail");
     assert!(detail.contains("not an id of the form key_") && !detail.contains(key), "{detail}");

@@ -191,7 +191,7 @@ def test_events_show_the_thumbprints_of_keys_and_no_query_of_a_url(node):
     assert "hidden" not in log.text and log.text.count("https://a.example/x") == 8
     data = {event["event"]: event["data"] for event in log.json()["data"]}
     expected = [{"kid": key["kid"], "thumbprint": import_key(key).thumbprint()} for key in keys]
-    assert data["trusted_issuer.updated"]["jwks"] == data["agent.created"]["jwks"] == expected
+    assert data["trusted_issuer.updated"]["changes"]["jwks"]["to"] == data["agent.created"]["jwks"] == expected
     for event, shown in (("agent.created", agent), ("agent.key_rotated", rotated)):
         own = import_key({"kty": "OKP", "crv": "Ed25519", "x": shown["public_key"]})
         assert data[event]["key_thumbprint"] == own.thumbprint()

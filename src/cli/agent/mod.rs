@@ -5,7 +5,7 @@
 
 mod cache;
 
-use std::{io, time::Duration};
+use std::time::Duration;
 
 use authrai_client::{Agent, Identity, Request, Transport};
 use authrai_token::json;
@@ -13,11 +13,13 @@ use clap::{ArgAction, ArgMatches, Command};
 use serde_json::{Value, json};
 
 use self::cache::Cache;
-use super::{Exit, Failure, flag, http, output::print};
+use super::{Exit, Failure, flag, http, output::print, pasted, remote, times};
 use crate::{limits::verification::DETAILS_JSON, untrusted::word};
 
 /// How long a kept token is checked. After that it is printed, because no node could replace it.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
+const WITH_API_KEY: &str = "With an API key, `authrai token issue AGENT` issues a token.";
 
 const ENVIRONMENT: &str = "\
 The agent proves its identity with one of these:
@@ -60,15 +62,19 @@ fn with_request(command: Command) -> Command {
     let issuer = "Issuer of the agent's tokens [default: the first URL]";
     let url = "URLs of the nodes, separated by commas [default: the origin of the issuer]";
     let scope = flag::with_value("scope", "SCOPE", "Scopes, separated by commas; repeatable");
-    let ttl = flag::with_value("ttl", "SECONDS", "Lifetime of the token");
+    let ttl = flag::with_value("ttl", "DURATION", "Lifetime of the token, such as 90s or 1h");
     let format = flag::with_value("format", "FORMAT", "Format of the output");
     command
         .arg(flag::with_value("issuer", "URL", issuer).env("AUTHRAI_ISSUER"))
         .arg(flag::with_value("url", "URL", url).env("AUTHRAI_URL"))
         .arg(flag::with_value("resource", "URL", "Service for which the token is intended"))
         .arg(scope.action(ArgAction::Append).value_delimiter(','))
-        .arg(ttl.value_parser(clap::value_parser!(u64)))
-        .arg(flag::with_value("may-act", "AGENT", "Agent that can exchange the token"))
+        .arg(ttl.value_parser(times::seconds))
+        .arg(flag::with_value(
+            "may-act",
+            "AGENT",
+            "Agent that can exchange the token; a name needs an API key",
+        ))
         .arg(flag::with_value(
             "authorization-details",
             "JSON",
@@ -87,21 +93,18 @@ fn with_request(command: Command) -> Command {
 /// If the agent gets no token.
 pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
     let (transport, issuer) = connect(flags)?;
-    let identity = Identity::from_env()?;
+    let identity = identity()?;
+    let helper = helper(flags).await?;
     // A token for one action is of no use later, and its details can be personal data.
     let is_bound = flags.get_flag("single-use") || flags.contains_id("authorization-details");
-    let parameters = json!([
-        scope(flags),
-        text(flags, "resource"),
-        text(flags, "may-act"),
-        flags.get_one::<u64>("ttl")
-    ]);
+    let parameters =
+        json!([scope(flags), text(flags, "resource"), helper, flags.get_one::<u64>("ttl")]);
     let cache = (!is_bound).then(|| Cache::of(&issuer, &identity, &parameters)).flatten();
     let kept = cache.as_ref().filter(|_| !flags.get_flag("no-cache")).and_then(Cache::read);
     let answer = match kept {
         Some(answer) if !is_refused(&transport, &answer).await => answer,
         _ => {
-            let answer = ask(Agent::new(transport, &issuer, identity)?, flags).await?;
+            let answer = ask(Agent::new(transport, &issuer, identity)?, helper, flags).await?;
             if let Some(cache) = cache {
                 cache.write(&answer);
             }
@@ -117,14 +120,30 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
 ///
 /// If the token cannot be exchanged.
 pub async fn delegate(flags: &ArgMatches) -> Result<(), Failure> {
-    let subject = match text(flags, "subject-token").unwrap_or_default() {
-        "-" => io::read_to_string(io::stdin())
-            .map_err(|error| super::output::unreadable(&"standard input", &error))?,
-        token => token.to_owned(),
-    };
+    let subject = pasted::secret_or_input(text(flags, "subject-token").unwrap_or_default())?;
     let (transport, issuer) = connect(flags)?;
-    let agent = Agent::new(transport, &issuer, Identity::from_env()?)?;
-    show(&ask(agent.acting_for(&subject), flags).await?, flags)
+    let agent = Agent::new(transport, &issuer, identity()?)?;
+    show(&ask(agent.acting_for(&subject), helper(flags).await?, flags).await?, flags)
+}
+
+/// Returns the identity that the environment gives.
+fn identity() -> Result<Identity, Failure> {
+    let is_name = |id: String| !id.is_empty() && !id.starts_with("agent_") && !id.contains("://");
+    if std::env::var("AUTHRAI_CLIENT_ID").is_ok_and(is_name) {
+        let message =
+            "AUTHRAI_CLIENT_ID must be the id of the agent, which `authrai agent list` shows";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    Identity::from_env().map_err(|error| {
+        let Failure { exit, message } = error.into();
+        Failure::new(exit, format!("{message}\n{WITH_API_KEY}"))
+    })
+}
+
+/// Returns the id of the agent that `--may-act` names.
+async fn helper(flags: &ArgMatches) -> Result<Option<String>, Failure> {
+    let Some(given) = text(flags, "may-act") else { return Ok(None) };
+    remote::id_of_agent(flags, given).await.map(Some)
 }
 
 fn text<'a>(flags: &'a ArgMatches, name: &str) -> Option<&'a str> {
@@ -137,16 +156,17 @@ fn scope(flags: &ArgMatches) -> String {
 
 /// Returns the way to the nodes, and the issuer.
 fn connect(flags: &ArgMatches) -> Result<(Transport, String), Failure> {
-    let [urls, issuer] =
-        ["url", "issuer"].map(|name| text(flags, name).filter(|it| !it.is_empty()));
+    let [urls, issuer] = ["url", "issuer"]
+        .map(|name| text(flags, name).filter(|it| !it.is_empty()).map(pasted::node_urls));
+    let (urls, issuer) = (urls.as_deref(), issuer.as_deref());
     let issuer = issuer.or_else(|| urls?.split(',').next()).ok_or_else(|| {
-        let message = "there is no issuer. Set AUTHRAI_ISSUER to the URL that `authrai login` shows. \
-                       For the commands on all tokens, see: authrai token --help";
-        Failure::new(Exit::Usage, message)
+        let message =
+            "there is no issuer. Set AUTHRAI_ISSUER to the URL that `authrai whoami` shows";
+        Failure::new(Exit::Usage, format!("{message}\n{WITH_API_KEY}"))
     })?;
     let cluster = issuer.split("/o/").next().unwrap_or_default();
     let transport = http::transport(urls.unwrap_or(cluster), text(flags, "ca-file"))?;
-    Ok((transport, issuer.trim_end_matches('/').to_owned()))
+    Ok((transport, issuer.to_owned()))
 }
 
 /// Returns whether the cluster says that a kept token is no longer valid.
@@ -157,19 +177,24 @@ async fn is_refused(transport: &Transport, answer: &Value) -> bool {
 }
 
 /// Requests the token that the flags describe, and returns the answer of the token endpoint.
-async fn ask(agent: Agent, flags: &ArgMatches) -> Result<Value, Failure> {
+async fn ask(agent: Agent, helper: Option<String>, flags: &ArgMatches) -> Result<Value, Failure> {
     let agent = agent.on_approval(|approval| {
         eprintln!("Waiting for a person: authrai approval approve {}", word(&approval.id));
         eprintln!("They can also open {}", word(&approval.url));
     });
     let mut request = agent.token(&scope(flags)).wait(!flags.get_flag("no-wait"));
     if let Some(resource) = text(flags, "resource") {
+        if !resource.contains(':') {
+            let message = "--resource must be the whole URL of the service, as in \
+                           https://mcp.example.com/mcp. `authrai resource list` shows it";
+            return Err(Failure::new(Exit::Usage, message));
+        }
         request = request.resource(resource);
     }
     if let Some(ttl) = flags.get_one::<u64>("ttl") {
         request = request.ttl(Duration::from_secs(*ttl));
     }
-    if let Some(helper) = text(flags, "may-act") {
+    if let Some(helper) = &helper {
         request = request.may_act(helper);
     }
     if let Some(details) = text(flags, "authorization-details") {
@@ -193,7 +218,10 @@ async fn ask(agent: Agent, flags: &ArgMatches) -> Result<Value, Failure> {
             );
             Failure::new(Exit::TryAgain, message)
         }
-        None => error.into(),
+        None => {
+            let Failure { exit, message } = error.into();
+            Failure::new(exit, remote::translated(message))
+        }
     })?;
     let missing = token.missing_scope().join(" ");
     if !missing.is_empty() {

@@ -30,7 +30,7 @@ pub async fn run(out: &Path, format: Option<Format>, flags: &ArgMatches) -> Resu
         return stopped_export::run(data_dir, out, format, flags);
     }
     let request = Request::get("/v1/audit/export").or_query("format", format.as_str());
-    let (client, request) = for_chain(flags, request)?;
+    let (client, request) = for_chain(flags, request).await?;
     let answer = client.open(&request).await?;
     let (note, first_seq) = bounds(&answer).ok_or_else(|| {
         let why = "the export lacks its checkpoint. Check that no proxy removes headers AuthRAI-…";

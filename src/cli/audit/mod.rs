@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 use clap::{ArgMatches, Subcommand};
 
-use super::{Failure, flag, remote, stopped_export};
+use super::{Failure, flag, output, remote, stopped_export};
 use crate::audit::Format;
 
 /// `authrai audit`
@@ -55,7 +55,7 @@ The command saves the checkpoint as FILE.checkpoint and, if older events were pr
 first event as FILE.tlog-proof. It prints the command that checks the export.")]
     Export {
         /// The new file
-        #[arg(value_name = "FILE")]
+        #[arg(value_name = "FILE", value_parser = output::new_file())]
         out: PathBuf,
         /// Its format [default: the ending of FILE, or json]
         #[arg(long, value_parser = inputs::formats())]

@@ -10,8 +10,8 @@ use super::inputs::{KEYS_PATH, Keys, open_archive, refused};
 use crate::{
     audit::offline::archived::{ArchivedChain, Flaw},
     cli::{
-        Exit, Failure, flag, print,
-        remote::{Access, Client, Request},
+        Exit, Failure, print,
+        remote::{Access, Client, Request, chain_query},
     },
 };
 
@@ -55,8 +55,11 @@ impl Source {
 }
 
 /// Returns the client for the log that the flags name, and `request` for this log.
-pub fn for_chain(flags: &ArgMatches, mut request: Request) -> Result<(Client, Request), Failure> {
-    let chain = flag::chain_query(flags);
+pub async fn for_chain(
+    flags: &ArgMatches,
+    mut request: Request,
+) -> Result<(Client, Request), Failure> {
+    let chain = chain_query(flags).await?;
     let client = Client::new(flags, !chain.is_empty())?;
     request.query.extend(chain);
     Ok((client, request))
@@ -64,13 +67,13 @@ pub fn for_chain(flags: &ArgMatches, mut request: Request) -> Result<(Client, Re
 
 /// Returns the text with which a node answers `request` for the log that the flags name.
 pub async fn get(flags: &ArgMatches, request: Request) -> Result<String, Failure> {
-    let (client, request) = for_chain(flags, request)?;
+    let (client, request) = for_chain(flags, request).await?;
     client.text(&request).await
 }
 
 /// Returns the keys that a node publishes, the newest first.
 pub async fn published_keys(flags: &ArgMatches) -> Result<Keys, Failure> {
-    let client = Access::of(flags, false)?.anonymous()?;
+    let client = Client::anonymous(Access::of(flags, false)?)?;
     let text = client.text(&Request::get(KEYS_PATH)).await?;
     Keys::parse(&text).map_err(|why| refused(&format!("{}{KEYS_PATH}", client.url), &why))
 }
@@ -118,7 +121,7 @@ pub async fn consistency(
         }
         None => {
             let request = Request::get(&format!("/v1/audit/consistency?from={from}&to={to}"));
-            let (client, request) = for_chain(flags, request)?;
+            let (client, request) = for_chain(flags, request).await?;
             client.send(&request).await?
         }
     };

@@ -15,7 +15,7 @@ use crate::{
     cli::{
         Exit, Failure,
         cluster::operator::{Target, connect},
-        output::{buffered, unwritable},
+        output::{buffered, new_file, unwritable},
         print, progress,
         remote::{Client, Request},
         run::serve::SkipEntries,
@@ -29,6 +29,7 @@ use crate::{
 #[command(mut_arg("entries", |skip| skip.requires("data_dir")))]
 pub struct Create {
     /// The file to write
+    #[arg(value_parser = new_file())]
     file: PathBuf,
     /// Replace the file if it exists
     #[arg(long)]
@@ -36,7 +37,7 @@ pub struct Create {
     #[command(flatten)]
     target: Target,
     /// Read the data directory of a stopped node instead; needs no quorum and no operator key
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "config"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "context", "config"])]
     data_dir: Option<PathBuf>,
     /// Accept that damage in the data directory has destroyed later entries
     #[arg(long, requires = "data_dir")]
@@ -64,7 +65,7 @@ pub async fn run(create: Create) -> Result<(), Failure> {
         write_stopped(&stopped, allow_damage, draft.as_file_mut(), &file)?;
         reach = stopped.reach() + "\n";
     } else {
-        receive(&connect(target)?, draft.as_file_mut(), &file).await?;
+        receive(&connect(&target)?, draft.as_file_mut(), &file).await?;
     }
     draft.as_file().sync_all().map_err(cannot)?;
     let (origin, sha256, size) = checked(draft.as_file_mut(), &file)?;

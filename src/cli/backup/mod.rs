@@ -15,7 +15,7 @@ use super::{Failure, NodeFlags, block_on, cluster::operator::Target};
 pub enum Command {
     /// Write a backup of a running cluster, or of a stopped node, to a file
     #[command(after_help = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. Any node can write the backup, and the cluster \
+The operator key is that of AUTHRAI_OPERATOR_KEY or of `authrai login`. Any node can write the backup, and the cluster \
 continues to accept writes. The file contains every write that was acknowledged before the command \
 started. It does not contain the key file: keep a copy of secrets.key_file in another place.
 
@@ -59,11 +59,11 @@ Example:
     Suspended(Target),
     /// Lift the suspension of API keys, agents and trust anchors after a restore
     #[command(after_help = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. Everything returns as it was in the backup: first \
+The operator key is that of AUTHRAI_OPERATOR_KEY or of `authrai login`. Everything returns as it was in the backup: first \
 revoke and delete again what was revoked or deleted after it.
 
 Examples:
-  authrai backup lift --api-key key_01j1qz4zk8e6m2v7x9c3b5n0ah
+  authrai backup lift --api-key production
   authrai backup lift --all")]
     Lift {
         #[command(flatten)]

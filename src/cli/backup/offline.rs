@@ -15,6 +15,7 @@ use crate::{
         output::{open, print_once},
         print,
         run::logging,
+        styled::{joined, shown_once},
     },
     config::Config,
     machine::AuthMachine,
@@ -111,8 +112,6 @@ fn next_steps(
 A new cluster was created in {data_dir} from the backup of {made}.
 
   Cluster       {cluster}
-  Operator key  {key}
-                Save it now: it is not shown again. Earlier operator keys do not work.
 
 Everything that happened after the backup is lost, including revocations. Therefore nothing that gave a \
 right works as before:
@@ -124,16 +123,16 @@ Start the node:
 
 Other nodes join as new nodes, with empty data directories and certificates of this cluster.
 
-Revoke again what was revoked after the backup. Then lift the suspensions:
+Revoke again what was revoked after the backup. Then lift the suspensions, with the key below as \
+AUTHRAI_OPERATOR_KEY. Earlier operator keys do not work.
 
-  export AUTHRAI_OPERATOR_KEY={key}
   authrai backup suspended
   authrai backup lift --api-key ID | --agent ID | --trust-anchor ID | --all
-",
+{key}",
         data_dir = config.data_dir.display(),
         made = rfc3339::seconds(of.origin.at_ms / 1000),
         cluster = hex::encode(cluster),
-        key = key.expose(),
+        key = joined(&shown_once("operator key", key.expose())),
         effects = effects(),
         serve = invocation::with_command_without(2, "serve", file),
     )

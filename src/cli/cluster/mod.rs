@@ -19,6 +19,7 @@ use super::{
         node::{self, StopSignals},
         serve::{Serve, has_no_node},
     },
+    styled::{joined, shown_once},
 };
 use crate::{
     config::Config,
@@ -160,29 +161,21 @@ A cluster was created in {data_dir}.
 
   Key file      {key_file}
                 Keep a copy outside the data directory.
-  Operator key  {key}
-                Save it now: it is not shown again.
 
 Start the node:
 
   {serve}
 
-Create the first organisation and its API key:
+Log in with the operator key below, and create the first organisation and its API key:
 
-  curl -s {url}/v1/organizations \\
-    -H 'Authorization: Bearer {key}' \\
-    -H 'Content-Type: application/json' \\
-    -d '{{\"name\":\"Acme\"}}'
-
-  curl -s {url}/v1/organizations/ID-FROM-ABOVE/api-keys \\
-    -H 'Authorization: Bearer {key}' \\
-    -H 'Content-Type: application/json' \\
-    -d '{{\"name\":\"first\",\"environment\":\"live\"}}'
-",
+  authrai login {url}
+  authrai org create Acme
+  authrai org create-key Acme --name first --environment live
+{key}",
         data_dir = config.data_dir.display(),
         serve = invocation::with_command(2, "serve"),
         key_file = config.secrets.key_file.display(),
-        key = key.expose(),
+        key = joined(&shown_once("operator key", key.expose())),
     )
 }
 

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use reqwest::Method;
-use secrecy::SecretString;
 use serde_json::{Value, json};
 
 use crate::{
@@ -15,14 +14,10 @@ use crate::{
         Exit, Failure, Overrides,
         flag::CA_FILE,
         print,
-        remote::{Client, Contexts, Request, text},
+        remote::{Access, Client, Contexts, Request, text},
     },
     config::Profile,
 };
-
-/// The variable with the operator key. A flag would show the key in the machine's list of
-/// processes.
-const KEY: &str = "AUTHRAI_OPERATOR_KEY";
 
 /// The node that the command calls.
 #[derive(Debug, Args)]
@@ -30,8 +25,11 @@ pub struct Target {
     /// URL of the node [default: AUTHRAI_URL, or the configured address]
     #[arg(long, value_name = "URL")]
     url: Option<String>,
+    /// Context of `authrai login`, with the URL and the key
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
     /// Configuration file of the node (TOML)
-    #[arg(long, value_name = "FILE", conflicts_with = "url")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["url", "context"])]
     config: Option<PathBuf>,
 }
 
@@ -39,28 +37,37 @@ impl Target {
     /// Returns the URL of the node, without a slash at the end.
     ///
     /// # Errors
-    /// If the configuration is wrong.
-    pub(crate) fn url(self) -> Result<String, Failure> {
-        let url = match self.named() {
-            Some(url) => url,
-            None => {
+    /// If the configuration or the context is wrong.
+    pub(crate) fn url(&self) -> Result<String, Failure> {
+        let url = match (self.named(), &self.context) {
+            (Some(url), _) => url,
+            (None, Some(_)) => self.access(None)?.url,
+            (None, None) => {
                 let overrides = Overrides::default();
-                let config = overrides.resolve(Profile::Serve, self.config, &[])?.config;
+                let config = overrides.resolve(Profile::Serve, self.config.clone(), &[])?.config;
                 config.local_url(config.listen)
             }
         };
         Ok(url.trim_end_matches('/').to_owned())
     }
 
-    /// Whether the user has named the node by its URL.
+    /// Whether the user has named the node by its URL or its context.
     pub(crate) fn has_url(&self) -> bool {
-        self.named().is_some()
+        self.named().is_some() || self.context.is_some()
     }
 
-    /// Returns the URL of the flag or, without both flags, of the environment.
+    /// Returns the access of an operator to `url`, or to the node of the context.
+    ///
+    /// # Errors
+    /// If the context is wrong.
+    pub(crate) fn access(&self, url: Option<&String>) -> Result<Access, Failure> {
+        Access::new(url, self.context.as_ref(), std::env::var(CA_FILE).ok(), true)
+    }
+
+    /// Returns the URL of the flag or, without any flag, of the environment.
     fn named(&self) -> Option<String> {
-        let from_environment = || std::env::var("AUTHRAI_URL").ok();
-        self.url.clone().or_else(|| self.config.is_none().then(from_environment)?)
+        let has_flag = self.config.is_some() || self.context.is_some();
+        self.url.clone().or_else(|| std::env::var("AUTHRAI_URL").ok().filter(|_| !has_flag))
     }
 }
 
@@ -104,12 +111,12 @@ pub enum Command {
     RaiseVersion(Target),
     /// Confirm that a node's clock is right although it has jumped
     #[command(after_help = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. The command applies to the node that it is sent to.")]
+The operator key is that of AUTHRAI_OPERATOR_KEY or of `authrai login`. The command applies to the node that it is sent to.")]
     ConfirmClock(Target),
 }
 
 const OPERATOR_KEY: &str = "\
-The operator key is read from AUTHRAI_OPERATOR_KEY. You can send the command to any node of the cluster.";
+The operator key is that of AUTHRAI_OPERATOR_KEY or of `authrai login`. You can send the command to any node of the cluster.";
 
 /// `authrai cluster remove` and `transfer-leader`
 #[derive(Debug, Args)]
@@ -131,22 +138,22 @@ pub async fn run(command: Command) -> Result<(), Failure> {
             let body = json!({
                 "node_id": node, "fingerprint": fingerprint, "directory": directory, "role": role,
             });
-            connect(target)?.send(&Request::post("/v1/cluster/nodes", body)).await?;
+            connect(&target)?.send(&Request::post("/v1/cluster/nodes", body)).await?;
             print(&format!("Node {node} is admitted as a {role}.\n"))
         }
         Command::Remove(Member { node, target }) => {
             let request = Request::new(Method::DELETE, &format!("/v1/cluster/nodes/{node}"));
-            connect(target)?.send(&request).await?;
+            connect(&target)?.send(&request).await?;
             print(&format!("Node {node} was removed. Do not use its id again.\n"))
         }
         Command::TransferLeader(Member { node, target }) => {
             let request = Request::post("/v1/cluster/leader", json!({"node_id": node}));
-            connect(target)?.send(&request).await?;
+            connect(&target)?.send(&request).await?;
             print(&format!("Node {node} is the leader.\n"))
         }
         Command::RaiseVersion(target) => {
             let request = Request::new(Method::POST, "/v1/cluster/version");
-            let answer = connect(target)?.send(&request).await?;
+            let answer = connect(&target)?.send(&request).await?;
             print(&format!("The cluster is at version {}.\n", text(&answer["version"])))
         }
         Command::ConfirmClock(target) => confirm_clock(target).await,
@@ -155,7 +162,7 @@ pub async fn run(command: Command) -> Result<(), Failure> {
 
 /// Prints the status of the members.
 async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
-    let answer = connect(target)?.send(&Request::get("/v1/cluster")).await?;
+    let answer = connect(&target)?.send(&Request::get("/v1/cluster")).await?;
     if as_json {
         return print(&format!("{answer:#}\n"));
     }
@@ -229,7 +236,7 @@ pub(crate) fn suspensions(answer: &Value, prefix: &str) -> String {
 
 /// Confirms the clock of the node that `target` names.
 async fn confirm_clock(target: Target) -> Result<(), Failure> {
-    let node = connect(target)?;
+    let node = connect(&target)?;
     if node.url.contains(',') {
         let message =
             "this command applies to one node, and there are several URLs. Name it with --url";
@@ -248,27 +255,16 @@ pub(crate) fn texts<const N: usize>(value: &Value, names: [&str; N]) -> [String;
     names.map(|name| text(&value[name]))
 }
 
-/// Returns a client for the node that `target` names. Without flags and without a key in the
-/// environment, the current context of `authrai login` applies.
+/// Returns a client for the node that `target` names. Without flags and variables, the current context
+/// of `authrai login` applies.
 ///
 /// # Errors
 /// If there is no operator key, or the configuration is wrong.
-pub(crate) fn connect(target: Target) -> Result<Client, Failure> {
-    let key = std::env::var(KEY).map(SecretString::from);
-    let contexts = Contexts::load()?;
-    if key.is_err()
-        && target.url.is_none()
-        && target.config.is_none()
-        && let Some(context) = contexts.find(None)?
-        && let Some(key) = context.key_for(true)
-    {
-        return Client::with(&context.url, key.into(), context.ca_file.as_deref());
-    }
-    let key = key.map_err(|_| {
-        let message = format!(
-            "{KEY} is not set. Set it to an operator key of the cluster, or run `authrai login`"
-        );
-        Failure::new(Exit::Usage, message)
-    })?;
-    Client::with(&target.url()?, key, std::env::var(CA_FILE).ok().as_deref())
+pub(crate) fn connect(target: &Target) -> Result<Client, Failure> {
+    let is_given = target.has_url()
+        || target.config.is_some()
+        || std::env::var_os("AUTHRAI_OPERATOR_KEY").is_some()
+        || Contexts::load()?.current().is_empty();
+    let access = target.access(is_given.then(|| target.url()).transpose()?.as_ref())?;
+    Client::with(&access.url, access.key()?.clone(), access.ca_file.as_deref())
 }

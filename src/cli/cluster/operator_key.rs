@@ -15,6 +15,7 @@ use crate::{
         Exit, Failure, NodeFlags,
         output::print_once,
         run::{logging, serve::has_no_node},
+        styled::{joined, shown_once},
     },
     requests::setup,
     secrets::Secret,
@@ -88,15 +89,9 @@ fn find_lost(
 }
 
 fn text(new: &Secret, lost: &OperatorKey) -> String {
+    let OperatorKey { id, name, .. } = lost;
     format!(
-        "\
-  Operator key  {}
-                Save it now: it is not shown again.
-
-Once this command has succeeded, the key replaces {} ({}). Start the node again.
-",
-        new.expose(),
-        lost.id,
-        lost.name,
+        "Once this command has succeeded, the key below replaces {id} ({name}). Start the node again.\n{}",
+        joined(&shown_once("operator key", new.expose())),
     )
 }

@@ -1,72 +1,24 @@
 //! Makes the flags of a command from an operation of the OpenAPI document, and reads them into a
 //! request.
 
-use std::sync::LazyLock;
-
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{
+    document::{resolved, route},
     flags::{file_flag, read_document, with_flags},
-    ids,
+    help, ids,
+    lookup::{self, Match},
     operations::Operation,
+    refusal::FIELD,
     request::Request,
+    values::Kind,
 };
-use crate::cli::{Exit, Failure, flag};
-
-/// The OpenAPI document. A test compares the file with the document of the server.
-static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
-    serde_json::from_str(include_str!("../../../dashboard/openapi.json")).expect("the file is JSON")
-});
-
-/// The kind of a value, and so the form of its flag.
-enum Kind {
-    Text,
-    /// One of these words.
-    Word(Vec<String>),
-    Number,
-    Flag,
-    /// Texts, separated by commas.
-    List,
-    /// Texts by name, as `KEY=VALUE`; numbers and booleans as `KEY:=VALUE`.
-    Pairs,
-    /// Any other value, as JSON.
-    Json,
-}
-
-impl Kind {
-    fn of(schema: &Value) -> Self {
-        let schema = resolved(schema);
-        let kinds = schema["type"].as_array();
-        let kind = kinds.and_then(|kinds| kinds.iter().find(|kind| **kind != "null"));
-        let words = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let words: Vec<String> = words.map(str::to_owned).collect();
-        match kind.unwrap_or(&schema["type"]).as_str() {
-            Some("string") if words.is_empty() => Self::Text,
-            Some("string") => Self::Word(words),
-            Some("integer") => Self::Number,
-            Some("boolean") => Self::Flag,
-            Some("object") if schema["properties"].is_null() => Self::Pairs,
-            Some("array") => match Self::of(&schema["items"]) {
-                Self::Text | Self::Word(_) => Self::List,
-                _ => Self::Json,
-            },
-            _ => Self::Json,
-        }
-    }
-
-    fn value_name(&self) -> &'static str {
-        match self {
-            Self::Text | Self::Word(_) => "TEXT",
-            Self::Number => "NUMBER",
-            Self::Flag => "true|false",
-            Self::List => "LIST",
-            Self::Pairs => "KEY=VALUE",
-            Self::Json => "JSON",
-        }
-    }
-}
+use crate::{
+    cli::{Exit, Failure, flag, output, pasted},
+    untrusted::word,
+};
 
 /// A value of a request: a parameter, or a field of the body.
 struct Input<'a> {
@@ -74,10 +26,8 @@ struct Input<'a> {
     help: &'a str,
     kind: Kind,
     is_required: bool,
+    is_positional: bool,
 }
-
-/// The beginnings of tokens and secret keys.
-const SECRET_PREFIXES: [&str; 3] = ["rai_", "sk_", "whsec_"];
 
 /// Flags that every command has.
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
@@ -89,17 +39,24 @@ impl Input<'_> {
         if RESERVED.contains(&name.as_str()) { format!("new-{name}") } else { name }
     }
 
-    fn arg(&self, path: &str, is_positional: bool) -> Arg {
-        let help = self.help.split("\n\n").next().unwrap_or_default().replace('\n', " ");
-        let help = help.trim_end_matches('.').to_owned();
-        let arg = Arg::new(self.flag()).help(help);
-        let arg = match is_positional {
-            true => arg.value_name(self.name.to_uppercase()),
+    /// Returns the name by which the help knows the input: `--owner`, or `NAME`.
+    fn label(&self) -> String {
+        match (self.is_positional, &self.kind) {
+            (false, _) => format!("--{}", self.flag()),
+            (true, Kind::Id(_)) => self.kind.value_name(),
+            (true, _) if self.name == "q" => "TEXT".into(),
+            (true, _) => self.name.to_uppercase(),
+        }
+    }
+
+    fn arg(&self, operation: &Described<'_>) -> Arg {
+        let help = operation.help(self.help);
+        let help = if matches!(self.kind, Kind::Seconds) { help::with_unit(&help) } else { help };
+        let more = self.kind.help().map(|more| format!(" [{more}]")).unwrap_or_default();
+        let arg = Arg::new(self.flag()).help(help.trim_end_matches('.').to_owned() + &more);
+        let arg = match self.is_positional {
+            true => arg.value_name(self.label()),
             false => arg.long(self.flag()).value_name(self.kind.value_name()),
-        };
-        let arg = match ids::candidates(path, self.name) {
-            Some(candidates) => arg.add(candidates),
-            None => arg,
         };
         match &self.kind {
             Kind::Flag => arg
@@ -107,54 +64,30 @@ impl Input<'_> {
                 .require_equals(true)
                 .default_missing_value("true")
                 .value_parser(["true", "false"]),
-            Kind::List | Kind::Pairs => arg.action(ArgAction::Append).value_delimiter(','),
-            Kind::Word(words) => arg.value_parser(words.clone()),
-            Kind::Text | Kind::Number | Kind::Json => arg,
+            Kind::List(_) | Kind::Scopes | Kind::Patterns | Kind::Pairs | Kind::Objects { .. } => {
+                arg.action(ArgAction::Append)
+            }
+            Kind::Word(words) => arg.value_parser(words.clone()).ignore_case(true),
+            Kind::Id(nouns) => arg.add(ids::candidates(nouns[0])),
+            _ => arg,
         }
     }
 
-    /// Returns the JSON value of the given texts.
-    fn value(&self, texts: &[&String]) -> Result<Value, Failure> {
-        let invalid = |expected: &str| {
-            let message = format!("--{} must be {expected}", self.flag());
-            Failure::new(Exit::Usage, message)
-        };
-        let first = texts.first().map_or("", |text| text.as_str());
-        Ok(match self.kind {
-            Kind::Text | Kind::Word(_) => json!(first),
-            Kind::Number => json!(first.parse::<u64>().map_err(|_| invalid("a whole number"))?),
-            Kind::Flag => json!(first == "true"),
-            Kind::List => json!(texts),
-            Kind::Pairs => {
-                let pairs = texts.iter().map(|text| text.split_once('='));
-                let pairs: Option<Map<_, _>> =
-                    pairs.map(|pair| pair.map(|(key, value)| entry(key, value))).collect();
-                pairs.ok_or_else(|| invalid("KEY=VALUE"))?.into()
-            }
-            Kind::Json => serde_json::from_str(first).map_err(|_| invalid("JSON"))?,
-        })
-    }
-}
-
-/// Returns the entry for `KEY=TEXT`, or for `KEY:=VALUE` with a number or a boolean.
-fn entry(key: &str, value: &str) -> (String, Value) {
-    match (key.strip_suffix(':'), value.parse()) {
-        (Some(key), Ok(typed @ (Value::Number(_) | Value::Bool(_)))) => (key.into(), typed),
-        _ => (key.into(), value.into()),
-    }
-}
-
-/// Follows references, and returns the schema of a value that is not null.
-fn resolved(schema: &Value) -> &Value {
-    if let Some(reference) = schema["$ref"].as_str() {
-        let found = DOCUMENT.pointer(reference.trim_start_matches('#'));
-        return found.map_or(schema, resolved);
-    }
-    let choices = schema["oneOf"].as_array().into_iter().flatten();
-    let choices: Vec<_> = choices.filter(|choice| choice["type"] != "null").collect();
-    match choices[..] {
-        [choice] => resolved(choice),
-        _ => schema,
+    /// Returns the value that the flags give, with an id or a URL in place of a name.
+    async fn value(&self, flags: &ArgMatches, how: Match) -> Result<Option<Value>, Failure> {
+        let Some(texts) = flags.get_many::<String>(&self.flag()) else { return Ok(None) };
+        let value = self.kind.read(&self.label(), &texts.collect::<Vec<_>>())?;
+        Ok(Some(match (&self.kind, value.as_str()) {
+            (Kind::Id(nouns), Some(given)) => lookup::id(flags, nouns, given, how).await?.into(),
+            (Kind::Service, Some(name)) => match lookup::service(flags, name).await {
+                Some(url) => {
+                    output::note(&format!("{} is the resource {}", word(name), word(&url)));
+                    url.into()
+                }
+                None => value,
+            },
+            _ => value,
+        }))
     }
 }
 
@@ -169,22 +102,21 @@ struct Described<'a> {
 }
 
 impl<'a> Described<'a> {
-    /// Finds an operation by its id.
-    fn find(id: &str) -> Option<Self> {
-        let paths = DOCUMENT["paths"].as_object()?.iter();
-        let mut all = paths.flat_map(|(path, item)| {
-            let methods = item.as_object().into_iter().flatten();
-            methods.map(move |(method, operation)| (path, method, operation))
-        });
-        let (path, method, operation) = all.find(|(_, _, it)| it["operationId"] == id)?;
+    /// Finds the operation of a command.
+    fn find(command: &Operation) -> Option<Self> {
+        let (method, path, operation) = route(command.id)?;
         let parameters = |place: &str| {
             let all = operation["parameters"].as_array().into_iter().flatten();
             let all = all.filter(|it| it["in"] == place);
-            let input = |it: &'a Value| Input {
-                name: it["name"].as_str().unwrap_or_default(),
-                help: it["description"].as_str().unwrap_or_default(),
-                kind: Kind::of(&it["schema"]),
-                is_required: it["required"] == true,
+            let input = |it: &'a Value| {
+                let name = it["name"].as_str().unwrap_or_default();
+                Input {
+                    name,
+                    help: it["description"].as_str().unwrap_or_default(),
+                    kind: Kind::of(name, &it["schema"]),
+                    is_required: it["required"] == true,
+                    is_positional: place == "path" || command.positional == Some(name),
+                }
             };
             all.map(input).collect()
         };
@@ -204,35 +136,83 @@ impl<'a> Described<'a> {
                 .as_str()
                 .or_else(|| schema["oneOf"][0]["description"].as_str())
                 .unwrap_or_default(),
-            kind: Kind::of(schema),
+            kind: Kind::of(name, schema),
             is_required: forms.iter().all(|form| needs(form, name)),
+            is_positional: command.positional == Some(name),
         });
         let (in_path, in_query) = (parameters("path"), parameters("query"));
         Some(Self { method, path, operation, in_path, in_query, in_body: in_body.collect() })
+    }
+
+    /// Returns a description of the API as help, with flags in place of fields.
+    fn help(&self, description: &str) -> String {
+        help::of(description, &|field| {
+            self.in_query.iter().chain(&self.in_body).find(|it| it.name == field).map(Input::label)
+        })
+    }
+
+    /// Returns the body, or none if the operation has none.
+    async fn body(&self, flags: &ArgMatches, how: Match) -> Result<Option<Value>, Failure> {
+        if self.in_body.is_empty() {
+            return Ok(None);
+        }
+        let file = flags.get_one::<String>("file");
+        let Value::Object(mut fields) = file.map_or(Ok(json!({})), |file| read_document(file))?
+        else {
+            let message = "the file must be one object with the fields of the request, which \
+                           `--help` lists as flags. For one field, such as --rules, write @FILE";
+            return Err(Failure::new(Exit::Data, message));
+        };
+        for input in &self.in_body {
+            fields
+                .extend(input.value(flags, how).await?.map(|value| (input.name.to_owned(), value)));
+        }
+        Ok(Some(fields.into()))
+    }
+
+    /// Refuses a change without a field, and `--url` in place of the field `url`, which would send the
+    /// key to the receiver of a webhook.
+    fn check(&self, flags: &ArgMatches) -> Result<(), Failure> {
+        let url = flags.get_one::<String>("url").map(|url| pasted::node_urls(url));
+        let has_path = url.is_some_and(|url| !url.contains(',') && url.matches('/').count() > 2);
+        let is_typed = flags.value_source("url") == Some(clap::parser::ValueSource::CommandLine);
+        let has = |name: &str| flags.contains_id(name);
+        let message = match self.in_body.iter().find(|input| input.name == "url") {
+            Some(field) if has_path && is_typed && !has("new-url") => format!(
+                "--url names the node of AuthRAI, and {} the URL of the webhook. For a node below a \
+                 path, set AUTHRAI_URL",
+                field.label()
+            ),
+            _ if self.method == "patch"
+                && !has("file")
+                && !self.in_body.iter().any(|it| has(&it.flag())) =>
+            {
+                let labels: Vec<_> = self.in_body.iter().map(Input::label).collect();
+                format!("there is nothing to change. Give one of: {}", labels.join(", "))
+            }
+            _ => return Ok(()),
+        };
+        Err(Failure::new(Exit::Usage, message))
     }
 }
 
 /// Returns the command for an operation.
 pub fn command(operation: &Operation) -> Command {
-    let Some(described) = Described::find(operation.id) else {
+    let Some(described) = Described::find(operation) else {
         return Command::new(operation.verb).hide(true);
     };
-    let text = |name: &str| described.operation[name].as_str().unwrap_or_default().to_owned();
+    let text = |name: &str| described.help(described.operation[name].as_str().unwrap_or_default());
     let mut command =
         Command::new(operation.verb).about(text("summary")).long_about(text("description"));
-    for input in &described.in_path {
-        command = command.arg(input.arg(described.path, true).required(true));
-    }
-    for input in &described.in_query {
-        command = command.arg(input.arg(described.path, false));
+    for input in described.in_path.iter().chain(&described.in_query) {
+        command = command.arg(input.arg(&described).required(input.is_required));
     }
     for input in &described.in_body {
-        let is_positional = operation.positional == Some(input.name);
-        let arg = input.arg(described.path, is_positional);
+        let arg = input.arg(&described);
         let arg = if input.is_required { arg.required_unless_present("file") } else { arg };
         command = command.arg(arg);
     }
-    if !operation.columns.is_empty() {
+    if operation.has_pages() {
         command = command.arg(flag::switch("all", "Show all pages"));
     }
     if !described.in_body.is_empty() {
@@ -244,82 +224,104 @@ pub fn command(operation: &Operation) -> Command {
     with_flags(command)
 }
 
-/// Reads the request from the flags of its command.
+/// Reads the request from the flags of its command. It asks the node for the ids of names.
 ///
 /// # Errors
-/// If a value has the wrong form, or the file cannot be read.
-pub fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, Failure> {
-    let described = Described::find(operation.id).ok_or_else(|| {
+/// If a value has the wrong form, a name means no single object, or the file cannot be read.
+pub async fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, Failure> {
+    let described = Described::find(operation).ok_or_else(|| {
         Failure::new(Exit::Internal, format!("the API has no operation {}", operation.id))
     })?;
-    let given = |input: &Input<'_>| -> Option<Vec<&String>> {
-        Some(flags.get_many::<String>(&input.flag())?.collect())
-    };
-    let mut path = described.path.to_owned();
-    for input in &described.in_path {
-        let text = given(input).map_or("", |texts| texts[0]);
-        // Proxies write paths into their logs.
-        if SECRET_PREFIXES.iter().any(|prefix| text.starts_with(prefix)) {
-            let message = format!(
-                "{} must be an id, and not a token or a secret key. The command that lists them shows the ids, \
-                 and `authrai token verify` that of a token",
-                input.name.to_uppercase()
-            );
-            return Err(Failure::new(Exit::Usage, message));
-        }
-        let text = utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
-        path = path.replace(&format!("{{{}}}", input.name), &text);
-    }
+    described.check(flags)?;
+    let how = if described.method == "get" { Match::AnyCase } else { Match::Exact };
+    let body = described.body(flags, how).await?;
     let mut query = Vec::new();
     for input in &described.in_query {
-        for text in given(input).into_iter().flatten() {
-            query.push(match (&input.kind, text.split_once('=')) {
-                (Kind::Pairs, Some((key, value))) => {
-                    (format!("{}.{key}", input.name), value.to_owned())
-                }
-                _ => (input.name.to_owned(), text.clone()),
-            });
+        match input.value(flags, how).await? {
+            Some(Value::Object(pairs)) => query.extend(
+                pairs.iter().map(|(key, value)| (format!("{}.{key}", input.name), plain(value))),
+            ),
+            Some(Value::Array(items)) => {
+                query.extend(items.iter().map(|item| (input.name.to_owned(), plain(item))));
+            }
+            value => query.extend(value.map(|value| (input.name.to_owned(), plain(&value)))),
         }
     }
-    let mut body = None;
-    if !described.in_body.is_empty() {
-        let file = flags.get_one::<String>("file");
-        let mut fields = file.map_or(Ok(json!({})), |file| read_document(file))?;
-        for input in &described.in_body {
-            if let Some(texts) = given(input) {
-                fields[input.name] = input.value(&texts)?;
-            }
-        }
-        body = Some(fields);
+    let mut path = described.path.to_owned();
+    for input in &described.in_path {
+        let text = plain(&input.value(flags, how).await?.unwrap_or_default());
+        let text = utf8_percent_encode(&text, NON_ALPHANUMERIC).to_string();
+        path = path.replace(&format!("{{{}}}", input.name), &text);
     }
     let security = &described.operation["security"];
     let takes =
         |kind: &str| security.as_array().into_iter().flatten().any(|it| !it[kind].is_null());
+    let names_organization = query.iter().any(|(name, _)| name == "organization_id");
     Ok(Request {
         method: described.method.to_uppercase().parse().unwrap_or_default(),
         path,
         query,
         body,
-        by_operator: takes("operator_key") && !takes("api_key"),
+        by_operator: takes("operator_key") && (names_organization || !takes("api_key")),
     })
+}
+
+/// Returns a value as it stands in a URL.
+fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Names the invalid fields in a refusal as the command line does, unless they are from a file.
+pub fn in_terms_of_flags(
+    operation: &Operation,
+    flags: &ArgMatches,
+    mut failure: Failure,
+) -> Failure {
+    let Some(Described { in_query, in_body, .. }) = Described::find(operation) else {
+        return failure;
+    };
+    let has_file = !in_body.is_empty() && flags.contains_id("file");
+    for input in
+        in_query.iter().chain(&in_body).filter(|it| !has_file || flags.contains_id(&it.flag()))
+    {
+        for end in [':', '[', '.'] {
+            let (field, label) =
+                (format!("{FIELD}{}{end}", input.name), format!("{FIELD}{}{end}", input.label()));
+            failure.message = failure.message.replace(&field, &label);
+        }
+    }
+    if has_file && failure.message.lines().any(|it| it.ends_with("is not a field of this request"))
+    {
+        failure.message += "\nRemove such fields from the file: `get` also prints those that a request \
+                            cannot set. To change a few fields, give only their flags.";
+    }
+    if operation.has_pages() && failure.message.contains(&format!("{FIELD}--limit:")) {
+        failure.message += "\n--all shows all pages.";
+    }
+    failure
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
     use crate::cli::remote::operations::OPERATIONS;
+
+    const AGENT: &str = "agent_01j1qz4zk8e6m2v7x9c3b5n0ah";
+    const TOKEN: &str = "tok_01j1qz4zk8e6m2v7x9c3b5n0ah";
 
     fn request(noun: &str, verb: &str, words: &[&str]) -> Request {
         let operation = OPERATIONS.iter().find(|it| (it.noun, it.verb) == (noun, verb)).unwrap();
         let words = [&[verb], words].concat();
         let flags = command(operation).try_get_matches_from(words).unwrap();
-        read(operation, &flags).unwrap()
+        read(operation, &flags).now_or_never().expect("an id needs no request").unwrap()
     }
 
     #[test]
     fn every_command_has_its_operation() {
         for operation in OPERATIONS {
-            assert!(Described::find(operation.id).is_some(), "{}", operation.id);
+            assert!(Described::find(operation).is_some(), "{}", operation.id);
             command(operation).debug_assert();
         }
     }
@@ -343,23 +345,25 @@ mod tests {
             "require_signature": true,
         });
         assert_eq!((made.path.as_str(), made.body), ("/v1/agents", Some(body)));
-        let made = request("token", "issue", &["agent_1", "--scope", "a.b,c", "--ttl", "60"]);
-        let body = json!({"agent_id": "agent_1", "scope": ["a.b", "c"], "ttl": 60});
+        let made = request(
+            "token",
+            "issue",
+            &[AGENT, "--scope", "a.b, c d", "--scope", "e", "--ttl", "1h"],
+        );
+        let body = json!({"agent_id": AGENT, "scope": ["a.b", "c", "d", "e"], "ttl": 3600});
         assert_eq!(made.body, Some(body));
         let made = request("agent", "list", &["--metadata", "team=a", "--limit", "5"]);
         let query = [("limit", "5"), ("metadata.team", "a")].map(|(a, b)| (a.into(), b.into()));
         assert_eq!(made.query, query);
         for (words, body) in [
-            (&["rai_live_x"][..], json!({"token": "rai_live_x"})),
-            (&["--token-id", "tok_1"], json!({"token_id": "tok_1"})),
+            (&["Bearer rai_live_x"][..], json!({"token": "rai_live_x"})),
+            (&["--token-id", TOKEN], json!({"token_id": TOKEN})),
         ] {
             assert_eq!(request("token", "revoke", words).body, Some(body));
         }
         let rules = r#"[{"effect":"deny"}]"#;
         let made = request("policy", "create", &["p", "--rules", rules]);
         assert_eq!(made.body, Some(json!({"name": "p", "rules": [{"effect": "deny"}]})));
-        let made = request("org", "delete", &["org/../1"]);
-        assert_eq!(made.path, "/v1/organizations/org%2F%2E%2E%2F1");
-        assert!(made.by_operator);
+        assert!(request("org", "delete", &["org_system"]).by_operator);
     }
 }

@@ -1,91 +1,25 @@
-//! The HTTP client of the commands: which nodes, with which key, and how a refusal is reported.
+//! The HTTP client of the commands, which calls the API of one cluster with one key.
 
 use authrai_client::Transport;
-use clap::{ArgMatches, parser::ValueSource};
+use clap::ArgMatches;
 use reqwest::{Method, Response};
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::ExposeSecret;
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
-use super::{contexts::Contexts, render, request::Request};
-use crate::{
-    cli::{Exit, Failure, http},
-    untrusted,
+use super::{
+    access::{self, Access, Key},
+    refusal, render,
+    request::Request,
 };
-
-/// The node of `authrai dev`.
-const DEFAULT_URL: &str = "http://127.0.0.1:8080";
-
-/// The nodes and the key that a command is to use.
-pub struct Access {
-    /// The URLs of the nodes, separated by commas, without slashes at their ends.
-    pub url: String,
-    /// The PEM file with further certificates to trust.
-    pub ca_file: Option<String>,
-    key: Option<SecretString>,
-    /// The variable that would have the key.
-    variable: &'static str,
-}
-
-impl Access {
-    /// Reads the flags, the environment and the current context, in this order. A context that a flag
-    /// names takes precedence over the environment.
-    ///
-    /// # Errors
-    /// If the context cannot be read.
-    pub fn of(flags: &ArgMatches, by_operator: bool) -> Result<Self, Failure> {
-        let contexts = Contexts::load()?;
-        let named = flags.get_one::<String>("context");
-        let context = contexts.find(named)?;
-        let is_in_environment = flags.value_source("url") == Some(ValueSource::EnvVariable);
-        let url = flags.get_one::<String>("url").filter(|_| named.is_none() || !is_in_environment);
-        let url = url.cloned().or_else(|| context.map(|it| it.url.clone()));
-        let url = normalized(url.as_deref().unwrap_or(DEFAULT_URL));
-        let variable = if by_operator { "AUTHRAI_OPERATOR_KEY" } else { "AUTHRAI_KEY" };
-        let from_context = || {
-            // A key belongs to the node of its context.
-            let context = context.filter(|it| it.url == url)?;
-            context.key_for(by_operator).map(SecretString::from)
-        };
-        let from_environment = || std::env::var(variable).ok().map(SecretString::from);
-        let key = match named {
-            Some(_) => from_context().or_else(from_environment),
-            None => from_environment().or_else(from_context),
-        };
-        let ca_file = flags.get_one::<String>("ca-file").cloned();
-        let ca_file = ca_file.or_else(|| context.and_then(|it| it.ca_file.clone()));
-        Ok(Self { url, ca_file, key, variable })
-    }
-
-    /// Returns the key.
-    ///
-    /// # Errors
-    /// If there is none.
-    pub fn key(&self) -> Result<&SecretString, Failure> {
-        let Self { url, variable, .. } = self;
-        self.key.as_ref().ok_or_else(|| {
-            let message =
-                format!("there is no key for {url}. Run `authrai login {url}`, or set {variable}");
-            Failure::new(Exit::Usage, message)
-        })
-    }
-
-    /// Creates a client without a key, for public routes.
-    ///
-    /// # Errors
-    /// As [`Client::with`].
-    pub fn anonymous(self) -> Result<Client, Failure> {
-        let transport = http::transport(&self.url, self.ca_file.as_deref())?;
-        Ok(Client { transport, url: self.url, key: None })
-    }
-}
+use crate::cli::{Exit, Failure, http, pasted};
 
 /// Calls the API of one cluster with one key.
 pub struct Client {
     transport: Transport,
     /// The URLs of the nodes, separated by commas, without slashes at their ends.
     pub url: String,
-    key: Option<SecretString>,
+    key: Option<Key>,
 }
 
 impl Client {
@@ -101,13 +35,37 @@ impl Client {
     /// Creates a client for the nodes at `urls`, which commas separate.
     ///
     /// # Errors
-    /// If a URL is wrong, or the CA file cannot be read.
-    pub fn with(urls: &str, key: SecretString, ca_file: Option<&str>) -> Result<Self, Failure> {
-        Ok(Self {
-            transport: http::transport(urls, ca_file)?,
-            url: normalized(urls),
-            key: Some(key),
-        })
+    /// If a URL or the key is wrong, or the CA file cannot be read.
+    pub fn with(urls: &str, key: Key, ca_file: Option<&str>) -> Result<Self, Failure> {
+        let url = pasted::node_urls(urls);
+        let transport = http::transport(&url, ca_file)?;
+        let text = key.secret.expose_secret();
+        // No header could carry such a key to the node, which explains all other faults.
+        let fault = match text.bytes().all(|byte| byte.is_ascii_graphic()) {
+            true if super::prefix_of(text).is_some() => "is only an id",
+            true if !text.is_empty() => return Ok(Self { transport, url, key: Some(key) }),
+            true => "is empty",
+            false => "is shortened, or has characters that no key has",
+        };
+        let message = format!(
+            "the key from {} {fault}. Use the whole key, as it was shown at its creation",
+            key.source
+        );
+        Err(Failure::new(Exit::Usage, message))
+    }
+
+    /// Creates a client without a key, for public routes.
+    ///
+    /// # Errors
+    /// As [`Client::with`].
+    pub fn anonymous(access: Access) -> Result<Self, Failure> {
+        let transport = http::transport(&access.url, access.ca_file.as_deref())?;
+        Ok(Self { transport, url: access.url, key: None })
+    }
+
+    /// Returns the variable or the context that has given the key.
+    pub fn source(&self) -> Option<&str> {
+        self.key.as_ref().map(|key| key.source.as_str())
     }
 
     /// Sends a request, and returns a successful response with its unread body.
@@ -143,7 +101,7 @@ impl Client {
         }
         let mut prepared = authrai_client::Request::new(request.method.clone(), path);
         if let Some(key) = &self.key {
-            prepared = prepared.key(key.expose_secret());
+            prepared = prepared.key(key.secret.expose_secret());
         }
         if let Some(body) = &request.body {
             prepared = prepared.json(body);
@@ -152,14 +110,20 @@ impl Client {
     }
 
     async fn successful(&self, request: authrai_client::Request) -> Result<Response, Failure> {
-        let answer = self.transport.send(request).await?;
+        let answer = self.transport.send(request).await.map_err(|error| {
+            let Failure { exit, message } = error.into();
+            Failure::new(exit, message + &access::misnamed(access::URL))
+        })?;
         let status = answer.status();
         if status.is_success() {
             return Ok(answer);
         }
         let problem = http::json_of(&self.url, answer).await?;
         let exit = if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
-        Err(Failure::new(exit, refusal(&problem, status.as_u16())))
+        Err(Failure::new(
+            exit,
+            refusal::message(&problem, status.as_u16(), &self.url, self.source()),
+        ))
     }
 
     /// Returns a page of a list, and makes `request` that for the next page, or `None` after the last
@@ -178,21 +142,19 @@ impl Client {
         Ok(Some(page))
     }
 
-    /// Returns the items on all pages of a list.
+    /// Returns all pages of a list as one, with their `data` and their `names`.
     ///
     /// # Errors
     /// As [`Client::open`].
-    pub async fn all(&self, request: Request) -> Result<Vec<Value>, Failure> {
-        let (mut request, mut items) = (Some(request.or_query("limit", "100")), Vec::new());
+    pub async fn all(&self, request: Request) -> Result<Value, Failure> {
+        let mut request = Some(request.or_query("limit", "100"));
+        let (mut data, mut names) = (Vec::new(), serde_json::Map::new());
         while let Some(page) = self.next_page(&mut request).await? {
-            items.extend(page["data"].as_array().into_iter().flatten().cloned());
+            data.extend_from_slice(render::items(&page["data"]));
+            names.extend(page["names"].as_object().cloned().unwrap_or_default());
         }
-        Ok(items)
+        Ok(serde_json::json!({"data": data, "names": names}))
     }
-}
-
-fn normalized(urls: &str) -> String {
-    urls.split(',').map(|url| url.trim().trim_end_matches('/')).collect::<Vec<_>>().join(",")
 }
 
 /// Returns whether a request can be sent again, and to another node. Not so if it would act twice,
@@ -204,17 +166,4 @@ fn is_repeatable(Request { method, path, .. }: &Request) -> bool {
         Method::GET => !["/readyz", "/v1/cluster/backup"].contains(&path.as_str()),
         _ => !acts_twice && path != "/v1/policies/replay",
     }
-}
-
-/// Returns the sentence for a refusal, with the fields that cause it.
-fn refusal(problem: &Value, status: u16) -> String {
-    let Some(detail) = problem["detail"].as_str() else {
-        return format!("the node answered {status}");
-    };
-    let mut message = untrusted::line(detail);
-    for error in problem["errors"].as_array().into_iter().flatten() {
-        let [field, fault] = ["field", "message"].map(|name| render::text(&error[name]));
-        message += &format!("\n  {field}: {fault}");
-    }
-    message
 }

@@ -65,6 +65,11 @@ impl Contexts {
         })
     }
 
+    /// Returns the name of the current context, which is empty if there is none.
+    pub fn current(&self) -> &str {
+        &self.current
+    }
+
     /// Returns the context with this name, or the current one.
     ///
     /// # Errors
@@ -74,7 +79,11 @@ impl Contexts {
         match (name, found) {
             (Some(name), None) => {
                 let known: Vec<_> = self.contexts.keys().map(String::as_str).collect();
-                let message = format!("there is no context {name}. Known: {}", known.join(", "));
+                let remedy = match known.is_empty() {
+                    true => format!("`authrai login URL --name {name}` creates it"),
+                    false => format!("`authrai context` lists them: {}", known.join(", ")),
+                };
+                let message = format!("there is no context {name}. {remedy}");
                 Err(Failure::new(Exit::Usage, message))
             }
             _ => Ok(found),
@@ -103,6 +112,23 @@ impl Contexts {
         self.save()
     }
 
+    /// Removes the context with this name, or the current one, and returns its name. No other one
+    /// becomes current, so that the next command cannot reach another cluster unnoticed.
+    ///
+    /// # Errors
+    /// If there is no context with this name, or the file cannot be written.
+    pub fn remove(&mut self, name: Option<&String>) -> Result<Option<String>, Failure> {
+        if self.find(name)?.is_none() {
+            return Ok(None);
+        }
+        let name = name.unwrap_or(&self.current).clone();
+        self.contexts.remove(&name);
+        if self.current == name {
+            self.current.clear();
+        }
+        self.save().map(|()| Some(name))
+    }
+
     fn save(&self) -> Result<(), Failure> {
         let path = Self::path()
             .ok_or_else(|| Failure::new(Exit::Config, "set HOME, so that the key can be stored"))?;
@@ -126,7 +152,10 @@ pub fn context_command() -> Command {
 /// If there is no such context.
 pub fn choose(flags: &ArgMatches) -> Result<(), Failure> {
     let mut contexts = Contexts::load()?;
-    if let Some(name) = flags.get_one::<String>("name") {
+    let is_name = |word: &&String| {
+        !matches!(word.as_str(), "list" | "ls") || contexts.contexts.contains_key(*word)
+    };
+    if let Some(name) = flags.get_one::<String>("name").filter(is_name) {
         contexts.find(Some(name))?;
         contexts.current.clone_from(name);
         contexts.save()?;

@@ -7,8 +7,11 @@ use authrai_core::rfc3339;
 use clap::{ArgMatches, Command};
 use serde_json::Value;
 
-use super::{client::Client, flags::with_flags, render::text, request::Request};
-use crate::cli::{Exit, Failure, print};
+use super::{client::Client, flags::with_flags, render::text, request::Request, session};
+use crate::cli::{
+    Exit, Failure, pasted,
+    styled::{self, Look, Text},
+};
 use crate::sys::clock::now_ms;
 use crate::untrusted;
 
@@ -73,11 +76,22 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         }
         Err(failure) => checks.push(without_status(has_operator_key, failure)),
     }
-    print(&checks.iter().map(|check| check.line.as_str()).collect::<String>())?;
+    styled::show(&Vec::from_iter(checks.iter().flat_map(|it| it.line.lines()).flat_map(shown)))?;
     match checks.iter().filter(|check| check.is_fault).count() {
         0 => Ok(()),
         faults => Err(Failure::new(Exit::Negative, format!("faults: {faults}"))),
     }
+}
+
+/// Returns a line of a check with its verdict in colour, fitted to the terminal.
+fn shown(line: &str) -> Vec<Text> {
+    let (verdict, rest) = line.split_once(' ').unwrap_or((line, ""));
+    let look = match verdict {
+        "ok" => Look::Good,
+        "FAULT" => Look::Bad,
+        _ => Look::Faint,
+    };
+    (look.of(verdict) + " " + rest).hanging("FAULT  ".len(), styled::columns())
 }
 
 /// Returns the result for all checks that need the status of the cluster, which the node has refused.
@@ -90,18 +104,14 @@ fn without_status(has_operator_key: bool, failure: Failure) -> Check {
 }
 
 fn connection(client: &Client) -> Check {
-    let is_local = |url: &str| {
-        url::Url::parse(url)
-            .is_ok_and(|url| matches!(url.host_str(), Some("127.0.0.1" | "localhost" | "[::1]")))
-    };
-    let is_safe = client.url.split(',').all(|url| url.starts_with("https://") || is_local(url));
+    let is_safe =
+        client.url.split(',').all(|url| url.starts_with("https://") || pasted::is_local(url));
     let remedy = "Keys travel in plain text. Set tls.certificate_file, or use a proxy with https.";
     Check::new("connection", &client.url, (!is_safe).then(|| remedy.into()))
 }
 
 async fn version(client: &Client) -> Result<Check, Failure> {
-    let document = client.send(&Request::get("/openapi.json")).await?;
-    let (node, own) = (text(&document["info"]["version"]), env!("CARGO_PKG_VERSION"));
+    let (node, own) = (session::version_of(client).await?, env!("CARGO_PKG_VERSION"));
     let remedy =
         (node != own).then(|| format!("This program has version {own}. Use the same one."));
     Ok(Check::new("version", node, remedy))

@@ -3,6 +3,7 @@
 use clap::{Arg, Command};
 use serde_json::Value;
 
+use super::access;
 use crate::cli::{Exit, Failure, flag, output::unreadable};
 
 /// Adds the flags for the connection to a command.
@@ -12,7 +13,7 @@ pub fn with_connection(command: Command) -> Command {
     let context = "Context of `authrai login` [default: the current one]";
     command
         .next_help_heading("Connection and output")
-        .arg(url.env("AUTHRAI_URL"))
+        .arg(url.env(access::URL))
         .arg(flag::with_value("context", "NAME", context))
         .arg(flag::ca_file())
 }

@@ -1,81 +1,126 @@
 //! Commands that follow a node: `audit tail` and `webhook listen`.
 
+use std::io::{self, IsTerminal};
+
 use authrai_core::id::{Environment, Tenant};
-use clap::{ArgMatches, Command};
+use clap::{ArgAction, ArgMatches, Command, value_parser};
 use serde_json::Value;
 
 use super::{
     client::Client,
-    render::{Format, text},
+    lookup::{self, Match},
+    nouns,
+    render::{self, Format, items, text},
     request::Request,
+    show,
+    stream::Stream,
 };
 use crate::{
-    cli::{Exit, Failure, flag, http, print},
+    cli::{
+        Exit, Failure, flag, http, output, pasted,
+        styled::{self, Look, Text},
+    },
     sys::clock,
-    untrusted::{self, shortened},
+    untrusted,
     webhooks::{Message, SigningSecret, signature},
 };
 
-/// Most characters of a value in an event that `audit tail` shows, unless it prints JSON.
-const VALUE_MAX_CHARS: usize = 200;
+/// The earlier events with which a tail begins for people. A script gets none.
+const EARLIER_EVENTS: u8 = 10;
 
 /// `authrai audit tail`
 pub fn tail_command() -> Command {
-    let after = flag::with_value("after", "SEQ", "Begin after this event");
-    Command::new("tail").about("Print audit events as they happen").arg(after)
+    let lines = "Begin with this many earlier events [default: 10, and 0 with -o or -q]";
+    let lines = flag::with_value("lines", "NUMBER", lines).short('n').alias("limit");
+    let after = flag::with_value("after", "SEQ", "Begin after this event").alias("after-seq");
+    let event = "Only these events, such as token.denied or 'policy.*'";
+    Command::new("tail")
+        .about("Print the newest audit events, and further ones as they happen")
+        .arg(
+            flag::with_value("event", "LIST", event).action(ArgAction::Append).value_delimiter(','),
+        )
+        .arg(flag::with_value("agent-id", "AGENT", "Only the events of this agent").alias("agent"))
+        .arg(lines.value_parser(value_parser!(u8).range(..=100)).conflicts_with("after"))
+        .arg(after.value_parser(value_parser!(u64)))
+        .arg(flag::switch("follow", "A tail always follows").short('f').hide(true))
 }
 
-/// Runs `authrai audit tail`.
+/// The events that a tail shows.
+struct Filter {
+    /// Names, and their beginnings with a star. None stands for all.
+    events: Vec<String>,
+    agent: Option<String>,
+}
+
+impl Filter {
+    async fn of(flags: &ArgMatches) -> Result<Self, Failure> {
+        let events = flags.get_many::<String>("event").into_iter().flatten();
+        let agents = Vec::from_iter(nouns::with_prefix("agent"));
+        let agent = match flags.get_one::<String>("agent-id") {
+            Some(given) => Some(lookup::id(flags, &agents, given, Match::AnyCase).await?),
+            None => None,
+        };
+        Ok(Self { events: events.map(|name| name.trim().to_owned()).collect(), agent })
+    }
+
+    /// Returns the request for the newest of these events. The node refuses it if a name is unknown.
+    fn newest(&self, limit: u8) -> Request {
+        let mut request = Request::get(&format!("/v1/audit?order=desc&limit={limit}"));
+        let events = (!self.events.is_empty()).then(|| self.events.join(","));
+        request.query.extend(events.map(|events| ("event".into(), events)));
+        request.query.extend(self.agent.clone().map(|agent| ("agent_id".into(), agent)));
+        request
+    }
+
+    fn passes(&self, event: &Value) -> bool {
+        let name = event["event"].as_str().unwrap_or_default();
+        let matches = |pattern: &String| {
+            pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start))
+        };
+        (self.events.is_empty() || self.events.iter().any(matches))
+            && self.agent.as_ref().is_none_or(|agent| event["agent_id"] == *agent)
+    }
+}
+
+/// Runs `authrai audit tail`, until nobody reads its output.
 ///
 /// # Errors
 /// If the stream ends.
 pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
-    let client = Client::new(flags, false)?;
-    let format = Format::of(flags);
-    let after = flags.get_one::<String>("after").map_or("", String::as_str);
-    events(&client, after, async |event| {
-        if format == Format::Json {
-            return print(&format!("{event}\n"));
-        }
-        let [at, name, actor] = [&event["at"], &event["event"], &event["actor"]["id"]].map(text);
-        let data = event["data"].as_object().into_iter().flatten();
-        let member = |(name, value): (_, &Value)| {
-            format!(" {name}={}", shortened(&value.to_string(), VALUE_MAX_CHARS))
-        };
-        print(&format!("{at}  {name:<24} {actor} {}\n", data.map(member).collect::<String>()))
-    })
-    .await
-}
-
-/// Calls `each` for every event of the audit stream, in order.
-async fn events(
-    client: &Client,
-    after: &str,
-    each: impl AsyncFn(Value) -> Result<(), Failure>,
-) -> Result<(), Failure> {
-    let query = if after.is_empty() { String::new() } else { format!("?after_seq={after}") };
-    let mut answer = client.open(&Request::get(&format!("/v1/audit/stream{query}"))).await?;
-    let broken = |error| http::no_answer(&client.url, &error);
-    let mut unread = Vec::new();
-    while let Some(piece) = answer.chunk().await.map_err(broken)? {
-        unread.extend_from_slice(&piece);
-        while let Some(end) = unread.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = unread.drain(..=end).collect();
-            let data = line.strip_prefix(b"data:").map(<[u8]>::trim_ascii);
-            let Some(event) = data.and_then(|data| serde_json::from_slice::<Value>(data).ok())
-            else {
-                continue;
-            };
-            // The problem that ends a stream is the only message without a position.
-            if event["seq"].is_null() {
-                let detail = event["detail"].as_str().unwrap_or_default();
-                return Err(Failure::new(Exit::Data, untrusted::line(detail)));
-            }
-            each(event).await?;
+    let (client, format) = (Client::new(flags, false)?, Format::of(flags));
+    let (filter, after) = (Filter::of(flags).await?, flags.get_one::<u64>("after").copied());
+    let usual = if format == Format::Table && after.is_none() { EARLIER_EVENTS } else { 0 };
+    let earlier = flags.get_one::<u8>("lines").copied().unwrap_or(usual);
+    // In this order, no event falls between the page and the stream.
+    let mut stream = Stream::open(&client, after).await?;
+    let page = client.send(&filter.newest(earlier.max(1))).await?;
+    if format == Format::Table && io::stderr().is_terminal() {
+        output::note("following the audit log. Press Ctrl-C to stop");
+    }
+    let mut printed = None;
+    for event in items(&page["data"]).iter().take(earlier.into()).rev() {
+        printed = event["seq"].as_u64();
+        if !output::pass_on(&shown(event, &page["names"], format)?)? {
+            return Ok(());
         }
     }
-    let message = "the node has ended the stream: it stops, or the key is no longer valid";
-    Err(Failure::new(Exit::Unavailable, message))
+    loop {
+        let event = stream.event().await?;
+        let is_wanted = event["seq"].as_u64() > printed && filter.passes(&event);
+        if is_wanted && !output::pass_on(&shown(&event, &stream.names, format)?)? {
+            return Ok(());
+        }
+    }
+}
+
+/// Returns the output for an event of a tail, which is safe for a terminal.
+fn shown(event: &Value, names: &Value, format: Format) -> Result<String, Failure> {
+    Ok(match format {
+        Format::Table => styled::joined(&show::events::streamed(event, names, styled::columns())),
+        Format::Json => untrusted::harmless(&format!("{event}\n")),
+        Format::Yaml => format!("---\n{}", render::yaml(event)?),
+        Format::Quiet => text(&event["id"]) + "\n",
+    })
 }
 
 /// `authrai webhook listen`
@@ -93,7 +138,7 @@ pub fn listen_command() -> Command {
 /// If the stream ends.
 pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
     let client = Client::new(flags, false)?;
-    let to = flags.get_one::<String>("forward-to").cloned().unwrap_or_default();
+    let to = pasted::with_scheme(flags.get_one::<String>("forward-to").map_or("", String::as_str));
     let identity = client.send(&Request::get("/v1/session")).await?;
     let organization = text(&identity["organization_id"]).parse();
     let org = organization.map_err(|_| {
@@ -103,9 +148,14 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
     let environment = if is_test { Environment::Test } else { Environment::Live };
     let tenant = Tenant { org, environment };
     let secret = SigningSecret::mint();
-    print(&format!("Signing secret: {}\nForwarding events to {to}\n", &*secret.text()))?;
     let receiver = http::client(&to, flags.get_one::<String>("ca-file").map(String::as_str))?;
-    events(&client, "", async |event| {
+    let mut stream = Stream::open(&client, None).await?;
+    let mut lines = vec![Text::from(format!("Forwarding events to {to}. Press Ctrl-C to stop."))];
+    lines.extend(styled::shown_once("signing secret", &secret.text()));
+    lines.push(Text::default());
+    styled::show(&lines)?;
+    loop {
+        let event = stream.event().await?;
         let message = Message::of(tenant, &event.to_string())
             .map_err(|error| Failure::new(Exit::Data, error.to_string()))?;
         let now_s = clock::now_ms() / 1_000;
@@ -119,10 +169,12 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
             .header("webhook-signature", signature)
             .body(message.body);
         let answer = match request.send().await {
-            Ok(answer) => answer.status().to_string(),
-            Err(error) => http::no_answer(&to, &error).message,
+            Ok(answer) if answer.status().is_success() => {
+                Look::Good.of(answer.status().to_string())
+            }
+            Ok(answer) => Look::Bad.of(answer.status().to_string()),
+            Err(error) => Look::Bad.of(http::no_answer(&to, &error).message),
         };
-        print(&format!("{}: {answer}\n", text(&event["event"])))
-    })
-    .await
+        styled::show(&[Text::from(text(&event["event"])) + ": " + answer])?;
+    }
 }

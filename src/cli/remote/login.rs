@@ -1,16 +1,24 @@
-//! `authrai login`: checks a key, and stores it for later commands.
+//! `authrai login` checks a key and stores it for later commands, and `logout` removes it.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use clap::{Arg, ArgMatches, Command};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
-use secrecy::SecretString;
 
-use super::{client::Client, contexts::Contexts, render, request::Request};
-use crate::cli::{Exit, Failure, flag, output, print};
+use super::{
+    access::{self, Key},
+    client::Client,
+    contexts::Contexts,
+    render,
+    request::Request,
+    session,
+};
+use crate::cli::{Exit, Failure, flag, output, pasted, print};
 
 /// `authrai login`
 pub fn command() -> Command {
+    let url = Arg::new("url").value_name("URL").help("URLs of nodes, separated by commas");
+    let name = flag::with_value("name", "NAME", "Name of the context");
     Command::new("login")
         .about("Store the URL and the key of a cluster for later commands")
         .after_help(
@@ -18,8 +26,8 @@ pub fn command() -> Command {
              of processes shows arguments.\n\nExamples:\n  authrai login https://auth.example.com\n  \
              authrai login http://127.0.0.1:8080 --name dev < key.txt",
         )
-        .arg(Arg::new("url").value_name("URL").required(true).help("URLs of nodes, separated by commas"))
-        .arg(Arg::new("name").long("name").default_value("default").help("Name of the context"))
+        .arg(url.env(access::URL).default_value(access::DEFAULT_URL))
+        .arg(name.alias("context").default_value("default"))
         .arg(flag::ca_file())
 }
 
@@ -33,20 +41,61 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let ca_file = text("ca-file").map(|path| {
         std::path::absolute(&path).map_or(path, |absolute| absolute.display().to_string())
     });
-    let key = read_key()?;
-    let client = Client::with(&url, SecretString::from(key.clone()), ca_file.as_deref())?;
+    // An email address would be taken for a URL, and its host would get the key.
+    if pasted::is_secret(&url) || url.contains('@') {
+        let message = "the argument is the URL of a node. Run `authrai login URL`: it reads an API \
+                       key from standard input, because the list of processes would show it";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    let key = pasted::secret(&read_key()?);
+    let client = Client::with(&url, Key::new(&key, access::INPUT), ca_file.as_deref())?;
     let identity = client.send(&Request::get("/v1/session")).await?;
     let is_operator = identity["kind"] == "operator_key";
     Contexts::load()?.add(&name, &client.url, ca_file, key, is_operator)?;
-    let (whose, next) = if is_operator {
-        ("an operator".to_owned(), "authrai org list".to_owned())
-    } else {
-        let [organization, environment, issuer] = ["organization_name", "environment", "issuer"]
-            .map(|field| render::text(&identity[field]));
-        let next = format!("authrai agent list\nAgents: export AUTHRAI_ISSUER={issuer}");
-        (format!("{organization} ({environment})"), next)
+    let next = match is_operator {
+        true => "authrai org list".to_owned(),
+        false => format!(
+            "authrai agent list\nAgents: export AUTHRAI_ISSUER={}",
+            render::text(&identity["issuer"])
+        ),
     };
-    print(&format!("Logged in as {whose}. The context {name} is current.\n\nNext: {next}\n"))
+    let whose = session::whose(&identity);
+    print(&format!("Logged in as {whose}. The context {name} is current.\n\nNext: {next}\n"))?;
+    if std::env::var(access::URL).is_ok_and(|url| pasted::node_urls(&url) != client.url) {
+        warn_of(access::URL);
+    }
+    warn_of(if is_operator { access::OPERATOR_KEY } else { access::API_KEY });
+    Ok(())
+}
+
+/// `authrai logout`
+pub fn logout_command() -> Command {
+    Command::new("logout")
+        .about("Remove a stored context with its keys from this machine")
+        .arg(Arg::new("context").value_name("NAME").help("The context [default: the current one]"))
+}
+
+/// Runs `authrai logout`.
+///
+/// # Errors
+/// If there is no context with the given name, or the contexts cannot be written.
+pub fn logout(flags: &ArgMatches) -> Result<(), Failure> {
+    print(&match Contexts::load()?.remove(flags.get_one("context"))? {
+        Some(name) => format!(
+            "Logged out: the context {name} is removed. Its keys stay valid until they are deleted.\n"
+        ),
+        None => "You are not logged in. `authrai context` lists the stored contexts.\n".into(),
+    })?;
+    warn_of(access::API_KEY);
+    warn_of(access::OPERATOR_KEY);
+    Ok(())
+}
+
+/// Warns if the variable is set, because commands prefer it to any context.
+fn warn_of(variable: &str) {
+    if std::env::var_os(variable).is_some() {
+        output::note(&format!("warning: commands use {variable} until you run `unset {variable}`"));
+    }
 }
 
 /// Reads a key from standard input, without showing it in a terminal.
@@ -71,7 +120,10 @@ fn read_key() -> Result<String, Failure> {
     };
     read.map_err(|error| output::unreadable(&"the key", &error))?;
     match line.trim() {
-        "" => Err(Failure::new(Exit::Usage, "no key was given on standard input")),
+        "" => Err(Failure::new(
+            Exit::Usage,
+            "no key was given. Paste it at the prompt, or run: authrai login URL < key.txt",
+        )),
         key => Ok(key.to_owned()),
     }
 }

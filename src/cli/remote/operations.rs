@@ -5,18 +5,25 @@
 pub struct Operation {
     /// The first word of the command.
     pub noun: &'static str,
-    /// The second word.
+    /// The second word, or nothing for a command of one word.
     pub verb: &'static str,
     /// The id of the operation in the OpenAPI document.
     pub id: &'static str,
     /// The field of the body that the command takes without a flag.
     pub positional: Option<&'static str>,
-    /// The columns of a table of results.
+    /// The columns of a table of results. A narrow terminal leaves out those behind `|`, the last one first.
     pub columns: &'static [&'static str],
 }
 
+impl Operation {
+    /// Returns whether the answer is one of several pages. That of a search has only the best results.
+    pub fn has_pages(&self) -> bool {
+        !self.columns.is_empty() && self.id != "search"
+    }
+}
+
 macro_rules! operations {
-    ($( $noun:ident $verb:literal $id:ident $( ($positional:literal) )? [$($column:ident)*]; )+) => {
+    ($( $noun:ident $verb:literal $id:ident $( ($positional:literal) )? [$($column:tt)*]; )+) => {
         &[$( Operation {
             noun: stringify!($noun),
             verb: $verb,
@@ -67,23 +74,24 @@ pub const EXAMPLES: [(&str, &str); 3] = [
 
 /// Every operation that is a command. Without columns, a result is shown field by field.
 pub const OPERATIONS: &[Operation] = operations! {
-    agent "list" listAgents [id name owner status created_at];
+    agent "list" listAgents [name status owner last_token_at | id created_at framework];
     agent "get" getAgent [];
     agent "create" createAgent ("name") [];
     agent "update" updateAgent [];
     agent "revoke" revokeAgent [];
     agent "revoke-tokens" revokeAgentTokens [];
     agent "rotate-key" rotateAgentKey [];
-    agent "identities" listAgentIdentities [id trusted_issuer_id claims created_at];
+    agent "rules" listAgentRules [policy_id rule_index rule];
+    agent "identities" listAgentIdentities [trusted_issuer_id claims id | created_at];
     agent "add-identity" addAgentIdentity [];
     agent "remove-identity" removeAgentIdentity [];
     token "issue" issueToken ("agent_id") [];
     token "verify" verifyToken ("token") [];
     token "revoke" revokeToken ("token") [];
     token "consume" consumeToken ("token") [];
-    token "list" listTokens [token_id agent_id scope target_service expires_at];
+    token "list" listTokens [agent_id scope target_service expires_at token_id | subject issued_at intent];
     token "get" getToken [];
-    policy "list" listPolicies [id name priority is_active updated_at];
+    policy "list" listPolicies [name status priority rules | id updated_at];
     policy "get" getPolicy [];
     policy "create" createPolicy ("name") [];
     policy "update" updatePolicy [];
@@ -92,41 +100,43 @@ pub const OPERATIONS: &[Operation] = operations! {
     policy "replay" replayPolicies [];
     settings "show" getSettings [];
     settings "update" updateSettings [];
-    approval "list" listApprovals [id status request agent created_at];
+    approval "list" listApprovals [status agent_id scope id | created_at target_service intent];
     approval "get" getApproval [];
     approval "approve" approveApproval [];
     approval "deny" denyApproval [];
-    audit "list" listAuditLog [seq at event actor agent_id];
+    audit "list" listAuditLog [seq at event];
     audit "check" verifyAuditLog [];
-    key "list" listApiKeys [id name key environment enabled last_used_at];
+    stats "" getStats [];
+    search "" search ("q") [kind name status id | detail];
+    key "list" listApiKeys [name status environment key last_used_at | expires_at id created_by];
     key "get" getApiKey [];
     key "create" createApiKey ("name") [];
     key "update" updateApiKey [];
     key "rotate" rotateApiKey [];
     key "adopt" adoptApiKey [];
     key "delete" deleteApiKey [];
-    webhook "list" listWebhooks [id url status events];
+    webhook "list" listWebhooks [url status events | failing_since last_error id];
     webhook "get" getWebhook [];
     webhook "create" createWebhook ("url") [];
     webhook "update" updateWebhook [];
     webhook "delete" deleteWebhook [];
     webhook "test" testWebhook [];
     webhook "rotate-secret" rotateWebhookSecret [];
-    webhook "deliveries" listDeliveries [id event status response_status last_attempt_at];
+    webhook "deliveries" listDeliveries [event status last_attempt_at id | response_status error_detail attempts next_attempt_at];
     webhook "retry" retryDelivery [];
-    resource "list" listResources [id identifier name agent_id];
+    resource "list" listResources [name identifier scopes | id agent_id];
     resource "get" getResource [];
     resource "create" createResource ("identifier") [];
     resource "update" updateResource [];
     resource "delete" deleteResource [];
     resource "metadata" getResourceMetadata [];
-    issuer "list" listTrustedIssuers [id name kind issuer enabled];
+    issuer "list" listTrustedIssuers [name status kind issuer | id];
     issuer "get" getTrustedIssuer [];
     issuer "trust" createTrustedIssuer ("issuer") [];
     issuer "update" updateTrustedIssuer [];
     issuer "delete" deleteTrustedIssuer [];
     issuer "check" checkTrustedIssuer ("token") [];
-    provider "list" listIdentityProviders [id name issuer enabled];
+    provider "list" listIdentityProviders [name status issuer | id default_role];
     provider "get" getIdentityProvider [];
     provider "add" createIdentityProvider ("issuer") [];
     provider "update" updateIdentityProvider [];
@@ -134,7 +144,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     provider "check" checkIdentityProvider [];
     provider "create-scim-secret" createScimSecret [];
     provider "delete-scim-secret" deleteScimSecret [];
-    person "list" listPeople [id name email roles status last_sign_in_at];
+    person "list" listPeople [name status email roles | last_sign_in_at id identity_provider_id];
     person "get" getPerson [];
     person "create" createPerson ("name") [];
     person "update" updatePerson [];
@@ -142,28 +152,28 @@ pub const OPERATIONS: &[Operation] = operations! {
     person "revoke-tokens" revokePersonTokens [];
     person "erase" deletePerson [];
     person "unblock" unblockPerson [];
-    grant "list" listGrants [id person_name client_name resource_name scope last_used_at];
+    grant "list" listGrants [person_name client_name resource_name id | last_used_at scope];
     grant "get" getGrant [];
     grant "revoke" deleteGrant [];
-    domain "list" listDomains [id domain status last_checked_at];
+    domain "list" listDomains [domain status last_checked_at | id];
     domain "get" getDomain [];
     domain "add" createDomain ("domain") [];
     domain "check" verifyDomain [];
     domain "delete" deleteDomain [];
     billing "show" getBilling [];
-    billing "plans" listPlans [name price self_service];
+    billing "plans" listPlans [name price agents tokens_per_month self_service | webhooks requests_per_second];
     billing "change" changePlan ("plan") [];
-    org "list" listOrganizations [id name plan status created_at];
+    org "list" listOrganizations [name status plan created_at | id];
     org "get" getOrganization [];
     org "create" createOrganization ("name") [];
     org "update" updateOrganization [];
     org "delete" deleteOrganization [];
     org "create-key" createOrganizationApiKey [];
-    cluster "keys" listSigningKeys [kid node_id status created_at];
+    cluster "keys" listSigningKeys [kid status node_id created_at | last_token_expires_at];
     cluster "rotate-key" rotateSigningKey [];
     cluster "revoke-key" revokeSigningKey [];
     cluster "rotate-log-key" rotateLogKey [];
-    cluster "operator-keys" listOperatorKeys [id name key created_at];
+    cluster "operator-keys" listOperatorKeys [name key created_at id];
     cluster "create-operator-key" createOperatorKey ("name") [];
     cluster "delete-operator-key" deleteOperatorKey [];
 };

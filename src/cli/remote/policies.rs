@@ -11,11 +11,15 @@ use serde_json::{Map, Value, json};
 use super::{
     client::Client,
     flags::{file_flag, read_document},
-    render::text,
+    render::{items, text},
     replay,
     request::Request,
+    show::{rule, value::Reader},
 };
-use crate::cli::{Exit, Failure, print};
+use crate::cli::{
+    Exit, Failure, print,
+    styled::{self, Look, Text},
+};
 
 const EXAMPLE: &str = "\
 The file names its set of policies. Policies of other sets, and those without one, stay as they are:
@@ -110,9 +114,10 @@ async fn send(flags: &ArgMatches, dry_run: bool) -> Result<usize, Failure> {
     let body = json!({"changes": all, "dry_run": dry_run});
     let sent = client.send(&Request::post("/v1/policies/apply", body)).await;
     sent.map_err(|failure| refused(failure, &changes))?;
-    print(&changes.iter().map(describe).collect::<String>())?;
+    let room = styled::columns();
+    styled::show(&Vec::from_iter(changes.iter().flat_map(|change| describe(change, room))))?;
     if dry_run {
-        print(&replay::show(&client, flags, &all).await)?;
+        styled::show(&replay::show(&client, flags, &all).await)?;
     }
     Ok(changes.len())
 }
@@ -136,7 +141,7 @@ async fn changes(client: &Client, flags: &ArgMatches) -> Result<Vec<Change>, Fai
         )
     })?;
     let existing = client.all(Request::get("/v1/policies")).await?;
-    Ok(compare(&set, wanted, &existing))
+    Ok(compare(&set, wanted, items(&existing["data"])))
 }
 
 fn mark(set: &str) -> String {
@@ -236,18 +241,37 @@ fn normal(value: &Value) -> Value {
     }
 }
 
-fn describe(change: &Change) -> String {
-    match change {
-        Change::Create(policy) => format!("+ {}\n", text(&policy["name"])),
-        Change::Delete { old } => format!("- {}\n", text(&old["name"])),
-        Change::Update { old, to } => {
-            let mut lines = format!("~ {}\n", text(&old["name"]));
-            for (field, value) in to.as_object().into_iter().flatten() {
-                lines += &format!("    {field}: {} -> {}\n", normal(&old[field]), normal(value));
+fn describe(change: &Change, room: usize) -> Vec<Text> {
+    let name = Look::Strong.of(text(change.name()));
+    let (old, to) = match change {
+        Change::Create(_) => return name.behind(Look::Good.of("+ "), room),
+        Change::Delete { .. } => return name.behind(Look::Bad.of("- "), room),
+        Change::Update { old, to } => (old, to),
+    };
+    let mut lines = name.behind(Look::Waiting.of("~ "), room);
+    for (field, new) in to.as_object().into_iter().flatten() {
+        let (old, new) = (normal(&old[field]), normal(new));
+        lines.extend(match field.as_str() {
+            "rules" => changed_rules(items(&old), items(&new), room),
+            _ => {
+                Text::from(format!("{old} -> {new}")).behind(format!("    {field}: ").into(), room)
             }
-            lines
+        });
+    }
+    lines
+}
+
+/// Returns the old and the new rule of each place at which the rules differ.
+fn changed_rules(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
+    let (mut lines, reader) = (Vec::new(), Reader::new(&Value::Null));
+    for place in (0..old.len().max(new.len())).filter(|place| old.get(*place) != new.get(*place)) {
+        for (rules, look, sign) in [(old, Look::Bad, '-'), (new, Look::Good, '+')] {
+            let Some(one) = rules.get(place) else { continue };
+            let head = look.of(format!("    {sign} rule {place}: "));
+            lines.extend(rule::sentence(one, &reader).behind(head, room));
         }
     }
+    lines
 }
 
 #[cfg(test)]
@@ -276,7 +300,9 @@ mod tests {
         };
         let others = [stored("old", "Managed by the file b."), stored("new", "by hand")];
         let changes = |existing: &[Value]| {
-            compare(&set, wanted.clone(), existing).iter().map(describe).collect::<String>()
+            let all = compare(&set, wanted.clone(), existing);
+            let lines = all.iter().flat_map(|change| describe(change, 80));
+            lines.map(|line| format!("{line}\n")).collect::<String>()
         };
         assert_eq!(changes(&others), "+ new\n");
         let own = |name| stored(name, "Managed by the file a.");

@@ -1,4 +1,4 @@
-//! Answers of the API as tables, JSON or YAML.
+//! Answers of the API for programs: as JSON, as YAML, or only their ids.
 
 use clap::ArgMatches;
 use serde::{Serialize, Serializer};
@@ -9,12 +9,10 @@ use crate::{
     untrusted,
 };
 
-/// Most characters of a value that a cell of a table shows.
-const CELL_MAX_CHARS: usize = 80;
-
 /// The format of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
+    /// For people, as [`super::show`] makes it.
     Table,
     Json,
     Yaml,
@@ -40,17 +38,15 @@ impl Format {
 const KEYS: [&str; 9] =
     ["token", "secret_key", "key", "secret", "sign_in_url", "id", "token_id", "kid", "name"];
 
-/// Prints an answer: a list with `columns`, anything else field by field.
+/// Prints an answer in a format for programs. A table is not one of them, and gives JSON.
 ///
 /// # Errors
 /// If standard output cannot be written.
-pub fn print_answer(answer: &Value, columns: &[&str], format: Format) -> Result<(), Failure> {
+pub fn print_answer(answer: &Value, is_list: bool, format: Format) -> Result<(), Failure> {
     print(&match format {
-        Format::Json => format!("{answer:#}\n"),
+        Format::Json | Format::Table => format!("{answer:#}\n"),
         Format::Yaml => yaml(answer)?,
-        Format::Quiet => quiet(answer, !columns.is_empty()),
-        Format::Table if columns.is_empty() => fields(answer),
-        Format::Table => table(answer, columns),
+        Format::Quiet => quiet(answer, is_list),
     })
 }
 
@@ -72,7 +68,11 @@ impl Serialize for Yaml<'_> {
     }
 }
 
-fn yaml(answer: &Value) -> Result<String, Failure> {
+/// Returns an answer as YAML without hidden characters.
+///
+/// # Errors
+/// If YAML cannot express it.
+pub fn yaml(answer: &Value) -> Result<String, Failure> {
     let text = serde_saphyr::to_string(&Yaml(answer))
         .map_err(|error| Failure::new(Exit::Internal, error.to_string()))?;
     // Unlike JSON, YAML has no surrogate pairs.
@@ -87,7 +87,8 @@ fn quiet(answer: &Value, is_list: bool) -> String {
     let line = |item: &Value| {
         // A list shows no secrets, and its ids are wanted.
         let keys = if is_list { &KEYS[5..] } else { &KEYS[..] };
-        let found = keys.iter().find_map(|key| item[key].as_str());
+        // A key with an ellipsis is only the hint by which people recognise it.
+        let found = keys.iter().filter_map(|key| item[key].as_str()).find(|it| !it.contains('…'));
         found.map_or_else(String::new, |found| format!("{found}\n"))
     };
     match answer["data"].as_array() {
@@ -96,46 +97,14 @@ fn quiet(answer: &Value, is_list: bool) -> String {
     }
 }
 
-fn fields(answer: &Value) -> String {
-    let Some(members) = answer.as_object() else { return text(answer) + "\n" };
-    let width = members.keys().map(String::len).max().unwrap_or_default();
-    let line = |(name, value): (&String, &Value)| format!("{name:<width$}  {}\n", text(value));
-    members.iter().map(line).collect()
+/// Returns a whole number, or 0 for any other value.
+pub fn count(value: &Value) -> u64 {
+    value.as_u64().unwrap_or_default()
 }
 
-fn table(answer: &Value, columns: &[&str]) -> String {
-    let items = answer["data"].as_array().map(Vec::as_slice).unwrap_or_default();
-    if items.is_empty() {
-        return format!("Nothing found.\n{}", more(answer, 0));
-    }
-    let heading = columns.iter().map(|column| column.replace('_', " ").to_uppercase()).collect();
-    let row = |item: &Value| columns.iter().map(|column| cell(&item[column])).collect();
-    let rows: Vec<Vec<String>> = std::iter::once(heading).chain(items.iter().map(row)).collect();
-    let width = |at: usize| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..columns.len()).map(width).collect();
-    let mut out = String::new();
-    for row in &rows {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-        out += cells.collect::<Vec<_>>().join("  ").trim_end();
-        out.push('\n');
-    }
-    out + &more(answer, items.len())
-}
-
-/// Returns the lines that say how to go on after a page with `shown` items.
-fn more(page: &Value, shown: usize) -> String {
-    if page["has_more"] != true {
-        return String::new();
-    }
-    let of_total = page["total"].as_u64().map(|total| format!(" of {total}")).unwrap_or_default();
-    let next = text(&page["next_starting_after"]);
-    format!("\n{shown}{of_total}; more: --starting-after {next}, or --all\n")
-}
-
-/// Returns a value for a cell: the part of an object by which people recognise it.
-fn cell(value: &Value) -> String {
-    let known = ["name", "scope", "id"].into_iter().find(|key| !value[key].is_null());
-    untrusted::shortened(&text(known.map_or(value, |key| &value[key])), CELL_MAX_CHARS)
+/// Returns the items of a list, or none if the value is no list.
+pub fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// Returns a value as one line of text without hidden characters. Null is a dash.
@@ -166,13 +135,11 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_a_table_and_a_script_gets_ids() {
+    fn a_script_gets_ids_or_the_new_secret() {
         let list = json!({
             "data": [{"id": "agent_1", "name": "a", "scope": ["x", "y"]}, {"id": "agent_22"}],
             "has_more": false,
         });
-        let shown = "ID        NAME  SCOPE\nagent_1   a     x,y\nagent_22  -     -\n";
-        assert_eq!(table(&list, &["id", "name", "scope"]), shown);
         assert_eq!(quiet(&list, true), "agent_1\nagent_22\n");
         assert_eq!(
             quiet(&json!({"id": "key_1", "key": "rai_pk_live_x"}), false),

@@ -6,15 +6,26 @@ use authrai_core::rfc3339;
 use clap::{Arg, ArgMatches};
 use serde_json::{Value, json};
 
-use super::{client::Client, render::text, request::Request};
+use super::{
+    client::Client,
+    render::{count, items, text},
+    request::Request,
+    show::units::{duration, number},
+};
 use crate::{
-    cli::{flag, output::counted},
-    config::{Period, Setting},
+    cli::{
+        flag,
+        output::counted,
+        styled::{self, Text},
+        times,
+    },
     untrusted,
 };
 
 /// The groups and the skipped rules that a plan shows.
 const SHOWN_MAX: usize = 10;
+/// The width of the number with which the line of a group begins.
+const COUNT_COLUMNS: usize = 7;
 
 /// The members of `changed_to`, and what they mean for a request.
 const CHANGES: [(&str, &str); 4] = [
@@ -34,51 +45,43 @@ const OBSTACLES: [(&str, &str); 3] = [
 /// Returns the flags `--since` and `--no-replay`.
 pub fn flags() -> [Arg; 2] {
     let help = "Replay the token requests of this period, such as 12h or 30d";
-    let since = flag::with_value("since", "PERIOD", help).default_value("7d").value_parser(seconds);
+    let since = flag::with_value("since", "PERIOD", help)
+        .default_value("7d")
+        .value_parser(times::positive_seconds);
     [since, flag::switch("no-replay", "Do not replay past token requests").conflicts_with("since")]
-}
-
-fn seconds(period: &str) -> Result<u64, String> {
-    let seconds = Period::parse(period).map(|Period(seconds)| seconds);
-    seconds.ok_or_else(|| format!("it must be {}", Period::EXPECTED))
 }
 
 /// Replays the requests of the period in `flags` under `changes`, and returns the lines that show the result. A
 /// failure is such a line too, because the plan holds without a replay.
-pub async fn show(client: &Client, flags: &ArgMatches, changes: &[Value]) -> String {
+pub async fn show(client: &Client, flags: &ArgMatches, changes: &[Value]) -> Vec<Text> {
     let Some(&period_s) = flags.get_one::<u64>("since").filter(|_| !flags.get_flag("no-replay"))
     else {
-        return String::new();
+        return Vec::new();
     };
     let now_s = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let body =
         json!({"changes": changes, "from": rfc3339::seconds(now_s.saturating_sub(period_s))});
+    let room = styled::columns();
+    let failed =
+        |why: &str| Text::from(format!("Past requests were not replayed: {why}")).wrapped(room);
     let lines = match client.send(&Request::post("/v1/policies/replay", body)).await {
-        Ok(replay) => [summary(&replay, period_s), groups(&replay), gaps(&replay)].concat(),
-        Err(failure) if failure.message.contains("audit:read") => vec![
-            "Past requests were not replayed: this key lacks the permission audit:read. Use a key \
-             that has it, or --no-replay."
-                .into(),
-        ],
-        Err(failure) => vec![format!("Past requests were not replayed: {}", failure.message)],
+        Ok(replay) => lines(&replay, &period(period_s), room),
+        Err(failure) if failure.message.contains("audit:read") => failed(
+            "this key lacks the permission audit:read. Use a key that has it, or --no-replay.",
+        ),
+        Err(failure) => failed(&failure.message.replace('\n', "")),
     };
-    format!("\n{}\n", lines.join("\n"))
+    [vec![Text::default()], lines].concat()
 }
 
-fn count(value: &Value) -> u64 {
-    value.as_u64().unwrap_or(0)
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// Returns a number with commas between its thousands.
-fn number(value: u64) -> String {
-    match value {
-        0..1000 => value.to_string(),
-        _ => format!("{},{:03}", number(value / 1000), value % 1000),
-    }
+/// Returns the lines that show a replay, in at most `room` columns. `period` follows "the requests of".
+pub fn lines(replay: &Value, period: &str, room: usize) -> Vec<Text> {
+    let parts =
+        [(summary(replay, period), 0), (groups(replay), COUNT_COLUMNS + 2), (gaps(replay), 0)];
+    let fitted = |(lines, indent): (Vec<String>, usize)| {
+        lines.into_iter().flat_map(move |line| Text::from(line).hanging(indent, room))
+    };
+    parts.into_iter().flat_map(fitted).collect()
 }
 
 fn requests(value: u64) -> String {
@@ -89,25 +92,21 @@ fn name(value: &Value) -> String {
     untrusted::line(value.as_str().unwrap_or_default())
 }
 
-/// Returns the period in its largest whole unit, as it follows "the last".
+/// Returns the period in its largest whole unit: `the last 7 days`, `the last hour`.
 fn period(seconds: u64) -> String {
-    let units = [(86_400, "day"), (3_600, "hour"), (60, "minute")];
-    let whole = units.into_iter().find(|(length, _)| seconds.is_multiple_of(*length));
-    match whole.unwrap_or((1, "second")) {
-        (length, unit) if length == seconds => unit.into(),
-        (length, unit) => counted(seconds / length, unit),
-    }
+    let period = duration(seconds);
+    format!("the last {}", period.strip_prefix("1 ").unwrap_or(&period))
 }
 
 /// Returns one sentence for each kind of change.
-fn summary(replay: &Value, period_s: u64) -> Vec<String> {
-    let (examined, period) = (count(&replay["examined"]), period(period_s));
+fn summary(replay: &Value, period: &str) -> Vec<String> {
+    let examined = count(&replay["examined"]);
     let all = match replay["stopped"].is_null() {
-        true => format!("{} of the last {period}", requests(examined)),
+        true => format!("{} of {period}", requests(examined)),
         false => format!("the newest {}", requests(examined)),
     };
     if examined == 0 {
-        return vec![format!("There are no requests of the last {period} to replay.")];
+        return vec![format!("There are no requests of {period} to replay.")];
     }
     if count(&replay["changed"]) == 0 {
         return vec![format!("None of {all} would now be decided differently.")];
@@ -146,11 +145,11 @@ fn groups(replay: &Value) -> Vec<String> {
     let line = |group: &Value| {
         let (requests, agent) = (number(count(&group["requests"])), name(&group["agent_name"]));
         let (from, to) = (outcome(&group["current"]), outcome(&group["proposed"]));
-        format!("{requests:>7}  {agent}  {}: {from} -> {to}", text(&group["scope"]))
+        format!("{requests:>COUNT_COLUMNS$}  {agent}  {}: {from} -> {to}", text(&group["scope"]))
     };
     let listed: u64 = shown().map(|group| count(&group["requests"])).sum();
     let rest = count(&replay["changed"]).saturating_sub(listed);
-    let rest = (rest > 0).then(|| format!("{:>7}  in other groups", number(rest)));
+    let rest = (rest > 0).then(|| format!("{:>COUNT_COLUMNS$}  in other groups", number(rest)));
     shown().map(line).chain(rest).collect()
 }
 
@@ -215,7 +214,7 @@ mod tests {
             let to = json!({"deny": denied});
             let replay =
                 json!({"examined": 12_480, "changed": denied, "changed_to": to, "groups": [group]});
-            summary(&replay, 7 * 86_400).concat()
+            summary(&replay, &period(7 * 86_400)).concat()
         };
         let all = "of 12,480 requests of the last 7 days would now be denied";
         assert_eq!(said(37), format!("37 {all}, all of them by mailer."));

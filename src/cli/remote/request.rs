@@ -4,7 +4,7 @@ use reqwest::Method;
 use serde_json::Value;
 
 /// A request to the API.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Request {
     pub method: Method,
     pub path: String,
@@ -25,9 +25,14 @@ impl Request {
         Self::new(Method::GET, path)
     }
 
+    /// Returns the value of a query parameter.
+    pub fn parameter(&self, name: &str) -> Option<&str> {
+        self.query.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
+    }
+
     /// Returns the request with this query parameter, unless it has one of this name.
     pub fn or_query(mut self, name: &str, value: &str) -> Self {
-        if self.query.iter().all(|(given, _)| given != name) {
+        if self.parameter(name).is_none() {
             self.query.push((name.into(), value.into()));
         }
         self

@@ -14,7 +14,7 @@ use clap::{ArgMatches, Command};
 use rustix::termios::{QueueSelector, tcflush};
 use serde_json::{Value, json};
 
-use super::{client::Client, render::text, request::Request};
+use super::{client::Client, render::text, request::Request, show::units};
 use crate::{
     cli::{Exit, Failure, output, print},
     untrusted,
@@ -102,12 +102,12 @@ impl Question {
             ("derived from", &request["parent_token_id"]),
             ("can be passed to", &request["may_act"]),
             ("requested by", &approval["asked_by"]),
-            ("seconds", &request["ttl"]),
-            ("single use", &request["single_use"]),
+            ("valid for", &json!(request["ttl"].as_u64().map(units::duration))),
+            ("single use", &json!((request["single_use"] == true).then_some("yes"))),
         ] {
-            let value = text(value);
-            if !matches!(value.as_str(), "-" | "") {
-                out += &format!("  {label:<16}  {value}\n");
+            let all = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+            for (nth, one) in all.iter().filter(|one| !one.is_null()).enumerate() {
+                out += &format!("  {:<16}  {}\n", if nth == 0 { label } else { "" }, text(one));
             }
         }
         // The user in a URL, or a letter of another alphabet, can look like a known service.

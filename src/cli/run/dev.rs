@@ -7,14 +7,15 @@ use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::{
+    demo::{COMPANY, Demo},
     logging,
     node::{self, StopSignals},
 };
 use crate::{
     actors::CommandError,
     cli::{
-        Exit, Failure, Overrides, cluster::certs, invocation, output::within_timeout,
-        overrides::require_linux, print,
+        Exit, Failure, Overrides, cluster::certs, invocation, output::show,
+        overrides::require_linux,
     },
     config::{Config, Profile},
     requests::{
@@ -28,6 +29,9 @@ use crate::{
 /// `authrai dev`
 #[derive(Debug, Args)]
 pub struct Dev {
+    /// Create an invented company, and keep its agents working; needs a data directory of its own
+    #[arg(long)]
+    demo: bool,
     /// Use this API key instead of a generated one, for CI [key: dev.api_key]
     #[arg(long, value_name = "KEY")]
     api_key: Option<String>,
@@ -70,8 +74,10 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     }
     let server = Server::start(&config, Founding::Allowed).await?;
     keep_out_of_git(&config.data_dir);
+    let demo = if dev.demo { Some(Demo::open(&config, &server).await?) } else { None };
     let app = server.app();
     let wishes = DevSetup {
+        organization: if dev.demo { COMPANY } else { "development" },
         api_key: fixed,
         plans: &config.plans.offered.0,
         plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
@@ -79,8 +85,12 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     };
     let set_up = async {
         let keys = setup::development(&app.requests, wishes).await?;
+        // The demonstration has people of its own.
+        if demo.is_some() {
+            return Ok((keys, None));
+        }
         let link = setup::development_link(&app.requests, keys.org).await;
-        Ok((keys, link))
+        Ok((keys, Some(link)))
     };
     let (keys, link) = tokio::select! {
         done = set_up => done.map_err(setup_failure)?,
@@ -88,19 +98,23 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         () = signals.next() => return Ok(server.stop().await?),
     };
     // The node is useful without the link, for example if a restore or a quota prevents it.
-    let sign_in = link.map_or_else(
-        |error| format!("no link: {error}"),
-        |secret| sign_in_url(&app.public_url, &secret),
-    );
-    let welcome = welcome(&config.local_url(server.address()), &config, &keys, &sign_in);
-    match within_timeout(move || print(&welcome)) {
-        Some(Ok(())) => {}
-        Some(Err(failure)) => {
-            tracing::warn!(error = %failure.message, "the keys cannot be shown");
-        }
-        None => tracing::warn!("the keys are not shown yet: nothing reads standard output"),
+    let sign_in = link.map(|link| match link {
+        Ok(secret) => sign_in_url(&app.public_url, &secret),
+        Err(error) => format!("no link: {error}"),
+    });
+    let url = config.local_url(server.address());
+    show("the keys", welcome(&url, &config, &keys, sign_in.as_deref()));
+    let Some(demo) = demo else { return node::run(server, signals).await };
+    let app = app.clone();
+    let demo = async move {
+        app.stopping.run_until_cancelled(Box::pin(demo.run(&app.requests, keys.org))).await
+    };
+    tokio::select! {
+        // The node begins to serve before the first request of the demonstration.
+        biased;
+        ended = node::run(server, signals) => ended,
+        Some(Err(failure)) = demo => Err(failure),
     }
-    node::run(server, signals).await
 }
 
 /// Explains the errors that the developer can correct.
@@ -142,12 +156,16 @@ fn keep_out_of_git(data_dir: &Path) {
     }
 }
 
-fn welcome(url: &str, config: &Config, keys: &DevKeys, sign_in: &str) -> String {
+fn welcome(url: &str, config: &Config, keys: &DevKeys, sign_in: Option<&str>) -> String {
     let absolute = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let data_dir = absolute(&config.data_dir);
     let certificate =
         config.tls.certificate_file.as_deref().filter(|_| config.dev.tls == Some(true));
     let certificate = certificate.map(absolute);
+    let sign_in = sign_in.map(|link| {
+        let hint = "The link works once, for an hour. Every start shows a new one.";
+        format!("  Sign in       {link}\n                {hint}\n\n")
+    });
     format!(
         "\
 AuthRAI {version}, development node. Press Ctrl-C to stop it.
@@ -157,14 +175,12 @@ AuthRAI {version}, development node. Press Ctrl-C to stop it.
   Swagger UI    {url}/docs
   Data          {data_dir}
 
-  Sign in       {sign_in}
-                The link works once, for an hour. Every start shows a new one.
-
-{keys}
+{sign_in}{keys}
 {try_it}
 ",
         version = env!("CARGO_PKG_VERSION"),
         data_dir = data_dir.display(),
+        sign_in = sign_in.unwrap_or_default(),
         keys = show_keys(keys),
         try_it = try_it(url, certificate.as_deref(), keys),
     )

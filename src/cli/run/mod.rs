@@ -1,5 +1,7 @@
-//! The commands that run a node, `authrai serve` and `authrai dev`, with its log and its traces.
+//! The commands that run a node, `authrai serve` and `authrai dev`, with its log, its traces and
+//! the demonstration.
 
+mod demo;
 pub(super) mod dev;
 pub(super) mod logging;
 pub(super) mod node;

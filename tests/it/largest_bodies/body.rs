@@ -81,6 +81,7 @@ impl Largest<'_> {
                 let (start, end) = ("2098-12-31T23:59:59.", "+00:00");
                 return format!("{start}{}{end}", "9".repeat(most - start.len() - end.len()));
             }
+            "email" => return padded("x@", most),
             "url" => return padded("https://example.com/", most),
             "documentation"
             | "identifier"

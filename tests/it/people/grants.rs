@@ -323,6 +323,9 @@ async fn a_grant_is_listed_until_it_ends_with_all_that_derives_from_it() {
     assert_eq!(total(format!("/v1/grants?agent_id={agent}")).await, 3);
     assert_eq!(total(format!("/v1/grants?agent_id={id}")).await, 0);
     assert_eq!(total(format!("/v1/grants?person_id={}", person.id)).await, 2);
+    let of_resource = resource.replace("/v1/resources/", "/v1/grants?resource_id=");
+    assert_eq!(total(of_resource).await, 3);
+    assert_eq!(total(format!("/v1/grants?resource_id={}", grant.replace("grt_", "res_"))).await, 0);
     assert_eq!(total(format!("/v1/tokens?grant_id={grant}")).await, 2);
     let of_test = scene.node.key("test", &["grants:read", "grants:write"]).await;
     let listed = of_test.get(&format!("/v1/grants?person_id={}", person.id)).await;

@@ -6,6 +6,7 @@ mod clients;
 mod consent;
 mod grant_clients;
 pub mod grants;
+mod history;
 pub mod host;
 mod learner;
 mod leaving;

@@ -99,6 +99,24 @@ async fn the_check_finds_each_fault_before_a_person_does() {
 }
 
 #[tokio::test]
+async fn the_check_says_that_mappings_give_no_role_where_nobody_signs_in() {
+    let node = TestNode::start().await;
+    let body = json!({
+        "name": "n", "issuer": "https://id.acme.example", "accept_id_jag": true,
+        "role_mappings": [{"group": "a", "role": "member"}],
+        "jwks": {"keys": [{
+            "kty": "EC", "crv": "P-256", "kid": "1",
+            "x": "mKfMRTHbODpJ6d7dmGQj6QD6SzdsQQuYie_Rdfd68pQ",
+            "y": "v9ddbP2OW76xALb0SEkde0dXVuQlEkXS_YxZ-sZ9tvI",
+        }]},
+    });
+    let id = text(&node.api.post(PATH, &body).await.expect(201), "id");
+    let found = node.api.post(&format!("{PATH}/{id}/check"), &json!({})).await.expect(200);
+    assert!(text(&found["problems"][0], "problem").contains("brings no groups"), "{found}");
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn an_assertion_names_the_person_who_signs_in_and_changes_no_groups() {
     let node = TestNode::start().await;
     let api = &node.api;

@@ -30,7 +30,7 @@ use self::{
 };
 use super::inputs::{Keys, open_archive, read_note};
 use crate::{
-    cli::{Exit, Failure, output::counted, print},
+    cli::{Exit, Failure, output::counted, print, times},
     limits::monitor::{MONITOR_PATIENCE_S, MONITOR_RETRY_MAX_S},
     untrusted,
 };
@@ -59,7 +59,7 @@ pub struct Monitor {
     #[arg(long)]
     events: bool,
     /// Keep running, with this pause between checks
-    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "DURATION", value_parser = times::positive_seconds)]
     every: Option<u64>,
     /// Take what the nodes have pruned from this archive: s3://BUCKET/PREFIX, or a directory
     #[arg(long, value_name = "URL")]
@@ -86,7 +86,7 @@ pub struct Monitor {
 impl Monitor {
     /// Runs rounds until all is proved, or with `--every` until something is not.
     pub async fn run(self, flags: &ArgMatches) -> Result<(), Failure> {
-        let mut watch = self.watch(flags)?;
+        let mut watch = self.watch(Node::all(flags).await?)?;
         let (mut retry_s, mut failing_since, mut reported) = (1, None, None);
         loop {
             let pause_s = match watch.round().await? {
@@ -127,7 +127,7 @@ impl Monitor {
         Ok(())
     }
 
-    fn watch(&self, flags: &ArgMatches) -> Result<Watch, Failure> {
+    fn watch(&self, nodes: Vec<Node>) -> Result<Watch, Failure> {
         let rules = Rules {
             keys: self.key.clone().map(|Keys(keys)| keys),
             reads_events: self.events,
@@ -136,12 +136,6 @@ impl Monitor {
         };
         let notes = self.checkpoint.iter().map(|path| read_note(path)).collect::<Result<_, _>>()?;
         let prover = Prover { archive: self.archive.as_deref().map(open_archive).transpose()? };
-        Ok(Watch {
-            nodes: Node::all(flags)?,
-            prover,
-            rules,
-            notes,
-            file: StateFile::lock(&self.state)?,
-        })
+        Ok(Watch { nodes, prover, rules, notes, file: StateFile::lock(&self.state)? })
     }
 }

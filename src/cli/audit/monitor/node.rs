@@ -14,8 +14,8 @@ use crate::{
     cli::{
         Failure,
         audit::inputs::{KEYS_PATH, Keys},
-        flag, http,
-        remote::Access,
+        http,
+        remote::{Access, chain_query},
     },
     limits::monitor::{
         MONITOR_ANSWER_MAX_S, MONITOR_ATTEMPT_PAUSE_MS, MONITOR_ATTEMPTS_MAX,
@@ -36,12 +36,17 @@ pub struct Node {
 
 impl Node {
     /// Returns the nodes that the flags name.
-    pub fn all(flags: &ArgMatches) -> Result<Vec<Self>, Failure> {
-        let chain = flag::chain_query(flags);
+    pub async fn all(flags: &ArgMatches) -> Result<Vec<Self>, Failure> {
+        let chain = chain_query(flags).await?;
         let access = Access::of(flags, !chain.is_empty())?;
         let node = |url: &str| {
             let http = http::client(url, access.ca_file.as_deref())?;
-            Ok(Self { url: url.to_owned(), http, key: access.key()?.clone(), chain: chain.clone() })
+            Ok(Self {
+                url: url.to_owned(),
+                http,
+                key: access.key()?.secret.clone(),
+                chain: chain.clone(),
+            })
         };
         access.url.split(',').map(node).collect()
     }

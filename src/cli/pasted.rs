@@ -1,0 +1,124 @@
+//! Takes secrets and URLs as people paste them, with what was around them in a header, a file of
+//! variables or a browser.
+
+use std::{io, net::IpAddr};
+
+use super::{Failure, output::unreadable};
+
+/// The beginnings of secret keys and of tokens; `eyJ` is that of a JWT.
+const SECRET_PREFIXES: [&str; 4] = ["rai_", "sk_", "whsec_", "eyJ"];
+
+/// A shorter text with such a beginning is a name.
+const SECRET_MIN_BYTES: usize = 30;
+
+/// The paths below a node's URL that people copy with it.
+const NODE_PATHS: [&str; 3] = ["/v1", "/dashboard", "/docs"];
+
+fn unquoted(text: &str) -> &str {
+    text.trim_matches(|c: char| c.is_whitespace() || "\"'`“”‘’<>,\u{feff}".contains(c))
+}
+
+/// Returns a key or a token without quotes, white space, `Bearer`, and the name of its header or
+/// variable.
+pub fn secret(text: &str) -> String {
+    let is_variable = |name: &str| name.trim_start_matches("export ").starts_with("AUTHRAI_");
+    let assigned = text.trim().split_once('=').filter(|(name, _)| is_variable(name));
+    let words = unquoted(assigned.map_or(text, |(_, value)| value)).split_whitespace();
+    let is_label = |word: &&str| matches!(&*word.to_lowercase(), "authorization:" | "bearer");
+    unquoted(&words.skip_while(is_label).collect::<String>()).to_owned()
+}
+
+/// Returns the [`secret`] in an argument, or in standard input for `-`.
+///
+/// # Errors
+/// If standard input cannot be read.
+pub fn secret_or_input(text: &str) -> Result<String, Failure> {
+    match text {
+        "-" => io::read_to_string(io::stdin())
+            .map(|text| secret(&text))
+            .map_err(|error| unreadable(&"standard input", &error)),
+        text => Ok(secret(text)),
+    }
+}
+
+/// Returns whether the text looks like a key or a token, which must not get into a URL or a message.
+pub fn is_secret(text: &str) -> bool {
+    let secret = secret(text);
+    secret.len() >= SECRET_MIN_BYTES && SECRET_PREFIXES.iter().any(|it| secret.starts_with(it))
+}
+
+/// Returns whether the text is a secret as a page shows it, with most of it left out.
+pub fn is_masked(text: &str) -> bool {
+    SECRET_PREFIXES.iter().any(|it| text.starts_with(it))
+        && ["…", "...", "*", "•"].iter().any(|gap| text.contains(gap))
+}
+
+/// Returns the URLs of nodes, which commas separate, each with a scheme and without a final slash.
+/// Only this machine gets `http://`, so a missing scheme never sends a key in plain text.
+pub fn node_urls(urls: &str) -> String {
+    unquoted(urls).split(',').map(node_url).collect::<Vec<_>>().join(",")
+}
+
+/// Returns a URL with a scheme, as [`node_urls`] chooses it. A port alone is one of this machine.
+pub fn with_scheme(url: &str) -> String {
+    match (url.split_once("://"), url.trim_start_matches(':')) {
+        (Some((scheme, rest)), _) => format!("{}://{rest}", scheme.to_lowercase()),
+        (None, "") => String::new(),
+        (None, port) if url.starts_with(':') || port.parse::<u16>().is_ok() => {
+            format!("http://127.0.0.1:{port}")
+        }
+        (None, _) => format!("{}://{url}", if is_local(url) { "http" } else { "https" }),
+    }
+}
+
+fn node_url(url: &str) -> String {
+    let url = with_scheme(unquoted(url).trim_end_matches('/'));
+    let Some((scheme, rest)) = url.split_once("://") else { return url };
+    let rest = rest.split_once("/dashboard/").map_or(rest, |(node, _)| node);
+    let rest = NODE_PATHS.iter().find_map(|path| rest.strip_suffix(path)).unwrap_or(rest);
+    format!("{scheme}://{rest}")
+}
+
+/// Returns whether a URL, with or without its scheme, names this machine.
+pub fn is_local(url: &str) -> bool {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let Ok(url) = url::Url::parse(&format!("http://{rest}")) else { return false };
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost"
+        || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_loses_what_was_pasted_with_it() {
+        for text in [
+            "Bearer rai_a.b",
+            "\"Authorization: bearer rai_a.b\"",
+            " 'rai_a.b',\r\n",
+            "export AUTHRAI_KEY=\"rai_a.b\"",
+            "rai_a\n.b",
+        ] {
+            assert_eq!(secret(text), "rai_a.b", "{text}");
+        }
+    }
+
+    #[test]
+    fn only_this_machine_gets_plain_http() {
+        for (typed, meant) in [
+            ("localhost:8080/v1/", "http://localhost:8080"),
+            (":9000, [::1]:9001,", "http://127.0.0.1:9000,http://[::1]:9001"),
+            ("8080", "http://127.0.0.1:8080"),
+            ("auth.example.com", "https://auth.example.com"),
+            ("localhost.example.com:80", "https://localhost.example.com:80"),
+            ("localhost:1@example.com", "https://localhost:1@example.com"),
+            ("HTTP://example.com/auth/dashboard/", "http://example.com/auth"),
+            ("https://example.com/dashboard/agents?q=a", "https://example.com"),
+            ("http://docs", "http://docs"),
+        ] {
+            assert_eq!(node_urls(typed), meant);
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Turns the descriptions of the OpenAPI document, which speak to programs, into the help of commands.
+
+use super::{refusal, show::units};
+
+/// Phrases of the document, and what they are at the command line.
+const PHRASES: [(&str, &str); 21] = [
+    ("Returns ", "Shows "),
+    ("returns ", "shows "),
+    ("Only return ", "Only show "),
+    ("this request has", "this command has"),
+    ("only in this response", "only once"),
+    ("fields that the request contains", "fields that you give"),
+    ("Once you have the response", "Once this command has succeeded"),
+    ("The response arrives", "The command ends"),
+    ("the response takes a while to end", "this takes a while"),
+    ("Send either", "Give either"),
+    ("Always send", "Always give"),
+    ("always send", "always give"),
+    ("you send your", "you give your"),
+    (", in seconds", ""),
+    ("The seconds for which", "The time for which"),
+    ("oldest first unless `order` is `desc`", "newest first"),
+    ("The API defaults to `asc`, and the command line to", "Defaults to"),
+    (": `metadata.<key>=<value>` for each entry", ""),
+    ("A pair with the value null is removed", "KEY:=null removes a pair"),
+    ("To remove all pairs, send null instead of an object", "null alone removes all"),
+    (" Services call this endpoint for each token that they receive; it needs no API key.", ""),
+];
+
+/// Returns the first paragraph of a description as plain text, without its sentences about HTTP.
+/// `label` returns the flag of a field, if the command has one.
+pub fn of(description: &str, label: &dyn Fn(&str) -> Option<String>) -> String {
+    let first = description.split("\n\n").next().unwrap_or_default().replace('\n', " ");
+    let said = PHRASES.iter().fold(first, |text, (api, typed)| text.replace(api, typed));
+    let said: String = said.split_inclusive(". ").filter(|it| !is_about_http(it)).collect();
+    let code = |code: &str| match code.split_once('=') {
+        _ if code.contains(" /v1/") => refusal::translated(format!("{code} ")).trim_end().into(),
+        Some((field, value)) => format!("{} {value}", label(field).unwrap_or_else(|| field.into())),
+        None => label(code).unwrap_or_else(|| format!("\"{code}\"")),
+    };
+    let mut help = String::new();
+    for (place, part) in said.trim_end().split('`').enumerate() {
+        help += &match place % 2 {
+            0 => part.to_owned(),
+            // A value can be spelt like a field.
+            _ if help.ends_with("Defaults to ") => format!("\"{part}\""),
+            _ => code(part),
+        };
+    }
+    help
+}
+
+/// Returns the help for a number of seconds with a unit at its default.
+pub fn with_unit(help: &str) -> String {
+    let with_unit = |sentence: &str| {
+        let number = sentence.strip_prefix("Defaults to ")?.trim_end_matches('.');
+        Some(format!("Defaults to {}", units::duration(number.parse().ok()?)))
+    };
+    help.split_inclusive(". ").map(|it| with_unit(it).unwrap_or_else(|| it.into())).collect()
+}
+
+fn is_about_http(sentence: &str) -> bool {
+    let is_status = |word: &str| matches!(word.parse::<u16>(), Ok(200 | 400..=503));
+    sentence.starts_with("The body ") || sentence.split([' ', '.']).any(is_status)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::{arguments, document::DOCUMENT, operations::OPERATIONS},
+        *,
+    };
+
+    #[test]
+    fn the_help_speaks_of_flags_and_commands_and_not_of_http() {
+        let help = |it| arguments::command(it).term_width(0).render_long_help().to_string();
+        let all: String = OPERATIONS.iter().map(help).collect();
+        for raw in ["**", "/v1/", "in seconds", "this response", "Fails with", "`status`", " 404"] {
+            assert!(!all.contains(raw), "{raw}: {:?}", all.lines().find(|it| it.contains(raw)));
+        }
+        for said in [
+            "The lifetime of the token. Defaults to 5 minutes",
+            "set --status to \"paused\"",
+            "with --order asc in",
+            "as for `authrai policy apply`.",
+        ] {
+            assert!(all.contains(said), "{said}");
+        }
+        let document = DOCUMENT.to_string().replace("\\n", " ");
+        for (phrase, _) in PHRASES {
+            assert!(document.contains(phrase), "{phrase}");
+        }
+    }
+}

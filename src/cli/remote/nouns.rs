@@ -1,0 +1,104 @@
+//! The kinds of objects that have ids: how to list them, and by which names people know them.
+
+use serde_json::Value;
+
+/// The characters of an id after its prefix and the underscore.
+const ULID_CHARS: usize = 26;
+
+/// The fields in which an object has its own id.
+pub const ID_FIELDS: [&str; 3] = ["id", "token_id", "kid"];
+
+/// A kind of object.
+#[derive(Debug)]
+pub struct Noun {
+    /// The beginning of its ids, without the underscore.
+    pub prefix: &'static str,
+    /// Its name in a sentence.
+    pub word: &'static str,
+    /// The command that lists the objects.
+    pub command: &'static str,
+    /// The route of that list; empty if the route needs another id.
+    pub list: &'static str,
+    /// The fields that name an object, the most usual first.
+    pub names: &'static [&'static str],
+}
+
+macro_rules! nouns {
+    ($( $prefix:ident $word:literal $command:literal $list:literal [$($name:ident)*]; )+) => {
+        &[$( Noun {
+            prefix: stringify!($prefix),
+            word: $word,
+            command: $command,
+            list: $list,
+            names: &[$( stringify!($name) ),*],
+        } ),+]
+    };
+}
+
+/// Every kind of object whose id a command takes.
+pub const ALL: &[Noun] = nouns! {
+    agent "agent" "agent list" "/v1/agents" [name];
+    usr "person" "person list" "/v1/people" [name email];
+    key "API key" "key list" "/v1/api-keys" [name];
+    pol "policy" "policy list" "/v1/policies" [name];
+    res "resource" "resource list" "/v1/resources" [name identifier];
+    wh "webhook" "webhook list" "/v1/webhooks" [url description];
+    dom "domain" "domain list" "/v1/domains" [domain];
+    idp "provider" "provider list" "/v1/identity-providers" [name issuer];
+    tis "issuer" "issuer list" "/v1/trusted-issuers" [name issuer];
+    org "organisation" "org list" "/v1/organizations" [name];
+    op "operator key" "cluster operator-keys" "/v1/cluster/operator-keys" [name];
+    tok "token" "token list" "/v1/tokens" [];
+    apr "approval" "approval list" "/v1/approvals" [];
+    grt "grant" "grant list" "/v1/grants" [];
+    sig "signing key" "cluster keys" "/v1/cluster/keys" [];
+    idn "identity" "agent identities AGENT" "" [];
+    dlv "delivery" "webhook deliveries WEBHOOK" "" [];
+};
+
+/// An object of any kind, in a list that no noun has.
+pub const ANY: Noun = Noun { prefix: "", word: "object", command: "", list: "", names: &["name"] };
+
+/// Returns the noun whose ids begin with `prefix` and an underscore.
+pub fn with_prefix(prefix: &str) -> Option<&'static Noun> {
+    ALL.iter().find(|noun| noun.prefix == prefix)
+}
+
+/// Returns the nouns whose ids match a pattern of the OpenAPI document, such as `^(agent|usr)_[0-7]…`.
+pub fn of_pattern(pattern: &str) -> Vec<&'static Noun> {
+    let (prefixes, _) = pattern.split_once("_[0-7]").unwrap_or_default();
+    prefixes.split(|c: char| !c.is_ascii_lowercase()).filter_map(with_prefix).collect()
+}
+
+/// Returns the prefix of a text that has the form of an id.
+pub fn prefix_of(text: &str) -> Option<&str> {
+    let (prefix, ulid) = text.split_once('_')?;
+    let is_digit = |byte: u8| byte.is_ascii_digit() || byte.is_ascii_lowercase();
+    let is_ulid = ulid.len() == ULID_CHARS && ulid.starts_with('0') && ulid.bytes().all(is_digit);
+    (is_ulid || text == "org_system").then_some(prefix)
+}
+
+/// Returns the first word of the commands for an id, or for a whole token.
+pub fn noun_of_id(text: &str) -> Option<&'static str> {
+    let prefix = if authrai_token::peek_id(text).is_some() { "tok" } else { prefix_of(text)? };
+    with_prefix(prefix)?.command.strip_suffix(" list")
+}
+
+/// Returns the id of an object in a list.
+pub fn id_of(item: &Value) -> &str {
+    ID_FIELDS.iter().find_map(|field| item[field].as_str()).unwrap_or_default()
+}
+
+impl Noun {
+    /// Returns whether the list takes an operator key.
+    pub fn is_of_operators(&self) -> bool {
+        matches!(self.prefix, "org" | "op" | "sig")
+    }
+
+    /// Returns all names of an object. Tables show a webhook by its host, so that is a name too.
+    pub fn names_of(&self, item: &Value) -> Vec<String> {
+        let names = self.names.iter().filter_map(|field| item[field].as_str()).map(str::to_owned);
+        let url = item["url"].as_str().and_then(|url| url::Url::parse(url).ok());
+        names.chain(url.and_then(|url| url.host_str().map(str::to_owned))).collect()
+    }
+}

@@ -1,0 +1,152 @@
+//! Reads durations and times as people type them: `90`, `1h30m`, `2 days ago`, `2026-07-01`.
+
+use authrai_core::rfc3339;
+
+const DAY_S: u64 = 86_400;
+
+/// A number from this one on is a Unix time, and not a duration.
+const UNIX_TIME_MIN_S: u64 = 1_000_000_000;
+
+/// The spellings of each unit, and its seconds.
+const UNITS: [(&[&str], u64); 7] = [
+    (&["s", "sec", "secs", "second", "seconds"], 1),
+    (&["m", "min", "mins", "minute", "minutes"], 60),
+    (&["h", "H", "hr", "hrs", "hour", "hours"], 3_600),
+    (&["d", "D", "day", "days"], DAY_S),
+    (&["w", "W", "week", "weeks"], 7 * DAY_S),
+    (&["mo", "month", "months"], 30 * DAY_S),
+    (&["y", "Y", "year", "years"], 365 * DAY_S),
+];
+
+/// What a time is for, which decides the meaning of a duration and of a day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// A duration goes back from now, and a day is its beginning.
+    From,
+    /// A duration goes back from now, and a day is its end.
+    To,
+    /// A duration goes forward from now, and a day is its end.
+    Expiry,
+}
+
+/// Returns the seconds of a duration. A number without a unit is seconds.
+///
+/// # Errors
+/// With what the text must be instead.
+pub fn seconds(text: &str) -> Result<u64, &'static str> {
+    let seconds = text.trim().parse().ok().or_else(|| with_units(text));
+    seconds.ok_or("must be a duration, such as 90s, 15m, 1h30m or 7d")
+}
+
+/// Returns the [`seconds`] of a duration that must not be zero.
+///
+/// # Errors
+/// With what the text must be instead.
+pub fn positive_seconds(text: &str) -> Result<u64, &'static str> {
+    Some(seconds(text)?).filter(|seconds| *seconds > 0).ok_or("must be at least one second")
+}
+
+fn with_units(text: &str) -> Option<u64> {
+    let is_numeral = |c: char| c.is_ascii_digit() || c == '.';
+    let (mut rest, mut sum) = (text.trim(), 0.0);
+    loop {
+        let (number, after) = rest.split_at(rest.find(|c| !is_numeral(c))?);
+        let (unit, after) = after.split_at(after.find(is_numeral).unwrap_or(after.len()));
+        let (_, length) = UNITS.iter().find(|(spellings, _)| spellings.contains(&unit.trim()))?;
+        sum += number.parse::<f64>().ok()? * *length as f64;
+        if after.is_empty() {
+            return Some(sum.round() as u64);
+        }
+        rest = after;
+    }
+}
+
+/// Returns a time in the form of RFC 3339. A time without an offset is in UTC.
+///
+/// # Errors
+/// With what the text must be instead.
+pub fn moment(text: &str, purpose: Purpose, now_s: u64) -> Result<String, &'static str> {
+    let text = text.trim();
+    let written = text.replacen(' ', "T", 1);
+    let completed = ["", "Z", ":00Z"].map(|ending| format!("{written}{ending}"));
+    if let Some(complete) = completed.into_iter().find(|it| rfc3339::parse_ms(it).is_some()) {
+        return Ok(complete);
+    }
+    match (day(text, now_s), purpose) {
+        (Some(start_s), Purpose::From) => Ok(rfc3339::seconds(start_s)),
+        (Some(start_s), Purpose::To | Purpose::Expiry) => {
+            Ok(rfc3339::millis((start_s + DAY_S) * 1_000 - 1))
+        }
+        (None, _) => relative(text, purpose, now_s).map(rfc3339::seconds).ok_or(
+            "must be a duration such as 2h or 30d, a date such as 2026-07-01, or a time such as \
+             2026-07-01T14:00:00Z",
+        ),
+    }
+}
+
+/// Returns the first second of the day that the text names.
+fn day(text: &str, now_s: u64) -> Option<u64> {
+    let today = now_s - now_s % DAY_S;
+    match text {
+        "yesterday" => today.checked_sub(DAY_S),
+        "today" => Some(today),
+        "tomorrow" => Some(today + DAY_S),
+        date => Some(rfc3339::parse_ms(&format!("{date}T00:00:00Z"))? / 1_000),
+    }
+}
+
+fn relative(text: &str, purpose: Purpose, now_s: u64) -> Option<u64> {
+    match text.parse::<u64>() {
+        Ok(ms) if ms >= UNIX_TIME_MIN_S * 1_000 => Some(ms / 1_000),
+        Ok(number) => Some(number).filter(|number| *number >= UNIX_TIME_MIN_S),
+        // The API takes this time to the millisecond, and an event of this second is meant too.
+        _ if text == "now" => Some(now_s + 1),
+        _ if purpose == Purpose::Expiry => {
+            Some(now_s.saturating_add(with_units(text.trim_start_matches("in "))?))
+        }
+        _ => {
+            let text =
+                text.trim_start_matches("now").trim_start_matches("last").trim_start_matches('-');
+            Some(now_s.saturating_sub(with_units(text.trim_end_matches("ago"))?))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duration_has_known_units_or_is_seconds() {
+        for (text, expected) in
+            [("90", 90), ("1h30m", 5_400), ("1.5h", 5_400), ("2 days", 172_800), ("15min", 900)]
+        {
+            assert_eq!(seconds(text), Ok(expected), "{text}");
+        }
+        // `1M` can be a month or a minute.
+        for text in ["", "h", "1h30", "-5", "1M", "5ms", "1..2h", "soon"] {
+            assert!(seconds(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_purpose_of_a_time_decides_its_direction_and_the_end_of_its_day() {
+        let now_s = rfc3339::parse_ms("2026-07-02T12:00:00Z").unwrap() / 1_000;
+        for (text, purpose, expected) in [
+            ("2h", Purpose::From, "2026-07-02T10:00:00Z"),
+            ("-2h", Purpose::To, "2026-07-02T10:00:00Z"),
+            ("2 hours ago", Purpose::From, "2026-07-02T10:00:00Z"),
+            ("30d", Purpose::Expiry, "2026-08-01T12:00:00Z"),
+            ("yesterday", Purpose::From, "2026-07-01T00:00:00Z"),
+            ("2026-07-01", Purpose::To, "2026-07-01T23:59:59.999Z"),
+            ("2026-07-01 14:30", Purpose::From, "2026-07-01T14:30:00Z"),
+            ("2026-07-01T14:30:00+02:00", Purpose::From, "2026-07-01T14:30:00+02:00"),
+            ("1000000000", Purpose::From, "2001-09-09T01:46:40Z"),
+        ] {
+            assert_eq!(moment(text, purpose, now_s).as_deref(), Ok(expected), "{text}");
+        }
+        for text in ["2026", "07/01/2026", "2026-13-01", "2h ago"] {
+            assert!(moment(text, Purpose::Expiry, now_s).is_err(), "{text}");
+        }
+    }
+}
