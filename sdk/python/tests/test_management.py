@@ -138,6 +138,15 @@ def test_a_time_can_be_a_datetime(client: AuthRAI, name: str) -> None:
     assert not list(client.audit.list(agent_id=agent.id, from_=now + hour))
 
 
+def test_search_and_statistics_name_what_they_find(client: AuthRAI, name: str) -> None:
+    agent = client.agents.create(name=name, owner=name)
+    token = client.tokens.issue(agent_id=agent.id, scope=[name])
+    assert [it.id for it in client.search.find(q=name, kind="agent").data] == [agent.id]
+    assert client.search.find_secret(q=f"Bearer {token.token}").data[0].id == token.token_id
+    stats = client.stats.get(agent_id=agent.id, group_by="agent")
+    assert [(stats.names[group.key], group.issued) for group in stats.groups] == [(name, 1)]
+
+
 def test_no_secret_of_an_answer_is_printed(authrai: DevNode, client: AuthRAI, name: str) -> None:
     agent = client.agents.create(name=name, owner=name)
     key = client.api_keys.create(name=name, environment="test")

@@ -87,12 +87,13 @@ def test_the_stream_has_no_gap_and_no_duplicate(
     until(lambda: cable.open == 0)
 
 
-def test_a_task_reads_the_stream_from_a_position(authrai: DevNode, cable: Cable) -> None:
+def test_a_task_reads_the_stream_with_names_from_a_position(authrai: DevNode, cable: Cable) -> None:
     async def read() -> None:
         start = await AsyncAuthRAI(authrai.url, authrai.api_key).audit.verify()
         ids = create_agents(authrai, 4)
         async with await AsyncAuthRAI(cable.url, authrai.api_key).audit.stream(after_seq=start.length) as stream:
-            assert [(await anext(stream)).agent_id for _ in ids] == ids
+            for n, id in enumerate(ids):
+                assert ((await anext(stream)).agent_id, stream.names[id]) == (id, f"é\u2028{n}")
 
     cable.limits = [2000]
     asyncio.run(read())

@@ -185,6 +185,7 @@ for (const end of ["break", "silence"] as const) {
     const [ids, seen] = [await createAgents(8), [] as unknown[]];
     for await (const event of stream) {
       assert.equal(event.event === "agent.created" && event.data.name, "é\u2028");
+      assert.equal(stream.names[event.agent_id ?? ""], "é\u2028");
       if (seen.push(event.agent_id) === ids.length) break;
     }
     assert.deepEqual(seen, ids);

@@ -11,12 +11,21 @@ from ._generated.async_resources import AsyncMethods
 from ._generated.resources import Methods
 from ._management.api import Api, AsyncApi
 from ._management.operation import header_value
-from ._management.results import AsyncDownload, AsyncListing, AsyncStream, Download, Listing, Stream
+from ._management.results import AsyncDownload, AsyncEventStream, AsyncListing, Download, EventStream, Listing
 from ._settings import required_variable
 from ._transport import DEFAULT_TIMEOUT, Transport
 from .errors import ConfigurationError
 
-__all__ = ["AsyncAuthRAI", "AsyncDownload", "AsyncListing", "AsyncStream", "AuthRAI", "Download", "Listing", "Stream"]
+__all__ = [
+    "AsyncAuthRAI",
+    "AsyncDownload",
+    "AsyncEventStream",
+    "AsyncListing",
+    "AuthRAI",
+    "Download",
+    "EventStream",
+    "Listing",
+]
 
 
 class _Client(ABC):

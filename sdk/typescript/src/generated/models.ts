@@ -56,6 +56,11 @@ export interface components {
             is_host: boolean;
             /** @description Further public keys with which the agent can sign assertions, or null. */
             jwks: components["schemas"]["AgentJwks"] | null;
+            /**
+             * @description The time at which the agent got its newest token, or null if it never got one. Also null in an answer with a
+             *     new secret key, which an `Idempotency-Key` repeats exactly.
+             */
+            last_token_at: string | null;
             /** @description How many times a token of the agent can change hands by token exchange. */
             max_delegation_depth: number;
             /** @description Additional key-value pairs of your choice. */
@@ -90,6 +95,15 @@ export interface components {
              * @description The time of the last change to the agent.
              */
             updated_at: string;
+        };
+        /** @description An event of the audit log. */
+        AgentActivatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AgentStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "agent.activated";
         };
         /** @description A new agent. */
         AgentCreatedData: {
@@ -166,20 +180,20 @@ export interface components {
             /** @description The trusted issuer that signs the workload's tokens. */
             trusted_issuer_id: string;
         };
-        /** @description An identity of an agent at a trusted issuer. */
-        AgentIdentityData: {
-            claims: Record<string, unknown>;
-            identity_id: string;
-            trusted_issuer_id: string;
-        };
         /** @description An event of the audit log. */
-        AgentIdentityEvent: components["schemas"]["AuditEventBase"] & {
+        AgentIdentityAddedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["AgentIdentityData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "agent.identity_added" | "agent.identity_removed";
+            event: "agent.identity_added";
+        };
+        /** @description An identity of an agent at a trusted issuer. */
+        AgentIdentityData: {
+            claims: Record<string, unknown>;
+            identity_id: string;
+            trusted_issuer_id: string;
         };
         /** @description One page of a list. */
         AgentIdentityList: {
@@ -192,6 +206,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -222,6 +238,15 @@ export interface components {
             claims: Record<string, unknown>;
             identity_id: string;
             trusted_issuer_id: string;
+        };
+        /** @description An event of the audit log. */
+        AgentIdentityRemovedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AgentIdentityData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "agent.identity_removed";
         };
         AgentJwks: {
             keys: {
@@ -270,6 +295,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -284,6 +311,15 @@ export interface components {
             searched?: number;
             /** @description The number of results in all pages. */
             total: number;
+        };
+        /** @description An event of the audit log. */
+        AgentPausedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AgentStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "agent.paused";
         };
         /** @description The result of revoking an agent, which also ends all its tokens. */
         AgentRevoked: {
@@ -315,7 +351,7 @@ export interface components {
              * @description The name of the event.
              * @enum {string}
              */
-            event: "agent.revoked" | "agent.tokens_revoked";
+            event: "agent.revoked";
         };
         /** @description The body of a request to a webhook. */
         AgentRevokedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -333,21 +369,30 @@ export interface components {
             status: string;
             tokens_invalidated: number;
         };
+        /** @description A rule, and its place among the policies. */
+        AgentRule: {
+            /** @description The id of the policy that has the rule. */
+            policy_id: string;
+            /** @description The rule, as the policy has it. */
+            rule: components["schemas"]["Rule"];
+            /** @description The index of the rule in this policy, starting at 0. */
+            rule_index: number;
+        };
+        /** @description The rules that can apply to an agent. */
+        AgentRules: {
+            /** @description The rules, in the order in which a request is compared with them. */
+            data: components["schemas"]["AgentRule"][];
+            /** @description The names of the objects that the rules mention. */
+            names: components["schemas"]["Names"];
+            /** @description The number of rules that can apply. `data` has fewer only if it would be larger than 1 MiB. */
+            total: number;
+        };
         /** @enum {string} */
         AgentStatus: "active" | "paused" | "revoked";
         /** @description The new status of an agent. */
         AgentStatusData: {
             name: string;
             status: string;
-        };
-        /** @description An event of the audit log. */
-        AgentStatusEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["AgentStatusData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "agent.paused" | "agent.activated" | "agent.suspension_lifted";
         };
         /** @description The body of a request to a webhook. */
         AgentStatusMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -364,25 +409,31 @@ export interface components {
             name: string;
             status: string;
         };
+        /** @description An event of the audit log. */
+        AgentSuspensionLiftedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AgentStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "agent.suspension_lifted";
+        };
+        /** @description An event of the audit log. */
+        AgentTokensRevokedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AgentRevokedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "agent.tokens_revoked";
+        };
         /** @description The fields of an agent that have changed. */
         AgentUpdatedData: {
-            allowed_scope?: string[] | null;
-            client_metadata_url?: string | null;
-            default_scope?: string[] | null;
-            description?: string | null;
-            framework?: string | null;
-            jwks?: components["schemas"]["KeyNameData"][];
-            key_thumbprint?: string;
-            max_delegation_depth?: number;
-            metadata?: Record<string, unknown>;
-            model_name?: string | null;
-            model_provider?: string | null;
-            name?: string;
-            owner?: string;
-            public_client?: boolean;
-            redirect_uris?: string[];
-            require_signature?: boolean;
-            status?: string;
+            /** @description The changed fields, with values as in `AgentCreatedData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            name: string;
         };
         /** @description An event of the audit log. */
         AgentUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -405,23 +456,11 @@ export interface components {
         /** @description The fields of an agent that have changed. */
         AgentUpdatedMessageData: {
             agent_id: string;
-            allowed_scope?: string[] | null;
-            client_metadata_url?: string | null;
-            default_scope?: string[] | null;
-            description?: string | null;
-            framework?: string | null;
-            jwks?: components["schemas"]["KeyNameData"][];
-            key_thumbprint?: string;
-            max_delegation_depth?: number;
-            metadata?: Record<string, unknown>;
-            model_name?: string | null;
-            model_provider?: string | null;
-            name?: string;
-            owner?: string;
-            public_client?: boolean;
-            redirect_uris?: string[];
-            require_signature?: boolean;
-            status?: string;
+            /** @description The changed fields, with values as in `AgentCreatedData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            name: string;
         };
         /** @description An agent with its new secret key. */
         AgentWithSecret: components["schemas"]["Agent"] & {
@@ -510,6 +549,15 @@ export interface components {
              */
             previous_key_expires_at: string | null;
         };
+        /** @description An event of the audit log. */
+        ApiKeyCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ApiKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "api_key.created";
+        };
         /** @description An API key, without its secret. */
         ApiKeyData: {
             adopted: boolean;
@@ -522,13 +570,13 @@ export interface components {
             permissions: string[];
         };
         /** @description An event of the audit log. */
-        ApiKeyEvent: components["schemas"]["AuditEventBase"] & {
+        ApiKeyDeletedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["ApiKeyData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "api_key.created" | "api_key.deleted" | "api_key.suspension_lifted";
+            event: "api_key.deleted";
         };
         /** @description One page of a list. */
         ApiKeyList: {
@@ -541,6 +589,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -590,16 +640,23 @@ export interface components {
              */
             type: "api_key.rotated";
         };
+        /** @description An event of the audit log. */
+        ApiKeySuspensionLiftedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ApiKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "api_key.suspension_lifted";
+        };
         /** @description The fields of an API key that have changed. */
         ApiKeyUpdatedData: {
-            adopted?: boolean;
             api_key_id: string;
-            enabled?: boolean;
-            environment?: string;
-            expires_at?: string | null;
-            last_four?: string;
-            name?: string;
-            permissions?: string[];
+            /** @description The changed fields, with values as in `ApiKeyData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            name: string;
         };
         /** @description An event of the audit log. */
         ApiKeyUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -696,6 +753,24 @@ export interface components {
             /** @description The team or service that owns the agent. */
             owner: string;
         };
+        /** @description An event of the audit log. */
+        ApprovalApprovedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ApprovalData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "approval.approved";
+        };
+        /** @description An event of the audit log. */
+        ApprovalConsumedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ApprovalData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "approval.consumed";
+        };
         /** @description A token request that needs an approval. `rule` is the index of the rule in its policy. */
         ApprovalData: {
             approval_id: string;
@@ -761,15 +836,6 @@ export interface components {
             token_id?: string;
             ttl: number;
         };
-        /** @description An event of the audit log. */
-        ApprovalEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["ApprovalData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "approval.reviewed" | "approval.approved" | "approval.consumed";
-        };
         /** @description One page of a list. */
         ApprovalList: {
             /** @description The results, newest first. */
@@ -781,6 +847,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -916,6 +984,15 @@ export interface components {
             token_id?: string;
             ttl: number;
         };
+        /** @description An event of the audit log. */
+        ApprovalReviewedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ApprovalData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "approval.reviewed";
+        };
         /** @enum {string} */
         ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed";
         /**
@@ -959,7 +1036,7 @@ export interface components {
             type: components["schemas"]["ActorType"];
         };
         /** @description An event of the audit log. */
-        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentStatusEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyStatusEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookEndpointEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookStatusEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainEvent"] | components["schemas"]["DomainUnverifiedEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["PersonEvent"] | components["schemas"]["PersonRolesEvent"] | components["schemas"]["SessionEvent"] | components["schemas"]["ScimUserEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantEndedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationEvent"] | components["schemas"]["PlanChangedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyEvent"] | components["schemas"]["SigningKeyEvent"] | components["schemas"]["NodeEvent"] | components["schemas"]["NodeAdmittedEvent"] | components["schemas"]["NodeAddressEvent"] | components["schemas"]["VersionRaiseOrderedEvent"] | components["schemas"]["VersionRaisedEvent"] | components["schemas"]["EntrySkippedEvent"] | components["schemas"]["LogKeyEvent"] | components["schemas"]["AuditSettingsEvent"] | components["schemas"]["AuditRetentionEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["SuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorEvent"];
+        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
         /** @description The members that every `AuditEvent` has. */
         AuditEventBase: {
             /** @description The actor that caused the event. */
@@ -1005,6 +1082,8 @@ export interface components {
              *     MiB.
              */
             limit: number;
+            /** @description The names of the objects that the events mention. */
+            names: components["schemas"]["Names"];
             /** @description The same value for the filter `after_seq`. Null if the order is `desc`. */
             next_after_seq: number | null;
             /**
@@ -1045,19 +1124,22 @@ export interface components {
              */
             type: "audit.pruned";
         };
-        /** @description The retention that now applies to an organisation. Without one, the nodes keep its events for ever. */
-        AuditRetentionData: {
-            organization_id: string;
-            retention_seconds: number | null;
-        };
         /** @description An event of the audit log. */
-        AuditRetentionEvent: components["schemas"]["AuditEventBase"] & {
+        AuditRetentionChangedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["AuditRetentionData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
             event: "audit.retention_changed";
+        };
+        /** @description The old and the new `audit_retention` of an organisation. */
+        AuditRetentionData: {
+            /** @description The changed fields, with values as in `SettingsData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            organization_id: string;
         };
         /** @description The body of a request to a webhook. */
         AuditRetentionMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -1068,14 +1150,16 @@ export interface components {
              */
             type: "audit.retention_changed";
         };
-        /** @description The archive and the retention of the cluster. Without a retention, the nodes keep events for ever. */
-        AuditSettingsData: {
-            archive_url: string | null;
-            retention_seconds: number | null;
+        /** @description The settings of the audit log that have changed. */
+        AuditSettingsChangedData: {
+            /** @description The changed fields, with values as in `AuditSettingsData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
         };
         /** @description An event of the audit log. */
-        AuditSettingsEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["AuditSettingsData"];
+        AuditSettingsChangedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AuditSettingsChangedData"];
             /**
              * @description The name of the event.
              * @enum {string}
@@ -1083,8 +1167,8 @@ export interface components {
             event: "audit.settings_changed";
         };
         /** @description The body of a request to a webhook. */
-        AuditSettingsMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["AuditSettingsData"];
+        AuditSettingsChangedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["AuditSettingsChangedData"];
             /**
              * @description The name of the event.
              * @enum {string}
@@ -1137,8 +1221,33 @@ export interface components {
             /** @description The current usage. */
             usage: components["schemas"]["Usage"];
         };
+        /** @description An event of the audit log. */
+        BillingPlanDowngradedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PlanChangedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "billing.plan_downgraded";
+        };
+        /** @description An event of the audit log. */
+        BillingPlanUpgradedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PlanChangedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "billing.plan_upgraded";
+        };
         /** @enum {string} */
         CertificateOf: "api" | "peers";
+        /** @description The old and the new value of a field. Both are absent if the change concerns a secret, personal data, or only the query of a URL. */
+        Change: {
+            /** @description The old value. */
+            from?: unknown;
+            /** @description The new value. */
+            to?: unknown;
+        };
         ChangePlanParams: {
             /** @description The name of an available plan. */
             plan: string;
@@ -1195,12 +1304,6 @@ export interface components {
              */
             type: "audit.checkpoint";
         };
-        /** @description The clients that people can connect. Null stands for the default list. */
-        ClientSettingsData: {
-            documents: string[] | null;
-            dynamic_registration: boolean;
-            redirects: string[] | null;
-        };
         /** @description The clients that people can connect. A list that nobody has set shows its default. */
         Clients: {
             /** @description The URLs at or below which the metadata document of a client can be, or `*` for any. */
@@ -1243,6 +1346,15 @@ export interface components {
              */
             waiting: components["schemas"]["ClusterWaiting"][];
         };
+        /** @description An event of the audit log. */
+        ClusterAdmissionWithdrawnEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.admission_withdrawn";
+        };
         /** @description The identity and the role of a node that joins. */
         ClusterAdmitted: {
             /** @description The random id of the node's data directory, in hex. */
@@ -1274,6 +1386,51 @@ export interface components {
             held_by: components["schemas"]["RetentionHold"][];
             /** @description How long the nodes keep events, unless an organisation has a retention of its own. */
             retention: string;
+        };
+        /** @description An event of the audit log. */
+        ClusterBackupOrderedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.backup_ordered";
+        };
+        /** @description An event of the audit log. */
+        ClusterClockConfirmedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.clock_confirmed";
+        };
+        /** @description An event of the audit log. */
+        ClusterEntrySkippedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["EntrySkippedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.entry_skipped";
+        };
+        /** @description An event of the audit log. */
+        ClusterKeyFileGivenEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.key_file_given";
+        };
+        /** @description An event of the audit log. */
+        ClusterLeaderChangeOrderedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.leader_change_ordered";
         };
         /** @description A member of the cluster. Fields that the member did not report within a second are null. */
         ClusterMember: {
@@ -1367,6 +1524,60 @@ export interface components {
             /** @description The size of the log and the audit journal on disk, in bytes. */
             store_bytes: number;
         };
+        /** @description An event of the audit log. */
+        ClusterNodeAdmittedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeAdmittedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.node_admitted";
+        };
+        /** @description An event of the audit log. */
+        ClusterNodeJoinedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeAddressData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.node_joined";
+        };
+        /** @description An event of the audit log. */
+        ClusterNodeMovedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeAddressData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.node_moved";
+        };
+        /** @description An event of the audit log. */
+        ClusterNodePromotedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.node_promoted";
+        };
+        /** @description An event of the audit log. */
+        ClusterNodeRemovalOrderedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.node_removal_ordered";
+        };
+        /** @description An event of the audit log. */
+        ClusterNodeRemovedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["NodeData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.node_removed";
+        };
         /** @description The backup of a restore, and the tree (root in base64) from which the chain continues. Only the cluster's own chain has the optional members. */
         ClusterRestoredData: {
             agents_suspended?: number;
@@ -1402,10 +1613,37 @@ export interface components {
              */
             type: "cluster.restored";
         };
+        /** @description An event of the audit log. */
+        ClusterSuspensionsLiftedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["SuspensionsLiftedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.suspensions_lifted";
+        };
         /** @description The active version of the state machine. */
         ClusterVersion: {
             /** @description The active version of the state machine, which determines rules and limits. */
             version: number;
+        };
+        /** @description An event of the audit log. */
+        ClusterVersionRaiseOrderedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["VersionRaiseOrderedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.version_raise_ordered";
+        };
+        /** @description An event of the audit log. */
+        ClusterVersionRaisedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["VersionRaisedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.version_raised";
         };
         /**
          * @description A node that waits for an operator. The node itself has reported these values, except the
@@ -1452,6 +1690,18 @@ export interface components {
             target_service: string;
             /** @description The token to consume. */
             token: string;
+        };
+        /** @description Numbers of tokens and of token requests. */
+        Counts: {
+            /** @description The requests that a policy, a throttle or the lack of a rule has denied. */
+            denied: number;
+            /** @description The tokens that were issued. */
+            issued: number;
+            /**
+             * @description The tokens that were revoked one by one, or with all tokens of their agent. Tokens that have ended with
+             *     their parent, their grant or their person are not counted.
+             */
+            revoked: number;
         };
         CreateAgentParams: {
             /** @description The scopes that the agent's tokens can have. By default, only policies limit them. */
@@ -1763,6 +2013,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -1818,6 +2070,11 @@ export interface components {
              */
             target_services?: components["schemas"]["Patterns"] | null;
         };
+        /** @description A scope of a registered service. */
+        DescribedScopeData: {
+            description: string | null;
+            name: string;
+        };
         DetailTypes: string[];
         /** @enum {string} */
         DisabledReason: "requested" | "failing" | "restored";
@@ -1858,6 +2115,15 @@ export interface components {
             /** @description The time since which the domain is verified, or null if it is not. */
             verified_at: string | null;
         };
+        /** @description An event of the audit log. */
+        DomainCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["DomainData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "domain.created";
+        };
         /** @description A domain of the organisation. */
         DomainData: {
             domain: string;
@@ -1865,13 +2131,22 @@ export interface components {
             status: string;
         };
         /** @description An event of the audit log. */
-        DomainEvent: components["schemas"]["AuditEventBase"] & {
+        DomainDeletedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["DomainData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "domain.created" | "domain.verified" | "domain.deleted";
+            event: "domain.deleted";
+        };
+        /** @description An event of the audit log. */
+        DomainFailedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["DomainUnverifiedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "domain.failed";
         };
         /** @description One page of a list. */
         DomainList: {
@@ -1884,6 +2159,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -1898,6 +2175,15 @@ export interface components {
             searched?: number;
             /** @description The number of results in all pages. */
             total: number;
+        };
+        /** @description An event of the audit log. */
+        DomainLostEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["DomainUnverifiedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "domain.lost";
         };
         /** @description The body of a request to a webhook. */
         DomainMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -1917,15 +2203,6 @@ export interface components {
             seen: string[];
             status: string;
         };
-        /** @description An event of the audit log. */
-        DomainUnverifiedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["DomainUnverifiedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "domain.failed" | "domain.lost";
-        };
         /** @description The body of a request to a webhook. */
         DomainUnverifiedMessage: components["schemas"]["WebhookMessageBase"] & {
             data: components["schemas"]["DomainUnverifiedData"];
@@ -1935,21 +2212,21 @@ export interface components {
              */
             type: "domain.failed" | "domain.lost";
         };
+        /** @description An event of the audit log. */
+        DomainVerifiedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["DomainData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "domain.verified";
+        };
         /** @enum {string} */
         Effect: "allow" | "deny" | "throttle" | "require_approval";
         /** @description A log entry that no node could apply, and the SHA-256 of its stored form. */
         EntrySkippedData: {
             index: number;
             sha256: string;
-        };
-        /** @description An event of the audit log. */
-        EntrySkippedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["EntrySkippedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.entry_skipped";
         };
         /** @description The body of a request to a webhook. */
         EntrySkippedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -1968,8 +2245,17 @@ export interface components {
              *     too, and `ocsf` has one object of OCSF 1.8 per line, for a SIEM.
              */
             format?: components["schemas"]["ExportFormatName"];
-            /** @description Only return events with this name. */
+            /**
+             * @description Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+             *     policies. A name that no event has is refused.
+             */
             event?: string;
+            /**
+             * @description Only return the history of the object with this id, even a deleted one: its changes, what it has done,
+             *     and the requests for tokens in which it had a part. The tokens that an API key has requested are not in its
+             *     history; `actor` finds them.
+             */
+            about?: string;
             /** @description Only return events that concern this agent. */
             agent_id?: string;
             /** @description Only return events that concern this token. */
@@ -2067,6 +2353,35 @@ export interface components {
             /** @description The environment of that organisation. Defaults to `live`. */
             environment?: components["schemas"]["Environment"];
         };
+        GetStatsParams: {
+            /**
+             * Format: date-time
+             * @description Count the events from this time on. Defaults to 24 hours before `to`.
+             */
+            from?: string;
+            /**
+             * Format: date-time
+             * @description Count the events before this time. Defaults to now.
+             */
+            to?: string;
+            /**
+             * @description The length of a bucket of `series`, in seconds. The period can have 2,500 buckets. Defaults to a round
+             *     length that gives at most 100.
+             */
+            interval?: number;
+            /** @description Also count by this property, in `groups`. */
+            group_by?: components["schemas"]["StatsDimension"];
+            /** @description Only count the events of this agent. */
+            agent_id?: string;
+            /** @description Only count the requests for this service. */
+            target_service?: string;
+            /** @description Only count the requests that this policy has denied. */
+            policy_id?: string;
+            /** @description The number of groups to return. Defaults to 20. */
+            limit?: number;
+            /** @description The count by which the largest group comes first. Defaults to `issued`. */
+            order_by?: components["schemas"]["StatsRanking"];
+        };
         /** @description The consent of a person that a client gets tokens for one service. */
         Grant: {
             /** @description The id of the agent that holds the tokens. All clients that have registered themselves share one. */
@@ -2150,15 +2465,7 @@ export interface components {
         GrantEndedData: {
             grant_id: string;
             person_id: string;
-        };
-        /** @description An event of the audit log. */
-        GrantEndedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["GrantEndedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "grant.revoked" | "grant.reuse_detected";
+            resource_id: string;
         };
         /** @description The body of a request to a webhook. */
         GrantEndedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -2174,6 +2481,7 @@ export interface components {
             agent_id: string;
             grant_id: string;
             person_id: string;
+            resource_id: string;
         };
         /** @description One page of a list. */
         GrantList: {
@@ -2186,6 +2494,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -2200,6 +2510,24 @@ export interface components {
             searched?: number;
             /** @description The number of results in all pages. */
             total: number;
+        };
+        /** @description An event of the audit log. */
+        GrantReuseDetectedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["GrantEndedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "grant.reuse_detected";
+        };
+        /** @description An event of the audit log. */
+        GrantRevokedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["GrantEndedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "grant.revoked";
         };
         GroupNames: string[];
         /** @description A role that the members of a group get. */
@@ -2292,8 +2620,17 @@ export interface components {
              */
             updated_at: string;
         };
-        /** @description A new identity provider. `required_claims` has only the names of the claims. */
-        IdentityProviderCreatedData: {
+        /** @description An event of the audit log. */
+        IdentityProviderCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["IdentityProviderData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "identity_provider.created";
+        };
+        /** @description An identity provider. `required_claims` has only the names of the claims. */
+        IdentityProviderData: {
             accept_id_jag: boolean;
             client_id: string | null;
             default_role: string | null;
@@ -2312,45 +2649,13 @@ export interface components {
             subject_claim: string;
         };
         /** @description An event of the audit log. */
-        IdentityProviderCreatedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["IdentityProviderCreatedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "identity_provider.created";
-        };
-        /** @description The body of a request to a webhook. */
-        IdentityProviderCreatedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["IdentityProviderCreatedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "identity_provider.created";
-        };
-        /** @description An identity provider that was deleted. */
-        IdentityProviderDeletedData: {
-            identity_provider_id: string;
-            issuer: string;
-        };
-        /** @description An event of the audit log. */
         IdentityProviderDeletedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["IdentityProviderDeletedData"];
+            data: components["schemas"]["IdentityProviderData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
             event: "identity_provider.deleted";
-        };
-        /** @description The body of a request to a webhook. */
-        IdentityProviderDeletedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["IdentityProviderDeletedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "identity_provider.deleted";
         };
         /** @description One page of a list. */
         IdentityProviderList: {
@@ -2363,6 +2668,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -2378,24 +2685,25 @@ export interface components {
             /** @description The number of results in all pages. */
             total: number;
         };
+        /** @description The body of a request to a webhook. */
+        IdentityProviderMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["IdentityProviderData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "identity_provider.created" | "identity_provider.deleted";
+        };
         /** @description The fields of an identity provider that have changed. */
         IdentityProviderUpdatedData: {
-            accept_id_jag?: boolean;
-            client_id?: string | null;
-            default_role?: string | null;
-            enabled?: boolean;
-            groups?: string[];
-            groups_claim?: string;
-            has_client_secret?: boolean;
-            has_scim_secret?: boolean;
+            /** @description The changed fields, with values as in `IdentityProviderData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            has_client_secret: boolean;
+            has_scim_secret: boolean;
             identity_provider_id: string;
-            issuer?: string;
-            jwks?: components["schemas"]["KeyNameData"][];
-            name?: string;
-            required_claims?: string[];
-            role_mappings?: components["schemas"]["GroupRoleData"][];
-            scopes?: string[];
-            subject_claim?: string;
+            name: string;
         };
         /** @description An event of the audit log. */
         IdentityProviderUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -2542,6 +2850,8 @@ export interface components {
             owner?: string;
             /** @description Only return agents whose name begins with this text. */
             name?: string;
+            /** @description Only return agents whose name or owner contains this text, in any case, or whose id is this text. */
+            q?: string;
             /** @description Only return agents with these metadata: `metadata.<key>=<value>` for each entry. */
             metadata?: components["schemas"]["MetadataFilter"];
         };
@@ -2574,6 +2884,8 @@ export interface components {
             offset?: number;
             /** @description Only return approvals with this status. */
             status?: components["schemas"]["ApprovalStatus"];
+            /** @description `asc` for the oldest approval first. Defaults to `desc`, the newest first. */
+            order?: components["schemas"]["OrderName"];
         };
         ListAuditLogParams: {
             /** @description The maximum number of results. */
@@ -2593,8 +2905,17 @@ export interface components {
              *     the command line to `desc`.
              */
             order?: components["schemas"]["OrderName"];
-            /** @description Only return events with this name. */
+            /**
+             * @description Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+             *     policies. A name that no event has is refused.
+             */
             event?: string;
+            /**
+             * @description Only return the history of the object with this id, even a deleted one: its changes, what it has done,
+             *     and the requests for tokens in which it had a part. The tokens that an API key has requested are not in its
+             *     history; `actor` finds them.
+             */
+            about?: string;
             /** @description Only return events that concern this agent. */
             agent_id?: string;
             /** @description Only return events that concern this token. */
@@ -2669,6 +2990,8 @@ export interface components {
             person_id?: string;
             /** @description Only return grants whose tokens this agent holds. */
             agent_id?: string;
+            /** @description Only return grants for this resource. */
+            resource_id?: string;
         };
         ListIdentityProvidersParams: {
             /** @description The maximum number of results. */
@@ -2905,15 +3228,6 @@ export interface components {
             public_key: string;
             replaces: string | null;
         };
-        /** @description An event of the audit log. */
-        LogKeyEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["LogKeyData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "log_key.registered";
-        };
         /** @description The body of a request to a webhook. */
         LogKeyMessage: components["schemas"]["WebhookMessageBase"] & {
             data: components["schemas"]["LogKeyData"];
@@ -2922,6 +3236,15 @@ export interface components {
              * @enum {string}
              */
             type: "log_key.registered";
+        };
+        /** @description An event of the audit log. */
+        LogKeyRegisteredEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["LogKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "log_key.registered";
         };
         /** @description The keys that sign the checkpoints of the audit log. */
         LogKeys: {
@@ -2964,19 +3287,17 @@ export interface components {
             /** @description The `seq` of the last one. */
             through_seq: number;
         };
+        /**
+         * @description The current name of each object that is mentioned, by its id. The URL of a registered resource is a key too.
+         *     An object that was deleted, or that the caller cannot read, is missing.
+         */
+        Names: {
+            [key: string]: string;
+        };
         /** @description The address at which its peers reach a node. */
         NodeAddressData: {
             address: string;
             node_id: number;
-        };
-        /** @description An event of the audit log. */
-        NodeAddressEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["NodeAddressData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.node_joined" | "cluster.node_moved";
         };
         /** @description The body of a request to a webhook. */
         NodeAddressMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -2993,15 +3314,6 @@ export interface components {
             fingerprint: string;
             node_id: number;
             role: string;
-        };
-        /** @description An event of the audit log. */
-        NodeAdmittedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["NodeAdmittedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.node_admitted";
         };
         /** @description The body of a request to a webhook. */
         NodeAdmittedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -3025,15 +3337,6 @@ export interface components {
         /** @description The node that an operation concerns. */
         NodeData: {
             node_id: number;
-        };
-        /** @description An event of the audit log. */
-        NodeEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["NodeData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.admission_withdrawn" | "cluster.node_promoted" | "cluster.node_removed" | "cluster.leader_change_ordered" | "cluster.node_removal_ordered" | "cluster.clock_confirmed" | "cluster.backup_ordered" | "cluster.key_file_given";
         };
         /** @description The body of a request to a webhook. */
         NodeMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -3075,6 +3378,15 @@ export interface components {
             /** @description A label for people. It need not be unique. */
             name: string;
         };
+        /** @description An event of the audit log. */
+        OperatorKeyCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["OperatorKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "operator_key.created";
+        };
         /** @description An operator key, without its secret. */
         OperatorKeyData: {
             last_four: string;
@@ -3082,13 +3394,13 @@ export interface components {
             operator_key_id: string;
         };
         /** @description An event of the audit log. */
-        OperatorKeyEvent: components["schemas"]["AuditEventBase"] & {
+        OperatorKeyDeletedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["OperatorKeyData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "operator_key.created" | "operator_key.deleted";
+            event: "operator_key.deleted";
         };
         /** @description One page of a list. */
         OperatorKeyList: {
@@ -3101,6 +3413,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -3153,6 +3467,15 @@ export interface components {
              */
             updated_at: string;
         };
+        /** @description An event of the audit log. */
+        OrganizationActivatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["OrganizationData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "organization.activated";
+        };
         /** @description A new organisation. */
         OrganizationCreatedData: {
             name: string;
@@ -3183,13 +3506,13 @@ export interface components {
             organization_id: string;
         };
         /** @description An event of the audit log. */
-        OrganizationEvent: components["schemas"]["AuditEventBase"] & {
+        OrganizationDeletedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["OrganizationData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "organization.suspended" | "organization.activated" | "organization.deleted";
+            event: "organization.deleted";
         };
         /** @description One page of a list. */
         OrganizationList: {
@@ -3202,6 +3525,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -3228,11 +3553,23 @@ export interface components {
         };
         /** @enum {string} */
         OrganizationStatus: "active" | "suspended" | "deleted";
+        /** @description An event of the audit log. */
+        OrganizationSuspendedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["OrganizationData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "organization.suspended";
+        };
         /** @description The fields of an organisation that have changed. */
         OrganizationUpdatedData: {
-            name?: string;
+            /** @description The changed fields, with values as in `OrganizationCreatedData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            name: string;
             organization_id: string;
-            plan?: string;
         };
         /** @description An event of the audit log. */
         OrganizationUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -3354,18 +3691,36 @@ export interface components {
             updated_at: string;
         };
         PersonClaims: ("email" | "name" | "groups" | "sub_id")[];
+        /** @description An event of the audit log. */
+        PersonCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonRolesData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.created";
+        };
         /** @description A person. Events name people only by their id, so that they can be erased. */
         PersonData: {
             person_id: string;
         };
         /** @description An event of the audit log. */
-        PersonEvent: components["schemas"]["AuditEventBase"] & {
+        PersonErasedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["PersonData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "person.link_created" | "person.suspended" | "person.reactivated" | "person.tokens_revoked" | "person.erased" | "person.unblocked";
+            event: "person.erased";
+        };
+        /** @description An event of the audit log. */
+        PersonLinkCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.link_created";
         };
         /** @description One page of a list. */
         PersonList: {
@@ -3378,6 +3733,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -3402,21 +3759,21 @@ export interface components {
              */
             type: "person.link_created" | "person.suspended" | "person.reactivated" | "person.tokens_revoked" | "person.erased" | "person.unblocked";
         };
+        /** @description An event of the audit log. */
+        PersonReactivatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.reactivated";
+        };
         /** @description The roles of a person: all, and those that were assigned by hand. */
         PersonRolesData: {
             assigned_roles: string[];
             identity_provider_id: string | null;
             person_id: string;
             roles: string[];
-        };
-        /** @description An event of the audit log. */
-        PersonRolesEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["PersonRolesData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "person.created" | "person.updated";
         };
         /** @description The body of a request to a webhook. */
         PersonRolesMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -3425,10 +3782,37 @@ export interface components {
              * @description The name of the event.
              * @enum {string}
              */
-            type: "person.created" | "person.updated";
+            type: "person.created";
+        };
+        /** @description An event of the audit log. */
+        PersonSignedInEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["SessionData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.signed_in";
+        };
+        /** @description An event of the audit log. */
+        PersonSignedOutEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["SessionData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.signed_out";
         };
         /** @enum {string} */
         PersonStatus: "active" | "suspended" | "erased";
+        /** @description An event of the audit log. */
+        PersonSuspendedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.suspended";
+        };
         /**
          * @description The end of all sessions, grants and tokens of a person. It has no personal data, because the caller needs no
          *     permission to read people.
@@ -3441,6 +3825,50 @@ export interface components {
              * @description The time at which they ended.
              */
             revoked_at: string;
+        };
+        /** @description An event of the audit log. */
+        PersonTokensRevokedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.tokens_revoked";
+        };
+        /** @description An event of the audit log. */
+        PersonUnblockedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.unblocked";
+        };
+        /** @description The roles of a person that have changed, and whether the groups have. */
+        PersonUpdatedData: {
+            /** @description The changed fields, with values as in `PersonRolesData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            person_id: string;
+        };
+        /** @description An event of the audit log. */
+        PersonUpdatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonUpdatedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.updated";
+        };
+        /** @description The body of a request to a webhook. */
+        PersonUpdatedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["PersonUpdatedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "person.updated";
         };
         /** @description A local person with a new sign-in link. */
         PersonWithLink: components["schemas"]["Person"] & {
@@ -3471,18 +3899,11 @@ export interface components {
         };
         /** @description The names of the old and the new plan of an organisation, and its new limits. */
         PlanChangedData: {
-            from: string;
+            /** @description The changed fields, with values as in `OrganizationCreatedData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
             limits: components["schemas"]["LimitsData"];
-            to: string;
-        };
-        /** @description An event of the audit log. */
-        PlanChangedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["PlanChangedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "billing.plan_upgraded" | "billing.plan_downgraded";
         };
         /** @description The body of a request to a webhook. */
         PlanChangedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -3492,14 +3913,6 @@ export interface components {
              * @enum {string}
              */
             type: "billing.plan_upgraded" | "billing.plan_downgraded";
-        };
-        /** @description A plan of the cluster. */
-        PlanData: {
-            is_offered: boolean;
-            limits: components["schemas"]["LimitsData"];
-            name: string;
-            price: string;
-            self_service: boolean;
         };
         /**
          * @description The limits of a plan, which apply to both environments together. Null means that there is no
@@ -3536,6 +3949,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -3551,9 +3966,12 @@ export interface components {
             /** @description The number of results in all pages. */
             total: number;
         };
-        /** @description All plans of the cluster from now on. */
+        /** @description The old and the new plans of the cluster. */
         PlansUpdatedData: {
-            plans: components["schemas"]["PlanData"][];
+            /** @description The changed fields, with values as in `PlansData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
         };
         /** @description An event of the audit log. */
         PlansUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -3605,6 +4023,15 @@ export interface components {
              */
             updated_at: string;
         };
+        /** @description An event of the audit log. */
+        PolicyActivatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PolicyStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "policy.activated";
+        };
         /** @description A change of one policy. */
         PolicyChange: {
             /** @enum {string} */
@@ -3634,6 +4061,15 @@ export interface components {
              */
             revision?: number | null;
         };
+        /** @description An event of the audit log. */
+        PolicyCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PolicyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "policy.created";
+        };
         /** @description A policy with its rules. */
         PolicyData: {
             description: string | null;
@@ -3643,13 +4079,22 @@ export interface components {
             rules: components["schemas"]["Rule"][];
         };
         /** @description An event of the audit log. */
-        PolicyEvent: components["schemas"]["AuditEventBase"] & {
+        PolicyDeactivatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PolicyStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "policy.deactivated";
+        };
+        /** @description An event of the audit log. */
+        PolicyDeletedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["PolicyData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "policy.created" | "policy.deleted";
+            event: "policy.deleted";
         };
         /** @description One page of a list. */
         PolicyList: {
@@ -3662,6 +4107,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -3700,15 +4147,6 @@ export interface components {
             is_active: boolean;
             name: string;
         };
-        /** @description An event of the audit log. */
-        PolicyStatusEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["PolicyStatusData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "policy.activated" | "policy.deactivated";
-        };
         /** @description The body of a request to a webhook. */
         PolicyStatusMessage: components["schemas"]["WebhookMessageBase"] & {
             data: components["schemas"]["PolicyStatusMessageData"];
@@ -3726,11 +4164,11 @@ export interface components {
         };
         /** @description The fields of a policy that have changed. */
         PolicyUpdatedData: {
-            description?: string | null;
-            is_active?: boolean;
+            /** @description The changed fields, with values as in `PolicyData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
             name: string;
-            priority?: number;
-            rules?: components["schemas"]["Rule"][];
         };
         /** @description An event of the audit log. */
         PolicyUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -3752,12 +4190,12 @@ export interface components {
         };
         /** @description The fields of a policy that have changed. */
         PolicyUpdatedMessageData: {
-            description?: string | null;
-            is_active?: boolean;
+            /** @description The changed fields, with values as in `PolicyData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
             name: string;
             policy_id: string;
-            priority?: number;
-            rules?: components["schemas"]["Rule"][];
         };
         ProviderGroups: string[];
         ProviderScopes: string[];
@@ -3990,8 +4428,17 @@ export interface components {
              */
             updated_at: string;
         };
-        /** @description A newly registered service. `token_ttl` is in seconds. */
-        ResourceCreatedData: {
+        /** @description An event of the audit log. */
+        ResourceCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ResourceData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "resource.created";
+        };
+        /** @description A registered service. `token_ttl` is in seconds. */
+        ResourceData: {
             agent_id: string | null;
             default_scope: string[] | null;
             detail_types: string[] | null;
@@ -4000,50 +4447,18 @@ export interface components {
             name: string;
             person_claims: string[];
             resource_id: string;
-            scopes: string[];
+            scopes: components["schemas"]["DescribedScopeData"][];
             token_format: string;
             token_ttl: number;
         };
         /** @description An event of the audit log. */
-        ResourceCreatedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["ResourceCreatedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "resource.created";
-        };
-        /** @description The body of a request to a webhook. */
-        ResourceCreatedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["ResourceCreatedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "resource.created";
-        };
-        /** @description A service that is no longer registered. */
-        ResourceDeletedData: {
-            identifier: string;
-            resource_id: string;
-        };
-        /** @description An event of the audit log. */
         ResourceDeletedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["ResourceDeletedData"];
+            data: components["schemas"]["ResourceData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
             event: "resource.deleted";
-        };
-        /** @description The body of a request to a webhook. */
-        ResourceDeletedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["ResourceDeletedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "resource.deleted";
         };
         /** @description One page of a list. */
         ResourceList: {
@@ -4056,6 +4471,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -4070,6 +4487,15 @@ export interface components {
             searched?: number;
             /** @description The number of results in all pages. */
             total: number;
+        };
+        /** @description The body of a request to a webhook. */
+        ResourceMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["ResourceData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "resource.created" | "resource.deleted";
         };
         /** @description The metadata of a protected resource (RFC 9728, section 2). */
         ResourceMetadata: {
@@ -4095,17 +4521,12 @@ export interface components {
         };
         /** @description The fields of a registered service that have changed. */
         ResourceUpdatedData: {
-            agent_id?: string | null;
-            default_scope?: string[] | null;
-            detail_types?: string[] | null;
-            documentation?: string | null;
-            identifier?: string;
-            name?: string;
-            person_claims?: string[];
+            /** @description The changed fields, with values as in `ResourceData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            name: string;
             resource_id: string;
-            scopes?: string[];
-            token_format?: string;
-            token_ttl?: number;
         };
         /** @description An event of the audit log. */
         ResourceUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -4246,6 +4667,15 @@ export interface components {
              */
             secret: string;
         };
+        /** @description An event of the audit log. */
+        ScimUserCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ScimUserData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "scim_user.created";
+        };
         /** @description A user that an identity provider manages with SCIM. */
         ScimUserData: {
             identity_provider_id: string;
@@ -4253,13 +4683,13 @@ export interface components {
             status: string;
         };
         /** @description An event of the audit log. */
-        ScimUserEvent: components["schemas"]["AuditEventBase"] & {
+        ScimUserDeletedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["ScimUserData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
-            event: "scim_user.created" | "scim_user.updated" | "scim_user.deleted";
+            event: "scim_user.deleted";
         };
         /** @description The body of a request to a webhook. */
         ScimUserMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -4268,10 +4698,96 @@ export interface components {
              * @description The name of the event.
              * @enum {string}
              */
-            type: "scim_user.created" | "scim_user.updated" | "scim_user.deleted";
+            type: "scim_user.created" | "scim_user.deleted";
+        };
+        /** @description The fields of a SCIM user that have changed. Only `status` has values. */
+        ScimUserUpdatedData: {
+            /** @description The changed fields, with values as in `ScimUserData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            identity_provider_id: string;
+            scim_user_id: string;
+        };
+        /** @description An event of the audit log. */
+        ScimUserUpdatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ScimUserUpdatedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "scim_user.updated";
+        };
+        /** @description The body of a request to a webhook. */
+        ScimUserUpdatedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["ScimUserUpdatedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "scim_user.updated";
         };
         ScopePatterns: string[];
         Scopes: string[];
+        /**
+         * @description A kind of object that a search finds.
+         * @enum {string}
+         */
+        SearchKind: "agent" | "person" | "token" | "api_key" | "policy" | "resource" | "grant" | "approval" | "webhook" | "domain" | "identity_provider" | "trusted_issuer" | "event" | "organization";
+        SearchParams: {
+            /**
+             * @description A part of a name, an email address, a URL or an id, in any case; or up to 100 ids or URLs of resources,
+             *     separated by commas. Other text around an id is ignored. Without it, the newest objects are found.
+             */
+            q?: string;
+            /**
+             * @description Only return objects of this kind. Tokens and events are found only by id, and approvals also by the name
+             *     of their agent.
+             */
+            kind?: components["schemas"]["SearchKind"];
+            /** @description The maximum number of results. Defaults to 20, and to 100 for ids. */
+            limit?: number;
+        };
+        /** @description An object that a search has found. */
+        SearchResult: {
+            /** @description The agent of a token, a grant or an approval. Only present for those. */
+            agent_id?: string;
+            /** @description What tells it from others of that name, such as an owner, an email address, a URL or scopes; or null. */
+            detail: string | null;
+            /** @description The id of the object. */
+            id: string;
+            /** @description The kind of the object. */
+            kind: components["schemas"]["SearchKind"];
+            /**
+             * @description Its name. A token and an approval have that of their agent, a grant that of its client, and an event its
+             *     type. An id stands for a name that is missing, or that the caller cannot read.
+             */
+            name: string;
+            /** @description The position in the audit log of the event from which the result was read. Only present for such a result. */
+            seq?: number;
+            /**
+             * @description Its status in one word, or null if the kind has none. A token is `valid`, `paused`, `consumed`, `revoked`
+             *     or `expired`. A pasted secret that a newer one has replaced is `replaced`, and an object that only the
+             *     audit log still knows is `deleted`.
+             */
+            status: string | null;
+        };
+        /** @description The results of a search. */
+        SearchResults: {
+            /** @description The results, the best match first. Ids keep the order of the request. */
+            data: components["schemas"]["SearchResult"][];
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
+            /** @description Whether more objects can match: there are more than `limit`, or too many to examine all. */
+            truncated: boolean;
+        };
+        SearchSecretParams: {
+            /**
+             * @description A token, an API key, an agent's secret key, a refresh token, or the secret of a webhook or for SCIM, alone
+             *     or in a line of a log. Any other text is read like the parameter `q` of the GET.
+             */
+            q: string;
+        };
         /** @description An API key or an agent. */
         SeenSecret: {
             /** @description The environment to which it belongs. */
@@ -4312,15 +4828,6 @@ export interface components {
             person_id: string;
             session_id: string;
         };
-        /** @description An event of the audit log. */
-        SessionEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["SessionData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "person.signed_in" | "person.signed_out";
-        };
         /** @description One page of a list. */
         SessionList: {
             /** @description The results, newest first. */
@@ -4332,6 +4839,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -4387,11 +4896,11 @@ export interface components {
         };
         /** @description The settings of an environment that have changed. */
         SettingsUpdatedData: {
-            clients?: components["schemas"]["ClientSettingsData"];
-            default_effect?: string;
+            /** @description The changed fields, with values as in `SettingsData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
             environment: string;
-            registered_resources_only?: boolean;
-            verify_requires_target?: boolean;
         };
         /** @description An event of the audit log. */
         SettingsUpdatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -4446,15 +4955,6 @@ export interface components {
             retired_at: string | null;
             revoked_at: string | null;
         };
-        /** @description An event of the audit log. */
-        SigningKeyEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["SigningKeyData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "signing_key.registered" | "signing_key.retired" | "signing_key.revoked";
-        };
         /** @description One page of a list. */
         SigningKeyList: {
             /** @description The results, newest first. */
@@ -4466,6 +4966,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -4489,6 +4991,33 @@ export interface components {
              * @enum {string}
              */
             type: "signing_key.registered" | "signing_key.retired" | "signing_key.revoked";
+        };
+        /** @description An event of the audit log. */
+        SigningKeyRegisteredEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["SigningKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "signing_key.registered";
+        };
+        /** @description An event of the audit log. */
+        SigningKeyRetiredEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["SigningKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "signing_key.retired";
+        };
+        /** @description An event of the audit log. */
+        SigningKeyRevokedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["SigningKeyData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "signing_key.revoked";
         };
         /** @enum {string} */
         SigningKeyStatus: "active" | "retired" | "revoked";
@@ -4570,6 +5099,70 @@ export interface components {
             /** @description The index of the rule in the policy, starting at 0. */
             rule: number;
         };
+        /** @description The counts of a period. */
+        Stats: {
+            /** @description The number of agents that got a token or were denied one, among the counted events. */
+            active_agents: number;
+            /**
+             * @description The retention has removed the events before this time, and they are not counted. Null if it has removed
+             *     none.
+             */
+            complete_from: string | null;
+            /**
+             * Format: date-time
+             * @description The start of the period.
+             */
+            from: string;
+            /** @description The largest groups, the largest first. Empty without `group_by`. */
+            groups: components["schemas"]["StatsGroup"][];
+            /** @description The number of all groups, including those beyond `limit`. */
+            groups_total: number;
+            /** @description The length of a bucket, in seconds. */
+            interval: number;
+            /**
+             * @description The number of tokens that are active now: those of `agent_id`, or else of the environment. It is the
+             *     `total` of their list, and depends on no other parameter.
+             */
+            live_tokens: number;
+            /** @description The names of the objects that the groups mention. */
+            names: components["schemas"]["Names"];
+            /** @description Every bucket from `from` on, the oldest first, also the empty ones. */
+            series: components["schemas"]["StatsBucket"][];
+            /**
+             * Format: date-time
+             * @description The end of the period. It is exclusive, and can cut the last bucket short.
+             */
+            to: string;
+            /** @description The counts of the whole period. */
+            totals: components["schemas"]["Counts"];
+        };
+        /** @description The counts of one interval. */
+        StatsBucket: components["schemas"]["Counts"] & {
+            /**
+             * Format: date-time
+             * @description The start of the interval.
+             */
+            at: string;
+        };
+        /** @enum {string} */
+        StatsDimension: "agent" | "scope" | "target" | "policy";
+        /** @description The counts of one agent, scope, target or policy. */
+        StatsGroup: components["schemas"]["Counts"] & {
+            /**
+             * Format: date-time
+             * @description The time of the first of these events.
+             */
+            first_at: string;
+            /** @description The id of the agent or of the policy, the scope, or the `target_service`. */
+            key: string;
+            /**
+             * Format: date-time
+             * @description The time of the last one.
+             */
+            last_at: string;
+        };
+        /** @enum {string} */
+        StatsRanking: "issued" | "denied";
         StreamAuditLogParams: {
             /**
              * @description Begin the stream after the event with this `seq`. By default, the stream begins with the
@@ -4610,6 +5203,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -4645,15 +5240,6 @@ export interface components {
             agents: number;
             api_keys: number;
             trust_anchors: number;
-        };
-        /** @description An event of the audit log. */
-        SuspensionsLiftedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["SuspensionsLiftedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.suspensions_lifted";
         };
         /** @description The body of a request to a webhook. */
         SuspensionsLiftedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -4938,6 +5524,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -5006,15 +5594,6 @@ export interface components {
         TrustAnchorData: {
             trust_anchor_id: string;
         };
-        /** @description An event of the audit log. */
-        TrustAnchorEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["TrustAnchorData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "trust_anchor.suspension_lifted";
-        };
         /** @description The body of a request to a webhook. */
         TrustAnchorMessage: components["schemas"]["WebhookMessageBase"] & {
             data: components["schemas"]["TrustAnchorData"];
@@ -5023,6 +5602,15 @@ export interface components {
              * @enum {string}
              */
             type: "trust_anchor.suspension_lifted";
+        };
+        /** @description An event of the audit log. */
+        TrustAnchorSuspensionLiftedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["TrustAnchorData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "trust_anchor.suspension_lifted";
         };
         /** @description A trusted issuer: a platform whose tokens agents can use. */
         TrustedIssuer: {
@@ -5063,8 +5651,17 @@ export interface components {
              */
             updated_at: string;
         };
-        /** @description A platform whose tokens agents can use from now on. */
-        TrustedIssuerCreatedData: {
+        /** @description An event of the audit log. */
+        TrustedIssuerCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["TrustedIssuerData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "trusted_issuer.created";
+        };
+        /** @description A platform whose tokens agents can use. */
+        TrustedIssuerData: {
             algorithms: string[];
             audiences: string[];
             dedicated: boolean;
@@ -5079,45 +5676,13 @@ export interface components {
             trusted_issuer_id: string;
         };
         /** @description An event of the audit log. */
-        TrustedIssuerCreatedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["TrustedIssuerCreatedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "trusted_issuer.created";
-        };
-        /** @description The body of a request to a webhook. */
-        TrustedIssuerCreatedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["TrustedIssuerCreatedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "trusted_issuer.created";
-        };
-        /** @description An issuer that is no longer trusted. */
-        TrustedIssuerDeletedData: {
-            issuer: string;
-            trusted_issuer_id: string;
-        };
-        /** @description An event of the audit log. */
         TrustedIssuerDeletedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["TrustedIssuerDeletedData"];
+            data: components["schemas"]["TrustedIssuerData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
             event: "trusted_issuer.deleted";
-        };
-        /** @description The body of a request to a webhook. */
-        TrustedIssuerDeletedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["TrustedIssuerDeletedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "trusted_issuer.deleted";
         };
         /** @description One page of a list. */
         TrustedIssuerList: {
@@ -5130,6 +5695,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -5145,19 +5712,22 @@ export interface components {
             /** @description The number of results in all pages. */
             total: number;
         };
+        /** @description The body of a request to a webhook. */
+        TrustedIssuerMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["TrustedIssuerData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "trusted_issuer.created" | "trusted_issuer.deleted";
+        };
         /** @description The fields of a trusted issuer that have changed. */
         TrustedIssuerUpdatedData: {
-            algorithms?: string[];
-            audiences?: string[];
-            dedicated?: boolean;
-            enabled?: boolean;
-            issuer?: string;
-            jwks?: components["schemas"]["KeyNameData"][];
-            jwks_uri?: string | null;
-            kind?: string;
-            max_age_seconds?: number;
-            name?: string;
-            single_use?: boolean;
+            /** @description The changed fields, with values as in `TrustedIssuerData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            name: string;
             trusted_issuer_id: string;
         };
         /** @description An event of the audit log. */
@@ -5527,15 +6097,6 @@ export interface components {
         };
         /** @description An operator has ordered that the newest version becomes active. */
         VersionRaiseOrderedData: Record<string, unknown>;
-        /** @description An event of the audit log. */
-        VersionRaiseOrderedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["VersionRaiseOrderedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.version_raise_ordered";
-        };
         /** @description The body of a request to a webhook. */
         VersionRaiseOrderedMessage: components["schemas"]["WebhookMessageBase"] & {
             data: components["schemas"]["VersionRaiseOrderedData"];
@@ -5548,15 +6109,6 @@ export interface components {
         /** @description The version of the state machine that is active from now on. */
         VersionRaisedData: {
             version: number;
-        };
-        /** @description An event of the audit log. */
-        VersionRaisedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["VersionRaisedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "cluster.version_raised";
         };
         /** @description The body of a request to a webhook. */
         VersionRaisedMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -5587,8 +6139,18 @@ export interface components {
             enabled: boolean;
             /** @description The names of the events to send, or `*` for all, and `audit.checkpoint` for checkpoints. */
             events: components["schemas"]["WebhookEvents"];
+            /**
+             * @description The time since which every attempt to deliver has failed, or null if the last one succeeded or there was
+             *     none. After five days, the webhook is disabled.
+             */
+            failing_since: string | null;
             /** @description The unique identifier of the webhook. */
             id: string;
+            /**
+             * @description Why the last attempt failed, as a clause for people; null unless the webhook is failing. The list of
+             *     deliveries has the remedy.
+             */
+            last_error: string | null;
             /**
              * @description The range of the audit log in which the webhook can have missed events: they still waited when it was
              *     disabled, and the retention removed them before it was last enabled. Null if there are none.
@@ -5614,21 +6176,48 @@ export interface components {
             /** @description The URL that receives the events. */
             url: string;
         };
+        /** @description An event of the audit log. */
+        WebhookCreatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["WebhookEndpointData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "webhook.created";
+        };
+        /** @description An event of the audit log. */
+        WebhookDeletedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["WebhookEndpointData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "webhook.deleted";
+        };
+        /** @description An event of the audit log. */
+        WebhookDisabledEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["WebhookStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "webhook.disabled";
+        };
+        /** @description An event of the audit log. */
+        WebhookEnabledEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["WebhookStatusData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "webhook.enabled";
+        };
         /** @description A webhook. Its URL lacks the parts that can hold a secret. */
         WebhookEndpointData: {
             description: string | null;
             events: string[];
             url: string;
             webhook_id: string;
-        };
-        /** @description An event of the audit log. */
-        WebhookEndpointEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["WebhookEndpointData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "webhook.created" | "webhook.deleted";
         };
         /** @description The body of a request to a webhook. */
         WebhookEndpointMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -5651,6 +6240,8 @@ export interface components {
              *     otherwise be larger than 1 MiB.
              */
             limit: number;
+            /** @description The names of the objects that the results mention. */
+            names: components["schemas"]["Names"];
             /**
              * @description To get the next page, send this value as `starting_after`, with the same filters and without
              *     `offset`. Null after the last page.
@@ -5667,7 +6258,7 @@ export interface components {
             total: number;
         };
         /** @description The body of a request to a webhook. */
-        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceCreatedMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["ResourceDeletedMessage"] | components["schemas"]["TrustedIssuerCreatedMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["TrustedIssuerDeletedMessage"] | components["schemas"]["IdentityProviderCreatedMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["IdentityProviderDeletedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
+        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
         /** @description The members that every `WebhookMessage` has. */
         WebhookMessageBase: {
             environment: components["schemas"]["Environment"];
@@ -5682,6 +6273,7 @@ export interface components {
         /** @description A webhook with a new secret. */
         WebhookSecretRotatedData: {
             old_secret_works_until: string | null;
+            url: string;
             webhook_id: string;
         };
         /** @description An event of the audit log. */
@@ -5708,16 +6300,8 @@ export interface components {
         WebhookStatusData: {
             enabled: boolean;
             reason: string | null;
+            url: string;
             webhook_id: string;
-        };
-        /** @description An event of the audit log. */
-        WebhookStatusEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["WebhookStatusData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "webhook.enabled" | "webhook.disabled";
         };
         /** @description The body of a request to a webhook. */
         WebhookStatusMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -5730,9 +6314,11 @@ export interface components {
         };
         /** @description The fields of a webhook that have changed. */
         WebhookUpdatedData: {
-            description?: string | null;
-            events?: string[];
-            url?: string;
+            /** @description The changed fields, with values as in `WebhookEndpointData`. */
+            changes: {
+                [key: string]: components["schemas"]["Change"];
+            };
+            url: string;
             webhook_id: string;
         };
         /** @description An event of the audit log. */
@@ -5765,32 +6351,38 @@ export type ActorType = components['schemas']['ActorType'];
 export type AddAgentIdentityParams = components['schemas']['AddAgentIdentityParams'];
 export type AdmitNodeParams = components['schemas']['AdmitNodeParams'];
 export type Agent = components['schemas']['Agent'];
+export type AgentActivatedEvent = components['schemas']['AgentActivatedEvent'];
 export type AgentCreatedData = components['schemas']['AgentCreatedData'];
 export type AgentCreatedEvent = components['schemas']['AgentCreatedEvent'];
 export type AgentCreatedMessage = components['schemas']['AgentCreatedMessage'];
 export type AgentCreatedMessageData = components['schemas']['AgentCreatedMessageData'];
 export type AgentIdentity = components['schemas']['AgentIdentity'];
+export type AgentIdentityAddedEvent = components['schemas']['AgentIdentityAddedEvent'];
 export type AgentIdentityData = components['schemas']['AgentIdentityData'];
-export type AgentIdentityEvent = components['schemas']['AgentIdentityEvent'];
 export type AgentIdentityList = components['schemas']['AgentIdentityList'];
 export type AgentIdentityMessage = components['schemas']['AgentIdentityMessage'];
 export type AgentIdentityMessageData = components['schemas']['AgentIdentityMessageData'];
+export type AgentIdentityRemovedEvent = components['schemas']['AgentIdentityRemovedEvent'];
 export type AgentJwks = components['schemas']['AgentJwks'];
 export type AgentKeyRotatedData = components['schemas']['AgentKeyRotatedData'];
 export type AgentKeyRotatedEvent = components['schemas']['AgentKeyRotatedEvent'];
 export type AgentKeyRotatedMessage = components['schemas']['AgentKeyRotatedMessage'];
 export type AgentKeyRotatedMessageData = components['schemas']['AgentKeyRotatedMessageData'];
 export type AgentList = components['schemas']['AgentList'];
+export type AgentPausedEvent = components['schemas']['AgentPausedEvent'];
 export type AgentRevoked = components['schemas']['AgentRevoked'];
 export type AgentRevokedData = components['schemas']['AgentRevokedData'];
 export type AgentRevokedEvent = components['schemas']['AgentRevokedEvent'];
 export type AgentRevokedMessage = components['schemas']['AgentRevokedMessage'];
 export type AgentRevokedMessageData = components['schemas']['AgentRevokedMessageData'];
+export type AgentRule = components['schemas']['AgentRule'];
+export type AgentRules = components['schemas']['AgentRules'];
 export type AgentStatus = components['schemas']['AgentStatus'];
 export type AgentStatusData = components['schemas']['AgentStatusData'];
-export type AgentStatusEvent = components['schemas']['AgentStatusEvent'];
 export type AgentStatusMessage = components['schemas']['AgentStatusMessage'];
 export type AgentStatusMessageData = components['schemas']['AgentStatusMessageData'];
+export type AgentSuspensionLiftedEvent = components['schemas']['AgentSuspensionLiftedEvent'];
+export type AgentTokensRevokedEvent = components['schemas']['AgentTokensRevokedEvent'];
 export type AgentUpdatedData = components['schemas']['AgentUpdatedData'];
 export type AgentUpdatedEvent = components['schemas']['AgentUpdatedEvent'];
 export type AgentUpdatedMessage = components['schemas']['AgentUpdatedMessage'];
@@ -5800,13 +6392,15 @@ export type Algorithms = components['schemas']['Algorithms'];
 export type AllowRule = components['schemas']['AllowRule'];
 export type AllowedUrls = components['schemas']['AllowedUrls'];
 export type ApiKey = components['schemas']['ApiKey'];
+export type ApiKeyCreatedEvent = components['schemas']['ApiKeyCreatedEvent'];
 export type ApiKeyData = components['schemas']['ApiKeyData'];
-export type ApiKeyEvent = components['schemas']['ApiKeyEvent'];
+export type ApiKeyDeletedEvent = components['schemas']['ApiKeyDeletedEvent'];
 export type ApiKeyList = components['schemas']['ApiKeyList'];
 export type ApiKeyMessage = components['schemas']['ApiKeyMessage'];
 export type ApiKeyRotatedData = components['schemas']['ApiKeyRotatedData'];
 export type ApiKeyRotatedEvent = components['schemas']['ApiKeyRotatedEvent'];
 export type ApiKeyRotatedMessage = components['schemas']['ApiKeyRotatedMessage'];
+export type ApiKeySuspensionLiftedEvent = components['schemas']['ApiKeySuspensionLiftedEvent'];
 export type ApiKeyUpdatedData = components['schemas']['ApiKeyUpdatedData'];
 export type ApiKeyUpdatedEvent = components['schemas']['ApiKeyUpdatedEvent'];
 export type ApiKeyUpdatedMessage = components['schemas']['ApiKeyUpdatedMessage'];
@@ -5815,12 +6409,13 @@ export type AppliedChanges = components['schemas']['AppliedChanges'];
 export type ApplyPoliciesParams = components['schemas']['ApplyPoliciesParams'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalAgent = components['schemas']['ApprovalAgent'];
+export type ApprovalApprovedEvent = components['schemas']['ApprovalApprovedEvent'];
+export type ApprovalConsumedEvent = components['schemas']['ApprovalConsumedEvent'];
 export type ApprovalData = components['schemas']['ApprovalData'];
 export type ApprovalDeniedData = components['schemas']['ApprovalDeniedData'];
 export type ApprovalDeniedEvent = components['schemas']['ApprovalDeniedEvent'];
 export type ApprovalDeniedMessage = components['schemas']['ApprovalDeniedMessage'];
 export type ApprovalDeniedMessageData = components['schemas']['ApprovalDeniedMessageData'];
-export type ApprovalEvent = components['schemas']['ApprovalEvent'];
 export type ApprovalList = components['schemas']['ApprovalList'];
 export type ApprovalMessage = components['schemas']['ApprovalMessage'];
 export type ApprovalMessageData = components['schemas']['ApprovalMessageData'];
@@ -5829,6 +6424,7 @@ export type ApprovalRequestedData = components['schemas']['ApprovalRequestedData
 export type ApprovalRequestedEvent = components['schemas']['ApprovalRequestedEvent'];
 export type ApprovalRequestedMessage = components['schemas']['ApprovalRequestedMessage'];
 export type ApprovalRequestedMessageData = components['schemas']['ApprovalRequestedMessageData'];
+export type ApprovalReviewedEvent = components['schemas']['ApprovalReviewedEvent'];
 export type ApprovalStatus = components['schemas']['ApprovalStatus'];
 export type Approvers = components['schemas']['Approvers'];
 export type AskedData = components['schemas']['AskedData'];
@@ -5840,18 +6436,21 @@ export type AuditPage = components['schemas']['AuditPage'];
 export type AuditPrunedData = components['schemas']['AuditPrunedData'];
 export type AuditPrunedEvent = components['schemas']['AuditPrunedEvent'];
 export type AuditPrunedMessage = components['schemas']['AuditPrunedMessage'];
+export type AuditRetentionChangedEvent = components['schemas']['AuditRetentionChangedEvent'];
 export type AuditRetentionData = components['schemas']['AuditRetentionData'];
-export type AuditRetentionEvent = components['schemas']['AuditRetentionEvent'];
 export type AuditRetentionMessage = components['schemas']['AuditRetentionMessage'];
-export type AuditSettingsData = components['schemas']['AuditSettingsData'];
-export type AuditSettingsEvent = components['schemas']['AuditSettingsEvent'];
-export type AuditSettingsMessage = components['schemas']['AuditSettingsMessage'];
+export type AuditSettingsChangedData = components['schemas']['AuditSettingsChangedData'];
+export type AuditSettingsChangedEvent = components['schemas']['AuditSettingsChangedEvent'];
+export type AuditSettingsChangedMessage = components['schemas']['AuditSettingsChangedMessage'];
 export type AuditVerified = components['schemas']['AuditVerified'];
 export type AuthorizationDetails = components['schemas']['AuthorizationDetails'];
 export type BatchItem = components['schemas']['BatchItem'];
 export type BatchVerdicts = components['schemas']['BatchVerdicts'];
 export type Billing = components['schemas']['Billing'];
+export type BillingPlanDowngradedEvent = components['schemas']['BillingPlanDowngradedEvent'];
+export type BillingPlanUpgradedEvent = components['schemas']['BillingPlanUpgradedEvent'];
 export type CertificateOf = components['schemas']['CertificateOf'];
+export type Change = components['schemas']['Change'];
 export type ChangePlanParams = components['schemas']['ChangePlanParams'];
 export type ChangedMember = components['schemas']['ChangedMember'];
 export type Check = components['schemas']['Check'];
@@ -5860,21 +6459,36 @@ export type CheckedProvider = components['schemas']['CheckedProvider'];
 export type CheckedToken = components['schemas']['CheckedToken'];
 export type CheckpointData = components['schemas']['CheckpointData'];
 export type CheckpointMessage = components['schemas']['CheckpointMessage'];
-export type ClientSettingsData = components['schemas']['ClientSettingsData'];
 export type Clients = components['schemas']['Clients'];
 export type Cluster = components['schemas']['Cluster'];
+export type ClusterAdmissionWithdrawnEvent = components['schemas']['ClusterAdmissionWithdrawnEvent'];
 export type ClusterAdmitted = components['schemas']['ClusterAdmitted'];
 export type ClusterAudit = components['schemas']['ClusterAudit'];
+export type ClusterBackupOrderedEvent = components['schemas']['ClusterBackupOrderedEvent'];
+export type ClusterClockConfirmedEvent = components['schemas']['ClusterClockConfirmedEvent'];
+export type ClusterEntrySkippedEvent = components['schemas']['ClusterEntrySkippedEvent'];
+export type ClusterKeyFileGivenEvent = components['schemas']['ClusterKeyFileGivenEvent'];
+export type ClusterLeaderChangeOrderedEvent = components['schemas']['ClusterLeaderChangeOrderedEvent'];
 export type ClusterMember = components['schemas']['ClusterMember'];
 export type ClusterNode = components['schemas']['ClusterNode'];
+export type ClusterNodeAdmittedEvent = components['schemas']['ClusterNodeAdmittedEvent'];
+export type ClusterNodeJoinedEvent = components['schemas']['ClusterNodeJoinedEvent'];
+export type ClusterNodeMovedEvent = components['schemas']['ClusterNodeMovedEvent'];
+export type ClusterNodePromotedEvent = components['schemas']['ClusterNodePromotedEvent'];
+export type ClusterNodeRemovalOrderedEvent = components['schemas']['ClusterNodeRemovalOrderedEvent'];
+export type ClusterNodeRemovedEvent = components['schemas']['ClusterNodeRemovedEvent'];
 export type ClusterRestoredData = components['schemas']['ClusterRestoredData'];
 export type ClusterRestoredEvent = components['schemas']['ClusterRestoredEvent'];
 export type ClusterRestoredMessage = components['schemas']['ClusterRestoredMessage'];
+export type ClusterSuspensionsLiftedEvent = components['schemas']['ClusterSuspensionsLiftedEvent'];
 export type ClusterVersion = components['schemas']['ClusterVersion'];
+export type ClusterVersionRaiseOrderedEvent = components['schemas']['ClusterVersionRaiseOrderedEvent'];
+export type ClusterVersionRaisedEvent = components['schemas']['ClusterVersionRaisedEvent'];
 export type ClusterWaiting = components['schemas']['ClusterWaiting'];
 export type ConfirmedClock = components['schemas']['ConfirmedClock'];
 export type ConsistencyProof = components['schemas']['ConsistencyProof'];
 export type ConsumeTokenParams = components['schemas']['ConsumeTokenParams'];
+export type Counts = components['schemas']['Counts'];
 export type CreateAgentParams = components['schemas']['CreateAgentParams'];
 export type CreateApiKeyParams = components['schemas']['CreateApiKeyParams'];
 export type CreateDomainParams = components['schemas']['CreateDomainParams'];
@@ -5897,21 +6511,24 @@ export type DeliveryList = components['schemas']['DeliveryList'];
 export type DeliveryStatus = components['schemas']['DeliveryStatus'];
 export type DenyApprovalParams = components['schemas']['DenyApprovalParams'];
 export type DenyRule = components['schemas']['DenyRule'];
+export type DescribedScopeData = components['schemas']['DescribedScopeData'];
 export type DetailTypes = components['schemas']['DetailTypes'];
 export type DisabledReason = components['schemas']['DisabledReason'];
 export type DiskForecast = components['schemas']['DiskForecast'];
 export type Domain = components['schemas']['Domain'];
+export type DomainCreatedEvent = components['schemas']['DomainCreatedEvent'];
 export type DomainData = components['schemas']['DomainData'];
-export type DomainEvent = components['schemas']['DomainEvent'];
+export type DomainDeletedEvent = components['schemas']['DomainDeletedEvent'];
+export type DomainFailedEvent = components['schemas']['DomainFailedEvent'];
 export type DomainList = components['schemas']['DomainList'];
+export type DomainLostEvent = components['schemas']['DomainLostEvent'];
 export type DomainMessage = components['schemas']['DomainMessage'];
 export type DomainStatus = components['schemas']['DomainStatus'];
 export type DomainUnverifiedData = components['schemas']['DomainUnverifiedData'];
-export type DomainUnverifiedEvent = components['schemas']['DomainUnverifiedEvent'];
 export type DomainUnverifiedMessage = components['schemas']['DomainUnverifiedMessage'];
+export type DomainVerifiedEvent = components['schemas']['DomainVerifiedEvent'];
 export type Effect = components['schemas']['Effect'];
 export type EntrySkippedData = components['schemas']['EntrySkippedData'];
-export type EntrySkippedEvent = components['schemas']['EntrySkippedEvent'];
 export type EntrySkippedMessage = components['schemas']['EntrySkippedMessage'];
 export type Environment = components['schemas']['Environment'];
 export type ExportAuditLogParams = components['schemas']['ExportAuditLogParams'];
@@ -5922,16 +6539,18 @@ export type ForwardAuthParams = components['schemas']['ForwardAuthParams'];
 export type GetAuditCheckpointParams = components['schemas']['GetAuditCheckpointParams'];
 export type GetAuditConsistencyParams = components['schemas']['GetAuditConsistencyParams'];
 export type GetAuditProofParams = components['schemas']['GetAuditProofParams'];
+export type GetStatsParams = components['schemas']['GetStatsParams'];
 export type Grant = components['schemas']['Grant'];
 export type GrantCreatedData = components['schemas']['GrantCreatedData'];
 export type GrantCreatedEvent = components['schemas']['GrantCreatedEvent'];
 export type GrantCreatedMessage = components['schemas']['GrantCreatedMessage'];
 export type GrantCreatedMessageData = components['schemas']['GrantCreatedMessageData'];
 export type GrantEndedData = components['schemas']['GrantEndedData'];
-export type GrantEndedEvent = components['schemas']['GrantEndedEvent'];
 export type GrantEndedMessage = components['schemas']['GrantEndedMessage'];
 export type GrantEndedMessageData = components['schemas']['GrantEndedMessageData'];
 export type GrantList = components['schemas']['GrantList'];
+export type GrantReuseDetectedEvent = components['schemas']['GrantReuseDetectedEvent'];
+export type GrantRevokedEvent = components['schemas']['GrantRevokedEvent'];
 export type GroupNames = components['schemas']['GroupNames'];
 export type GroupRoleData = components['schemas']['GroupRoleData'];
 export type Health = components['schemas']['Health'];
@@ -5939,13 +6558,11 @@ export type Identity = components['schemas']['Identity'];
 export type IdentityClaims = components['schemas']['IdentityClaims'];
 export type IdentityKind = components['schemas']['IdentityKind'];
 export type IdentityProvider = components['schemas']['IdentityProvider'];
-export type IdentityProviderCreatedData = components['schemas']['IdentityProviderCreatedData'];
 export type IdentityProviderCreatedEvent = components['schemas']['IdentityProviderCreatedEvent'];
-export type IdentityProviderCreatedMessage = components['schemas']['IdentityProviderCreatedMessage'];
-export type IdentityProviderDeletedData = components['schemas']['IdentityProviderDeletedData'];
+export type IdentityProviderData = components['schemas']['IdentityProviderData'];
 export type IdentityProviderDeletedEvent = components['schemas']['IdentityProviderDeletedEvent'];
-export type IdentityProviderDeletedMessage = components['schemas']['IdentityProviderDeletedMessage'];
 export type IdentityProviderList = components['schemas']['IdentityProviderList'];
+export type IdentityProviderMessage = components['schemas']['IdentityProviderMessage'];
 export type IdentityProviderUpdatedData = components['schemas']['IdentityProviderUpdatedData'];
 export type IdentityProviderUpdatedEvent = components['schemas']['IdentityProviderUpdatedEvent'];
 export type IdentityProviderUpdatedMessage = components['schemas']['IdentityProviderUpdatedMessage'];
@@ -5981,8 +6598,8 @@ export type ListTrustedIssuersParams = components['schemas']['ListTrustedIssuers
 export type ListWebhooksParams = components['schemas']['ListWebhooksParams'];
 export type LogKey = components['schemas']['LogKey'];
 export type LogKeyData = components['schemas']['LogKeyData'];
-export type LogKeyEvent = components['schemas']['LogKeyEvent'];
 export type LogKeyMessage = components['schemas']['LogKeyMessage'];
+export type LogKeyRegisteredEvent = components['schemas']['LogKeyRegisteredEvent'];
 export type LogKeys = components['schemas']['LogKeys'];
 export type MatchedRule = components['schemas']['MatchedRule'];
 export type MemberRole = components['schemas']['MemberRole'];
@@ -5990,34 +6607,35 @@ export type Metadata = components['schemas']['Metadata'];
 export type MetadataFilter = components['schemas']['MetadataFilter'];
 export type MetadataPatch = components['schemas']['MetadataPatch'];
 export type MissedEvents = components['schemas']['MissedEvents'];
+export type Names = components['schemas']['Names'];
 export type NodeAddressData = components['schemas']['NodeAddressData'];
-export type NodeAddressEvent = components['schemas']['NodeAddressEvent'];
 export type NodeAddressMessage = components['schemas']['NodeAddressMessage'];
 export type NodeAdmittedData = components['schemas']['NodeAdmittedData'];
-export type NodeAdmittedEvent = components['schemas']['NodeAdmittedEvent'];
 export type NodeAdmittedMessage = components['schemas']['NodeAdmittedMessage'];
 export type NodeCertificate = components['schemas']['NodeCertificate'];
 export type NodeData = components['schemas']['NodeData'];
-export type NodeEvent = components['schemas']['NodeEvent'];
 export type NodeMessage = components['schemas']['NodeMessage'];
 export type NodeRole = components['schemas']['NodeRole'];
 export type NotReady = components['schemas']['NotReady'];
 export type NotReplayed = components['schemas']['NotReplayed'];
 export type OperatorKey = components['schemas']['OperatorKey'];
+export type OperatorKeyCreatedEvent = components['schemas']['OperatorKeyCreatedEvent'];
 export type OperatorKeyData = components['schemas']['OperatorKeyData'];
-export type OperatorKeyEvent = components['schemas']['OperatorKeyEvent'];
+export type OperatorKeyDeletedEvent = components['schemas']['OperatorKeyDeletedEvent'];
 export type OperatorKeyList = components['schemas']['OperatorKeyList'];
 export type OperatorKeyMessage = components['schemas']['OperatorKeyMessage'];
 export type OrderName = components['schemas']['OrderName'];
 export type Organization = components['schemas']['Organization'];
+export type OrganizationActivatedEvent = components['schemas']['OrganizationActivatedEvent'];
 export type OrganizationCreatedData = components['schemas']['OrganizationCreatedData'];
 export type OrganizationCreatedEvent = components['schemas']['OrganizationCreatedEvent'];
 export type OrganizationCreatedMessage = components['schemas']['OrganizationCreatedMessage'];
 export type OrganizationData = components['schemas']['OrganizationData'];
-export type OrganizationEvent = components['schemas']['OrganizationEvent'];
+export type OrganizationDeletedEvent = components['schemas']['OrganizationDeletedEvent'];
 export type OrganizationList = components['schemas']['OrganizationList'];
 export type OrganizationMessage = components['schemas']['OrganizationMessage'];
 export type OrganizationStatus = components['schemas']['OrganizationStatus'];
+export type OrganizationSuspendedEvent = components['schemas']['OrganizationSuspendedEvent'];
 export type OrganizationUpdatedData = components['schemas']['OrganizationUpdatedData'];
 export type OrganizationUpdatedEvent = components['schemas']['OrganizationUpdatedEvent'];
 export type OrganizationUpdatedMessage = components['schemas']['OrganizationUpdatedMessage'];
@@ -6031,35 +6649,45 @@ export type Permission = components['schemas']['Permission'];
 export type Permissions = components['schemas']['Permissions'];
 export type Person = components['schemas']['Person'];
 export type PersonClaims = components['schemas']['PersonClaims'];
+export type PersonCreatedEvent = components['schemas']['PersonCreatedEvent'];
 export type PersonData = components['schemas']['PersonData'];
-export type PersonEvent = components['schemas']['PersonEvent'];
+export type PersonErasedEvent = components['schemas']['PersonErasedEvent'];
+export type PersonLinkCreatedEvent = components['schemas']['PersonLinkCreatedEvent'];
 export type PersonList = components['schemas']['PersonList'];
 export type PersonMessage = components['schemas']['PersonMessage'];
+export type PersonReactivatedEvent = components['schemas']['PersonReactivatedEvent'];
 export type PersonRolesData = components['schemas']['PersonRolesData'];
-export type PersonRolesEvent = components['schemas']['PersonRolesEvent'];
 export type PersonRolesMessage = components['schemas']['PersonRolesMessage'];
+export type PersonSignedInEvent = components['schemas']['PersonSignedInEvent'];
+export type PersonSignedOutEvent = components['schemas']['PersonSignedOutEvent'];
 export type PersonStatus = components['schemas']['PersonStatus'];
+export type PersonSuspendedEvent = components['schemas']['PersonSuspendedEvent'];
 export type PersonTokensRevoked = components['schemas']['PersonTokensRevoked'];
+export type PersonTokensRevokedEvent = components['schemas']['PersonTokensRevokedEvent'];
+export type PersonUnblockedEvent = components['schemas']['PersonUnblockedEvent'];
+export type PersonUpdatedData = components['schemas']['PersonUpdatedData'];
+export type PersonUpdatedEvent = components['schemas']['PersonUpdatedEvent'];
+export type PersonUpdatedMessage = components['schemas']['PersonUpdatedMessage'];
 export type PersonWithLink = components['schemas']['PersonWithLink'];
 export type Plan = components['schemas']['Plan'];
 export type PlanChangedData = components['schemas']['PlanChangedData'];
-export type PlanChangedEvent = components['schemas']['PlanChangedEvent'];
 export type PlanChangedMessage = components['schemas']['PlanChangedMessage'];
-export type PlanData = components['schemas']['PlanData'];
 export type PlanLimits = components['schemas']['PlanLimits'];
 export type PlanList = components['schemas']['PlanList'];
 export type PlansUpdatedData = components['schemas']['PlansUpdatedData'];
 export type PlansUpdatedEvent = components['schemas']['PlansUpdatedEvent'];
 export type PlansUpdatedMessage = components['schemas']['PlansUpdatedMessage'];
 export type Policy = components['schemas']['Policy'];
+export type PolicyActivatedEvent = components['schemas']['PolicyActivatedEvent'];
 export type PolicyChange = components['schemas']['PolicyChange'];
+export type PolicyCreatedEvent = components['schemas']['PolicyCreatedEvent'];
 export type PolicyData = components['schemas']['PolicyData'];
-export type PolicyEvent = components['schemas']['PolicyEvent'];
+export type PolicyDeactivatedEvent = components['schemas']['PolicyDeactivatedEvent'];
+export type PolicyDeletedEvent = components['schemas']['PolicyDeletedEvent'];
 export type PolicyList = components['schemas']['PolicyList'];
 export type PolicyMessage = components['schemas']['PolicyMessage'];
 export type PolicyMessageData = components['schemas']['PolicyMessageData'];
 export type PolicyStatusData = components['schemas']['PolicyStatusData'];
-export type PolicyStatusEvent = components['schemas']['PolicyStatusEvent'];
 export type PolicyStatusMessage = components['schemas']['PolicyStatusMessage'];
 export type PolicyStatusMessageData = components['schemas']['PolicyStatusMessageData'];
 export type PolicyUpdatedData = components['schemas']['PolicyUpdatedData'];
@@ -6084,13 +6712,11 @@ export type RequireApprovalRule = components['schemas']['RequireApprovalRule'];
 export type RequiredClaims = components['schemas']['RequiredClaims'];
 export type RequiredScopes = components['schemas']['RequiredScopes'];
 export type Resource = components['schemas']['Resource'];
-export type ResourceCreatedData = components['schemas']['ResourceCreatedData'];
 export type ResourceCreatedEvent = components['schemas']['ResourceCreatedEvent'];
-export type ResourceCreatedMessage = components['schemas']['ResourceCreatedMessage'];
-export type ResourceDeletedData = components['schemas']['ResourceDeletedData'];
+export type ResourceData = components['schemas']['ResourceData'];
 export type ResourceDeletedEvent = components['schemas']['ResourceDeletedEvent'];
-export type ResourceDeletedMessage = components['schemas']['ResourceDeletedMessage'];
 export type ResourceList = components['schemas']['ResourceList'];
+export type ResourceMessage = components['schemas']['ResourceMessage'];
 export type ResourceMetadata = components['schemas']['ResourceMetadata'];
 export type ResourceScope = components['schemas']['ResourceScope'];
 export type ResourceUpdatedData = components['schemas']['ResourceUpdatedData'];
@@ -6109,16 +6735,24 @@ export type RotateWebhookSecretParams = components['schemas']['RotateWebhookSecr
 export type RoundTrip = components['schemas']['RoundTrip'];
 export type Rule = components['schemas']['Rule'];
 export type ScimSecret = components['schemas']['ScimSecret'];
+export type ScimUserCreatedEvent = components['schemas']['ScimUserCreatedEvent'];
 export type ScimUserData = components['schemas']['ScimUserData'];
-export type ScimUserEvent = components['schemas']['ScimUserEvent'];
+export type ScimUserDeletedEvent = components['schemas']['ScimUserDeletedEvent'];
 export type ScimUserMessage = components['schemas']['ScimUserMessage'];
+export type ScimUserUpdatedData = components['schemas']['ScimUserUpdatedData'];
+export type ScimUserUpdatedEvent = components['schemas']['ScimUserUpdatedEvent'];
+export type ScimUserUpdatedMessage = components['schemas']['ScimUserUpdatedMessage'];
 export type ScopePatterns = components['schemas']['ScopePatterns'];
 export type Scopes = components['schemas']['Scopes'];
+export type SearchKind = components['schemas']['SearchKind'];
+export type SearchParams = components['schemas']['SearchParams'];
+export type SearchResult = components['schemas']['SearchResult'];
+export type SearchResults = components['schemas']['SearchResults'];
+export type SearchSecretParams = components['schemas']['SearchSecretParams'];
 export type SeenSecret = components['schemas']['SeenSecret'];
 export type SeenSecrets = components['schemas']['SeenSecrets'];
 export type Session = components['schemas']['Session'];
 export type SessionData = components['schemas']['SessionData'];
-export type SessionEvent = components['schemas']['SessionEvent'];
 export type SessionList = components['schemas']['SessionList'];
 export type SessionMessage = components['schemas']['SessionMessage'];
 export type SettableOrganizationStatus = components['schemas']['SettableOrganizationStatus'];
@@ -6130,9 +6764,11 @@ export type SettingsUpdatedEvent = components['schemas']['SettingsUpdatedEvent']
 export type SettingsUpdatedMessage = components['schemas']['SettingsUpdatedMessage'];
 export type SigningKey = components['schemas']['SigningKey'];
 export type SigningKeyData = components['schemas']['SigningKeyData'];
-export type SigningKeyEvent = components['schemas']['SigningKeyEvent'];
 export type SigningKeyList = components['schemas']['SigningKeyList'];
 export type SigningKeyMessage = components['schemas']['SigningKeyMessage'];
+export type SigningKeyRegisteredEvent = components['schemas']['SigningKeyRegisteredEvent'];
+export type SigningKeyRetiredEvent = components['schemas']['SigningKeyRetiredEvent'];
+export type SigningKeyRevokedEvent = components['schemas']['SigningKeyRevokedEvent'];
 export type SigningKeyStatus = components['schemas']['SigningKeyStatus'];
 export type SimulatePoliciesParams = components['schemas']['SimulatePoliciesParams'];
 export type SimulatedPerson = components['schemas']['SimulatedPerson'];
@@ -6140,13 +6776,17 @@ export type Simulation = components['schemas']['Simulation'];
 export type SkipReason = components['schemas']['SkipReason'];
 export type SkippedKey = components['schemas']['SkippedKey'];
 export type SkippedRule = components['schemas']['SkippedRule'];
+export type Stats = components['schemas']['Stats'];
+export type StatsBucket = components['schemas']['StatsBucket'];
+export type StatsDimension = components['schemas']['StatsDimension'];
+export type StatsGroup = components['schemas']['StatsGroup'];
+export type StatsRanking = components['schemas']['StatsRanking'];
 export type StreamAuditLogParams = components['schemas']['StreamAuditLogParams'];
 export type Suspended = components['schemas']['Suspended'];
 export type SuspendedKind = components['schemas']['SuspendedKind'];
 export type SuspendedList = components['schemas']['SuspendedList'];
 export type SuspensionsLifted = components['schemas']['SuspensionsLifted'];
 export type SuspensionsLiftedData = components['schemas']['SuspensionsLiftedData'];
-export type SuspensionsLiftedEvent = components['schemas']['SuspensionsLiftedEvent'];
 export type SuspensionsLiftedMessage = components['schemas']['SuspensionsLiftedMessage'];
 export type TestData = components['schemas']['TestData'];
 export type TestMessage = components['schemas']['TestMessage'];
@@ -6174,16 +6814,14 @@ export type TokenRevokedMessageData = components['schemas']['TokenRevokedMessage
 export type TokensRevoked = components['schemas']['TokensRevoked'];
 export type TransferLeaderParams = components['schemas']['TransferLeaderParams'];
 export type TrustAnchorData = components['schemas']['TrustAnchorData'];
-export type TrustAnchorEvent = components['schemas']['TrustAnchorEvent'];
 export type TrustAnchorMessage = components['schemas']['TrustAnchorMessage'];
+export type TrustAnchorSuspensionLiftedEvent = components['schemas']['TrustAnchorSuspensionLiftedEvent'];
 export type TrustedIssuer = components['schemas']['TrustedIssuer'];
-export type TrustedIssuerCreatedData = components['schemas']['TrustedIssuerCreatedData'];
 export type TrustedIssuerCreatedEvent = components['schemas']['TrustedIssuerCreatedEvent'];
-export type TrustedIssuerCreatedMessage = components['schemas']['TrustedIssuerCreatedMessage'];
-export type TrustedIssuerDeletedData = components['schemas']['TrustedIssuerDeletedData'];
+export type TrustedIssuerData = components['schemas']['TrustedIssuerData'];
 export type TrustedIssuerDeletedEvent = components['schemas']['TrustedIssuerDeletedEvent'];
-export type TrustedIssuerDeletedMessage = components['schemas']['TrustedIssuerDeletedMessage'];
 export type TrustedIssuerList = components['schemas']['TrustedIssuerList'];
+export type TrustedIssuerMessage = components['schemas']['TrustedIssuerMessage'];
 export type TrustedIssuerUpdatedData = components['schemas']['TrustedIssuerUpdatedData'];
 export type TrustedIssuerUpdatedEvent = components['schemas']['TrustedIssuerUpdatedEvent'];
 export type TrustedIssuerUpdatedMessage = components['schemas']['TrustedIssuerUpdatedMessage'];
@@ -6209,14 +6847,15 @@ export type VerifyToken = components['schemas']['VerifyToken'];
 export type VerifyTokenBatchParams = components['schemas']['VerifyTokenBatchParams'];
 export type VerifyTokenParams = components['schemas']['VerifyTokenParams'];
 export type VersionRaiseOrderedData = components['schemas']['VersionRaiseOrderedData'];
-export type VersionRaiseOrderedEvent = components['schemas']['VersionRaiseOrderedEvent'];
 export type VersionRaiseOrderedMessage = components['schemas']['VersionRaiseOrderedMessage'];
 export type VersionRaisedData = components['schemas']['VersionRaisedData'];
-export type VersionRaisedEvent = components['schemas']['VersionRaisedEvent'];
 export type VersionRaisedMessage = components['schemas']['VersionRaisedMessage'];
 export type Webhook = components['schemas']['Webhook'];
+export type WebhookCreatedEvent = components['schemas']['WebhookCreatedEvent'];
+export type WebhookDeletedEvent = components['schemas']['WebhookDeletedEvent'];
+export type WebhookDisabledEvent = components['schemas']['WebhookDisabledEvent'];
+export type WebhookEnabledEvent = components['schemas']['WebhookEnabledEvent'];
 export type WebhookEndpointData = components['schemas']['WebhookEndpointData'];
-export type WebhookEndpointEvent = components['schemas']['WebhookEndpointEvent'];
 export type WebhookEndpointMessage = components['schemas']['WebhookEndpointMessage'];
 export type WebhookEvents = components['schemas']['WebhookEvents'];
 export type WebhookList = components['schemas']['WebhookList'];
@@ -6227,7 +6866,6 @@ export type WebhookSecretRotatedEvent = components['schemas']['WebhookSecretRota
 export type WebhookSecretRotatedMessage = components['schemas']['WebhookSecretRotatedMessage'];
 export type WebhookStatus = components['schemas']['WebhookStatus'];
 export type WebhookStatusData = components['schemas']['WebhookStatusData'];
-export type WebhookStatusEvent = components['schemas']['WebhookStatusEvent'];
 export type WebhookStatusMessage = components['schemas']['WebhookStatusMessage'];
 export type WebhookUpdatedData = components['schemas']['WebhookUpdatedData'];
 export type WebhookUpdatedEvent = components['schemas']['WebhookUpdatedEvent'];

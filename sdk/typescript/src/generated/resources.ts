@@ -73,6 +73,17 @@ export class Agents extends Resource {
   }
 
   /**
+   * List the rules of an agent.
+   *
+   * Returns the rules of the active policies whose `agents`, `owners`, `model_providers`, `model_names` and
+   * `frameworks` match the agent, in the order of their evaluation. Whether such a rule applies to a request also
+   * depends on its other fields and on its `condition`; a simulation shows that.
+   */
+  listRules(id: string, options?: RequestOptions): Promise<m.AgentRules> {
+    return this.api.call({ method: "GET", path: "/v1/agents/{id}/rules", retry: "always", ids: [id] }, options);
+  }
+
+  /**
    * Remove an identity of an agent.
    *
    * The workloads can no longer get tokens as the agent. Tokens that they already have remain valid.
@@ -269,8 +280,8 @@ export class Approvals extends Resource {
   /**
    * List approvals.
    *
-   * Returns the approvals of the environment, newest first. An approval is deleted 7 days after its
-   * `expires_at`.
+   * Returns the approvals of the environment, newest first, or with `order=asc` in the order of a queue. An approval
+   * is deleted 7 days after its `expires_at`.
    */
   list(params: m.ListApprovalsParams = {}, options?: RequestOptions): Listing<m.ApprovalList> {
     return this.api.list({ method: "GET", path: "/v1/approvals", retry: "always", params }, options);
@@ -369,6 +380,9 @@ export class Audit extends Resource {
    *
    * Sends events as they happen, as server-sent events. The `id` of a message is the `seq` of the
    * event, `event` is its name, and `data` contains the whole event as JSON.
+   *
+   * A message with the name `names` and without an `id` comes before events that mention objects. Its data has their
+   * current names by id, like the `names` of a page.
    *
    * A client that reconnects with the header `Last-Event-ID` misses no event. Without this header
    * and `after_seq`, the stream begins with the next event. The first message is the comment
@@ -1141,6 +1155,7 @@ export class Policies extends Resource {
    * Evaluates a token request without issuing a token. Returns the decision, the rule that
    * determines it, and all matching rules. A simulation does not change any data and does not count
    * towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
+   * It checks only the policies: a real request must also stay within the agent's `allowed_scope`.
    *
    * Fails with 404 `not_found` if the environment has no such agent, and with 422
    * `validation_failed` if the scopes would make the token longer than 8 KiB.
@@ -1223,6 +1238,33 @@ export class Resources extends Resource {
   }
 }
 
+export class Search extends Resource {
+  /**
+   * Search.
+   *
+   * Finds objects by a part of their name, email address or URL, or by their ids. The results contain only what the
+   * caller can read, in the caller's environment. An operator finds organisations, and events of the cluster.
+   *
+   * With the permission `audit:read`, an id also finds an event, a token that has expired, and an object that was
+   * deleted. Fails with 403 `missing_permission` if the caller cannot read the `kind`, and with 422 if `q` contains a
+   * secret: URLs end up in logs, so send it with `POST /v1/search`.
+   */
+  find(params: m.SearchParams = {}, options?: RequestOptions): Promise<m.SearchResults> {
+    return this.api.call({ method: "GET", path: "/v1/search", retry: "always", params }, options);
+  }
+
+  /**
+   * Search for a secret.
+   *
+   * Finds the object to which a pasted secret belongs, and says whether the secret still works. The secret is neither
+   * used nor logged, and nothing changes. A secret of another environment or organisation, or one that was altered,
+   * finds nothing. A text without a secret is answered like `GET /v1/search`.
+   */
+  findSecret(params: m.SearchSecretParams, options?: RequestOptions): Promise<m.SearchResults> {
+    return this.api.call({ method: "POST", path: "/v1/search", retry: "always", params }, options);
+  }
+}
+
 export class Session extends Resource {
   /**
    * Start a session with a key.
@@ -1278,6 +1320,21 @@ export class Settings extends Resource {
    */
   update(params: m.UpdateSettingsParams = {}, options?: RequestOptions): Promise<m.Settings> {
     return this.api.call({ method: "PATCH", path: "/v1/settings", retry: "always", params }, options);
+  }
+}
+
+export class Stats extends Resource {
+  /**
+   * Count issued, denied and revoked tokens.
+   *
+   * Counts the events of the audit log that match all filters: in total, for each interval of the period, and
+   * with `group_by` for each agent, scope, target or policy. The counts are exact, and the period is not rounded.
+   *
+   * A request with several scopes is in the group of each. Only a denial by a rule has a policy. A revocation has
+   * only an agent, so `revoked` is 0 in other groups, and with `target_service` or `policy_id`.
+   */
+  get(params: m.GetStatsParams = {}, options?: RequestOptions): Promise<m.Stats> {
+    return this.api.call({ method: "GET", path: "/v1/stats", retry: "always", params }, options);
   }
 }
 
@@ -1598,8 +1655,10 @@ export class Methods {
   readonly people: People;
   readonly policies: Policies;
   readonly resources: Resources;
+  readonly search: Search;
   readonly session: Session;
   readonly settings: Settings;
+  readonly stats: Stats;
   readonly tokens: Tokens;
   readonly trustedIssuers: TrustedIssuers;
   readonly webhooks: Webhooks;
@@ -1620,8 +1679,10 @@ export class Methods {
     this.people = new People(api);
     this.policies = new Policies(api);
     this.resources = new Resources(api);
+    this.search = new Search(api);
     this.session = new Session(api);
     this.settings = new Settings(api);
+    this.stats = new Stats(api);
     this.tokens = new Tokens(api);
     this.trustedIssuers = new TrustedIssuers(api);
     this.webhooks = new Webhooks(api);

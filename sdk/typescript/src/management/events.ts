@@ -1,26 +1,33 @@
 /** The audit log as it grows, from server-sent events. Any node continues where another one has ended. */
 
 import { ServerError, Unavailable } from "../errors.ts";
-import type { AuditEvent } from "../generated/models.ts";
+import type { AuditEvent, Names } from "../generated/models.ts";
 import type { Call, Transport } from "../transport.ts";
 import { sleep } from "../waiting.ts";
 import { watched } from "./download.ts";
 
 /** Events for a `for await`. Leaving the loop closes the connection, and so does the `signal` of the call. */
-export type EventStream = AsyncGenerator<AuditEvent, void>;
+export interface EventStream extends AsyncGenerator<AuditEvent, void> {
+  /** The current names, by id, of the objects that the event which was read last mentions. */
+  readonly names: Names;
+}
 
 /** The longest pause before a stream that has ended is opened again. */
 const RECONNECT_PAUSE_MS = 200;
 
 /** Returns the stream once it has a position, so that it misses no later event. */
 export async function openEvents(transport: Transport, call: Call): Promise<EventStream> {
-  const stream = eventsOf(transport, call);
+  const stream: AsyncGenerator = eventsOf(transport, call, (names) => Object.assign(stream, { names }));
   await stream.next();
-  return stream as EventStream;
+  return Object.assign(stream, { names: {} }) as EventStream;
 }
 
-/** Yields `undefined` once the stream has a position, and then each event. */
-async function* eventsOf(transport: Transport, call: Call): AsyncGenerator<AuditEvent | undefined, void> {
+/** Yields `undefined` once the stream has a position, and then each event. The names for some events precede them. */
+async function* eventsOf(
+  transport: Transport,
+  call: Call,
+  onNames: (names: Names) => void,
+): AsyncGenerator<AuditEvent | undefined, void> {
   let position: string | undefined;
   for (;;) {
     const resumed = position === undefined ? call : { ...call, headers: { "last-event-id": position } };
@@ -30,7 +37,9 @@ async function* eventsOf(transport: Transport, call: Call): AsyncGenerator<Audit
         const { code, detail } = JSON.parse(data);
         throw new ServerError(`${detail} Run: authrai explain ${code}`, { code });
       }
-      if (id !== undefined) {
+      if (event === "names") {
+        onNames(JSON.parse(data));
+      } else if (id !== undefined) {
         position = id;
         yield JSON.parse(data);
       } else if (position === undefined && comment.startsWith("after ")) {

@@ -19,7 +19,7 @@ export class Listing<P extends Page> implements AsyncIterable<P["data"][number]>
     this.#load = load;
   }
 
-  /** Returns only the first page, with its `data`, the `total` and `next_starting_after`. */
+  /** Returns only the first page, with its `data`, their `names`, the `total` and `next_starting_after`. */
   page(): Promise<P> {
     return this.#load({});
   }

@@ -147,19 +147,6 @@ class ApiKeyRotatedData(Model):
     old_secret_works_until: datetime | None
 
 
-class ApiKeyUpdatedData(Model):
-    """The fields of an API key that have changed."""
-
-    adopted: bool | None = None
-    api_key_id: str
-    enabled: bool | None = None
-    environment: str | None = None
-    expires_at: datetime | None = None
-    last_four: str | None = None
-    name: str | None = None
-    permissions: list[str] | None = None
-
-
 class AppliedChange(Model):
     """The policy of a change."""
 
@@ -336,36 +323,6 @@ class AuditPrunedEvent(AuditEventBase):
     """The name of the event."""
 
 
-class AuditRetentionData(Model):
-    """The retention that now applies to an organisation. Without one, the nodes keep its events for ever."""
-
-    organization_id: str
-    retention_seconds: int | None
-
-
-class AuditRetentionEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: AuditRetentionData
-    event: Literal["audit.retention_changed"]
-    """The name of the event."""
-
-
-class AuditSettingsData(Model):
-    """The archive and the retention of the cluster. Without a retention, the nodes keep events for ever."""
-
-    archive_url: str | None
-    retention_seconds: int | None
-
-
-class AuditSettingsEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: AuditSettingsData
-    event: Literal["audit.settings_changed"]
-    """The name of the event."""
-
-
 class AuditVerified(Model):
     """The result of checking a chain."""
 
@@ -393,6 +350,15 @@ AuthorizationDetails = TypeAliasType("AuthorizationDetails", list[dict[str, Any]
 CertificateOf = TypeAliasType("CertificateOf", Literal["api", "peers"] | str)
 
 
+class Change(Model):
+    """The old and the new value of a field. Both are absent if the change concerns a secret, personal data, or only the query of a URL."""
+
+    from_: Any | None = Field(None, alias="from")
+    """The old value."""
+    to: Any | None = None
+    """The new value."""
+
+
 class ChangedMember(Model):
     """A node that was admitted or removed, or that became the leader."""
 
@@ -418,14 +384,6 @@ class CheckpointData(Model):
 
     checkpoint: str
     size: int
-
-
-class ClientSettingsData(Model):
-    """The clients that people can connect. Null stands for the default list."""
-
-    documents: list[str] | None
-    dynamic_registration: bool
-    redirects: list[str] | None
 
 
 class Clients(Model):
@@ -490,6 +448,20 @@ class ConsistencyProof(Model):
     """The size of the newer tree."""
 
 
+class Counts(Model):
+    """Numbers of tokens and of token requests."""
+
+    denied: int
+    """The requests that a policy, a throttle or the lack of a rule has denied."""
+    issued: int
+    """The tokens that were issued."""
+    revoked: int
+    """
+    The tokens that were revoked one by one, or with all tokens of their agent. Tokens that have ended with
+    their parent, their grant or their person are not counted.
+    """
+
+
 DefaultEffect = TypeAliasType("DefaultEffect", Literal["allow", "deny"] | str)
 
 
@@ -549,6 +521,13 @@ DeliveryStatus = TypeAliasType(
 )
 
 
+class DescribedScopeData(Model):
+    """A scope of a registered service."""
+
+    description: str | None
+    name: str
+
+
 DetailTypes = TypeAliasType("DetailTypes", list[str])
 
 
@@ -574,11 +553,11 @@ class DomainData(Model):
     status: str
 
 
-class DomainEvent(AuditEventBase):
+class DomainDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: DomainData
-    event: Literal["domain.created", "domain.deleted", "domain.verified"]
+    event: Literal["domain.deleted"]
     """The name of the event."""
 
 
@@ -596,11 +575,11 @@ class DomainUnverifiedData(Model):
     status: str
 
 
-class DomainUnverifiedEvent(AuditEventBase):
+class DomainVerifiedEvent(AuditEventBase):
     """An event of the audit log."""
 
-    data: DomainUnverifiedData
-    event: Literal["domain.failed", "domain.lost"]
+    data: DomainData
+    event: Literal["domain.verified"]
     """The name of the event."""
 
 
@@ -614,14 +593,6 @@ class EntrySkippedData(Model):
 
     index: int
     sha256: str
-
-
-class EntrySkippedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: EntrySkippedData
-    event: Literal["cluster.entry_skipped"]
-    """The name of the event."""
 
 
 Environment = TypeAliasType("Environment", Literal["live", "test"] | str)
@@ -705,14 +676,7 @@ class GrantEndedData(Model):
 
     grant_id: str
     person_id: str
-
-
-class GrantEndedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: GrantEndedData
-    event: Literal["grant.reuse_detected", "grant.revoked"]
-    """The name of the event."""
+    resource_id: str
 
 
 class GrantEndedMessageData(Model):
@@ -721,34 +685,23 @@ class GrantEndedMessageData(Model):
     agent_id: str
     grant_id: str
     person_id: str
+    resource_id: str
 
 
-class GrantList(Model):
-    """One page of a list."""
+class GrantReuseDetectedEvent(AuditEventBase):
+    """An event of the audit log."""
 
-    data: list[Grant]
-    """The results, newest first."""
-    has_more: bool
-    """Whether more results can follow this page."""
-    limit: int
-    """
-    The `limit` that was applied. It is smaller than the requested one if the page would
-    otherwise be larger than 1 MiB.
-    """
-    next_starting_after: str | None
-    """
-    To get the next page, send this value as `starting_after`, with the same filters and without
-    `offset`. Null after the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    searched: int | None = None
-    """
-    The number of items that were examined for `total` or `offset`, if there are more. Absent if
-    both are exact.
-    """
-    total: int
-    """The number of results in all pages."""
+    data: GrantEndedData
+    event: Literal["grant.reuse_detected"]
+    """The name of the event."""
+
+
+class GrantRevokedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: GrantEndedData
+    event: Literal["grant.revoked"]
+    """The name of the event."""
 
 
 GroupNames = TypeAliasType("GroupNames", list[str])
@@ -776,18 +729,22 @@ IdentityKind = TypeAliasType(
 )
 
 
-class IdentityProviderDeletedData(Model):
-    """An identity provider that was deleted."""
+class IdentityProviderUpdatedData(Model):
+    """The fields of an identity provider that have changed."""
 
+    changes: dict[str, Change]
+    """The changed fields, with values as in `IdentityProviderData`."""
+    has_client_secret: bool
+    has_scim_secret: bool
     identity_provider_id: str
-    issuer: str
+    name: str
 
 
-class IdentityProviderDeletedEvent(AuditEventBase):
+class IdentityProviderUpdatedEvent(AuditEventBase):
     """An event of the audit log."""
 
-    data: IdentityProviderDeletedData
-    event: Literal["identity_provider.deleted"]
+    data: IdentityProviderUpdatedData
+    event: Literal["identity_provider.updated"]
     """The name of the event."""
 
 
@@ -845,7 +802,7 @@ class LogKeyData(Model):
     replaces: str | None
 
 
-class LogKeyEvent(AuditEventBase):
+class LogKeyRegisteredEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: LogKeyData
@@ -892,19 +849,18 @@ class MissedEvents(Model):
     """The `seq` of the last one."""
 
 
+Names = TypeAliasType("Names", dict[str, str])
+"""
+The current name of each object that is mentioned, by its id. The URL of a registered resource is a key too.
+An object that was deleted, or that the caller cannot read, is missing.
+"""
+
+
 class NodeAddressData(Model):
     """The address at which its peers reach a node."""
 
     address: str
     node_id: int
-
-
-class NodeAddressEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: NodeAddressData
-    event: Literal["cluster.node_joined", "cluster.node_moved"]
-    """The name of the event."""
 
 
 class NodeAdmittedData(Model):
@@ -914,14 +870,6 @@ class NodeAdmittedData(Model):
     fingerprint: str
     node_id: int
     role: str
-
-
-class NodeAdmittedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: NodeAdmittedData
-    event: Literal["cluster.node_admitted"]
-    """The name of the event."""
 
 
 class NodeCertificate(Model):
@@ -937,23 +885,6 @@ class NodeData(Model):
     """The node that an operation concerns."""
 
     node_id: int
-
-
-class NodeEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: NodeData
-    event: Literal[
-        "cluster.admission_withdrawn",
-        "cluster.backup_ordered",
-        "cluster.clock_confirmed",
-        "cluster.key_file_given",
-        "cluster.leader_change_ordered",
-        "cluster.node_promoted",
-        "cluster.node_removal_ordered",
-        "cluster.node_removed",
-    ]
-    """The name of the event."""
 
 
 NodeRole = TypeAliasType(
@@ -1025,11 +956,11 @@ class OperatorKeyData(Model):
     operator_key_id: str
 
 
-class OperatorKeyEvent(AuditEventBase):
+class OperatorKeyDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: OperatorKeyData
-    event: Literal["operator_key.created", "operator_key.deleted"]
+    event: Literal["operator_key.deleted"]
     """The name of the event."""
 
 
@@ -1045,6 +976,8 @@ class OperatorKeyList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -1084,13 +1017,11 @@ class OrganizationData(Model):
     organization_id: str
 
 
-class OrganizationEvent(AuditEventBase):
+class OrganizationDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: OrganizationData
-    event: Literal[
-        "organization.activated", "organization.deleted", "organization.suspended"
-    ]
+    event: Literal["organization.deleted"]
     """The name of the event."""
 
 
@@ -1099,12 +1030,21 @@ OrganizationStatus = TypeAliasType(
 )
 
 
+class OrganizationSuspendedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: OrganizationData
+    event: Literal["organization.suspended"]
+    """The name of the event."""
+
+
 class OrganizationUpdatedData(Model):
     """The fields of an organisation that have changed."""
 
-    name: str | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `OrganizationCreatedData`."""
+    name: str
     organization_id: str
-    plan: str | None = None
 
 
 class OrganizationUpdatedEvent(AuditEventBase):
@@ -1189,18 +1129,27 @@ class PersonData(Model):
     person_id: str
 
 
-class PersonEvent(AuditEventBase):
+class PersonErasedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: PersonData
-    event: Literal[
-        "person.erased",
-        "person.link_created",
-        "person.reactivated",
-        "person.suspended",
-        "person.tokens_revoked",
-        "person.unblocked",
-    ]
+    event: Literal["person.erased"]
+    """The name of the event."""
+
+
+class PersonLinkCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PersonData
+    event: Literal["person.link_created"]
+    """The name of the event."""
+
+
+class PersonReactivatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PersonData
+    event: Literal["person.reactivated"]
     """The name of the event."""
 
 
@@ -1213,17 +1162,17 @@ class PersonRolesData(Model):
     roles: list[str]
 
 
-class PersonRolesEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: PersonRolesData
-    event: Literal["person.created", "person.updated"]
-    """The name of the event."""
-
-
 PersonStatus = TypeAliasType(
     "PersonStatus", Literal["active", "suspended", "erased"] | str
 )
+
+
+class PersonSuspendedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PersonData
+    event: Literal["person.suspended"]
+    """The name of the event."""
 
 
 class PersonTokensRevoked(Model):
@@ -1238,30 +1187,44 @@ class PersonTokensRevoked(Model):
     """The time at which they ended."""
 
 
-class PlanChangedData(Model):
-    """The names of the old and the new plan of an organisation, and its new limits."""
-
-    from_: str = Field(..., alias="from")
-    limits: LimitsData
-    to: str
-
-
-class PlanChangedEvent(AuditEventBase):
+class PersonTokensRevokedEvent(AuditEventBase):
     """An event of the audit log."""
 
-    data: PlanChangedData
-    event: Literal["billing.plan_downgraded", "billing.plan_upgraded"]
+    data: PersonData
+    event: Literal["person.tokens_revoked"]
     """The name of the event."""
 
 
-class PlanData(Model):
-    """A plan of the cluster."""
+class PersonUnblockedEvent(AuditEventBase):
+    """An event of the audit log."""
 
-    is_offered: bool
+    data: PersonData
+    event: Literal["person.unblocked"]
+    """The name of the event."""
+
+
+class PersonUpdatedData(Model):
+    """The roles of a person that have changed, and whether the groups have."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `PersonRolesData`."""
+    person_id: str
+
+
+class PersonUpdatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PersonUpdatedData
+    event: Literal["person.updated"]
+    """The name of the event."""
+
+
+class PlanChangedData(Model):
+    """The names of the old and the new plan of an organisation, and its new limits."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `OrganizationCreatedData`."""
     limits: LimitsData
-    name: str
-    price: str
-    self_service: bool
 
 
 class PlanLimits(Model):
@@ -1291,9 +1254,10 @@ class PlanLimits(Model):
 
 
 class PlansUpdatedData(Model):
-    """All plans of the cluster from now on."""
+    """The old and the new plans of the cluster."""
 
-    plans: list[PlanData]
+    changes: dict[str, Change]
+    """The changed fields, with values as in `PlansData`."""
 
 
 class PlansUpdatedEvent(AuditEventBase):
@@ -1311,18 +1275,35 @@ class PolicyStatusData(Model):
     name: str
 
 
-class PolicyStatusEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: PolicyStatusData
-    event: Literal["policy.activated", "policy.deactivated"]
-    """The name of the event."""
-
-
 class PolicyStatusMessageData(Model):
     """Whether a policy applies from now on."""
 
     is_active: bool
+    name: str
+    policy_id: str
+
+
+class PolicyUpdatedData(Model):
+    """The fields of a policy that have changed."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `PolicyData`."""
+    name: str
+
+
+class PolicyUpdatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PolicyUpdatedData
+    event: Literal["policy.updated"]
+    """The name of the event."""
+
+
+class PolicyUpdatedMessageData(Model):
+    """The fields of a policy that have changed."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `PolicyData`."""
     name: str
     policy_id: str
 
@@ -1412,8 +1393,8 @@ ReplayStopReason = TypeAliasType("ReplayStopReason", Literal["limit", "time"] | 
 RequiredClaims = TypeAliasType("RequiredClaims", dict[str, str | int | bool])
 
 
-class ResourceCreatedData(Model):
-    """A newly registered service. `token_ttl` is in seconds."""
+class ResourceData(Model):
+    """A registered service. `token_ttl` is in seconds."""
 
     agent_id: str | None
     default_scope: list[str] | None
@@ -1423,30 +1404,15 @@ class ResourceCreatedData(Model):
     name: str
     person_claims: list[str]
     resource_id: str
-    scopes: list[str]
+    scopes: list[DescribedScopeData]
     token_format: str
     token_ttl: int
-
-
-class ResourceCreatedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: ResourceCreatedData
-    event: Literal["resource.created"]
-    """The name of the event."""
-
-
-class ResourceDeletedData(Model):
-    """A service that is no longer registered."""
-
-    identifier: str
-    resource_id: str
 
 
 class ResourceDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
-    data: ResourceDeletedData
+    data: ResourceData
     event: Literal["resource.deleted"]
     """The name of the event."""
 
@@ -1480,17 +1446,10 @@ class ResourceScope(Model):
 class ResourceUpdatedData(Model):
     """The fields of a registered service that have changed."""
 
-    agent_id: str | None = None
-    default_scope: list[str] | None = None
-    detail_types: list[str] | None = None
-    documentation: str | None = None
-    identifier: str | None = None
-    name: str | None = None
-    person_claims: list[str] | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `ResourceData`."""
+    name: str
     resource_id: str
-    scopes: list[str] | None = None
-    token_format: str | None = None
-    token_ttl: int | None = None
 
 
 class ResourceUpdatedEvent(AuditEventBase):
@@ -1607,15 +1566,92 @@ class ScimUserData(Model):
     status: str
 
 
-class ScimUserEvent(AuditEventBase):
+class ScimUserDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: ScimUserData
-    event: Literal["scim_user.created", "scim_user.deleted", "scim_user.updated"]
+    event: Literal["scim_user.deleted"]
+    """The name of the event."""
+
+
+class ScimUserUpdatedData(Model):
+    """The fields of a SCIM user that have changed. Only `status` has values."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `ScimUserData`."""
+    identity_provider_id: str
+    scim_user_id: str
+
+
+class ScimUserUpdatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ScimUserUpdatedData
+    event: Literal["scim_user.updated"]
     """The name of the event."""
 
 
 ScopePatterns = TypeAliasType("ScopePatterns", list[str])
+
+
+SearchKind = TypeAliasType(
+    "SearchKind",
+    Literal[
+        "agent",
+        "person",
+        "token",
+        "api_key",
+        "policy",
+        "resource",
+        "grant",
+        "approval",
+        "webhook",
+        "domain",
+        "identity_provider",
+        "trusted_issuer",
+        "event",
+        "organization",
+    ]
+    | str,
+)
+"""A kind of object that a search finds."""
+
+
+class SearchResult(Model):
+    """An object that a search has found."""
+
+    agent_id: str | None = None
+    """The agent of a token, a grant or an approval. Only present for those."""
+    detail: str | None
+    """What tells it from others of that name, such as an owner, an email address, a URL or scopes; or null."""
+    id: str
+    """The id of the object."""
+    kind: SearchKind
+    """The kind of the object."""
+    name: str
+    """
+    Its name. A token and an approval have that of their agent, a grant that of its client, and an event its
+    type. An id stands for a name that is missing, or that the caller cannot read.
+    """
+    seq: int | None = None
+    """The position in the audit log of the event from which the result was read. Only present for such a result."""
+    status: str | None
+    """
+    Its status in one word, or null if the kind has none. A token is `valid`, `paused`, `consumed`, `revoked`
+    or `expired`. A pasted secret that a newer one has replaced is `replaced`, and an object that only the
+    audit log still knows is `deleted`.
+    """
+
+
+class SearchResults(Model):
+    """The results of a search."""
+
+    data: list[SearchResult]
+    """The results, the best match first. Ids keep the order of the request."""
+    names: Names
+    """The names of the objects that the results mention."""
+    truncated: bool
+    """Whether more objects can match: there are more than `limit`, or too many to examine all."""
 
 
 class SeenSecret(Model):
@@ -1660,14 +1696,6 @@ class SessionData(Model):
     session_id: str
 
 
-class SessionEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: SessionData
-    event: Literal["person.signed_in", "person.signed_out"]
-    """The name of the event."""
-
-
 class SessionList(Model):
     """One page of a list."""
 
@@ -1680,6 +1708,8 @@ class SessionList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -1724,11 +1754,9 @@ class Settings(Model):
 class SettingsUpdatedData(Model):
     """The settings of an environment that have changed."""
 
-    clients: ClientSettingsData | None = None
-    default_effect: str | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `SettingsData`."""
     environment: str
-    registered_resources_only: bool | None = None
-    verify_requires_target: bool | None = None
 
 
 class SettingsUpdatedEvent(AuditEventBase):
@@ -1750,13 +1778,27 @@ class SigningKeyData(Model):
     revoked_at: datetime | None
 
 
-class SigningKeyEvent(AuditEventBase):
+class SigningKeyRegisteredEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: SigningKeyData
-    event: Literal[
-        "signing_key.registered", "signing_key.retired", "signing_key.revoked"
-    ]
+    event: Literal["signing_key.registered"]
+    """The name of the event."""
+
+
+class SigningKeyRetiredEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: SigningKeyData
+    event: Literal["signing_key.retired"]
+    """The name of the event."""
+
+
+class SigningKeyRevokedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: SigningKeyData
+    event: Literal["signing_key.revoked"]
     """The name of the event."""
 
 
@@ -1816,6 +1858,24 @@ class SkippedRule(Model):
     """The index of the rule in the policy, starting at 0."""
 
 
+class StatsBucket(Counts):
+    """The counts of one interval."""
+
+    at: datetime
+    """The start of the interval."""
+
+
+class StatsGroup(Counts):
+    """The counts of one agent, scope, target or policy."""
+
+    first_at: datetime
+    """The time of the first of these events."""
+    key: str
+    """The id of the agent or of the policy, the scope, or the `target_service`."""
+    last_at: datetime
+    """The time of the last one."""
+
+
 SuspendedKind = TypeAliasType(
     "SuspendedKind",
     Literal[
@@ -1856,14 +1916,6 @@ class SuspensionsLiftedData(Model):
     agents: int
     api_keys: int
     trust_anchors: int
-
-
-class SuspensionsLiftedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: SuspensionsLiftedData
-    event: Literal["cluster.suspensions_lifted"]
-    """The name of the event."""
 
 
 class TestData(Model):
@@ -2111,6 +2163,8 @@ class TokenList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -2169,7 +2223,7 @@ class TrustAnchorData(Model):
     trust_anchor_id: str
 
 
-class TrustAnchorEvent(AuditEventBase):
+class TrustAnchorSuspensionLiftedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: TrustAnchorData
@@ -2177,8 +2231,8 @@ class TrustAnchorEvent(AuditEventBase):
     """The name of the event."""
 
 
-class TrustedIssuerCreatedData(Model):
-    """A platform whose tokens agents can use from now on."""
+class TrustedIssuerData(Model):
+    """A platform whose tokens agents can use."""
 
     algorithms: list[str]
     audiences: list[str]
@@ -2194,25 +2248,10 @@ class TrustedIssuerCreatedData(Model):
     trusted_issuer_id: str
 
 
-class TrustedIssuerCreatedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: TrustedIssuerCreatedData
-    event: Literal["trusted_issuer.created"]
-    """The name of the event."""
-
-
-class TrustedIssuerDeletedData(Model):
-    """An issuer that is no longer trusted."""
-
-    issuer: str
-    trusted_issuer_id: str
-
-
 class TrustedIssuerDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
-    data: TrustedIssuerDeletedData
+    data: TrustedIssuerData
     event: Literal["trusted_issuer.deleted"]
     """The name of the event."""
 
@@ -2220,17 +2259,9 @@ class TrustedIssuerDeletedEvent(AuditEventBase):
 class TrustedIssuerUpdatedData(Model):
     """The fields of a trusted issuer that have changed."""
 
-    algorithms: list[str] | None = None
-    audiences: list[str] | None = None
-    dedicated: bool | None = None
-    enabled: bool | None = None
-    issuer: str | None = None
-    jwks: list[KeyNameData] | None = None
-    jwks_uri: str | None = None
-    kind: str | None = None
-    max_age_seconds: int | None = None
-    name: str | None = None
-    single_use: bool | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `TrustedIssuerData`."""
+    name: str
     trusted_issuer_id: str
 
 
@@ -2333,26 +2364,10 @@ class VersionRaiseOrderedData(Model):
     """An operator has ordered that the newest version becomes active."""
 
 
-class VersionRaiseOrderedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: VersionRaiseOrderedData
-    event: Literal["cluster.version_raise_ordered"]
-    """The name of the event."""
-
-
 class VersionRaisedData(Model):
     """The version of the state machine that is active from now on."""
 
     version: int
-
-
-class VersionRaisedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: VersionRaisedData
-    event: Literal["cluster.version_raised"]
-    """The name of the event."""
 
 
 class WebhookEndpointData(Model):
@@ -2362,14 +2377,6 @@ class WebhookEndpointData(Model):
     events: list[str]
     url: str
     webhook_id: str
-
-
-class WebhookEndpointEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: WebhookEndpointData
-    event: Literal["webhook.created", "webhook.deleted"]
-    """The name of the event."""
 
 
 WebhookEvents = TypeAliasType(
@@ -2498,6 +2505,7 @@ class WebhookSecretRotatedData(Model):
     """A webhook with a new secret."""
 
     old_secret_works_until: datetime | None
+    url: str
     webhook_id: str
 
 
@@ -2525,15 +2533,8 @@ class WebhookStatusData(Model):
 
     enabled: bool
     reason: str | None
+    url: str
     webhook_id: str
-
-
-class WebhookStatusEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: WebhookStatusData
-    event: Literal["webhook.disabled", "webhook.enabled"]
-    """The name of the event."""
 
 
 class WebhookStatusMessage(WebhookMessageBase):
@@ -2547,9 +2548,9 @@ class WebhookStatusMessage(WebhookMessageBase):
 class WebhookUpdatedData(Model):
     """The fields of a webhook that have changed."""
 
-    description: str | None = None
-    events: list[str] | None = None
-    url: str | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `WebhookEndpointData`."""
+    url: str
     webhook_id: str
 
 
@@ -2595,6 +2596,11 @@ class Agent(Model):
     """
     jwks: AgentJwks | None
     """Further public keys with which the agent can sign assertions, or null."""
+    last_token_at: datetime | None
+    """
+    The time at which the agent got its newest token, or null if it never got one. Also null in an answer with a
+    new secret key, which an `Idempotency-Key` repeats exactly.
+    """
     max_delegation_depth: int
     """How many times a token of the agent can change hands by token exchange."""
     metadata: dict[str, str]
@@ -2624,6 +2630,14 @@ class Agent(Model):
     """
     updated_at: datetime
     """The time of the last change to the agent."""
+
+
+class AgentActivatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AgentStatusData
+    event: Literal["agent.activated"]
+    """The name of the event."""
 
 
 class AgentCreatedData(Model):
@@ -2694,11 +2708,11 @@ class AgentIdentity(Model):
     """The trusted issuer that signs the workload's tokens."""
 
 
-class AgentIdentityEvent(AuditEventBase):
+class AgentIdentityAddedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: AgentIdentityData
-    event: Literal["agent.identity_added", "agent.identity_removed"]
+    event: Literal["agent.identity_added"]
     """The name of the event."""
 
 
@@ -2714,6 +2728,8 @@ class AgentIdentityList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -2735,6 +2751,14 @@ class AgentIdentityMessage(WebhookMessageBase):
 
     data: AgentIdentityMessageData
     type: Literal["agent.identity_added", "agent.identity_removed"]
+    """The name of the event."""
+
+
+class AgentIdentityRemovedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AgentIdentityData
+    event: Literal["agent.identity_removed"]
     """The name of the event."""
 
 
@@ -2766,6 +2790,8 @@ class AgentList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -2780,6 +2806,14 @@ class AgentList(Model):
     """
     total: int
     """The number of results in all pages."""
+
+
+class AgentPausedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AgentStatusData
+    event: Literal["agent.paused"]
+    """The name of the event."""
 
 
 class AgentRevoked(Model):
@@ -2802,7 +2836,7 @@ class AgentRevokedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: AgentRevokedData
-    event: Literal["agent.revoked", "agent.tokens_revoked"]
+    event: Literal["agent.revoked"]
     """The name of the event."""
 
 
@@ -2814,14 +2848,6 @@ class AgentRevokedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class AgentStatusEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: AgentStatusData
-    event: Literal["agent.activated", "agent.paused", "agent.suspension_lifted"]
-    """The name of the event."""
-
-
 class AgentStatusMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
@@ -2830,26 +2856,28 @@ class AgentStatusMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class AgentSuspensionLiftedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AgentStatusData
+    event: Literal["agent.suspension_lifted"]
+    """The name of the event."""
+
+
+class AgentTokensRevokedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AgentRevokedData
+    event: Literal["agent.tokens_revoked"]
+    """The name of the event."""
+
+
 class AgentUpdatedData(Model):
     """The fields of an agent that have changed."""
 
-    allowed_scope: list[str] | None = None
-    client_metadata_url: str | None = None
-    default_scope: list[str] | None = None
-    description: str | None = None
-    framework: str | None = None
-    jwks: list[KeyNameData] | None = None
-    key_thumbprint: str | None = None
-    max_delegation_depth: int | None = None
-    metadata: dict[str, Any] | None = None
-    model_name: str | None = None
-    model_provider: str | None = None
-    name: str | None = None
-    owner: str | None = None
-    public_client: bool | None = None
-    redirect_uris: list[str] | None = None
-    require_signature: bool | None = None
-    status: str | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `AgentCreatedData`."""
+    name: str
 
 
 class AgentUpdatedEvent(AuditEventBase):
@@ -2864,23 +2892,9 @@ class AgentUpdatedMessageData(Model):
     """The fields of an agent that have changed."""
 
     agent_id: str
-    allowed_scope: list[str] | None = None
-    client_metadata_url: str | None = None
-    default_scope: list[str] | None = None
-    description: str | None = None
-    framework: str | None = None
-    jwks: list[KeyNameData] | None = None
-    key_thumbprint: str | None = None
-    max_delegation_depth: int | None = None
-    metadata: dict[str, Any] | None = None
-    model_name: str | None = None
-    model_provider: str | None = None
-    name: str | None = None
-    owner: str | None = None
-    public_client: bool | None = None
-    redirect_uris: list[str] | None = None
-    require_signature: bool | None = None
-    status: str | None = None
+    changes: dict[str, Change]
+    """The changed fields, with values as in `AgentCreatedData`."""
+    name: str
 
 
 class AgentWithSecret(Agent):
@@ -2968,11 +2982,19 @@ class ApiKey(Model):
     """
 
 
-class ApiKeyEvent(AuditEventBase):
+class ApiKeyCreatedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: ApiKeyData
-    event: Literal["api_key.created", "api_key.deleted", "api_key.suspension_lifted"]
+    event: Literal["api_key.created"]
+    """The name of the event."""
+
+
+class ApiKeyDeletedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ApiKeyData
+    event: Literal["api_key.deleted"]
     """The name of the event."""
 
 
@@ -2988,6 +3010,8 @@ class ApiKeyList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3028,6 +3052,23 @@ class ApiKeyRotatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class ApiKeySuspensionLiftedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ApiKeyData
+    event: Literal["api_key.suspension_lifted"]
+    """The name of the event."""
+
+
+class ApiKeyUpdatedData(Model):
+    """The fields of an API key that have changed."""
+
+    api_key_id: str
+    changes: dict[str, Change]
+    """The changed fields, with values as in `ApiKeyData`."""
+    name: str
+
+
 class ApiKeyUpdatedEvent(AuditEventBase):
     """An event of the audit log."""
 
@@ -3044,6 +3085,22 @@ class ApiKeyUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class ApprovalApprovedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ApprovalData
+    event: Literal["approval.approved"]
+    """The name of the event."""
+
+
+class ApprovalConsumedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ApprovalData
+    event: Literal["approval.consumed"]
+    """The name of the event."""
+
+
 class ApprovalDeniedEvent(AuditEventBase):
     """An event of the audit log."""
 
@@ -3057,14 +3114,6 @@ class ApprovalDeniedMessage(WebhookMessageBase):
 
     data: ApprovalDeniedMessageData
     type: Literal["approval.denied"]
-    """The name of the event."""
-
-
-class ApprovalEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: ApprovalData
-    event: Literal["approval.approved", "approval.consumed", "approval.reviewed"]
     """The name of the event."""
 
 
@@ -3109,6 +3158,14 @@ class ApprovalRequest(Model):
     """The requested lifetime of the token, in seconds."""
 
 
+class ApprovalReviewedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ApprovalData
+    event: Literal["approval.reviewed"]
+    """The name of the event."""
+
+
 class Approvers(Model):
     """
     Those who have to approve: either `subject`, or reviewers as the other fields describe them. A reviewer
@@ -3136,6 +3193,14 @@ class AuditPrunedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class AuditRetentionData(Model):
+    """The old and the new `audit_retention` of an organisation."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `SettingsData`."""
+    organization_id: str
+
+
 class AuditRetentionMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
@@ -3144,10 +3209,25 @@ class AuditRetentionMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class AuditSettingsMessage(WebhookMessageBase):
+class AuditSettingsChangedData(Model):
+    """The settings of the audit log that have changed."""
+
+    changes: dict[str, Change]
+    """The changed fields, with values as in `AuditSettingsData`."""
+
+
+class AuditSettingsChangedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AuditSettingsChangedData
+    event: Literal["audit.settings_changed"]
+    """The name of the event."""
+
+
+class AuditSettingsChangedMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
-    data: AuditSettingsData
+    data: AuditSettingsChangedData
     type: Literal["audit.settings_changed"]
     """The name of the event."""
 
@@ -3167,6 +3247,22 @@ class Billing(Model):
     """The price of the plan in words."""
     usage: Usage
     """The current usage."""
+
+
+class BillingPlanDowngradedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PlanChangedData
+    event: Literal["billing.plan_downgraded"]
+    """The name of the event."""
+
+
+class BillingPlanUpgradedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PlanChangedData
+    event: Literal["billing.plan_upgraded"]
+    """The name of the event."""
 
 
 class Check(Model):
@@ -3196,6 +3292,14 @@ class CheckpointMessage(WebhookMessageBase):
 
     data: CheckpointData
     type: Literal["audit.checkpoint"]
+    """The name of the event."""
+
+
+class ClusterAdmissionWithdrawnEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.admission_withdrawn"]
     """The name of the event."""
 
 
@@ -3233,6 +3337,46 @@ class ClusterAudit(Model):
     """
     retention: str
     """How long the nodes keep events, unless an organisation has a retention of its own."""
+
+
+class ClusterBackupOrderedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.backup_ordered"]
+    """The name of the event."""
+
+
+class ClusterClockConfirmedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.clock_confirmed"]
+    """The name of the event."""
+
+
+class ClusterEntrySkippedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: EntrySkippedData
+    event: Literal["cluster.entry_skipped"]
+    """The name of the event."""
+
+
+class ClusterKeyFileGivenEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.key_file_given"]
+    """The name of the event."""
+
+
+class ClusterLeaderChangeOrderedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.leader_change_ordered"]
+    """The name of the event."""
 
 
 class ClusterMember(Model):
@@ -3331,11 +3475,83 @@ class ClusterNode(Model):
     """The size of the log and the audit journal on disk, in bytes."""
 
 
+class ClusterNodeAdmittedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeAdmittedData
+    event: Literal["cluster.node_admitted"]
+    """The name of the event."""
+
+
+class ClusterNodeJoinedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeAddressData
+    event: Literal["cluster.node_joined"]
+    """The name of the event."""
+
+
+class ClusterNodeMovedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeAddressData
+    event: Literal["cluster.node_moved"]
+    """The name of the event."""
+
+
+class ClusterNodePromotedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.node_promoted"]
+    """The name of the event."""
+
+
+class ClusterNodeRemovalOrderedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.node_removal_ordered"]
+    """The name of the event."""
+
+
+class ClusterNodeRemovedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: NodeData
+    event: Literal["cluster.node_removed"]
+    """The name of the event."""
+
+
 class ClusterRestoredMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
     data: ClusterRestoredData
     type: Literal["cluster.restored"]
+    """The name of the event."""
+
+
+class ClusterSuspensionsLiftedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: SuspensionsLiftedData
+    event: Literal["cluster.suspensions_lifted"]
+    """The name of the event."""
+
+
+class ClusterVersionRaiseOrderedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: VersionRaiseOrderedData
+    event: Literal["cluster.version_raise_ordered"]
+    """The name of the event."""
+
+
+class ClusterVersionRaisedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: VersionRaisedData
+    event: Literal["cluster.version_raised"]
     """The name of the event."""
 
 
@@ -3390,6 +3606,8 @@ class DeliveryList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3470,6 +3688,22 @@ class Domain(Model):
     """The time since which the domain is verified, or null if it is not."""
 
 
+class DomainCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: DomainData
+    event: Literal["domain.created"]
+    """The name of the event."""
+
+
+class DomainFailedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: DomainUnverifiedData
+    event: Literal["domain.failed"]
+    """The name of the event."""
+
+
 class DomainList(Model):
     """One page of a list."""
 
@@ -3482,6 +3716,8 @@ class DomainList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3496,6 +3732,14 @@ class DomainList(Model):
     """
     total: int
     """The number of results in all pages."""
+
+
+class DomainLostEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: DomainUnverifiedData
+    event: Literal["domain.lost"]
+    """The name of the event."""
 
 
 class DomainMessage(WebhookMessageBase):
@@ -3536,6 +3780,36 @@ class GrantEndedMessage(WebhookMessageBase):
     data: GrantEndedMessageData
     type: Literal["grant.reuse_detected", "grant.revoked"]
     """The name of the event."""
+
+
+class GrantList(Model):
+    """One page of a list."""
+
+    data: list[Grant]
+    """The results, newest first."""
+    has_more: bool
+    """Whether more results can follow this page."""
+    limit: int
+    """
+    The `limit` that was applied. It is smaller than the requested one if the page would
+    otherwise be larger than 1 MiB.
+    """
+    names: Names
+    """The names of the objects that the results mention."""
+    next_starting_after: str | None
+    """
+    To get the next page, send this value as `starting_after`, with the same filters and without
+    `offset`. Null after the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: int | None = None
+    """
+    The number of items that were examined for `total` or `offset`, if there are more. Absent if
+    both are exact.
+    """
+    total: int
+    """The number of results in all pages."""
 
 
 class IdentityProvider(Model):
@@ -3583,8 +3857,8 @@ class IdentityProvider(Model):
     """The time of the last change."""
 
 
-class IdentityProviderCreatedData(Model):
-    """A new identity provider. `required_claims` has only the names of the claims."""
+class IdentityProviderData(Model):
+    """An identity provider. `required_claims` has only the names of the claims."""
 
     accept_id_jag: bool
     client_id: str | None
@@ -3604,27 +3878,11 @@ class IdentityProviderCreatedData(Model):
     subject_claim: str
 
 
-class IdentityProviderCreatedEvent(AuditEventBase):
+class IdentityProviderDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
-    data: IdentityProviderCreatedData
-    event: Literal["identity_provider.created"]
-    """The name of the event."""
-
-
-class IdentityProviderCreatedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
-
-    data: IdentityProviderCreatedData
-    type: Literal["identity_provider.created"]
-    """The name of the event."""
-
-
-class IdentityProviderDeletedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
-
-    data: IdentityProviderDeletedData
-    type: Literal["identity_provider.deleted"]
+    data: IdentityProviderData
+    event: Literal["identity_provider.deleted"]
     """The name of the event."""
 
 
@@ -3640,6 +3898,8 @@ class IdentityProviderList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3656,32 +3916,11 @@ class IdentityProviderList(Model):
     """The number of results in all pages."""
 
 
-class IdentityProviderUpdatedData(Model):
-    """The fields of an identity provider that have changed."""
+class IdentityProviderMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
 
-    accept_id_jag: bool | None = None
-    client_id: str | None = None
-    default_role: str | None = None
-    enabled: bool | None = None
-    groups: list[str] | None = None
-    groups_claim: str | None = None
-    has_client_secret: bool | None = None
-    has_scim_secret: bool | None = None
-    identity_provider_id: str
-    issuer: str | None = None
-    jwks: list[KeyNameData] | None = None
-    name: str | None = None
-    required_claims: list[str] | None = None
-    role_mappings: list[GroupRoleData] | None = None
-    scopes: list[str] | None = None
-    subject_claim: str | None = None
-
-
-class IdentityProviderUpdatedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: IdentityProviderUpdatedData
-    event: Literal["identity_provider.updated"]
+    data: IdentityProviderData
+    type: Literal["identity_provider.created", "identity_provider.deleted"]
     """The name of the event."""
 
 
@@ -3755,6 +3994,14 @@ class NodeMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class OperatorKeyCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: OperatorKeyData
+    event: Literal["operator_key.created"]
+    """The name of the event."""
+
+
 class OperatorKeyMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
@@ -3785,6 +4032,14 @@ class Organization(Model):
     """The time of the last change to the organisation."""
 
 
+class OrganizationActivatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: OrganizationData
+    event: Literal["organization.activated"]
+    """The name of the event."""
+
+
 class OrganizationCreatedMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
@@ -3805,6 +4060,8 @@ class OrganizationList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3872,6 +4129,14 @@ class Person(Model):
     """The time of the last change."""
 
 
+class PersonCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PersonRolesData
+    event: Literal["person.created"]
+    """The name of the event."""
+
+
 class PersonList(Model):
     """One page of a list."""
 
@@ -3884,6 +4149,8 @@ class PersonList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3919,7 +4186,31 @@ class PersonRolesMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
     data: PersonRolesData
-    type: Literal["person.created", "person.updated"]
+    type: Literal["person.created"]
+    """The name of the event."""
+
+
+class PersonSignedInEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: SessionData
+    event: Literal["person.signed_in"]
+    """The name of the event."""
+
+
+class PersonSignedOutEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: SessionData
+    event: Literal["person.signed_out"]
+    """The name of the event."""
+
+
+class PersonUpdatedMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: PersonUpdatedData
+    type: Literal["person.updated"]
     """The name of the event."""
 
 
@@ -3968,6 +4259,8 @@ class PlanList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -3992,11 +4285,35 @@ class PlansUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class PolicyActivatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PolicyStatusData
+    event: Literal["policy.activated"]
+    """The name of the event."""
+
+
+class PolicyDeactivatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PolicyStatusData
+    event: Literal["policy.deactivated"]
+    """The name of the event."""
+
+
 class PolicyStatusMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
     data: PolicyStatusMessageData
     type: Literal["policy.activated", "policy.deactivated"]
+    """The name of the event."""
+
+
+class PolicyUpdatedMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: PolicyUpdatedMessageData
+    type: Literal["policy.updated"]
     """The name of the event."""
 
 
@@ -4120,19 +4437,11 @@ class Resource(Model):
     """The time of the last change to the resource."""
 
 
-class ResourceCreatedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
+class ResourceCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
 
-    data: ResourceCreatedData
-    type: Literal["resource.created"]
-    """The name of the event."""
-
-
-class ResourceDeletedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
-
-    data: ResourceDeletedData
-    type: Literal["resource.deleted"]
+    data: ResourceData
+    event: Literal["resource.created"]
     """The name of the event."""
 
 
@@ -4148,6 +4457,8 @@ class ResourceList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4162,6 +4473,14 @@ class ResourceList(Model):
     """
     total: int
     """The number of results in all pages."""
+
+
+class ResourceMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: ResourceData
+    type: Literal["resource.created", "resource.deleted"]
+    """The name of the event."""
 
 
 class ResourceUpdatedMessage(WebhookMessageBase):
@@ -4185,11 +4504,27 @@ matches every request. In lists, `*` matches any sequence of characters.
 """
 
 
+class ScimUserCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ScimUserData
+    event: Literal["scim_user.created"]
+    """The name of the event."""
+
+
 class ScimUserMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
     data: ScimUserData
-    type: Literal["scim_user.created", "scim_user.deleted", "scim_user.updated"]
+    type: Literal["scim_user.created", "scim_user.deleted"]
+    """The name of the event."""
+
+
+class ScimUserUpdatedMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: ScimUserUpdatedData
+    type: Literal["scim_user.updated"]
     """The name of the event."""
 
 
@@ -4245,6 +4580,8 @@ class SigningKeyList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4269,6 +4606,39 @@ class SigningKeyMessage(WebhookMessageBase):
         "signing_key.registered", "signing_key.retired", "signing_key.revoked"
     ]
     """The name of the event."""
+
+
+class Stats(Model):
+    """The counts of a period."""
+
+    active_agents: int
+    """The number of agents that got a token or were denied one, among the counted events."""
+    complete_from: datetime | None
+    """
+    The retention has removed the events before this time, and they are not counted. Null if it has removed
+    none.
+    """
+    from_: datetime = Field(..., alias="from")
+    """The start of the period."""
+    groups: list[StatsGroup]
+    """The largest groups, the largest first. Empty without `group_by`."""
+    groups_total: int
+    """The number of all groups, including those beyond `limit`."""
+    interval: int
+    """The length of a bucket, in seconds."""
+    live_tokens: int
+    """
+    The number of tokens that are active now: those of `agent_id`, or else of the environment. It is the
+    `total` of their list, and depends on no other parameter.
+    """
+    names: Names
+    """The names of the objects that the groups mention."""
+    series: list[StatsBucket]
+    """Every bucket from `from` on, the oldest first, also the empty ones."""
+    to: datetime
+    """The end of the period. It is exclusive, and can cut the last bucket short."""
+    totals: Counts
+    """The counts of the whole period."""
 
 
 class Suspended(Model):
@@ -4298,6 +4668,8 @@ class SuspendedList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4405,19 +4777,11 @@ class TrustedIssuer(Model):
     """The time of the last change."""
 
 
-class TrustedIssuerCreatedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
+class TrustedIssuerCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
 
-    data: TrustedIssuerCreatedData
-    type: Literal["trusted_issuer.created"]
-    """The name of the event."""
-
-
-class TrustedIssuerDeletedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
-
-    data: TrustedIssuerDeletedData
-    type: Literal["trusted_issuer.deleted"]
+    data: TrustedIssuerData
+    event: Literal["trusted_issuer.created"]
     """The name of the event."""
 
 
@@ -4433,6 +4797,8 @@ class TrustedIssuerList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4447,6 +4813,14 @@ class TrustedIssuerList(Model):
     """
     total: int
     """The number of results in all pages."""
+
+
+class TrustedIssuerMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: TrustedIssuerData
+    type: Literal["trusted_issuer.created", "trusted_issuer.deleted"]
+    """The name of the event."""
 
 
 class TrustedIssuerUpdatedMessage(WebhookMessageBase):
@@ -4502,8 +4876,18 @@ class Webhook(Model):
     """Whether the webhook receives events."""
     events: WebhookEvents
     """The names of the events to send, or `*` for all, and `audit.checkpoint` for checkpoints."""
+    failing_since: datetime | None
+    """
+    The time since which every attempt to deliver has failed, or null if the last one succeeded or there was
+    none. After five days, the webhook is disabled.
+    """
     id: str
     """The unique identifier of the webhook."""
+    last_error: str | None
+    """
+    Why the last attempt failed, as a clause for people; null unless the webhook is failing. The list of
+    deliveries has the remedy.
+    """
     missed_events: MissedEvents | None
     """
     The range of the audit log in which the webhook can have missed events: they still waited when it was
@@ -4522,6 +4906,38 @@ class Webhook(Model):
     """The time of the last change to the webhook."""
     url: str
     """The URL that receives the events."""
+
+
+class WebhookCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: WebhookEndpointData
+    event: Literal["webhook.created"]
+    """The name of the event."""
+
+
+class WebhookDeletedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: WebhookEndpointData
+    event: Literal["webhook.deleted"]
+    """The name of the event."""
+
+
+class WebhookDisabledEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: WebhookStatusData
+    event: Literal["webhook.disabled"]
+    """The name of the event."""
+
+
+class WebhookEnabledEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: WebhookStatusData
+    event: Literal["webhook.enabled"]
+    """The name of the event."""
 
 
 class WebhookEndpointMessage(WebhookMessageBase):
@@ -4544,6 +4960,8 @@ class WebhookList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4566,6 +4984,28 @@ class AgentCreatedMessage(WebhookMessageBase):
     data: AgentCreatedMessageData
     type: Literal["agent.created"]
     """The name of the event."""
+
+
+class AgentRule(Model):
+    """A rule, and its place among the policies."""
+
+    policy_id: str
+    """The id of the policy that has the rule."""
+    rule: Rule
+    """The rule, as the policy has it."""
+    rule_index: int
+    """The index of the rule in this policy, starting at 0."""
+
+
+class AgentRules(Model):
+    """The rules that can apply to an agent."""
+
+    data: list[AgentRule]
+    """The rules, in the order in which a request is compared with them."""
+    names: Names
+    """The names of the objects that the rules mention."""
+    total: int
+    """The number of rules that can apply. `data` has fewer only if it would be larger than 1 MiB."""
 
 
 class AgentUpdatedMessage(WebhookMessageBase):
@@ -4630,6 +5070,8 @@ class ApprovalList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4699,6 +5141,14 @@ class ApprovalRequestedMessageData(Model):
     target_service: str
     token_id: str | None = None
     ttl: int
+
+
+class AuditRetentionChangedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: AuditRetentionData
+    event: Literal["audit.retention_changed"]
+    """The name of the event."""
 
 
 class BatchVerdicts(Model):
@@ -4771,6 +5221,14 @@ class Identity(Model):
     """The person, or null for a key."""
 
 
+class IdentityProviderCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: IdentityProviderData
+    event: Literal["identity_provider.created"]
+    """The name of the event."""
+
+
 class Policy(Model):
     """A named list of rules that allow, deny, throttle or hold back token requests."""
 
@@ -4809,11 +5267,11 @@ class PolicyData(Model):
     rules: list[Rule]
 
 
-class PolicyEvent(AuditEventBase):
+class PolicyDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: PolicyData
-    event: Literal["policy.created", "policy.deleted"]
+    event: Literal["policy.deleted"]
     """The name of the event."""
 
 
@@ -4829,6 +5287,8 @@ class PolicyList(Model):
     The `limit` that was applied. It is smaller than the requested one if the page would
     otherwise be larger than 1 MiB.
     """
+    names: Names
+    """The names of the objects that the results mention."""
     next_starting_after: str | None
     """
     To get the next page, send this value as `starting_after`, with the same filters and without
@@ -4854,35 +5314,6 @@ class PolicyMessageData(Model):
     policy_id: str
     priority: int
     rules: list[Rule]
-
-
-class PolicyUpdatedData(Model):
-    """The fields of a policy that have changed."""
-
-    description: str | None = None
-    is_active: bool | None = None
-    name: str
-    priority: int | None = None
-    rules: list[Rule] | None = None
-
-
-class PolicyUpdatedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: PolicyUpdatedData
-    event: Literal["policy.updated"]
-    """The name of the event."""
-
-
-class PolicyUpdatedMessageData(Model):
-    """The fields of a policy that have changed."""
-
-    description: str | None = None
-    is_active: bool | None = None
-    name: str
-    policy_id: str
-    priority: int | None = None
-    rules: list[Rule] | None = None
 
 
 class Replay(Model):
@@ -4929,107 +5360,12 @@ class ApprovalRequestedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-AuditEvent = TypeAliasType(
-    "AuditEvent",
-    Annotated[
-        AgentCreatedEvent
-        | AgentUpdatedEvent
-        | AgentStatusEvent
-        | AgentKeyRotatedEvent
-        | AgentRevokedEvent
-        | AgentIdentityEvent
-        | TokenIssuedEvent
-        | TokenDeniedEvent
-        | TokenRevokedEvent
-        | TokenConsumedEvent
-        | ApprovalEvent
-        | ApprovalRequestedEvent
-        | ApprovalDeniedEvent
-        | PolicyEvent
-        | PolicyUpdatedEvent
-        | PolicyStatusEvent
-        | SettingsUpdatedEvent
-        | ApiKeyEvent
-        | ApiKeyUpdatedEvent
-        | ApiKeyRotatedEvent
-        | WebhookEndpointEvent
-        | WebhookUpdatedEvent
-        | WebhookStatusEvent
-        | WebhookSecretRotatedEvent
-        | DomainEvent
-        | DomainUnverifiedEvent
-        | ResourceCreatedEvent
-        | ResourceUpdatedEvent
-        | ResourceDeletedEvent
-        | TrustedIssuerCreatedEvent
-        | TrustedIssuerUpdatedEvent
-        | TrustedIssuerDeletedEvent
-        | IdentityProviderCreatedEvent
-        | IdentityProviderUpdatedEvent
-        | IdentityProviderDeletedEvent
-        | PersonEvent
-        | PersonRolesEvent
-        | SessionEvent
-        | ScimUserEvent
-        | GrantCreatedEvent
-        | GrantEndedEvent
-        | OrganizationCreatedEvent
-        | OrganizationUpdatedEvent
-        | OrganizationEvent
-        | PlanChangedEvent
-        | PlansUpdatedEvent
-        | OperatorKeyEvent
-        | SigningKeyEvent
-        | NodeEvent
-        | NodeAdmittedEvent
-        | NodeAddressEvent
-        | VersionRaiseOrderedEvent
-        | VersionRaisedEvent
-        | EntrySkippedEvent
-        | LogKeyEvent
-        | AuditSettingsEvent
-        | AuditRetentionEvent
-        | AuditPrunedEvent
-        | ClusterRestoredEvent
-        | SuspensionsLiftedEvent
-        | TrustAnchorEvent,
-        Field(..., discriminator="event"), or_else(AuditEventBase),
-    ],
-)
-"""An event of the audit log."""
+class PolicyCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
 
-
-class AuditPage(Model):
-    """A page of events."""
-
-    data: list[AuditEvent]
-    """The events, in the requested order."""
-    first_seq: int
-    """
-    The first event that the nodes still have. The retention has removed all earlier ones, and
-    neither the page nor `total` includes them.
-    """
-    has_more: bool
-    """Whether more events can follow this page."""
-    limit: int
-    """
-    The `limit` that was applied. It is smaller than the requested one if the page has reached 1
-    MiB.
-    """
-    next_after_seq: int | None
-    """The same value for the filter `after_seq`. Null if the order is `desc`."""
-    next_starting_after: int | None
-    """
-    To get the next page, send this value as `starting_after`, with the same filters and order,
-    and without `offset`. Null after the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    total: int | None
-    """
-    The number of matching events in all pages, or null if it is unknown because the filters
-    need a search.
-    """
+    data: PolicyData
+    event: Literal["policy.created"]
+    """The name of the event."""
 
 
 class PolicyMessage(WebhookMessageBase):
@@ -5037,14 +5373,6 @@ class PolicyMessage(WebhookMessageBase):
 
     data: PolicyMessageData
     type: Literal["policy.created", "policy.deleted"]
-    """The name of the event."""
-
-
-class PolicyUpdatedMessage(WebhookMessageBase):
-    """The body of a request to a webhook."""
-
-    data: PolicyUpdatedMessageData
-    type: Literal["policy.updated"]
     """The name of the event."""
 
 
@@ -5077,19 +5405,18 @@ WebhookMessage = TypeAliasType(
         | WebhookSecretRotatedMessage
         | DomainMessage
         | DomainUnverifiedMessage
-        | ResourceCreatedMessage
+        | ResourceMessage
         | ResourceUpdatedMessage
-        | ResourceDeletedMessage
-        | TrustedIssuerCreatedMessage
+        | TrustedIssuerMessage
         | TrustedIssuerUpdatedMessage
-        | TrustedIssuerDeletedMessage
-        | IdentityProviderCreatedMessage
+        | IdentityProviderMessage
         | IdentityProviderUpdatedMessage
-        | IdentityProviderDeletedMessage
         | PersonMessage
         | PersonRolesMessage
+        | PersonUpdatedMessage
         | SessionMessage
         | ScimUserMessage
+        | ScimUserUpdatedMessage
         | GrantCreatedMessage
         | GrantEndedMessage
         | OrganizationCreatedMessage
@@ -5106,7 +5433,7 @@ WebhookMessage = TypeAliasType(
         | VersionRaisedMessage
         | EntrySkippedMessage
         | LogKeyMessage
-        | AuditSettingsMessage
+        | AuditSettingsChangedMessage
         | AuditRetentionMessage
         | AuditPrunedMessage
         | ClusterRestoredMessage
@@ -5118,3 +5445,147 @@ WebhookMessage = TypeAliasType(
     ],
 )
 """The body of a request to a webhook."""
+
+
+AuditEvent = TypeAliasType(
+    "AuditEvent",
+    Annotated[
+        AgentCreatedEvent
+        | AgentUpdatedEvent
+        | AgentPausedEvent
+        | AgentActivatedEvent
+        | AgentSuspensionLiftedEvent
+        | AgentKeyRotatedEvent
+        | AgentRevokedEvent
+        | AgentTokensRevokedEvent
+        | AgentIdentityAddedEvent
+        | AgentIdentityRemovedEvent
+        | TokenIssuedEvent
+        | TokenDeniedEvent
+        | TokenRevokedEvent
+        | TokenConsumedEvent
+        | ApprovalReviewedEvent
+        | ApprovalApprovedEvent
+        | ApprovalConsumedEvent
+        | ApprovalRequestedEvent
+        | ApprovalDeniedEvent
+        | PolicyCreatedEvent
+        | PolicyDeletedEvent
+        | PolicyUpdatedEvent
+        | PolicyActivatedEvent
+        | PolicyDeactivatedEvent
+        | SettingsUpdatedEvent
+        | ApiKeyCreatedEvent
+        | ApiKeyDeletedEvent
+        | ApiKeySuspensionLiftedEvent
+        | ApiKeyUpdatedEvent
+        | ApiKeyRotatedEvent
+        | WebhookCreatedEvent
+        | WebhookDeletedEvent
+        | WebhookUpdatedEvent
+        | WebhookEnabledEvent
+        | WebhookDisabledEvent
+        | WebhookSecretRotatedEvent
+        | DomainCreatedEvent
+        | DomainVerifiedEvent
+        | DomainDeletedEvent
+        | DomainFailedEvent
+        | DomainLostEvent
+        | ResourceCreatedEvent
+        | ResourceDeletedEvent
+        | ResourceUpdatedEvent
+        | TrustedIssuerCreatedEvent
+        | TrustedIssuerDeletedEvent
+        | TrustedIssuerUpdatedEvent
+        | IdentityProviderCreatedEvent
+        | IdentityProviderDeletedEvent
+        | IdentityProviderUpdatedEvent
+        | PersonLinkCreatedEvent
+        | PersonSuspendedEvent
+        | PersonReactivatedEvent
+        | PersonTokensRevokedEvent
+        | PersonErasedEvent
+        | PersonUnblockedEvent
+        | PersonCreatedEvent
+        | PersonUpdatedEvent
+        | PersonSignedInEvent
+        | PersonSignedOutEvent
+        | ScimUserCreatedEvent
+        | ScimUserDeletedEvent
+        | ScimUserUpdatedEvent
+        | GrantCreatedEvent
+        | GrantRevokedEvent
+        | GrantReuseDetectedEvent
+        | OrganizationCreatedEvent
+        | OrganizationUpdatedEvent
+        | OrganizationSuspendedEvent
+        | OrganizationActivatedEvent
+        | OrganizationDeletedEvent
+        | BillingPlanUpgradedEvent
+        | BillingPlanDowngradedEvent
+        | PlansUpdatedEvent
+        | OperatorKeyCreatedEvent
+        | OperatorKeyDeletedEvent
+        | SigningKeyRegisteredEvent
+        | SigningKeyRetiredEvent
+        | SigningKeyRevokedEvent
+        | ClusterAdmissionWithdrawnEvent
+        | ClusterNodePromotedEvent
+        | ClusterNodeRemovedEvent
+        | ClusterLeaderChangeOrderedEvent
+        | ClusterNodeRemovalOrderedEvent
+        | ClusterClockConfirmedEvent
+        | ClusterBackupOrderedEvent
+        | ClusterKeyFileGivenEvent
+        | ClusterNodeAdmittedEvent
+        | ClusterNodeJoinedEvent
+        | ClusterNodeMovedEvent
+        | ClusterVersionRaiseOrderedEvent
+        | ClusterVersionRaisedEvent
+        | ClusterEntrySkippedEvent
+        | LogKeyRegisteredEvent
+        | AuditSettingsChangedEvent
+        | AuditRetentionChangedEvent
+        | AuditPrunedEvent
+        | ClusterRestoredEvent
+        | ClusterSuspensionsLiftedEvent
+        | TrustAnchorSuspensionLiftedEvent,
+        Field(..., discriminator="event"), or_else(AuditEventBase),
+    ],
+)
+"""An event of the audit log."""
+
+
+class AuditPage(Model):
+    """A page of events."""
+
+    data: list[AuditEvent]
+    """The events, in the requested order."""
+    first_seq: int
+    """
+    The first event that the nodes still have. The retention has removed all earlier ones, and
+    neither the page nor `total` includes them.
+    """
+    has_more: bool
+    """Whether more events can follow this page."""
+    limit: int
+    """
+    The `limit` that was applied. It is smaller than the requested one if the page has reached 1
+    MiB.
+    """
+    names: Names
+    """The names of the objects that the events mention."""
+    next_after_seq: int | None
+    """The same value for the filter `after_seq`. Null if the order is `desc`."""
+    next_starting_after: int | None
+    """
+    To get the next page, send this value as `starting_after`, with the same filters and order,
+    and without `offset`. Null after the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    total: int | None
+    """
+    The number of matching events in all pages, or null if it is unknown because the filters
+    need a search.
+    """

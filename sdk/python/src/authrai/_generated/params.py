@@ -207,23 +207,6 @@ class ListApiKeysParams(TypedDict):
     """The number of results to skip."""
 
 
-class ListApprovalsParams(TypedDict):
-    limit: NotRequired[int]
-    """The maximum number of results."""
-    starting_after: NotRequired[str]
-    """
-    Begin after the item with this id (in the audit log: with this `seq`), even if that item is
-    gone.
-
-    To read a whole list, send the `next_starting_after` of each page until it is null. Unlike
-    `offset`, this misses nothing while the list changes.
-    """
-    offset: NotRequired[int]
-    """The number of results to skip."""
-    status: NotRequired[ApprovalStatus]
-    """Only return approvals with this status."""
-
-
 class ListDeliveriesParams(TypedDict):
     limit: NotRequired[int]
     """The maximum number of results."""
@@ -271,6 +254,8 @@ class ListGrantsParams(TypedDict):
     """Only return grants of this person."""
     agent_id: NotRequired[str]
     """Only return grants whose tokens this agent holds."""
+    resource_id: NotRequired[str]
+    """Only return grants for this resource."""
 
 
 class ListIdentityProvidersParams(TypedDict):
@@ -636,6 +621,48 @@ ScopePatterns: TypeAlias = Sequence[str]
 Scopes: TypeAlias = Sequence[str]
 
 
+SearchKind: TypeAlias = Literal[
+    "agent",
+    "person",
+    "token",
+    "api_key",
+    "policy",
+    "resource",
+    "grant",
+    "approval",
+    "webhook",
+    "domain",
+    "identity_provider",
+    "trusted_issuer",
+    "event",
+    "organization",
+]
+"""A kind of object that a search finds."""
+
+
+class SearchParams(TypedDict):
+    q: NotRequired[str]
+    """
+    A part of a name, an email address, a URL or an id, in any case; or up to 100 ids or URLs of resources,
+    separated by commas. Other text around an id is ignored. Without it, the newest objects are found.
+    """
+    kind: NotRequired[SearchKind]
+    """
+    Only return objects of this kind. Tokens and events are found only by id, and approvals also by the name
+    of their agent.
+    """
+    limit: NotRequired[int]
+    """The maximum number of results. Defaults to 20, and to 100 for ids."""
+
+
+class SearchSecretParams(TypedDict):
+    q: str
+    """
+    A token, an API key, an agent's secret key, a refresh token, or the secret of a webhook or for SCIM, alone
+    or in a line of a log. Any other text is read like the parameter `q` of the GET.
+    """
+
+
 SettableOrganizationStatus: TypeAlias = Literal["active", "suspended"]
 
 
@@ -654,6 +681,12 @@ class SimulatedPerson(TypedDict):
     """The id of the person. By default, one that nobody has."""
     roles: NotRequired[FirstRoles | None]
     """The roles of the person. Defaults to `member`."""
+
+
+StatsDimension: TypeAlias = Literal["agent", "scope", "target", "policy"]
+
+
+StatsRanking: TypeAlias = Literal["issued", "denied"]
 
 
 class StreamAuditLogParams(TypedDict):
@@ -1423,7 +1456,16 @@ class ExportAuditLogParams(TypedDict):
     too, and `ocsf` has one object of OCSF 1.8 per line, for a SIEM.
     """
     event: NotRequired[str]
-    """Only return events with this name."""
+    """
+    Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+    policies. A name that no event has is refused.
+    """
+    about: NotRequired[str]
+    """
+    Only return the history of the object with this id, even a deleted one: its changes, what it has done,
+    and the requests for tokens in which it had a part. The tokens that an API key has requested are not in its
+    history; `actor` finds them.
+    """
     agent_id: NotRequired[str]
     """Only return events that concern this agent."""
     token_id: NotRequired[str]
@@ -1446,6 +1488,30 @@ class ExportAuditLogParams(TypedDict):
     """
     environment: NotRequired[Environment]
     """The environment of that organisation. Defaults to `live`."""
+
+
+class GetStatsParams(TypedDict):
+    from_: NotRequired[datetime | str]
+    """Count the events from this time on. Defaults to 24 hours before `to`."""
+    to: NotRequired[datetime | str]
+    """Count the events before this time. Defaults to now."""
+    interval: NotRequired[int]
+    """
+    The length of a bucket of `series`, in seconds. The period can have 2,500 buckets. Defaults to a round
+    length that gives at most 100.
+    """
+    group_by: NotRequired[StatsDimension]
+    """Also count by this property, in `groups`."""
+    agent_id: NotRequired[str]
+    """Only count the events of this agent."""
+    target_service: NotRequired[str]
+    """Only count the requests for this service."""
+    policy_id: NotRequired[str]
+    """Only count the requests that this policy has denied."""
+    limit: NotRequired[int]
+    """The number of groups to return. Defaults to 20."""
+    order_by: NotRequired[StatsRanking]
+    """The count by which the largest group comes first. Defaults to `issued`."""
 
 
 class IssueTokenParams(TypedDict):
@@ -1507,8 +1573,29 @@ class ListAgentsParams(TypedDict):
     """Only return agents of this owner."""
     name: NotRequired[str]
     """Only return agents whose name begins with this text."""
+    q: NotRequired[str]
+    """Only return agents whose name or owner contains this text, in any case, or whose id is this text."""
     metadata: NotRequired[MetadataFilter]
     """Only return agents with these metadata: `metadata.<key>=<value>` for each entry."""
+
+
+class ListApprovalsParams(TypedDict):
+    limit: NotRequired[int]
+    """The maximum number of results."""
+    starting_after: NotRequired[str]
+    """
+    Begin after the item with this id (in the audit log: with this `seq`), even if that item is
+    gone.
+
+    To read a whole list, send the `next_starting_after` of each page until it is null. Unlike
+    `offset`, this misses nothing while the list changes.
+    """
+    offset: NotRequired[int]
+    """The number of results to skip."""
+    status: NotRequired[ApprovalStatus]
+    """Only return approvals with this status."""
+    order: NotRequired[OrderName]
+    """`asc` for the oldest approval first. Defaults to `desc`, the newest first."""
 
 
 class ListAuditLogParams(TypedDict):
@@ -1530,7 +1617,16 @@ class ListAuditLogParams(TypedDict):
     the command line to `desc`.
     """
     event: NotRequired[str]
-    """Only return events with this name."""
+    """
+    Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+    policies. A name that no event has is refused.
+    """
+    about: NotRequired[str]
+    """
+    Only return the history of the object with this id, even a deleted one: its changes, what it has done,
+    and the requests for tokens in which it had a part. The tokens that an API key has requested are not in its
+    history; `actor` finds them.
+    """
     agent_id: NotRequired[str]
     """Only return events that concern this agent."""
     token_id: NotRequired[str]

@@ -11,7 +11,7 @@ from typing_extensions import Unpack
 
 from .._management.api import Api
 from .._management.operation import Operation
-from .._management.results import Download, Listing, Stream
+from .._management.results import Download, EventStream, Listing
 from . import models as m
 from . import params as p
 
@@ -107,6 +107,7 @@ class Agents(_Resource):
             status: Only return agents with this status.
             owner: Only return agents of this owner.
             name: Only return agents whose name begins with this text.
+            q: Only return agents whose name or owner contains this text, in any case, or whose id is this text.
             metadata: Only return agents with these metadata: `metadata.<key>=<value>` for each entry.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -127,6 +128,19 @@ class Agents(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/agents/{id}/identities", "always", timeout, ids=[id], params=params), m.AgentIdentityList)
+
+    def list_rules(self, id: str, *, timeout: float | None = None) -> m.AgentRules:
+        """List the rules of an agent.
+
+        Returns the rules of the active policies whose `agents`, `owners`, `model_providers`, `model_names` and
+        `frameworks` match the agent, in the order of their evaluation. Whether such a rule applies to a request also
+        depends on its other fields and on its `condition`; a simulation shows that.
+
+        Args:
+            id: The agent's id.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("GET", "/v1/agents/{id}/rules", "always", timeout, ids=[id]), m.AgentRules)
 
     def remove_identity(self, id: str, identity_id: str, *, timeout: float | None = None) -> m.Deleted:
         """Remove an identity of an agent.
@@ -389,8 +403,8 @@ class Approvals(_Resource):
     def list(self, *, timeout: float | None = None, **params: Unpack[p.ListApprovalsParams]) -> Listing[m.Approval, m.ApprovalList]:
         """List approvals.
 
-        Returns the approvals of the environment, newest first. An approval is deleted 7 days after its
-        `expires_at`.
+        Returns the approvals of the environment, newest first, or with `order=asc` in the order of a queue. An approval
+        is deleted 7 days after its `expires_at`.
 
         Args:
             limit: The maximum number of results.
@@ -399,6 +413,7 @@ class Approvals(_Resource):
                 `offset`, this misses nothing while the list changes.
             offset: The number of results to skip.
             status: Only return approvals with this status.
+            order: `asc` for the oldest approval first. Defaults to `desc`, the newest first.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/approvals", "always", timeout, params=params), m.ApprovalList)
@@ -422,7 +437,11 @@ class Audit(_Resource):
         Args:
             format: `json` is one array, and the default. `jsonl` has one event per line, `csv` has a header line too,
                 and `ocsf` has one object of OCSF 1.8 per line, for a SIEM.
-            event: Only return events with this name.
+            event: Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+                policies. A name that no event has is refused.
+            about: Only return the history of the object with this id, even a deleted one: its changes, what it has
+                done, and the requests for tokens in which it had a part. The tokens that an API key has requested are
+                not in its history; `actor` finds them.
             agent_id: Only return events that concern this agent.
             token_id: Only return events that concern this token.
             actor: Only return events that this actor caused: the id of an API key, an operator key, an agent, a person,
@@ -525,7 +544,11 @@ class Audit(_Resource):
             offset: The number of results to skip.
             order: `asc` for the oldest event first, or `desc` for the newest first. The API defaults to `asc`, and the
                 command line to `desc`.
-            event: Only return events with this name.
+            event: Only return events with one of these names, separated by commas. `policy.*` stands for all events of
+                policies. A name that no event has is refused.
+            about: Only return the history of the object with this id, even a deleted one: its changes, what it has
+                done, and the requests for tokens in which it had a part. The tokens that an API key has requested are
+                not in its history; `actor` finds them.
             agent_id: Only return events that concern this agent.
             token_id: Only return events that concern this token.
             actor: Only return events that this actor caused: the id of an API key, an operator key, an agent, a person,
@@ -540,11 +563,14 @@ class Audit(_Resource):
         """
         return self._api.list(Operation("GET", "/v1/audit", "always", timeout, params=params), m.AuditPage)
 
-    def stream(self, *, timeout: float | None = None, **params: Unpack[p.StreamAuditLogParams]) -> Stream[m.AuditEvent]:
+    def stream(self, *, timeout: float | None = None, **params: Unpack[p.StreamAuditLogParams]) -> EventStream[m.AuditEvent]:
         """Stream the audit log.
 
         Sends events as they happen, as server-sent events. The `id` of a message is the `seq` of the
         event, `event` is its name, and `data` contains the whole event as JSON.
+
+        A message with the name `names` and without an `id` comes before events that mention objects. Its data has their
+        current names by id, like the `names` of a page.
 
         A client that reconnects with the header `Last-Event-ID` misses no event. Without this header
         and `after_seq`, the stream begins with the next event. The first message is the comment
@@ -983,6 +1009,7 @@ class Grants(_Resource):
             offset: The number of results to skip.
             person_id: Only return grants of this person.
             agent_id: Only return grants whose tokens this agent holds.
+            resource_id: Only return grants for this resource.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/grants", "always", timeout, params=params), m.GrantList)
@@ -1566,6 +1593,7 @@ class Policies(_Resource):
         Evaluates a token request without issuing a token. Returns the decision, the rule that
         determines it, and all matching rules. A simulation does not change any data and does not count
         towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
+        It checks only the policies: a real request must also stay within the agent's `allowed_scope`.
 
         Fails with 404 `not_found` if the environment has no such agent, and with 422
         `validation_failed` if the scopes would make the token longer than 8 KiB.
@@ -1704,6 +1732,42 @@ class Resources(_Resource):
         return self._api.call(Operation("PATCH", "/v1/resources/{id}", "always", timeout, ids=[id], params=params), m.Resource)
 
 
+class Search(_Resource):
+    def find(self, *, timeout: float | None = None, **params: Unpack[p.SearchParams]) -> m.SearchResults:
+        """Search.
+
+        Finds objects by a part of their name, email address or URL, or by their ids. The results contain only what the
+        caller can read, in the caller's environment. An operator finds organisations, and events of the cluster.
+
+        With the permission `audit:read`, an id also finds an event, a token that has expired, and an object that was
+        deleted. Fails with 403 `missing_permission` if the caller cannot read the `kind`, and with 422 if `q` contains a
+        secret: URLs end up in logs, so send it with `POST /v1/search`.
+
+        Args:
+            q: A part of a name, an email address, a URL or an id, in any case; or up to 100 ids or URLs of resources,
+                separated by commas. Other text around an id is ignored. Without it, the newest objects are found.
+            kind: Only return objects of this kind. Tokens and events are found only by id, and approvals also by the
+                name of their agent.
+            limit: The maximum number of results. Defaults to 20, and to 100 for ids.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("GET", "/v1/search", "always", timeout, params=params), m.SearchResults)
+
+    def find_secret(self, *, timeout: float | None = None, **params: Unpack[p.SearchSecretParams]) -> m.SearchResults:
+        """Search for a secret.
+
+        Finds the object to which a pasted secret belongs, and says whether the secret still works. The secret is neither
+        used nor logged, and nothing changes. A secret of another environment or organisation, or one that was altered,
+        finds nothing. A text without a secret is answered like `GET /v1/search`.
+
+        Args:
+            q: A token, an API key, an agent's secret key, a refresh token, or the secret of a webhook or for SCIM,
+                alone or in a line of a log. Any other text is read like the parameter `q` of the GET.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("POST", "/v1/search", "always", timeout, params=params), m.SearchResults)
+
+
 class Session(_Resource):
     def create(self, *, timeout: float | None = None) -> m.Identity:
         """Start a session with a key.
@@ -1771,6 +1835,32 @@ class Settings(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("PATCH", "/v1/settings", "always", timeout, params=params), m.Settings)
+
+
+class Stats(_Resource):
+    def get(self, *, timeout: float | None = None, **params: Unpack[p.GetStatsParams]) -> m.Stats:
+        """Count issued, denied and revoked tokens.
+
+        Counts the events of the audit log that match all filters: in total, for each interval of the period, and
+        with `group_by` for each agent, scope, target or policy. The counts are exact, and the period is not rounded.
+
+        A request with several scopes is in the group of each. Only a denial by a rule has a policy. A revocation has
+        only an agent, so `revoked` is 0 in other groups, and with `target_service` or `policy_id`.
+
+        Args:
+            from_: Count the events from this time on. Defaults to 24 hours before `to`.
+            to: Count the events before this time. Defaults to now.
+            interval: The length of a bucket of `series`, in seconds. The period can have 2,500 buckets. Defaults to a
+                round length that gives at most 100.
+            group_by: Also count by this property, in `groups`.
+            agent_id: Only count the events of this agent.
+            target_service: Only count the requests for this service.
+            policy_id: Only count the requests that this policy has denied.
+            limit: The number of groups to return. Defaults to 20.
+            order_by: The count by which the largest group comes first. Defaults to `issued`.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("GET", "/v1/stats", "always", timeout, params=params), m.Stats)
 
 
 class Tokens(_Resource):
@@ -2244,8 +2334,10 @@ class Methods:
         self.people = People(api)
         self.policies = Policies(api)
         self.resources = Resources(api)
+        self.search = Search(api)
         self.session = Session(api)
         self.settings = Settings(api)
+        self.stats = Stats(api)
         self.tokens = Tokens(api)
         self.trusted_issuers = TrustedIssuers(api)
         self.webhooks = Webhooks(api)

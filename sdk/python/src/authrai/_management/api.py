@@ -11,7 +11,7 @@ from .._transport import Call, Transport, json_of
 from . import exchanges
 from .model import parse
 from .operation import Operation, header_value
-from .results import AsyncDownload, AsyncListing, AsyncStream, Download, Listing, Stream
+from .results import AsyncDownload, AsyncEventStream, AsyncListing, Download, EventStream, Listing
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -48,10 +48,11 @@ class Api(_Caller):
         values = iterate(exchanges.download(self._transport, self._call(operation)))
         return Download(next(values), values)
 
-    def stream(self, operation: Operation, event: TypeForm[T]) -> Stream[T]:
-        values = iterate(exchanges.events(self._transport, self._call(operation)))
+    def stream(self, operation: Operation, event: TypeForm[T]) -> EventStream[T]:
+        names: dict[str, str] = {}
+        values = iterate(exchanges.events(self._transport, self._call(operation), names))
         next(values)
-        return Stream(values, lambda it: parse(event, it))
+        return EventStream(values, lambda it: parse(event, it), names)
 
     def issue(self, operation: Operation, result: TypeForm[T], wait: bool) -> T:
         return parse(result, run(exchanges.issue(self._transport, self._call(operation), wait)))
@@ -77,10 +78,11 @@ class AsyncApi(_Caller):
         values = aiterate(exchanges.download(self._transport, self._call(operation)))
         return AsyncDownload(await anext(values), values)
 
-    async def stream(self, operation: Operation, event: TypeForm[T]) -> AsyncStream[T]:
-        values = aiterate(exchanges.events(self._transport, self._call(operation)))
+    async def stream(self, operation: Operation, event: TypeForm[T]) -> AsyncEventStream[T]:
+        names: dict[str, str] = {}
+        values = aiterate(exchanges.events(self._transport, self._call(operation), names))
         await anext(values)
-        return AsyncStream(values, lambda it: parse(event, it))
+        return AsyncEventStream(values, lambda it: parse(event, it), names)
 
     async def issue(self, operation: Operation, result: TypeForm[T], wait: bool) -> T:
         return parse(result, await arun(exchanges.issue(self._transport, self._call(operation), wait)))

@@ -46,8 +46,11 @@ async def download(transport: Transport, call: Call) -> AsyncGenerator[Any, None
             yield piece
 
 
-async def events(transport: Transport, call: Call) -> AsyncGenerator[Any, None]:
-    """Yields `True` once the stream has a position, and then each event. Any node continues where another ended."""
+async def events(transport: Transport, call: Call, names: dict[str, str]) -> AsyncGenerator[Any, None]:
+    """Yields `True` once the stream has a position, and then each event. Any node continues where another ended.
+
+    `names` gets those that the node sends ahead of some events, in place of the earlier ones.
+    """
     position: str | None = None
     while True:
         resumed = call if position is None else replace(call, headers={**call.headers, "Last-Event-ID": position})
@@ -57,7 +60,10 @@ async def events(transport: Transport, call: Call) -> AsyncGenerator[Any, None]:
                     problem = json.loads(message["data"])
                     remedy = f"Run `authrai explain {problem['code']}`."
                     raise ServerError(f"{problem['detail']} {remedy}", code=problem["code"])
-                if "id" in message:
+                if message.get("event") == "names":
+                    names.clear()
+                    names.update(json.loads(message["data"]))
+                elif "id" in message:
                     position = message["id"]
                     yield json.loads(message["data"])
                 elif position is None and message.get("", "").startswith("after "):

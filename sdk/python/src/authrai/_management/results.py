@@ -10,6 +10,7 @@ from typing_extensions import Self
 
 Item = TypeVar("Item")
 Page = TypeVar("Page")
+Names = Mapping[str, str]
 
 
 class Listing(Generic[Item, Page]):
@@ -31,7 +32,7 @@ class Listing(Generic[Item, Page]):
         return self._pages()
 
     def page(self) -> Page:
-        """Returns only the first page, with its `data`, the `total` and `next_starting_after`."""
+        """Returns only the first page, with its `data`, their `names`, the `total` and `next_starting_after`."""
         return next(self._pages())
 
 
@@ -97,6 +98,26 @@ class AsyncStream(AsyncIterator[Item]):
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
+
+
+class EventStream(Stream[Item]):
+    """The audit log as it grows.
+
+    Attributes:
+        names: The current names, by id, of the objects that the event which was read last mentions.
+    """
+
+    def __init__(self, values: Generator[Any, None, None], read: Callable[[Any], Item], names: Names) -> None:
+        super().__init__(values, read)
+        self.names = names
+
+
+class AsyncEventStream(AsyncStream[Item]):
+    """Is `EventStream` for `async for` and `async with`."""
+
+    def __init__(self, values: AsyncGenerator[Any, None], read: Callable[[Any], Item], names: Names) -> None:
+        super().__init__(values, read)
+        self.names = names
 
 
 class Download(Stream[bytes]):
