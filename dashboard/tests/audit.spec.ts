@@ -1,16 +1,84 @@
-// The browser's check of exports, on the test vectors that it shares with the command line
-// (tests/it/audit_vectors.rs).
+// Reading the audit log, and checking it in the browser.
 
 import { readFileSync } from "node:fs";
-import { expect, test } from "@playwright/test";
-import { type Verdict, check } from "../src/sha";
+import { type Bad, chain, START } from "../src/audit/check/chain";
+import { expect, test } from "./node";
 
-const read = (name: string) => readFileSync(new URL(`../../tests/vectors/audit/${name}`, import.meta.url));
+test("why a request was denied, and by which rule as it was then, takes two clicks", async ({
+  page,
+  api,
+  visit,
+  clicks,
+}) => {
+  const agent = await api.post("/agents", { name: "night-owl", owner: "birds" });
+  const rules = [
+    { effect: "deny", scopes: ["nest.sell"] },
+    { effect: "deny", scopes: ["nest.*"], owners: ["birds"] },
+  ];
+  const policy = await api.post("/policies", { name: "Quiet nests", rules });
+  await expect(api.post("/tokens", { agent_id: agent.id, scope: ["nest.leave"] })).rejects.toThrow("policy_denied");
+  await api.send("PATCH", `/policies/${policy.id}`, { rules: rules.slice(0, 1) });
+  await visit();
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Audit log" }).click();
+  await page.getByRole("button", { name: "Pause updates" }).press("Enter");
+  const denial = page.getByRole("listitem").filter({ hasText: "night-owl was denied" });
+  await denial.getByRole("link", { name: "Details" }).click();
+  const cause = page.getByRole("region", { name: "Why it was denied" });
+  await expect(cause).toContainText("The 2nd rule of Quiet nests denied this request.");
+  await expect(cause).toContainText("nest.* is denied for agents of birds");
+  await expect(cause).toContainText("It has been changed since.");
+  expect(clicks()).toBeLessThanOrEqual(2);
+  await page.getByRole("button", { name: "Receipt" }).click();
+  await expect(page.getByRole("dialog").getByRole("status")).toHaveText(/^Event [\d,]+ is proved\.$/);
+});
 
-test("the check of an export gives the verdicts of the shared vectors", async () => {
-  const cases: { file: string; head?: string; verdict: Verdict }[] = JSON.parse(read("verdicts.json").toString());
-  expect(cases.length).toBeGreaterThan(20);
-  for (const { file, head, verdict } of cases) {
-    expect(await check(read(file), head), `${file} with the head ${head}`).toEqual(verdict);
+test("the browser proves an export with its checkpoint, and refutes one that was changed", async ({ page, visit }) => {
+  await visit("/audit", "auditor");
+  await page.getByRole("button", { name: "Export" }).click();
+  const saved = async (name: string) => {
+    const [file] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name }).click()]);
+    return readFileSync(await file.path(), "utf8");
+  };
+  const [events, checkpoint] = [await saved("Download"), await saved("Signed checkpoint")];
+  await page.keyboard.press("Escape");
+  await page.getByRole("link", { name: "Check the log" }).click();
+  const cases = {
+    "are proved, and none is missing": [events, checkpoint],
+    "The log still begins with": [checkpoint],
+    "its content was changed": [events.replace("mailer", "nailer"), checkpoint],
+    "The export is cut off": [events.split("\n").slice(0, 9).join("\n"), checkpoint],
+    "its signature does not hold": [events, checkpoint.replace(/\n\d+\n/, "\n9\n")],
+  };
+  const panel = page.getByRole("region", { name: "Check your files" });
+  for (const [verdict, texts] of Object.entries(cases)) {
+    const [chooser] = await Promise.all([
+      page.waitForEvent("filechooser"),
+      panel.getByRole("button", { name: "Files" }).click(),
+    ]);
+    await chooser.setFiles(texts.map((text) => ({ name: "file", mimeType: "text/plain", buffer: Buffer.from(text) })));
+    await expect(panel.getByRole("status")).toContainText(verdict);
   }
+});
+
+const vector = (name: string) => readFileSync(new URL(`../../tests/vectors/audit/${name}`, import.meta.url));
+
+/** Judges a file as the command line does without a checkpoint, for which the chain must begin at the first event. */
+function verdictOn(file: Uint8Array) {
+  let [length, head] = [0, START];
+  try {
+    for (const { seq, hash } of chain(file)) {
+      if (length === 0 && seq > 1) return { row: 1, defect: "Missing" };
+      [length, head] = [length + 1, hash];
+    }
+    return { length, head, confirmed: null };
+  } catch (error) {
+    return { row: length + 1, defect: (error as Bad).defect };
+  }
+}
+
+test("the check of a chain gives the verdicts of the vectors that it shares with the command line", () => {
+  const all: { file: string; head?: string; verdict: object }[] = JSON.parse(vector("verdicts.json").toString());
+  const cases = all.filter(({ head }) => !head);
+  expect(cases.length).toBeGreaterThan(20);
+  for (const { file, verdict } of cases) expect(verdictOn(vector(file)), file).toEqual(verdict);
 });

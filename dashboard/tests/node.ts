@@ -1,64 +1,142 @@
-// A real development node, and a browser that is signed in to it.
+// A real node with the company of `authrai dev --demo`, and a browser that visits it.
+//
+// All tests share the node. So a test creates the objects that it changes or ends.
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type APIRequestContext, test as base, expect } from "@playwright/test";
+import { type APIRequestContext, test as base, expect, type Locator, type Page } from "@playwright/test";
 
 export type Node = { url: string; key: string; operatorKey: string };
 
+/** A person of the demonstration by their role, one of the node's two keys, or any other key. */
+export type Caller = "admin" | "member" | "approver" | "auditor" | "key" | "operator" | { key: string };
+
+// biome-ignore lint/suspicious/noExplicitAny: a test that reads a wrong field fails anyway.
+type Json = any;
+
 const BINARY = process.env.AUTHRAI ?? "../target/debug/authrai";
 
-/** Starts a node, and returns it once it has printed its keys. */
+/** Starts a node, and returns it once the demonstration is complete. */
 function start(directory: string): Promise<[ChildProcess, Node]> {
-  const process = spawn(BINARY, ["dev", "--listen", "127.0.0.1:0", "--data-dir", directory]);
+  const process = spawn(BINARY, ["dev", "--demo", "--listen", "127.0.0.1:0", "--data-dir", directory]);
   return new Promise((resolve, reject) => {
-    let output = "";
-    process.on("exit", () => reject(new Error(`the node ended: ${output}`)));
-    process.stderr.on("data", (text) => (output += text));
+    let [output, log] = ["", ""];
+    process.on("exit", () => reject(new Error(`the node ended: ${log}`)));
+    process.stderr.on("data", (text) => (log += text));
     process.stdout.on("data", (text) => {
       output += text;
-      const [url, key, operatorKey] = [/http:\/\/[\d.:]+/, /rai_pk_\S+/, /rai_op_\S+/].map(
-        (it) => output.match(it)?.[0],
-      );
-      if (url && key && operatorKey && output.includes("Register an agent"))
-        resolve([process, { url, key, operatorKey }]);
+      if (output.includes("The demonstration runs.")) resolve([process, nodeOf(output)]);
     });
   });
 }
 
-export const test = base.extend<{ api: Api }, { node: Node }>({
+/** Reads the address and the keys that a development node has printed. */
+function nodeOf(output: string): Node {
+  const find = (pattern: RegExp) => output.match(pattern)?.[0] ?? "";
+  return { url: find(/http:\/\/[\d.:]+/), key: find(/rai_pk_\S+/), operatorKey: find(/rai_op_\S+/) };
+}
+
+/** Calls the API directly, to prepare what a page shows or to check what it has done. Paths are below `/v1`. */
+export class Api {
+  constructor(
+    private readonly node: Node,
+    private readonly request: APIRequestContext,
+    private readonly key = node.key,
+  ) {}
+
+  /** Returns a client with another key. */
+  as = (key: string) => new Api(this.node, this.request, key);
+  get = (path: string) => this.send("GET", path);
+  post = (path: string, data: object = {}) => this.send("POST", path, data);
+
+  async send(method: string, path: string, data?: object): Promise<Json> {
+    const headers = { Authorization: `Bearer ${this.key}` };
+    const answer = await this.request.fetch(`${this.node.url}/v1${path}`, { method, headers, data });
+    expect(answer.ok(), await answer.text()).toBe(true);
+    return answer.json();
+  }
+
+  /** Creates an empty organisation, and returns a key with all its rights. */
+  async newOrganisation(name: string, plan?: string): Promise<string> {
+    const operator = this.as(this.node.operatorKey);
+    const { id } = await operator.post("/organizations", { name, plan });
+    return (await operator.post(`/organizations/${id}/api-keys`, { name: "Set-up", environment: "live" })).key;
+  }
+}
+
+/** Gives the browser of `page` a session. */
+export async function signIn({ request }: Page, node: Node, caller: Caller) {
+  const key = caller instanceof Object ? caller.key : { key: node.key, operator: node.operatorKey }[caller as string];
+  if (key) {
+    const headers = { Authorization: `Bearer ${key}`, "AuthRAI-Session": "1" };
+    return expect(await request.post(`${node.url}/v1/session`, { headers })).toBeOK();
+  }
+  const api = new Api(node, request);
+  const people: Json[] = (await api.get("/people?limit=100")).data;
+  const { id } = people.find(({ email, roles }) => email?.endsWith("@acme.example") && roles[0] === caller);
+  const secret = (await api.post(`/people/${id}/sign-in-link`)).sign_in_url.split("#")[1];
+  const options = { form: { secret }, headers: { Origin: node.url }, maxRedirects: 0 };
+  const answer = await request.post(`${node.url}/sign-in/link`, options);
+  expect(answer.headers()["set-cookie"], await answer.text()).toBeDefined();
+}
+
+/** Returns the distance of an element from the top of the window. */
+export const top = async (element: Locator) => (await element.boundingBox())?.y ?? Number.NaN;
+
+export const region = (page: Page, name: string | RegExp) => page.getByRole("region", { name });
+
+/** Types into the search, which the keyboard opens, and follows the first result. */
+export async function find(page: Page, text: string, expected: string | RegExp) {
+  await page.keyboard.press("ControlOrMeta+k");
+  await page.getByRole("dialog").getByLabel("Search").fill(text);
+  await expect(page.getByRole("dialog").getByRole("button").first()).toContainText(expected);
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("dialog")).toBeHidden();
+}
+
+type Fixtures = {
+  api: Api;
+  /** Signs in and opens a path below `/dashboard`: by default as the administrator, at the overview. */
+  visit: (path?: string, caller?: Caller) => Promise<void>;
+  /** Returns how often the mouse has clicked in this test. */
+  clicks: () => number;
+};
+
+export const test = base.extend<Fixtures, { node: Node }>({
   node: [
     // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern.
     async ({}, use) => {
       const directory = mkdtempSync(join(tmpdir(), "authrai-"));
       const [process, node] = await start(directory);
       await use(node);
-      process.removeAllListeners("exit");
-      const ended = new Promise((resolve) => process.on("exit", resolve));
       process.kill("SIGTERM");
-      await ended;
+      await once(process, "exit");
       rmSync(directory, { recursive: true });
     },
-    { scope: "worker" },
+    { scope: "worker", timeout: 180_000 },
   ],
   api: async ({ node, request }, use) => use(new Api(node, request)),
+  // Every test that visits a page also fails if the page throws, or breaks the content security policy.
+  visit: async ({ node, page }, use) => {
+    const faults: string[] = [];
+    page.on("pageerror", (error) => faults.push(error.stack ?? error.message));
+    page.on("console", (message) => /Content Security Policy/.test(message.text()) && faults.push(message.text()));
+    await use(async (path = "/", caller = "admin") => {
+      await signIn(page, node, caller);
+      await page.goto(`${node.url}/dashboard${path}`);
+      await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
+    });
+    expect(faults).toEqual([]);
+  },
+  clicks: async ({ page }, use) => {
+    let count = 0;
+    await page.exposeFunction("countClick", () => count++);
+    await page.addInitScript("addEventListener('mousedown', () => countClick(), true)");
+    await use(() => count);
+  },
 });
-
-/** Calls the API directly, to prepare what a page shows. */
-export class Api {
-  constructor(
-    private readonly node: Node,
-    private readonly request: APIRequestContext,
-  ) {}
-
-  async post(path: string, data: object): Promise<Record<string, string>> {
-    const headers = { Authorization: `Bearer ${this.node.key}` };
-    const answer = await this.request.post(`${this.node.url}/v1${path}`, { headers, data });
-    expect(answer.ok(), await answer.text()).toBe(true);
-    return answer.json();
-  }
-}
 
 export { expect };

@@ -1,0 +1,21 @@
+// Provides the module `virtual:sentences`: the sentence of each event, taken from the OpenAPI document.
+
+import { readFileSync } from "node:fs";
+import type { Plugin } from "vite";
+
+const MODULE = "virtual:sentences";
+
+function sentencesOf(document: string) {
+  const { schemas } = JSON.parse(document).components;
+  const references = Object.entries<string>(schemas.AuditEvent.discriminator.mapping);
+  return Object.fromEntries(references.map(([event, to]) => [event, schemas[to.split("/")[3] ?? ""]["x-sentence"]]));
+}
+
+export const sentences: Plugin = {
+  name: "sentences",
+  resolveId: (id) => (id === MODULE ? `\0${MODULE}` : null),
+  load(id) {
+    if (id !== `\0${MODULE}`) return null;
+    return `export default ${JSON.stringify(sentencesOf(readFileSync("openapi.json", "utf8")))}`;
+  },
+};

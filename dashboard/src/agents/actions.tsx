@@ -1,0 +1,140 @@
+// Pausing and revoking an agent, and what ends with it.
+
+import { List, Stack, Text } from "@mantine/core";
+import { Fragment } from "react";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { issueToken } from "../tokens/actions";
+import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
+import { count, totalOf } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Name } from "../ui/name";
+import type { Agent } from "./fields";
+import { useTokensOf } from "./tokens";
+
+const at = ({ id }: Agent) => ({ params: { path: { id } } });
+
+/** Lists what stops working with the agent, as far as the caller can read it. */
+function Dependents({ agent: { id }, withConnections }: { agent: Agent; withConnections: boolean }) {
+  const tokens = useTokensOf(id);
+  const enabled = useCan()("grants:read") && withConnections;
+  const grants = useGet("/v1/grants", { query: { agent_id: id, limit: 1 } }, { enabled });
+  const holders = new Set(tokens.data?.trees.flat().map(({ agent_id }) => agent_id));
+  const others = [...holders].filter((holder) => holder !== id).slice(0, 5);
+  return (
+    <List spacing={4}>
+      <List.Item>
+        {tokens.isEnabled ? (
+          <Loaded query={tokens} what="its tokens" height={20}>
+            {({ own }) => <b>{totalOf(own, "live token")}</b>}
+          </Loaded>
+        ) : (
+          "its live tokens"
+        )}
+      </List.Item>
+      <List.Item>
+        every token that was delegated from them
+        {others.map((other, index) => (
+          <Fragment key={other}>
+            {index ? ", " : ", such as those of "}
+            <Name id={other} />
+          </Fragment>
+        ))}
+      </List.Item>
+      {enabled && (
+        <List.Item>
+          <Loaded query={grants} what="its connections" height={20}>
+            {(list) => `${totalOf(list, "connection")} of people to it`}
+          </Loaded>
+        </List.Item>
+      )}
+    </List>
+  );
+}
+
+function question(agent: Agent, verb: string, lead: string, rest: string, withConnections = true) {
+  return {
+    title: titled(verb, agent.name),
+    body: (
+      <Stack gap="xs">
+        <Text>{lead}</Text>
+        <Dependents agent={agent} withConnections={withConnections} />
+        <Text>{rest}</Text>
+      </Stack>
+    ),
+  };
+}
+
+export const revokeAgent = (agent: Agent) =>
+  confirm({
+    ...question(
+      agent,
+      "Revoke",
+      "These end with the agent, on every node:",
+      "It can never get a token again. To stop it for a while, pause it instead.",
+    ),
+    label: "Revoke agent",
+    action: (api) => api.DELETE("/v1/agents/{id}", at(agent)),
+    report: ({ tokens_invalidated }) => (
+      <Guarantee>
+        The agent is revoked, with {count(tokens_invalidated, "token")} and all delegated from them.
+      </Guarantee>
+    ),
+  });
+
+export const pauseAgent = (agent: Agent) =>
+  confirm({
+    ...question(
+      agent,
+      "Pause",
+      "While the agent is paused, it gets no token, and these do not work:",
+      "When you resume it, what has not expired works again.",
+    ),
+    label: "Pause agent",
+    action: (api) => api.PATCH("/v1/agents/{id}", { ...at(agent), body: { status: "paused" } }),
+    report: () => <Guarantee until="you resume the agent">The agent is paused.</Guarantee>,
+  });
+
+export const resumeAgent = (agent: Agent) =>
+  perform(
+    (api) => api.PATCH("/v1/agents/{id}", { ...at(agent), body: { status: "active" } }),
+    () => "The agent is active again.",
+  );
+
+const revokeTokens = (agent: Agent) =>
+  confirm({
+    ...question(
+      agent,
+      "Revoke the tokens of",
+      "These end on every node:",
+      "The agent can get new tokens at once.",
+      false,
+    ),
+    label: "Revoke tokens",
+    action: (api) => api.POST("/v1/agents/{id}/revoke-tokens", at(agent)),
+    report: ({ tokens_invalidated }) => (
+      <Guarantee>Revoked {count(tokens_invalidated, "token")}, and all delegated from them.</Guarantee>
+    ),
+  });
+
+/** The menu of an agent. On its own page, the most common actions are buttons instead. */
+export function AgentMenu({ agent, inRow = false }: { agent: Agent; inRow?: boolean }) {
+  const can = useCan();
+  const mayChange = can("agents:write") && agent.status !== "revoked";
+  const isActive = agent.status === "active";
+  return (
+    <ActionMenu
+      of={agent.name}
+      inRow={inRow}
+      json={agent}
+      read={(api) => api.GET("/v1/agents/{id}", at(agent))}
+      items={[
+        inRow && isActive && can("tokens:issue") && { label: "Issue token…", onClick: () => issueToken(agent) },
+        inRow && mayChange && isActive && { label: "Pause…", onClick: () => pauseAgent(agent) },
+        inRow && mayChange && !isActive && { label: "Resume", onClick: () => resumeAgent(agent) },
+        mayChange && { label: "Revoke its tokens…", danger: true, onClick: () => revokeTokens(agent) },
+        inRow && mayChange && { label: "Revoke…", danger: true, onClick: () => revokeAgent(agent) },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,73 @@
+// Registering an agent.
+
+import { Alert, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { useNavigate } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { EVERY, useGet } from "../api/hooks";
+import { showSecret } from "../ui/actions";
+import { Id } from "../ui/copy";
+import { ApiForm, closeDialog, openDialog, orNull } from "../ui/form";
+import { Name } from "../ui/name";
+import { AgentFields, bodyOf, useAgentForm } from "./fields";
+
+export const createAgent = () => openDialog("New agent", <CreateForm />, { size: "lg" });
+
+export function showSecretKey({ id, name, secret_key }: Schema<"AgentWithSecret">) {
+  if (!secret_key) return closeDialog();
+  const use = (
+    <>
+      <Name id={id} name={name} /> gets tokens with its id <Id id={id} /> and this secret key.
+    </>
+  );
+  showSecret("The agent's secret key", "secret key", secret_key, use);
+}
+
+function CreateForm() {
+  const form = useAgentForm();
+  const navigate = useNavigate();
+  const [name] = useDebouncedValue(form.values.name.trim(), 300);
+  const twins = useGet(
+    "/v1/agents",
+    { query: { name, status: "active", limit: 1 } },
+    { enabled: name !== "", every: EVERY.never, extra: "the agents with this name" },
+  );
+  const twin = twins.data?.data.find((agent) => agent.name === form.values.name.trim());
+  return (
+    <ApiForm
+      form={form}
+      submit="Create agent"
+      action={(values) => (api) => {
+        const { public_key, client_metadata_url, public_client } = values;
+        const own = {
+          public_key: orNull(public_key),
+          client_metadata_url: orNull(client_metadata_url),
+          public_client: public_client || null,
+        };
+        return api.POST("/v1/agents", { body: { ...bodyOf(values), ...own } });
+      }}
+      onDone={(agent) => {
+        showSecretKey(agent);
+        void navigate({ to: "/agents/$id", params: { id: agent.id } });
+      }}
+    >
+      <AgentFields form={form}>
+        <TextInput
+          label="Your own public key"
+          description="With an Ed25519 key of your own, the agent gets no secret key."
+          {...form.getInputProps("public_key")}
+        />
+        <TextInput
+          label="Metadata document of an MCP host"
+          description="The URL by which the host names itself. It cannot be changed."
+          {...form.getInputProps("client_metadata_url")}
+        />
+      </AgentFields>
+      {twin && (
+        <Alert color="yellow" role="status">
+          An agent with this name exists: <Name id={twin.id} />. Rules that name it will apply to both.
+        </Alert>
+      )}
+    </ApiForm>
+  );
+}

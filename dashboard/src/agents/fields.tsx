@@ -1,0 +1,121 @@
+// The fields of an agent, for creating and for changing it.
+
+import { Checkbox, NumberInput, SimpleGrid, TagsInput, TextInput } from "@mantine/core";
+import { type UseFormReturnType, useForm } from "@mantine/form";
+import type { ReactNode } from "react";
+import type { Schema } from "../api/client";
+import { isJson, JsonField, More, PairsField, parsed } from "../ui/fields";
+import { orNull } from "../ui/form";
+
+export type Agent = Schema<"Agent">;
+
+export const valuesOf = (agent?: Agent) => ({
+  name: agent?.name ?? "",
+  owner: agent?.owner ?? "",
+  description: agent?.description ?? "",
+  allowed_scope: agent?.allowed_scope ?? [],
+  default_scope: agent?.default_scope ?? [],
+  framework: agent?.framework ?? "",
+  model_provider: agent?.model_provider ?? "",
+  model_name: agent?.model_name ?? "",
+  max_delegation_depth: agent?.max_delegation_depth ?? 3,
+  redirect_uris: agent?.redirect_uris ?? [],
+  public_client: agent?.public_client ?? false,
+  require_signature: agent?.require_signature ?? false,
+  metadata: Object.entries(agent?.metadata ?? {}),
+  jwks: agent?.jwks ? JSON.stringify(agent.jwks, null, 2) : "",
+  public_key: "",
+  client_metadata_url: "",
+});
+
+type Values = ReturnType<typeof valuesOf>;
+
+export const useAgentForm = (agent?: Agent) => useForm({ initialValues: valuesOf(agent), validate: { jwks: isJson } });
+
+/** Returns the members that both a new agent and a change have. */
+export const bodyOf = ({ public_key: _key, client_metadata_url: _url, ...values }: Values) => ({
+  ...values,
+  description: orNull(values.description),
+  allowed_scope: orNull(values.allowed_scope),
+  default_scope: orNull(values.default_scope),
+  framework: orNull(values.framework),
+  model_provider: orNull(values.model_provider),
+  model_name: orNull(values.model_name),
+  redirect_uris: orNull(values.redirect_uris),
+  metadata: Object.fromEntries(values.metadata),
+  jwks: parsed(values.jwks),
+});
+
+const COMMON = ["name", "owner", "description", "allowed_scope"];
+
+/** `children` are further rare fields. */
+export function AgentFields({ form, children }: { form: UseFormReturnType<Values>; children?: ReactNode }) {
+  const list = { splitChars: [",", " "] };
+  const checkbox = { type: "checkbox" } as const;
+  return (
+    <>
+      <SimpleGrid cols={{ xs: 2 }}>
+        <TextInput
+          label="Name"
+          withAsterisk
+          placeholder="Such as mailer"
+          data-autofocus
+          {...form.getInputProps("name")}
+        />
+        <TextInput
+          label="Owner"
+          withAsterisk
+          placeholder="Such as sales"
+          description="The team that is responsible for it."
+          {...form.getInputProps("owner")}
+        />
+      </SimpleGrid>
+      <TextInput label="Description" {...form.getInputProps("description")} />
+      <TagsInput
+        label="Allowed scopes"
+        description="Its tokens can have no other scope. If this is empty, only policies limit it."
+        placeholder="Such as mail.send"
+        {...list}
+        {...form.getInputProps("allowed_scope")}
+      />
+      <More form={form} fields={Object.keys(form.values).filter((field) => !COMMON.includes(field))}>
+        <SimpleGrid cols={{ xs: 3 }}>
+          <TextInput label="Framework" {...form.getInputProps("framework")} />
+          <TextInput label="Model provider" {...form.getInputProps("model_provider")} />
+          <TextInput label="Model" {...form.getInputProps("model_name")} />
+        </SimpleGrid>
+        <TagsInput
+          label="Default scopes"
+          description="For OAuth requests that name none."
+          {...list}
+          {...form.getInputProps("default_scope")}
+        />
+        <NumberInput
+          label="Longest delegation"
+          description="How often a token can change hands. With 0, no other agent can take one over."
+          min={0}
+          allowDecimal={false}
+          {...form.getInputProps("max_delegation_depth")}
+        />
+        <TagsInput
+          label="Redirect addresses"
+          description="People can connect the agent only if it has one."
+          splitChars={[" "]}
+          {...form.getInputProps("redirect_uris")}
+        />
+        <Checkbox
+          label="It runs on people's devices, and keeps no secret"
+          {...form.getInputProps("public_client", checkbox)}
+        />
+        <Checkbox label="It must sign its token requests" {...form.getInputProps("require_signature", checkbox)} />
+        <PairsField label="Metadata" description="Policies can refer to it." {...form.getInputProps("metadata")} />
+        <JsonField
+          label="Further public keys"
+          description="A JWK Set, for signed assertions."
+          {...form.getInputProps("jwks")}
+        />
+        {children}
+      </More>
+    </>
+  );
+}

@@ -1,0 +1,177 @@
+// The first tab of an agent: what it has done, and what it can do now.
+
+import { Group, Stack, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { Events } from "../audit/events";
+import { Actor } from "../audit/sentence";
+import { RuleBadge, RuleSentence } from "../policies/sentence";
+import { Requests } from "../stats/chart";
+import { type Stats, useStats } from "../stats/stats";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Columns, Facts, Panel, Row, Rows } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+import type { Agent } from "./fields";
+import { LiveTokens } from "./tokens";
+
+export function AgentSummary({ agent }: { agent: Agent }) {
+  const can = useCan();
+  const { id } = agent;
+  const aside = (
+    <>
+      <About agent={agent} />
+      <AllowedScopes agent={agent} />
+    </>
+  );
+  return (
+    <Columns aside={aside}>
+      <Requests filter={{ agent_id: id }} />
+      <LiveTokens id={id} />
+      {can("policies:read") && agent.status !== "revoked" && <Rules id={id} />}
+      {can("audit:read") && (
+        <Panel
+          title="Latest activity"
+          action={
+            <Link to="/audit" search={{ agent_id: id }}>
+              Audit log
+            </Link>
+          }
+        >
+          <Events filter={{ agent_id: id }} size={5} />
+        </Panel>
+      )}
+    </Columns>
+  );
+}
+
+/** Says who has caused the event of an agent, if the audit log tells. */
+export function By({ id, event }: { id: string; event: "agent.created" | "agent.revoked" }) {
+  const found = useGet(
+    "/v1/audit",
+    { query: { agent_id: id, event, limit: 1 } },
+    { enabled: useCan()("audit:read"), every: false, extra: "who has done this" },
+  );
+  const actor = found.data?.data[0]?.actor;
+  return (
+    actor && (
+      <>
+        {" "}
+        by <Actor actor={actor} />
+      </>
+    )
+  );
+}
+
+function About({ agent }: { agent: Agent }) {
+  const { id, owner, framework, model_provider, model_name, metadata, max_delegation_depth: depth } = agent;
+  const model = [model_name, model_provider].filter(Boolean).join(", ");
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          Owner: (
+            <Link to="/agents" search={{ owner }}>
+              <Foreign text={owner} />
+            </Link>
+          ),
+          Framework: framework && <Foreign text={framework} />,
+          Model: model && <Foreign text={model} />,
+          Delegation: depth ? `Up to ${count(depth, "time")}` : "Not permitted",
+          Created: (
+            <>
+              <Time at={agent.created_at} />
+              <By id={id} event="agent.created" />
+            </>
+          ),
+          "Last token": <Time at={agent.last_token_at} />,
+          Metadata: Object.keys(metadata).length > 0 && (
+            <Scopes scopes={Object.entries(metadata).map((pair) => pair.join("="))} />
+          ),
+        }}
+      />
+    </Panel>
+  );
+}
+
+/** Returns whether the scope `granted` includes `asked`, as the node decides it. */
+const covers = (granted: string, asked: string) =>
+  granted.endsWith("*") ? asked.startsWith(granted.slice(0, -1)) && asked.length >= granted.length : granted === asked;
+
+/** Says how often a scope was requested. It is called unused only if the counts are complete. */
+function Use({ scope, stats }: { scope: string; stats: Stats }) {
+  const { groups, groups_total, complete_from, from } = stats;
+  const requests = groups.filter(({ key }) => covers(scope, key)).reduce((sum, it) => sum + it.issued + it.denied, 0);
+  if (groups.length < groups_total)
+    return <Text c="dimmed">{requests ? `at least ${count(requests, "request")}` : "rarely or never"}</Text>;
+  if (requests) return <Text c="dimmed">{count(requests, "request")}</Text>;
+  const isPruned = complete_from && Date.parse(complete_from) > Date.parse(from);
+  return <Status tone="waiting" status={isPruned ? "not requested in the kept log" : "not requested in 7 days"} />;
+}
+
+function AllowedScopes({ agent: { id, allowed_scope } }: { agent: Agent }) {
+  const stats = useStats({ agent_id: id, group_by: "scope", limit: 100 }, "7d");
+  const list = (stats?: Stats) => (
+    <Stack component="ul" gap="xs" m={0} p={0}>
+      {(allowed_scope ?? stats?.groups.slice(0, 10).map(({ key }) => key))?.map((scope) => (
+        <Group component="li" key={scope} justify="space-between" gap={4}>
+          <Scopes scopes={[scope]} />
+          {stats && <Use scope={scope} stats={stats} />}
+        </Group>
+      ))}
+    </Stack>
+  );
+  const description = allowed_scope
+    ? stats.isEnabled && "With its requests in the last 7 days."
+    : "Any scope. Only policies limit this agent.";
+  return (
+    <Panel title="Allowed scopes" description={description}>
+      {stats.isEnabled ? (
+        <Loaded query={stats} what="the use of the scopes">
+          {list}
+        </Loaded>
+      ) : (
+        list()
+      )}
+    </Panel>
+  );
+}
+
+function Rules({ id }: { id: string }) {
+  const rules = useGet("/v1/agents/{id}/rules", { path: { id } });
+  return (
+    <Panel
+      title="Rules that can apply to this agent"
+      action={
+        <Link to="/policies/try" search={{ agent_id: id }}>
+          Try a request
+        </Link>
+      }
+    >
+      <Loaded query={rules} what="the rules">
+        {({ data, total }) => (
+          <>
+            <Rows>
+              {data.map(({ policy_id, rule_index, rule }) => (
+                <Row
+                  key={`${policy_id} ${rule_index}`}
+                  before={<RuleBadge rule={rule} />}
+                  after={<Name id={policy_id} />}
+                >
+                  <RuleSentence rule={rule} />
+                </Row>
+              ))}
+            </Rows>
+            {total === 0 && <Nothing>No rule applies, so the default of your policies decides.</Nothing>}
+            {total > data.length && <Nothing>{count(total - data.length, "further rule")} can apply.</Nothing>}
+          </>
+        )}
+      </Loaded>
+    </Panel>
+  );
+}

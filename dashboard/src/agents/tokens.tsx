@@ -1,0 +1,73 @@
+// The live tokens of an agent, with those that other agents hold because of them.
+
+import { Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { useQuery } from "@tanstack/react-query";
+import { EVERY, get, PAGE_MAX, type Params } from "../api/hooks";
+import { useCan } from "../api/session";
+import { distinct, subtree, TokenTree } from "../tokens/tree";
+import { Nothing } from "../ui/empty";
+import { number } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Panel } from "../ui/page";
+
+const TREES_MAX = 4;
+const ROWS_MAX = 12;
+/** The most chains of other subjects that are loaded, each with a request of its own. */
+const CHAINS_MAX = 2;
+
+/** Loads the number of the agent's tokens, and the trees below the newest of them, the largest first. */
+async function load(agent_id: string) {
+  const page = (query: Params<"/v1/tokens">["query"]) => get("/v1/tokens", { query: { ...query, limit: PAGE_MAX } });
+  const [own, onItsBehalf] = await Promise.all([page({ agent_id }), page({ subject: agent_id })]);
+  // A token that the agent has taken over, or holds for a person, passes on another subject.
+  const foreign = own.data.filter(({ subject }) => subject !== agent_id);
+  const roots = [...new Set(foreign.map((token) => token.root_token_id ?? token.token_id))];
+  const chains = await Promise.all(roots.slice(0, CHAINS_MAX).map((root_id) => page({ root_id })));
+  const pages = [own, onItsBehalf, ...chains];
+  const all = distinct(pages.flatMap(({ data }) => data));
+  return {
+    own,
+    trees: own.data.map((token) => subtree(token, all)).sort((a, b) => b.length - a.length),
+    /** Whether tokens can exist that none of the trees has. */
+    isPart: roots.length > CHAINS_MAX || pages.some(({ has_more }) => has_more),
+    names: Object.assign({}, ...pages.map(({ names }) => names)),
+  };
+}
+
+export function useTokensOf(id: string) {
+  const enabled = useCan()("tokens:read");
+  return useQuery({ queryKey: ["tokens of", id], queryFn: () => load(id), refetchInterval: EVERY.often, enabled });
+}
+
+export function LiveTokens({ id }: { id: string }) {
+  const tokens = useTokensOf(id);
+  if (!tokens.isEnabled) return null;
+  const total = tokens.data?.own.total;
+  const all = total ? (
+    <Link to="/agents/$id" params={{ id }} search={{ tab: "tokens" }}>
+      All {number(total)}
+    </Link>
+  ) : undefined;
+  return (
+    <Panel title="Live tokens, and the tokens delegated from them" action={all}>
+      <Loaded query={tokens} what="the tokens">
+        {({ trees, isPart }) => {
+          if (!trees.length && !isPart) return <Nothing>The agent holds no token now.</Nothing>;
+          const shown = distinct(trees.slice(0, TREES_MAX).flat()).slice(0, ROWS_MAX);
+          const isCut = isPart || shown.length < distinct(trees.flat()).length;
+          return (
+            <>
+              <TokenTree tokens={shown} />
+              {isCut && (
+                <Text c="dimmed" size="xs" mt="xs">
+                  This is a selection. The page of a token shows what derives from it.
+                </Text>
+              )}
+            </>
+          );
+        }}
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,182 @@
+// The menu of an API key, and what ends with a key.
+
+import { Stack, Text, TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import type { Action, Schema } from "../api/client";
+import { useAll } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
+import { ApiForm, closeDialog, openDialog } from "../ui/form";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Row, Rows } from "../ui/page";
+import { Rotation } from "../ui/rotation";
+import { Time } from "../ui/time";
+import { showKey } from "./form";
+import { type ApiKey, isExpired } from "./standing";
+
+const at = ({ id }: ApiKey) => ({ params: { path: { id } } });
+const patch =
+  (key: ApiKey, body: Schema<"PatchApiKey">): Action<ApiKey> =>
+  (api) =>
+    api.PATCH("/v1/api-keys/{id}", { ...at(key), body });
+
+const DEPENDENTS_SHOWN = 10;
+
+const descendants = (id: string, all: ApiKey[]): ApiKey[] =>
+  all.filter((key) => key.created_by === id && !key.adopted).flatMap((key) => [key, ...descendants(key.id, all)]);
+
+/** Lists the keys that work only while the key `id` does. */
+export function Dependents({ id }: { id: string }) {
+  return (
+    <Loaded query={useAll("/v1/api-keys")} what="the keys that depend on it" height={22}>
+      {({ data }) => {
+        const keys = descendants(id, data);
+        return (
+          <div>
+            <Rows>
+              {keys.slice(0, DEPENDENTS_SHOWN).map((key) => (
+                <Row
+                  key={key.id}
+                  after={
+                    key.last_used_at ? (
+                      <>
+                        used <Time at={key.last_used_at} />
+                      </>
+                    ) : (
+                      "never used"
+                    )
+                  }
+                >
+                  <Name id={key.id} name={key.name} />
+                </Row>
+              ))}
+            </Rows>
+            {keys.length > DEPENDENTS_SHOWN && (
+              <Text c="dimmed">and {count(keys.length - DEPENDENTS_SHOWN, "more key")}</Text>
+            )}
+            {!keys.length && <Text c="dimmed">No other key depends on it.</Text>}
+          </div>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function Consequences({ apiKey, rest }: { apiKey: ApiKey; rest: string }) {
+  return (
+    <Stack gap="xs">
+      <Text>
+        Every node rejects the key, and the keys that depend on it.{" "}
+        {apiKey.last_used_at ? (
+          <>
+            It was last used <Time at={apiKey.last_used_at} />.
+          </>
+        ) : (
+          "It was never used."
+        )}
+      </Text>
+      <Dependents id={apiKey.id} />
+      <Text>Tokens that it has issued stay valid until they expire. {rest}</Text>
+      {useIdentity().key_id === apiKey.id && (
+        <Text fw={600}>You are signed in with this key, so your session ends too.</Text>
+      )}
+    </Stack>
+  );
+}
+
+const disable = (key: ApiKey) =>
+  confirm({
+    title: titled("Disable", key.name),
+    body: <Consequences apiKey={key} rest="You can enable it again." />,
+    label: "Disable key",
+    action: patch(key, { enabled: false }),
+    report: () => <Guarantee until="you enable the key">The key is disabled.</Guarantee>,
+  });
+
+const remove = (key: ApiKey, onDone?: () => void) =>
+  confirm({
+    title: titled("Delete", key.name),
+    body: <Consequences apiKey={key} rest="This cannot be undone." />,
+    label: "Delete key",
+    action: (api) => api.DELETE("/v1/api-keys/{id}", at(key)),
+    report: () => <Guarantee>The key is deleted.</Guarantee>,
+    onDone,
+  });
+
+const adopt = (key: ApiKey) =>
+  confirm({
+    title: titled("Adopt", key.name),
+    body: "The key moves to the organisation for good, and continues to work when the person on whom it depends leaves.",
+    label: "Adopt key",
+    isHarmless: true,
+    action: (api) => api.POST("/v1/api-keys/{id}/adopt", at(key)),
+    report: () =>
+      "The key belongs to the organisation. The person still knows its secret, so rotate it when they leave.",
+  });
+
+function RotateForm({ apiKey }: { apiKey: ApiKey }) {
+  return (
+    <Rotation<ApiKey>
+      isOwn={useIdentity().key_id === apiKey.id}
+      action={(body) => (api) => api.POST("/v1/api-keys/{id}/rotate", { ...at(apiKey), body })}
+      onDone={showKey}
+    >
+      The key gets a new secret. It keeps its permissions, and the keys that depend on it continue to work.
+    </Rotation>
+  );
+}
+
+export const rotateKey = (key: ApiKey) => openDialog(titled("Rotate", key.name), <RotateForm apiKey={key} />);
+
+function RenameForm({ apiKey }: { apiKey: ApiKey }) {
+  const form = useForm({ initialValues: { name: apiKey.name } });
+  return (
+    <ApiForm form={form} submit="Save" action={(body) => patch(apiKey, body)} onDone={closeDialog}>
+      <TextInput label="Name" required data-autofocus {...form.getInputProps("name")} />
+    </ApiForm>
+  );
+}
+
+/** Returns whether the caller can change a key, which takes all of that key's permissions. */
+export function useMayChange({ permissions }: ApiKey): boolean {
+  const held = useIdentity().permissions;
+  return held.includes("api_keys:write") && permissions.every((it) => held.includes(it));
+}
+
+export function KeyMenu({
+  apiKey: key,
+  inRow = false,
+  onDeleted,
+}: {
+  apiKey: ApiKey;
+  inRow?: boolean;
+  onDeleted?: () => void;
+}) {
+  const mayChange = useMayChange(key);
+  const mayRevive = mayChange && !isExpired(key);
+  // A key that another key has created can depend on a person too, which only the node knows.
+  const mayHavePerson = key.created_by !== null && (key.created_by.startsWith("usr_") || !inRow);
+  const mayAdopt = useCan()("everything") && !key.adopted && mayHavePerson;
+  return (
+    <ActionMenu
+      of={key.name}
+      inRow={inRow}
+      json={key}
+      read={(api) => api.GET("/v1/api-keys/{id}", at(key))}
+      items={[
+        mayChange && { label: "Rename…", onClick: () => openDialog("Rename the API key", <RenameForm apiKey={key} />) },
+        mayRevive && inRow && { label: "Rotate…", onClick: () => rotateKey(key) },
+        mayRevive && mayAdopt && { label: "Adopt…", onClick: () => adopt(key) },
+        mayRevive &&
+          !key.enabled && {
+            label: "Enable",
+            onClick: () => perform(patch(key, { enabled: true }), () => "The key is enabled."),
+          },
+        mayRevive && key.enabled && { label: "Disable…", danger: true, onClick: () => disable(key) },
+        mayChange && { label: "Delete…", danger: true, onClick: () => remove(key, onDeleted) },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,132 @@
+// The form that creates an API key, for the caller's organisation or, as an operator, for another.
+
+import { Alert, Button, Code, Select, SimpleGrid, TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import { useNavigate } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { type Permission, useIdentity } from "../api/session";
+import { showSecret } from "../ui/actions";
+import { Foreign } from "../ui/foreign";
+import { ApiForm, openDialog } from "../ui/form";
+import { count } from "../ui/format";
+import { PERMISSIONS, PermissionsField } from "./permissions";
+import type { ApiKey } from "./standing";
+
+const LIVES_DAYS = [1, 7, 30, 90, 365];
+const DAY_MS = 86_400_000;
+
+/** On whom a new key depends, by the kind of its creator. */
+const DEPENDENCE = {
+  person: "The key works while you are active and hold its permissions, unless an admin adopts it.",
+  api_key: "The key works while the key with which you are signed in does.",
+  operator_key: undefined,
+};
+
+export const createKey = () => openDialog("New API key", <KeyForm />, { size: "lg" });
+
+export const createKeyFor = ({ id, name }: Schema<"Organization">) =>
+  openDialog(
+    <>
+      New API key for <Foreign text={name} most={60} />
+    </>,
+    <KeyForm organization={id} />,
+    { size: "lg" },
+  );
+
+export function showKey({ name, key }: ApiKey) {
+  const use = (
+    <>
+      Send it as <Code>Authorization: Bearer …</Code>, or put it into <Code>AUTHRAI_KEY</Code> for the command line.
+    </>
+  );
+  showSecret(
+    <>
+      The API key <Foreign text={name} most={60} />
+    </>,
+    "API key",
+    key,
+    use,
+  );
+}
+
+/** Tells an operator what the organisation can do with the key. An admin has every permission, and no key gives more than it has. */
+function Administration({ isPossible, onAllow }: { isPossible: boolean; onAllow: () => void }) {
+  return (
+    <Alert color={isPossible ? "gray" : "yellow"} role="status">
+      {isPossible
+        ? "This key can invite people and set up single sign-on. It and every admin can also choose among the self-service plans."
+        : "This key cannot invite people or set up single sign-on. That takes a live key with every permission, also the one to choose among the self-service plans."}
+      {!isPossible && (
+        <Button display="block" mt="xs" size="xs" variant="default" onClick={onAllow}>
+          Give it every permission
+        </Button>
+      )}
+    </Alert>
+  );
+}
+
+function KeyForm({ organization }: { organization?: string }) {
+  const own = useIdentity();
+  const navigate = useNavigate();
+  const form = useForm({
+    initialValues: {
+      name: "",
+      environment: own.environment ?? "live",
+      /** The number of days, or nothing. */
+      expires_at: null as string | null,
+      permissions: (organization ? PERMISSIONS.filter((it) => it !== "billing:write") : []) as Permission[],
+    },
+    validate: { permissions: (chosen) => (chosen.length ? null : "Choose at least one permission.") },
+  });
+  return (
+    <ApiForm
+      form={form}
+      submit="Create key"
+      action={(values) => (api) => {
+        const expires_at = values.expires_at && new Date(Date.now() + Number(values.expires_at) * DAY_MS).toISOString();
+        const body = { ...values, expires_at };
+        return organization
+          ? api.POST("/v1/organizations/{id}/api-keys", { params: { path: { id: organization } }, body })
+          : api.POST("/v1/api-keys", { body });
+      }}
+      onDone={(key) => {
+        showKey(key);
+        if (!organization) void navigate({ to: "/api-keys/$id", params: { id: key.id } });
+      }}
+    >
+      <TextInput
+        label="Name"
+        required
+        placeholder="Backend in production"
+        description={DEPENDENCE[own.kind]}
+        data-autofocus
+        {...form.getInputProps("name")}
+      />
+      <SimpleGrid cols={2}>
+        <Select
+          label="Environment"
+          allowDeselect={false}
+          data={[
+            { value: "live", label: "Live", disabled: own.environment === "test" },
+            { value: "test", label: "Test" },
+          ]}
+          {...form.getInputProps("environment")}
+        />
+        <Select
+          label="Expires"
+          placeholder={own.kind === "api_key" ? "With your own key" : "Never"}
+          clearable
+          data={LIVES_DAYS.map((days) => ({ value: String(days), label: `In ${count(days, "day")}` }))}
+          {...form.getInputProps("expires_at")}
+        />
+      </SimpleGrid>
+      {organization && (
+        <Administration
+          isPossible={form.values.environment === "live" && form.values.permissions.length === PERMISSIONS.length}
+          onAllow={() => form.setValues({ environment: "live", permissions: PERMISSIONS })}
+        />
+      )}
+      <PermissionsField offered={organization ? PERMISSIONS : own.permissions} {...form.getInputProps("permissions")} />
+    </ApiForm>
+  );
+}

@@ -1,0 +1,166 @@
+// The page of an API key: whether it works, what it can do, and what it has done.
+
+import { Alert, Button } from "@mantine/core";
+import { Link, useNavigate } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { Events, History } from "../audit/events";
+import { Nothing } from "../ui/empty";
+import { Name } from "../ui/name";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { Dependents, KeyMenu, rotateKey, useMayChange } from "./actions";
+import { PermissionFacts } from "./permissions";
+import { type ApiKey, Environment, isExpired, useStanding } from "./standing";
+
+const PARENT = { title: "API keys", to: "/api-keys" } as const;
+
+export function KeyPage({ id }: { id: string }) {
+  const query = useGet("/v1/api-keys/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="API key"
+      gone="The key was deleted, or is a live key while you are in the test environment."
+    >
+      {(key) => <Key apiKey={key} />}
+    </ObjectPage>
+  );
+}
+
+function Key({ apiKey: key }: { apiKey: ApiKey }) {
+  const { key_id } = useIdentity();
+  const can = useCan();
+  const navigate = useNavigate();
+  const { stateOf, failure } = useStanding([key]);
+  const state = stateOf(key);
+  const actions = (
+    <>
+      {useMayChange(key) && !isExpired(key) && (
+        <Button variant="default" onClick={() => rotateKey(key)}>
+          Rotate…
+        </Button>
+      )}
+      <KeyMenu apiKey={key} onDeleted={() => navigate({ to: "/api-keys" })} />
+    </>
+  );
+  const aside = (
+    <>
+      <About apiKey={key} />
+      <Panel title="Permissions">
+        <PermissionFacts permissions={key.permissions} />
+      </Panel>
+    </>
+  );
+  return (
+    <Page
+      title={key.name}
+      parent={PARENT}
+      id={key.id}
+      badges={
+        <>
+          <Status status={state} />
+          <Environment of={key} />
+        </>
+      }
+      description={key_id === key.id && "You are signed in with this key."}
+      actions={actions}
+    >
+      {failure}
+      {state === "blocked" && key.created_by && (
+        <Alert color="red" role="note" title="This key does not work">
+          It depends on <Name id={key.created_by} />,{" "}
+          {key.created_by.startsWith("usr_")
+            ? "who is no longer active, or no longer holds its permissions"
+            : "which does not work any more"}
+          .
+        </Alert>
+      )}
+      {state === "suspended" && (
+        <Alert color="red" role="note" title="This key does not work">
+          The cluster was restored from a backup. An operator must lift the suspension of the key.
+        </Alert>
+      )}
+      <Columns aside={aside}>
+        {can("audit:read") && <Deeds apiKey={key} />}
+        <Panel title="Keys that depend on it">
+          <Dependents id={key.id} />
+        </Panel>
+        {/* The changes of all keys are in the live log. */}
+        {can("live") && <History id={key.id} event="api_key.*" size={5} />}
+      </Columns>
+    </Page>
+  );
+}
+
+/** A key acts in its own environment, whose log need not be the caller's. */
+function Deeds({ apiKey: { id, environment } }: { apiKey: ApiKey }) {
+  const can = useCan();
+  const isHere = can(environment);
+  const elsewhere = can("person") && <a href={`/dashboard/api-keys/${id}?env=test`}>Switch to test</a>;
+  return (
+    <Panel
+      title="What this key has done"
+      description={
+        isHere && (
+          <>
+            Apart from{" "}
+            <Link to="/audit" search={{ actor: id, event: "token.issued" }}>
+              the tokens that it has issued
+            </Link>
+            .
+          </>
+        )
+      }
+      action={
+        isHere ? (
+          <Link to="/audit" search={{ actor: id }}>
+            Audit log
+          </Link>
+        ) : (
+          elsewhere
+        )
+      }
+    >
+      {isHere ? (
+        <Events
+          filter={{ actor: id, about: id }}
+          size={10}
+          empty={<Nothing>The audit log has nothing else that this key has caused.</Nothing>}
+        />
+      ) : (
+        <Nothing>That is in the audit log of the test environment.</Nothing>
+      )}
+    </Panel>
+  );
+}
+
+function About({ apiKey: key }: { apiKey: ApiKey }) {
+  const creator = key.created_by ? <Name id={key.created_by} /> : "an operator";
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          Secret: <span className="mono">{key.key}</span>,
+          "Old secret": key.previous_key_expires_at && (
+            <>
+              Ends <Time at={key.previous_key_expires_at} />
+            </>
+          ),
+          "Last used": <Time at={key.last_used_at} />,
+          [isExpired(key) ? "Expired" : "Expires"]: <Time at={key.expires_at} />,
+          Created: (
+            <>
+              <Time at={key.created_at} /> by {creator}
+            </>
+          ),
+          "Depends on": key.adopted ? "Nobody: the organisation has adopted it" : key.created_by ? creator : "Nobody",
+        }}
+      />
+    </Panel>
+  );
+}

@@ -1,0 +1,121 @@
+// The permissions of an API key: in words, and as the field that chooses them.
+
+import { Button, Checkbox, Group, Input, Stack } from "@mantine/core";
+import type { ReactNode } from "react";
+import type { Permission } from "../api/session";
+import { count } from "../ui/format";
+import { Facts } from "../ui/page";
+
+/** The area of each permission, and what it allows there. */
+const MEANINGS: Record<Permission, [area: string, verb: string]> = {
+  "agents:read": ["Agents", "read"],
+  "agents:write": ["Agents", "change"],
+  "tokens:read": ["Tokens", "read"],
+  "tokens:issue": ["Tokens", "issue"],
+  "tokens:revoke": ["Tokens", "revoke"],
+  "approvals:read": ["Approvals", "read"],
+  "approvals:write": ["Approvals", "answer"],
+  "audit:read": ["Audit log", "read"],
+  "people:read": ["People", "read"],
+  "people:write": ["People", "change"],
+  "policies:read": ["Policies", "read"],
+  "policies:write": ["Policies", "change"],
+  "resources:read": ["Services", "read"],
+  "resources:write": ["Services", "change"],
+  "grants:read": ["Connections", "read"],
+  "grants:write": ["Connections", "end"],
+  "trusted_issuers:read": ["Trusted issuers", "read"],
+  "trusted_issuers:write": ["Trusted issuers", "change"],
+  "api_keys:read": ["API keys", "read"],
+  "api_keys:write": ["API keys", "change"],
+  "webhooks:read": ["Webhooks", "read"],
+  "webhooks:write": ["Webhooks", "change"],
+  "domains:read": ["Domains", "read"],
+  "domains:write": ["Domains", "change"],
+  "identity_providers:read": ["Identity providers", "read"],
+  "billing:read": ["Plan", "read"],
+  "billing:write": ["Plan", "change"],
+};
+
+export const PERMISSIONS = Object.keys(MEANINGS) as Permission[];
+
+const isReading = (permission: Permission) => permission.endsWith(":read");
+const verbOf = (permission: Permission) => MEANINGS[permission][1];
+
+/** Returns what `show` makes of the permissions of each area that has some. */
+function byArea<Shown>(permissions: Permission[], show: (own: Permission[]) => Shown): Record<string, Shown> {
+  const ordered = PERMISSIONS.filter((it) => permissions.includes(it));
+  const areas = ordered.map((it) => MEANINGS[it][0]);
+  return Object.fromEntries(areas.map((area) => [area, show(ordered.filter((it) => MEANINGS[it][0] === area))]));
+}
+
+const verbs = (permissions: Permission[]) => permissions.map(verbOf).join(", ");
+
+/** Sums up permissions in a few words. */
+export function summary(permissions: Permission[]): string {
+  const missing = PERMISSIONS.filter((it) => !permissions.includes(it));
+  if (!missing.length) return "Everything";
+  if (missing.join() === "billing:write") return "Everything but the plan";
+  const areas = Object.entries(byArea(permissions, verbs));
+  if (areas.length <= 2) return areas.map((area) => area.join(": ")).join(" · ") || "Nothing";
+  if (!permissions.every(isReading)) return count(permissions.length, "permission");
+  return missing.some(isReading) ? `Reads ${areas.length} areas` : "Reads everything";
+}
+
+export const PermissionFacts = ({ permissions }: { permissions: Permission[] }) => (
+  <Facts facts={byArea(permissions, (own) => <span title={own.join(" ")}>{verbs(own)}</span>)} />
+);
+
+const PRESETS: Record<string, (permission: Permission) => boolean> = {
+  "Issue tokens": (it) => it.startsWith("tokens:") || it === "agents:read",
+  "Read only": isReading,
+  Everything: () => true,
+  Nothing: () => false,
+};
+
+type Props = {
+  offered: Permission[];
+  value?: Permission[];
+  onChange: (chosen: Permission[]) => void;
+  error?: ReactNode;
+};
+
+export function PermissionsField({ offered, value = [], onChange, error }: Props) {
+  const box = (it: Permission) => (
+    <Checkbox
+      key={it}
+      miw={{ base: 64, xs: 88 }}
+      size="xs"
+      label={verbOf(it)}
+      aria-label={MEANINGS[it].join(": ")}
+      title={it}
+      checked={value.includes(it)}
+      onChange={({ target }) => onChange(target.checked ? [...value, it] : value.filter((other) => other !== it))}
+    />
+  );
+  return (
+    <Input.Wrapper
+      label="Permissions"
+      labelElement="div"
+      description="They can never be changed. Give the key only what it needs."
+      error={error}
+    >
+      <Stack gap="sm" mb="xs" role="group" aria-label="Permissions">
+        <Group gap={6}>
+          {Object.entries(PRESETS).map(([label, has]) => (
+            <Button key={label} size="xs" variant="default" onClick={() => onChange(offered.filter(has))}>
+              {label}
+            </Button>
+          ))}
+        </Group>
+        <Facts
+          facts={byArea(offered, (own) => (
+            <Group gap={8} mih={22}>
+              {own.map(box)}
+            </Group>
+          ))}
+        />
+      </Stack>
+    </Input.Wrapper>
+  );
+}

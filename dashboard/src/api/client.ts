@@ -1,0 +1,67 @@
+// The client of the public API, with types that are generated from its OpenAPI document.
+//
+// A request is an `Action`: a function of the client. So the same code sends a request and shows it as a curl command.
+
+import createClient, { type Client } from "openapi-fetch";
+import type { components, paths } from "../schema";
+import { word } from "../ui/format";
+
+export type Schema<Name extends keyof components["schemas"]> = components["schemas"][Name];
+export type Api = Client<paths>;
+export type Problem = Schema<"Problem">;
+
+/** A request to the API. */
+export type Action<Result> = (api: Api) => Promise<{ data?: Result; error?: unknown; response: Response }>;
+
+/** An error that the API has described. */
+export class ApiError extends Error {
+  constructor(readonly problem: Problem) {
+    super(problem.detail);
+  }
+}
+
+/** Returns whether the API has refused a request with this HTTP status. */
+export const hasStatus = (error: unknown, status: number) =>
+  error instanceof ApiError && error.problem.status === status;
+
+/** Returns what the API has said against single fields of a request. */
+export const objectionsOf = (error: Error | null) => (error instanceof ApiError && error.problem.errors) || [];
+
+/** The environment in which a person works in this tab. A key has its own. */
+export const environment = new URLSearchParams(location.search).get("env") === "test" ? "test" : "live";
+
+/** The node changes nothing for a session cookie without the first header, which protects from other sites. */
+export const headers = { "AuthRAI-Session": "1", "AuthRAI-Environment": environment };
+
+const options = { baseUrl: location.origin, headers };
+const api = createClient<paths>(options);
+
+/** Sends a request, and returns the body of a successful response. */
+export async function send<Result>(action: Action<Result>): Promise<Result> {
+  const { data, error, response } = await action(api).catch(() => {
+    throw new Error("The node does not answer. Check that it runs and that you are online.");
+  });
+  if (response.ok && (data !== undefined || response.status === 204)) return data as Result;
+  if (error instanceof Object && "detail" in error) throw new ApiError(error as Problem);
+  throw new Error(`The answer has the status ${response.status}, but is not that of a node. Check your proxy.`);
+}
+
+/** Returns the option of curl that sends the key which a path takes. */
+export const bearerFor = (path: string) =>
+  `-H "Authorization: Bearer $AUTHRAI_${/^\/v1\/(cluster|organizations)/.test(path) ? "OPERATOR_KEY" : "KEY"}"`;
+
+/** Returns the curl command for a request. */
+export async function asCurl(action: Action<unknown>): Promise<string> {
+  let command = "";
+  const record = async (request: Request) => {
+    const body = await request.text();
+
+    const parts = [`curl -X ${request.method} ${word(request.url)}`];
+    parts.push(bearerFor(new URL(request.url).pathname));
+    if (body) parts.push("-H 'Content-Type: application/json'", `-d ${word(body)}`);
+    command = parts.join(" \\\n  ");
+    return Response.json({});
+  };
+  await action(createClient<paths>({ ...options, fetch: record }));
+  return command;
+}

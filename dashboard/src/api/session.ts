@@ -1,0 +1,59 @@
+// The person or the key of this browser's session, and what it can do.
+
+import { createContext, use } from "react";
+import type { Schema } from "./client";
+
+export type Identity = Schema<"Identity">;
+export type Permission = Schema<"Permission">;
+
+export const Session = createContext<Identity | null>(null);
+
+export function useIdentity(): Identity {
+  const identity = use(Session);
+  if (!identity) throw new Error("only pages within a session need its caller");
+  return identity;
+}
+
+/** Every permission, and the environments in which it works. */
+export const PERMISSIONS: Record<Permission, "both" | "live"> = {
+  "agents:read": "both",
+  "agents:write": "both",
+  "tokens:issue": "both",
+  "tokens:read": "both",
+  "tokens:revoke": "both",
+  "policies:read": "both",
+  "policies:write": "both",
+  "approvals:read": "both",
+  "approvals:write": "both",
+  "audit:read": "both",
+  "api_keys:read": "both",
+  "api_keys:write": "both",
+  "webhooks:read": "both",
+  "webhooks:write": "both",
+  "domains:read": "both",
+  "domains:write": "live",
+  "billing:read": "both",
+  "billing:write": "live",
+  "resources:read": "both",
+  "resources:write": "both",
+  "trusted_issuers:read": "both",
+  "trusted_issuers:write": "both",
+  "identity_providers:read": "both",
+  "people:read": "both",
+  "people:write": "live",
+  "grants:read": "both",
+  "grants:write": "both",
+};
+
+/** What a page or an action needs: a permission, every permission, a kind of caller, or an environment. */
+export type Need = Permission | "everything" | Identity["kind"] | Schema<"Environment">;
+
+/** Returns a function that says whether the caller has what is needed. An operator also reads an audit log. */
+export function useCan(): (need: Need) => boolean {
+  const { kind, permissions, environment } = useIdentity();
+  const usable = permissions.filter((it) => environment === "live" || PERMISSIONS[it] !== "live");
+  const all: (Need | null)[] = [kind, environment, ...usable];
+  if (kind === "operator_key") all.push("audit:read");
+  if (usable.length >= Object.keys(PERMISSIONS).length) all.push("everything");
+  return (need) => all.includes(need);
+}

@@ -1,0 +1,139 @@
+// The buttons with which a reviewer answers.
+
+import { Button, SimpleGrid, Text, Textarea } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import { type RefObject, useCallback, useEffect, useRef, useState } from "react";
+import type { Action } from "../api/client";
+import { useChange } from "../api/hooks";
+import { useIdentity } from "../api/session";
+import { ApiForm, closeDialog, openDialog, orNull } from "../ui/form";
+import { Failure } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Scopes } from "../ui/status";
+import type { Approval } from "./request";
+
+/** How long a button must have stood still before it approves. */
+const STEADY_MS = 700;
+
+export const approval =
+  (id: string): Action<Approval> =>
+  (api) =>
+    api.POST("/v1/approvals/{id}/approve", { params: { path: { id } } });
+
+/**
+ * Tells whether an element has been at its place in the page for a moment. Agents move the queue with their requests, and a
+ * click that was meant for one request must never approve another.
+ */
+function useSteady(element: RefObject<HTMLElement | null>) {
+  const last = useRef({ place: "", since: 0 });
+  const [isSteady, setSteady] = useState(false);
+  const measure = useCallback(() => {
+    const { x = 0, y = 0 } = element.current?.getBoundingClientRect() ?? {};
+    const place = String([x + scrollX, y + scrollY].map((it) => Math.round(it / 8)));
+    if (place !== last.current.place) last.current = { place, since: performance.now() };
+    const steady = performance.now() - last.current.since >= STEADY_MS;
+    setSteady(steady);
+    return steady;
+  }, [element]);
+  useEffect(() => {
+    const timer = setInterval(measure, 100);
+    return () => clearInterval(timer);
+  }, [measure]);
+  return { isSteady, measure };
+}
+
+/** Returns whether the caller can deny a request, and why they cannot approve it, as far as the page can know. */
+export function useStanding({ request, approvers, asked_by, reviews, stale }: Approval) {
+  const { person, key_id, permissions } = useIdentity();
+  const me = person?.id ?? key_id ?? "";
+  const [isSubject, isReviewer] = [request.subject === me, permissions.includes("approvals:write")];
+  const obstacles: [unknown, string][] = [
+    [stale, "The agent has changed since it asked, so this request is void. It has to ask again."],
+    [approvers.subject && !isSubject, "Only the person for whom the agent acts can confirm this."],
+    [!approvers.subject && !isReviewer, "To approve, you need the permission approvals:write."],
+    [!approvers.subject && asked_by.includes(me), "You stand behind this request, so somebody else has to approve it."],
+    [reviews.some(({ by }) => by === me), "You have approved. The request waits for another reviewer."],
+    [
+      approvers.groups && !approvers.groups.some((it) => person?.groups.includes(it)),
+      "You are in none of the groups that can approve this.",
+    ],
+  ];
+  return { canDeny: isSubject || isReviewer, obstacle: obstacles.find(([applies]) => applies)?.[1] };
+}
+
+function DenialForm({ of: { id, request }, onDone }: { of: Approval; onDone: (denied: Approval) => void }) {
+  const form = useForm({ initialValues: { reason: "" } });
+  return (
+    <ApiForm
+      form={form}
+      action={({ reason }) =>
+        (api) =>
+          api.POST("/v1/approvals/{id}/deny", { params: { path: { id } }, body: { reason: orNull(reason.trim()) } })
+        }
+      submit="Deny request"
+      onDone={(denied: Approval) => {
+        closeDialog();
+        onDone(denied);
+      }}
+    >
+      <Text component="div">
+        <Name id={request.agent_id} /> gets no token with <Scopes scopes={request.scope} most={4} />. The denial stands
+        for an hour.
+      </Text>
+      <Textarea
+        label="Reason"
+        description="Optional. The audit log keeps it for good, so leave personal data out."
+        data-autofocus
+        {...form.getInputProps("reason")}
+      />
+    </ApiForm>
+  );
+}
+
+export const deny = (of: Approval, onDone: (denied: Approval) => void = () => {}) =>
+  openDialog("Deny this request?", <DenialForm of={of} onDone={onDone} />);
+
+type Props = { of: Approval; isOpen: boolean; onAnswer: (answered: Approval) => void };
+
+/** The buttons stay after the answer, and are never `disabled`. So the focus stays on them, and the card keeps its height. */
+export function Answer({ of, isOpen, onAnswer }: Props) {
+  const { canDeny, obstacle } = useStanding(of);
+  const button = useRef<HTMLButtonElement>(null);
+  const { isSteady, measure } = useSteady(button);
+  const change = useChange<Approval>();
+  const canApprove = isOpen && !obstacle && !change.isPending;
+  const off = (isOff: boolean) => (isOff ? { "aria-disabled": true, "data-disabled": true } : {});
+  return (
+    <>
+      {canDeny && (
+        <SimpleGrid cols={2} spacing="xs">
+          <Button
+            variant="default"
+            h={42}
+            aria-keyshortcuts="d"
+            {...off(!isOpen)}
+            onClick={() => isOpen && deny(of, onAnswer)}
+          >
+            Deny…
+          </Button>
+          <Button
+            ref={button}
+            h={42}
+            aria-keyshortcuts="a"
+            {...off(!canApprove)}
+            aria-disabled={!canApprove || !isSteady}
+            onClick={() => canApprove && measure() && change.mutate(approval(of.id), { onSuccess: onAnswer })}
+          >
+            Approve
+          </Button>
+        </SimpleGrid>
+      )}
+      {isOpen && obstacle && (
+        <Text c="dimmed" size="xs" role="status">
+          {obstacle}
+        </Text>
+      )}
+      {change.error && <Failure error={change.error} title="The approval has not gone through." />}
+    </>
+  );
+}

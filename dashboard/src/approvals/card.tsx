@@ -1,0 +1,129 @@
+// A request as a card: the agent's words first, then the facts, and the buttons last.
+
+import { Group, Paper, Text, Title } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import type { ReactNode } from "react";
+import { type Answer, useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { RuleLink } from "../policies/origin";
+import { Reviewers } from "../policies/sentence";
+import { Quote, visible } from "../ui/foreign";
+import { count } from "../ui/format";
+import { Name } from "../ui/name";
+import { Status, type Tone } from "../ui/status";
+import { Time } from "../ui/time";
+import "./approvals.css";
+import { type Approval, Requested } from "./request";
+
+const STATUSES: Record<Approval["status"], [string, Tone]> = {
+  pending: ["waiting", "waiting"],
+  approved: ["approved", "good"],
+  consumed: ["token issued", "good"],
+  denied: ["denied", "bad"],
+  expired: ["expired", "neutral"],
+};
+
+export function ApprovalStatus({ of: { status, stale } }: { of: Approval }) {
+  const [label, tone] =
+    stale && (status === "pending" || status === "approved") ? (["void", "neutral"] as const) : STATUSES[status];
+  return <Status status={label} tone={tone} />;
+}
+
+/** Loads the newest approvals, from which cards count the answers of today. */
+export const useRecent = () =>
+  useGet("/v1/approvals", { query: { limit: 100 } }, { enabled: useCan()("approvals:read"), extra: "today's answers" });
+
+/** Says how the same request of the same agent was answered today. If today has more than one page, these are lower bounds. */
+function record({ id, request }: Approval, { data, has_more }: Answer<"/v1/approvals">): string {
+  const midnight = new Date().setHours(0, 0, 0, 0);
+  const today = data.filter(({ created_at }) => Date.parse(created_at) >= midnight);
+  const isPartial = has_more && today.length === data.length;
+  const isAlike = (it: Approval) =>
+    it.id !== id &&
+    it.request.agent_id === request.agent_id &&
+    it.request.scope.some((one) => request.scope.includes(one));
+  const alike = today.filter(isAlike);
+  const denials = alike.filter(({ status }) => status === "denied").length;
+  const approvals = alike.filter(({ status, answered_at }) => answered_at && status !== "denied").length;
+  const what = request.scope.length === 1 ? "this scope" : "these scopes";
+  if (!denials && !approvals) return isPartial ? "" : `This agent had no other answer for ${what} today.`;
+  const answers = [approvals && count(approvals, "approval"), denials && count(denials, "denial")].filter(Boolean);
+  return `This agent had ${isPartial ? "at least " : ""}${answers.join(" and ")} for ${what} today.`;
+}
+
+type Props = {
+  approval: Approval;
+  /** Whether it is known to have left the queue, although `approval` is from before. */
+  hasLeft?: boolean;
+  recent: ReturnType<typeof useRecent>;
+  menu?: ReactNode;
+  children?: ReactNode;
+};
+
+export function Card({ approval, hasLeft = false, recent, menu, children }: Props) {
+  const { id, status, agent, request, policy_id, rule, approvers, reviews, created_at, expires_at } = approval;
+  const isOpen = status === "pending" && !hasLeft;
+  const isUsual = !approvers.subject && !approvers.groups && (approvers.count ?? 1) === 1;
+  const offer = request.single_use ? "You allow exactly this, once" : "You allow this";
+  const title = isOpen
+    ? `Approve this ${request.authorization_details ? "action" : "request"}?`
+    : status === "pending"
+      ? "No longer waiting"
+      : "Request";
+  return (
+    <Paper
+      component="article"
+      className="panel approval"
+      data-open={isOpen || undefined}
+      tabIndex={-1}
+      aria-label={`Request of ${visible(agent?.name ?? request.agent_id)}`}
+    >
+      <Group justify="space-between" gap="xs" wrap="nowrap" className="dimmed" h={24}>
+        <Link className="quiet" to="/approvals/$id" params={{ id }}>
+          <span>
+            Asked <Time at={created_at} />
+          </span>
+        </Link>
+        <Group gap={6} wrap="nowrap">
+          {isOpen && (
+            <span>
+              expires <Time at={expires_at} />
+            </span>
+          )}
+          <span role="status">{status !== "pending" && <ApprovalStatus of={approval} />}</span>
+          {menu}
+        </Group>
+      </Group>
+      <div>
+        <Title order={2} fz="xl" mb={2}>
+          {title}
+        </Title>
+        <Name id={request.agent_id} name={agent?.name} /> {isOpen ? "asks" : "asked"} for a token
+        {request.subject && (
+          <>
+            , on behalf of <Name id={request.subject} name={request.subject_name} />
+          </>
+        )}
+        .
+      </div>
+      {request.intent && <Quote text={request.intent} />}
+      <Requested request={request} title={isOpen ? offer : "What it asked for"} />
+      <Text c="dimmed" component="div" className="grounds">
+        Required by <RuleLink id={policy_id} rule={rule} />.{" "}
+        {!isUsual && (
+          <>
+            It needs <Reviewers approvers={approvers} />.{" "}
+          </>
+        )}
+        {!isUsual &&
+          reviews.map(({ by, name }) => (
+            <span key={by}>
+              <Name id={by} name={name} /> has approved.{" "}
+            </span>
+          ))}
+        {(status === "pending" || children) && recent.isSuccess && record(approval, recent.data)}
+      </Text>
+      {children}
+    </Paper>
+  );
+}

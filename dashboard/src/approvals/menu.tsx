@@ -1,0 +1,29 @@
+// The menu of an approval.
+
+import { ActionMenu } from "../ui/actions";
+import { copy } from "../ui/copy";
+import { copyAsCurl, tell } from "../ui/form";
+import { approval, deny, useStanding } from "./answer";
+import type { Approval } from "./request";
+
+export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: boolean }) {
+  const { id, status, agent, approval_url } = of;
+  const { canDeny } = useStanding(of);
+  const items = [
+    status === "pending" && {
+      label: "Copy the link for a reviewer",
+      onClick: async () => (await copy(approval_url)) && tell("The link is copied."),
+    },
+    status === "pending" && { label: "Copy approving as curl", onClick: () => copyAsCurl(approval(id)) },
+    status === "approved" && canDeny && { label: "Withdraw the approval…", danger: true, onClick: () => deny(of) },
+  ];
+  return (
+    <ActionMenu
+      of={`the request of ${agent?.name ?? id}`}
+      inRow={inRow}
+      items={items}
+      json={of}
+      read={(api) => api.GET("/v1/approvals/{id}", { params: { path: { id } } })}
+    />
+  );
+}

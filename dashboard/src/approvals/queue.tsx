@@ -1,0 +1,130 @@
+// The waiting requests, oldest first. While somebody works in the queue, no card leaves it and new ones join at its end.
+
+import { Button, Group, Kbd, Text } from "@mantine/core";
+import { IconCircleCheck } from "@tabler/icons-react";
+import { Link } from "@tanstack/react-router";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { EVERY } from "../api/hooks";
+import { useCan } from "../api/session";
+import { curl, Empty } from "../ui/empty";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Answer } from "./answer";
+import { Card, useRecent } from "./card";
+import { ApprovalMenu } from "./menu";
+import type { Approval } from "./request";
+import { useOldest } from "./waiting";
+
+const CARDS_MAX = 24;
+
+export function Queue() {
+  const waiting = useOldest(CARDS_MAX, EVERY.live);
+  return (
+    <Loaded query={waiting} what="the waiting requests" height={320}>
+      {({ data, total }) => <Cards waiting={data} total={total} loadedAt={waiting.dataUpdatedAt} />}
+    </Loaded>
+  );
+}
+
+/** Moves between cards with `j` and `k`, and presses the button of the focused card that names the key as its shortcut. */
+function onKey({ key, target, currentTarget, repeat, ctrlKey, metaKey, altKey }: KeyboardEvent<HTMLElement>) {
+  const cards = [...currentTarget.querySelectorAll("article")];
+  const at = cards.findIndex((card) => card.contains(target as Node));
+  if (at < 0 || ctrlKey || metaKey || altKey) return;
+  if (key === "j" || key === "k") cards[at + (key === "j" ? 1 : -1)]?.focus();
+  // The dialog that a key opens must not receive that key as text.
+  else if (/^[ad]$/.test(key) && !repeat)
+    setTimeout(() => cards[at]?.querySelector<HTMLElement>(`[aria-keyshortcuts=${key}]`)?.click());
+}
+
+function Cards({ waiting, total, loadedAt }: { waiting: Approval[]; total: number; loadedAt: number }) {
+  const place = useRef<HTMLElement>(null);
+  const recent = useRecent();
+  const [shown, setShown] = useState(waiting);
+  const canAnswer = useCan()("approvals:write");
+  const current = (id: string) => waiting.find((it) => it.id === id);
+
+  // biome-ignore lint/correctness/useExhaustiveDependencies: an answer with the same requests also lets cards leave.
+  useEffect(() => {
+    const isInUse =
+      place.current?.matches(":hover, :focus-within") || document.querySelector("[role=dialog], [role=menu]");
+    setShown((old) => {
+      // An answer that was loaded before the user's own must not undo it.
+      const kept = old.flatMap((it) =>
+        current(it.id) || isInUse ? [it.status === "pending" ? (current(it.id) ?? it) : it] : [],
+      );
+      return [...kept, ...waiting.filter(({ id }) => !old.some((it) => it.id === id))];
+    });
+  }, [waiting, loadedAt]);
+
+  const onAnswer = (answered: Approval) => setShown((old) => old.map((it) => (it.id === answered.id ? answered : it)));
+  const clear = () => {
+    setShown(waiting);
+    place.current?.focus();
+  };
+  const isOpen = ({ id, status }: Approval) => status === "pending" && current(id) !== undefined;
+  return (
+    <section ref={place} aria-label="Waiting requests" tabIndex={-1} className="queue" onKeyDown={onKey}>
+      {shown.length === 0 ? (
+        <NothingWaits />
+      ) : (
+        <>
+          <Group justify="space-between" h={30} mb="xs" wrap="nowrap">
+            <Text c="dimmed" role="status">
+              {count(total, "request waits", "requests wait")}
+              {total > waiting.length && `; here are the oldest ${waiting.length}`}.
+            </Text>
+            {shown.every(isOpen) ? (
+              canAnswer && (
+                <Text c="dimmed" size="xs" visibleFrom="md">
+                  In a card, <Kbd>j</Kbd> and <Kbd>k</Kbd> move, <Kbd>a</Kbd> approves, <Kbd>d</Kbd> denies
+                </Text>
+              )
+            ) : (
+              <Button variant="default" size="xs" flex="none" onClick={clear}>
+                Hide answered
+              </Button>
+            )}
+          </Group>
+          <div className="cards">
+            {shown.map((it) => (
+              <Card
+                key={it.id}
+                approval={it}
+                hasLeft={!isOpen(it)}
+                recent={recent}
+                menu={<ApprovalMenu of={it} inRow />}
+              >
+                <Answer of={it} isOpen={isOpen(it)} onAnswer={onAnswer} />
+              </Card>
+            ))}
+          </div>
+        </>
+      )}
+    </section>
+  );
+}
+
+function NothingWaits() {
+  const canWrite = useCan()("policies:write");
+  const policy = { name: "Payments", rules: [{ effect: "require_approval", scopes: ["payments.*"] }] };
+  const action = canWrite && (
+    <Button
+      variant="default"
+      renderRoot={(props) => <Link {...props} to="/policies/new" search={{ template: "approval" }} />}
+    >
+      Require an approval
+    </Button>
+  );
+  return (
+    <Empty
+      icon={IconCircleCheck}
+      title="Nothing waits for an answer"
+      action={action}
+      snippet={canWrite ? curl("/v1/policies", policy) : undefined}
+    >
+      If a policy requires an approval, the agent gets its token only after a person has seen the request. New requests
+      appear here by themselves.
+    </Empty>
+  );
+}

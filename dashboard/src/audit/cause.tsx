@@ -1,0 +1,132 @@
+// Why a request was denied or held, and the rule that decided, as it was at that time.
+
+import { Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
+import { hasStatus, type Schema } from "../api/client";
+import { get } from "../api/hooks";
+import { useCan } from "../api/session";
+import { textOf } from "../policies/draft";
+import { RuleLink } from "../policies/origin";
+import { type Effect, type Policy, type Rule, ruleName } from "../policies/rules";
+import { RuleLine } from "../policies/sentence";
+import { duration } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Panel } from "../ui/page";
+import { changesOf } from "./changes";
+import type { Log } from "./log";
+import type { AuditEvent } from "./sentence";
+
+type Stopped = Schema<"TokenDeniedEvent"> | Schema<"ApprovalRequestedEvent">;
+
+/** The rules after an event, or before it, if it says so. */
+function rulesAt(event: AuditEvent, side: "from" | "to") {
+  return (changesOf(event)?.rules?.[side] ?? (event.data as { rules?: Rule[] }).rules) as Rule[] | undefined;
+}
+
+/**
+ * Finds the rules of a policy at the event `seq`: in the last change before it or, if that is pruned, in the first one after
+ * it. If no change follows, they are the present ones. `now` is `null` for a deleted policy.
+ */
+async function rulesOf(id: string, seq: number, log: Log, canRead: boolean) {
+  const deleted = (error: unknown) => (hasStatus(error, 404) ? null : Promise.reject(error));
+  const now = canRead ? await get("/v1/policies/{id}", { path: { id } }).catch(deleted) : undefined;
+  const query = {
+    ...log,
+    about: id,
+    event: "policy.created,policy.updated,policy.deleted",
+    starting_after: String(seq),
+    limit: 20,
+  };
+  const before = await get("/v1/audit", { query: { ...query, order: "desc" } });
+  const { name } = (before.data[0]?.data ?? {}) as { name?: string };
+  const earlier = before.data.map((it) => rulesAt(it, "to")).find(Boolean);
+  if (earlier) return { past: earlier, now, oldName: name };
+  const after = await get("/v1/audit", { query });
+  const later = after.data.map((it) => rulesAt(it, "from")).find(Boolean);
+  return { past: later ?? (after.has_more ? undefined : now?.rules), now, oldName: name };
+}
+
+/** What a rule of each effect has done, if the event is a denial by policy. */
+const DENIALS: Record<Effect, string> = {
+  deny: "denied this request.",
+  allow: "decided this request.",
+  throttle: "denied this request, because more throttles applied to it than one request can have.",
+  require_approval:
+    "requires an approval that this request could not get: nobody could have confirmed it, or other rules require a different one.",
+};
+
+function verdictOf(event: Stopped, rule: Rule | undefined): string {
+  if (event.event === "approval.requested") return "held this request for an approval.";
+  const wait = event.data.retry_after;
+  return wait === undefined
+    ? DENIALS[rule?.effect ?? "deny"]
+    : `had reached its limit. The agent could ask again after ${duration(wait)}.`;
+}
+
+/** Says how the rule of that time, `old`, relates to the `present` one at its place, and to its policy as it is `now`. */
+function remarkOn(old: Rule | undefined, present: Rule | undefined, now: Policy | null | undefined): string {
+  if (!old)
+    return present
+      ? "This is the rule as it is now. The log cannot tell what it was at that time."
+      : "The log no longer has this rule.";
+  const then = "This is the rule as it was at that time.";
+  if (now === undefined) return then;
+  if (now === null) return `${then} The policy has been deleted since.`;
+  if (!now.rules.some((it) => textOf(it) === textOf(old))) return `${then} It has been changed since.`;
+  return `${then} ${now.is_active ? "It still applies." : "The policy is turned off now."}`;
+}
+
+function DecidingRule({ event, policy, index, log }: { event: Stopped; policy: string; index: number; log: Log }) {
+  const canRead = useCan()("policies:read");
+  const rules = useQuery({
+    queryKey: ["rules at", policy, event.seq, log],
+    queryFn: () => rulesOf(policy, event.seq, log, canRead),
+  });
+  return (
+    <Loaded query={rules} what="the rule">
+      {({ past, now, oldName }) => {
+        const [old, present] = [past?.[index], now?.rules[index]];
+        const rule = old ?? present;
+        return (
+          <Stack gap="xs">
+            <div>
+              The {ruleName(index)} of <RuleLink id={policy} name={now?.name ?? oldName} rule={index} />{" "}
+              {verdictOf(event, old)}
+            </div>
+            {rule && (
+              <div className="quote">
+                <RuleLine rule={rule} />
+              </div>
+            )}
+            <Text c="dimmed" size="xs">
+              {remarkOn(old, present, now)}
+            </Text>
+          </Stack>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+export function Cause({ event, log }: { event: Stopped; log: Log }) {
+  const { agent_id, policy_id, data } = event;
+  const search = { agent_id, scope: data.scope.join(" "), target_service: data.target_service, ttl: String(data.ttl) };
+  const retry = useCan()("policies:read") && (
+    <Link to="/policies/try" search={search}>
+      Try a similar request
+    </Link>
+  );
+  return (
+    <Panel title={event.event === "token.denied" ? "Why it was denied" : "Why it needed an approval"} action={retry}>
+      {policy_id && data.rule !== null ? (
+        <DecidingRule event={event} policy={policy_id} index={data.rule} log={log} />
+      ) : (
+        <Text>
+          No rule allowed this request, and it needed one: either the environment denied by default, or the agent asked
+          for itself and had no allowed scopes.
+        </Text>
+      )}
+    </Panel>
+  );
+}

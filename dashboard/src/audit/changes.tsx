@@ -1,0 +1,84 @@
+// The old and the new values of what has changed.
+
+import { Stack } from "@mantine/core";
+import type { ReactNode } from "react";
+import { textOf } from "../policies/draft";
+import type { Rule } from "../policies/rules";
+import { RuleLine } from "../policies/sentence";
+import { count } from "../ui/format";
+import "./audit.css";
+import type { AuditEvent } from "./sentence";
+import { labelOf, Value } from "./values";
+
+/** The values by field. A secret or personal field has neither. */
+export type FieldChanges = Record<string, { from?: unknown; to?: unknown }>;
+
+export const changesOf = ({ data }: AuditEvent) => (data as { changes?: FieldChanges }).changes;
+
+function Side({ is, children }: { is: "Before" | "After"; children: ReactNode }) {
+  return (
+    <div data-tone={is === "Before" ? "bad" : "good"}>
+      <dt>{is}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
+/** Shows the rules that only one side has. If both have the same ones, their order has changed, so it shows all. */
+function RuleChanges({ from, to }: { from: Rule[]; to: Rule[] }) {
+  const only = (own: Rule[], other: Rule[]) => {
+    const others = new Set(other.map(textOf));
+    return own.filter((rule) => !others.has(textOf(rule)));
+  };
+  const [removed, added] = [only(from, to), only(to, from)];
+  const isReordered = !removed.length && !added.length;
+  const kept = isReordered ? 0 : to.length - added.length;
+  const side = (rules: Rule[]) => (
+    <Stack gap={4}>
+      {[...rules.entries()].map(([index, rule]) => (
+        <RuleLine key={index} rule={rule} />
+      ))}
+      {kept > 0 && (
+        <span className="dimmed">
+          {rules.length ? "and" : "only"} {count(kept, "rule")} that did not change
+        </span>
+      )}
+    </Stack>
+  );
+  return (
+    <>
+      <Side is="Before">{side(isReordered ? from : removed)}</Side>
+      <Side is="After">{side(isReordered ? to : added)}</Side>
+    </>
+  );
+}
+
+export function Changes({ changes }: { changes: FieldChanges }) {
+  return (
+    <Stack gap="xs">
+      {Object.entries(changes).map(([field, values]) => (
+        <figure key={field} className="change">
+          <figcaption>{labelOf(field)}</figcaption>
+          {"to" in values || "from" in values ? (
+            <dl>
+              {field === "rules" ? (
+                <RuleChanges from={values.from as Rule[]} to={values.to as Rule[]} />
+              ) : (
+                <>
+                  <Side is="Before">
+                    <Value field={field} value={values.from} />
+                  </Side>
+                  <Side is="After">
+                    <Value field={field} value={values.to} />
+                  </Side>
+                </>
+              )}
+            </dl>
+          ) : (
+            <p>It has changed. The log keeps no secrets and no personal data, so it lacks the values.</p>
+          )}
+        </figure>
+      ))}
+    </Stack>
+  );
+}

@@ -1,0 +1,126 @@
+// Checks the hashes of an export in JSON or JSON Lines, with the verdicts of `authrai audit verify`. Both run on the
+// vectors in tests/vectors/audit.
+//
+// The hash of an event is the SHA-256 of the 32 bytes of `prev_hash`, followed by the event's RFC 8785 form without `hash`
+// and `prev_hash`.
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+
+export type Row = { seq: number; text: string; prevHash: string; hash: string };
+
+export const DEFECTS = {
+  NotAnExport: "this is not an export in JSON or JSON Lines. For CSV, use authrai audit verify",
+  Damaged: "it is damaged",
+  Truncated: "the file ends in the middle of it",
+  HashMismatch: "its content was changed, so it does not match its hash",
+  PrevHashMismatch: "its hash of the event before was changed",
+  NotLinked: "it does not continue the row before, so one of the two was replaced",
+  Missing: "events before it are missing or in another place, as in every export with filters",
+  Repeated: "it is repeated, or too late in the file",
+};
+
+export class Bad extends Error {
+  constructor(readonly defect: keyof typeof DEFECTS) {
+    super(DEFECTS[defect]);
+  }
+}
+
+const HASH = /^[0-9a-f]{64}$/;
+export const START = "0".repeat(64);
+
+/** Returns the RFC 8785 form. JavaScript sorts and formats as the RFC requires, but accepts more. */
+function canonical(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
+  if (typeof value === "number" && !Number.isFinite(value)) throw new Bad("Damaged");
+  if (typeof value === "string" && /\p{Surrogate}/u.test(value)) throw new Bad("Damaged");
+  if (value === null || typeof value !== "object") return JSON.stringify(value);
+  const members = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return `{${members.map(([name, member]) => `${canonical(name)}:${canonical(member)}`).join(",")}}`;
+}
+
+const hashOf = (previous: string, text: string) =>
+  bytesToHex(sha256(concatBytes(hexToBytes(previous), utf8ToBytes(text))));
+
+export const matchesItsHash = ({ prevHash, text, hash }: Row) => HASH.test(prevHash) && hashOf(prevHash, text) === hash;
+
+/** Yields the bytes of each object of an array, or of JSON Lines. */
+function* objects(file: Uint8Array): Generator<Uint8Array> {
+  let at = 0;
+  const next = () => String.fromCharCode(file[at] ?? 0);
+  /** Skips white space, and returns the character after it, or nothing at the end of the file. */
+  const peek = () => {
+    while (" \t\r\n".includes(next())) at++;
+    return at < file.length ? next() : "";
+  };
+  const object = () => {
+    if (peek() !== "{") throw new Bad(peek() ? "Damaged" : "Truncated");
+    const start = at;
+    for (let depth = 0, inString = false; at === start || depth > 0; at++) {
+      if (at >= file.length) throw new Bad("Truncated");
+      const character = next();
+      if (character === '"') inString = !inString;
+      else if (inString) at += Number(character === "\\");
+      else depth += Number(character === "{") - Number(character === "}");
+    }
+    return file.subarray(start, at);
+  };
+  if (peek() === "{") {
+    while (peek()) yield object();
+    return;
+  }
+  if (peek() !== "[") throw new Bad("NotAnExport");
+  at++;
+  if (!["", "{", "]"].includes(peek())) throw new Bad("NotAnExport");
+  for (let more = peek() !== "]"; more; ) {
+    yield object();
+    more = peek() === ",";
+    if (more) at++;
+    else if (peek() !== "]") throw new Bad(peek() ? "Damaged" : "Truncated");
+  }
+  at++;
+  if (peek()) throw new Bad("Damaged");
+}
+
+/** Returns the number of members of all objects in a JSON text. */
+const memberCount = (text: string) => text.replace(/"(?:[^"\\]|\\.)*"/g, "").split(":").length - 1;
+
+/** Separates an event from its hashes, which it does not check. */
+export function readRow(bytes: Uint8Array, isFirst = false): Row {
+  const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  const parsed = JSON.parse(text);
+  // Of two members with one name, JSON.parse keeps the last, and another reader can show the first.
+  if (memberCount(text) !== memberCount(canonical(parsed))) throw new Bad("Damaged");
+  const { hash, prev_hash: prevHash, ...event } = parsed;
+  if (isFirst && hash === undefined && prevHash === undefined) throw new Bad("NotAnExport");
+  const optional = [event.agent_id, event.token_id, event.policy_id].map((id) => id ?? "");
+  const texts = [hash, prevHash, event.id, event.event, event.at, event.actor?.type, event.actor?.id, event.request_id];
+  const hasTexts = [...texts, ...optional].every((field) => typeof field === "string");
+  if (!hasTexts || !Number.isSafeInteger(event.seq) || event.seq < 0) throw new Bad("Damaged");
+  return { seq: event.seq, text: canonical(event), prevHash, hash };
+}
+
+/** Checks that `row` has the number `expected`, and follows the event with the hash `last`. */
+function checkRow(row: Row, expected: number, last: string) {
+  const followsLast = HASH.test(last) && hashOf(last, row.text) === row.hash;
+  if (followsLast && row.prevHash !== last) throw new Bad("PrevHashMismatch");
+  if (!followsLast && !matchesItsHash(row)) throw new Bad("HashMismatch");
+  if (row.seq !== expected) throw new Bad(row.seq > expected ? "Missing" : "Repeated");
+  if (!followsLast) throw new Bad("NotLinked");
+}
+
+/** Yields each row that continues the chain, which can begin at any event. At the first that does not, it throws `Bad`. */
+export function* chain(file: Uint8Array): Generator<Row> {
+  let last: Pick<Row, "seq" | "hash"> | undefined;
+  try {
+    for (const bytes of objects(file)) {
+      const row = readRow(bytes, !last);
+      last ??= row.seq > 1 ? { seq: row.seq - 1, hash: row.prevHash } : { seq: 0, hash: START };
+      checkRow(row, last.seq + 1, last.hash);
+      last = row;
+      yield row;
+    }
+  } catch (error) {
+    throw error instanceof Bad ? error : new Bad("Damaged");
+  }
+}

@@ -1,0 +1,71 @@
+// Checks a receipt, a checkpoint or an export, and reports exactly what that has shown and what it has not.
+//
+// What the reader has not brought comes from the node. It is verified like everything else, except for the keys and the
+// name of the log, of which the report then says where they came from.
+
+import { count, number } from "../../ui/format";
+import { type Case, type Evidence, type Node, ofThisLog, proved, type Report, signedBy } from "./case";
+import { checkExport } from "./export";
+import { demand, eventOf, hashFrom, openCheckpoint, Refuted, readKeys } from "./signed";
+import { isConsistent } from "./tree";
+
+function checkReceipt(receipt: string, shown: object | undefined, it: Case) {
+  const { event, checkpoint } = proved(receipt, it);
+  const isShown = !shown || eventOf(new TextEncoder().encode(JSON.stringify(shown))).text === event.text;
+  demand(isShown, "The receipt proves another event than the one on this page.");
+  it.report.title = `Event ${number(event.seq)} is proved.`;
+  it.report.event = shown ? undefined : event.text;
+  it.report.checked.push(
+    `The event ${shown ? "on this page is that of the receipt, and " : ""}matches its hash.`,
+    `The proof leads from that hash, at place ${number(event.seq)}, to the root of the receipt's checkpoint.`,
+    signedBy("that", checkpoint),
+  );
+  it.report.unchecked.push("Any other event of the log.");
+}
+
+async function checkCheckpoint(note: string, it: Case) {
+  const own = ofThisLog(openCheckpoint(note, it.keys), it);
+  it.report.checked.push(signedBy("your", own));
+  const now = ofThisLog(openCheckpoint(await it.node.checkpoint(), it.keys), it);
+  it.report.checked.push(signedBy("the node's present", now));
+  demand(own.size <= now.size, `The log has lost events: it now has only ${number(now.size)}.`);
+  const proof = (await it.node.consistency(own.size, now.size)).map((hash) =>
+    hashFrom(hash, "A line of the node's proof"),
+  );
+  demand(isConsistent(own, now, proof), "The log was rewritten: it does not begin with the events of your checkpoint.");
+  it.report.title = `The log still begins with the ${count(own.size, "event")} of your checkpoint.`;
+  it.report.checked.push("The node's proof leads from the root of your checkpoint to the present one.");
+  it.report.unchecked.push("That the nodes can still show these events. An export shows that.");
+}
+
+/** Checks the export if there is one, and else the receipt or the checkpoint. It throws if it cannot make the check. */
+export async function check(evidence: Evidence, node: Node, signal?: AbortSignal): Promise<Report> {
+  const report: Report = { tone: "good", title: "", checked: [], unchecked: [] };
+  const keys = readKeys(evidence.keys ?? (await node.keys()));
+  const origin = evidence.origin ?? (await node.checkpoint()).split("\n")[0] ?? "";
+  const it = { keys, origin, node, report, signal };
+  try {
+    if (evidence.events) await checkExport(evidence.events, evidence, it);
+    else if (evidence.receipt !== undefined) checkReceipt(evidence.receipt, evidence.shown, it);
+    else await checkCheckpoint(evidence.checkpoint ?? "", it);
+  } catch (error) {
+    if (!(error instanceof Refuted)) throw error;
+    const source = evidence.keys ? "The log keys are yours." : "The log keys came from this node.";
+    return { tone: "bad", title: error.message, checked: report.checked, unchecked: [`Everything else. ${source}`] };
+  }
+  if (!evidence.events && evidence.receipt !== undefined && evidence.checkpoint !== undefined)
+    report.unchecked.push("Your checkpoint. Check it alone.");
+  if (evidence.keys) report.checked.push("The log key is one that you have given.");
+  else
+    report.unchecked.push(
+      "Whose key that is. It came from this node just now, so it shows nothing about the operator. Use a key that you have saved.",
+    );
+  if (!evidence.origin) report.unchecked.push("That this is the name of your log. This node says so.");
+  return {
+    ...report,
+    unchecked: [
+      ...report.unchecked,
+      "That the events are true, or their times. The cluster has only committed itself to them.",
+    ],
+  };
+}

@@ -1,0 +1,130 @@
+// Checks an export: its chain of hashes, and how far a signature covers it.
+
+import { number } from "../../ui/format";
+import { type Case, type Evidence, ofThisLog, proved, signedBy } from "./case";
+import { Bad, chain, type Row } from "./chain";
+import { type Checkpoint, demand, openCheckpoint, Refuted } from "./signed";
+import { type Hash, isSame, leaf, push, rootOf } from "./tree";
+
+/** The rows between two pauses, in which the page stays usable. */
+const ROWS_PER_TURN = 500;
+
+const span = (first: number, last: number) =>
+  first === last ? `event ${number(first)}` : `events ${number(first)} to ${number(last)}`;
+
+/** Reads an export to its end, and returns its first and its last row. */
+async function readExport(file: Uint8Array, visit: (row: Row, isFirst: boolean) => unknown, signal?: AbortSignal) {
+  let [first, last, rows]: [Row | undefined, Row | undefined, number] = [undefined, undefined, 0];
+  try {
+    for (const row of chain(file)) {
+      await visit(row, !first);
+      [first, last, rows] = [first ?? row, row, rows + 1];
+      if (rows % ROWS_PER_TURN === 0) await new Promise((resolve) => setTimeout(resolve));
+      signal?.throwIfAborted();
+    }
+  } catch (error) {
+    throw error instanceof Bad ? new Refuted(`Row ${number(rows + 1)} is not intact: ${error.message}.`) : error;
+  }
+  demand(first && last, "The file has no events.");
+  return { first, last };
+}
+
+/** Returns the edge of the tree before the first row. Its source needs no trust, because it must lead to a signed root. */
+async function edgeBefore({ seq }: Row, own: ReturnType<typeof proved> | undefined, it: Case): Promise<Hash[]> {
+  if (seq === 1) return [];
+  if (own?.event.seq === seq) return own.edge;
+  const receipt = await it.node.receipt(seq);
+  if (!receipt)
+    throw new Error(
+      `To compare the export with your checkpoint, add the receipt of its first event, number ${number(seq)}.`,
+    );
+  return proved(receipt, it).edge;
+}
+
+/** Each hash covers all rows before it. So a signed hash proves the export up to its row. */
+export async function checkExport(file: Uint8Array, evidence: Evidence, it: Case) {
+  const { report } = it;
+  const checkpoint =
+    evidence.checkpoint === undefined ? undefined : ofThisLog(openCheckpoint(evidence.checkpoint, it.keys), it);
+  const receipt = evidence.receipt === undefined ? undefined : proved(evidence.receipt, it);
+  let edge: Hash[] = [];
+  const visit = async (row: Row, isFirst: boolean) => {
+    demand(
+      row.seq !== receipt?.event.seq || row.hash === receipt.event.hash,
+      `The export has another event ${number(row.seq)} than your receipt.`,
+    );
+    if (!checkpoint || row.seq > checkpoint.size) return;
+    if (isFirst) edge = await edgeBefore(row, receipt, it);
+    push(edge, row.seq - 1, leaf(row.hash));
+  };
+  const { first, last } = await readExport(file, visit, it.signal);
+  report.checked.push(
+    `Each of the ${span(first.seq, last.seq)} matches its hash and continues the one before it, without a gap.`,
+  );
+  const end = checkpoint ? againstCheckpoint(checkpoint, edge, first, last, it) : await againstNode(last, it);
+  if (receipt && !checkpoint) {
+    const isWithin = receipt.event.seq >= first.seq && receipt.event.seq <= last.seq;
+    if (isWithin)
+      report.checked.push(
+        `Your receipt proves event ${number(receipt.event.seq)} of the export, and so those before it.`,
+      );
+    else report.unchecked.push("Your receipt: its event is not in the export.");
+  }
+  if (first.seq > 1)
+    report.unchecked.push(`The ${span(1, first.seq - 1)}, which the file lacks. They were pruned, or removed from it.`);
+  if (end.logSize > last.seq)
+    report.unchecked.push(
+      `The ${span(last.seq + 1, end.logSize)}, which the file lacks. They happened after the export, or were removed from it.`,
+    );
+  if (end.signed < last.seq)
+    report.unchecked.push(
+      `That the cluster has signed the ${span(Math.max(first.seq, end.signed + 1), last.seq)}. Anybody can compute a chain of hashes.`,
+    );
+  const isWhole = first.seq === 1 && end.signed === last.seq && end.logSize === last.seq;
+  report.tone = isWhole ? "good" : "waiting";
+  const title = end.signed
+    ? `The ${span(first.seq, end.signed)} of the export ${first.seq === end.signed ? "is" : "are"} proved`
+    : "The export is a chain, but is not proved";
+  report.title = `${title}${isWhole ? ", and none is missing" : end.logSize > last.seq || first.seq > 1 ? ", but the log has more" : ""}.`;
+}
+
+/** `signed` is the last event of the export that a signature covers, and `logSize` the number of events that the log has had. */
+type End = { signed: number; logSize: number };
+
+function againstCheckpoint(checkpoint: Checkpoint, edge: Hash[], first: Row, last: Row, it: Case): End {
+  it.report.checked.push(signedBy("your", checkpoint));
+  demand(
+    checkpoint.size <= last.seq,
+    `The export is cut off: it ends at event ${number(last.seq)}, before your checkpoint.`,
+  );
+  if (checkpoint.size < first.seq) return { signed: 0, logSize: last.seq };
+  demand(
+    isSame(rootOf(edge), checkpoint.root),
+    "The export has other events than your checkpoint: one of the two was rewritten.",
+  );
+  it.report.checked.push(`The events up to number ${number(checkpoint.size)} have the root of that checkpoint.`);
+  it.report.unchecked.push(
+    "Events after that checkpoint that the file lacks, and whether the node still has the same log.",
+  );
+  return { signed: checkpoint.size, logSize: last.seq };
+}
+
+async function againstNode(last: Row, it: Case): Promise<End> {
+  const receipt = await it.node.receipt(last.seq);
+  if (!receipt) {
+    it.report.unchecked.push(
+      `The node has no event ${number(last.seq)} to compare with. Add the checkpoint that was saved with the export.`,
+    );
+    return { signed: 0, logSize: last.seq };
+  }
+  const { event, checkpoint } = proved(receipt, it);
+  demand(
+    event.hash === last.hash,
+    "The export differs from the node's log: it belongs to another log, or one of the two was rewritten.",
+  );
+  it.report.checked.push(
+    "The node's receipt proves the last event of the file, whose hash covers all before it.",
+    signedBy("that receipt's", checkpoint),
+  );
+  return { signed: last.seq, logSize: checkpoint.size };
+}

@@ -1,0 +1,100 @@
+// Checks the reader's own files in the browser. They are sent nowhere.
+
+import { FileInput, Stack, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { IconFileUpload } from "@tabler/icons-react";
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { More } from "../../ui/fields";
+import { bytes } from "../../ui/format";
+import { Loaded } from "../../ui/loaded";
+import { Panel } from "../../ui/page";
+import type { Log } from "../log";
+import type { Evidence } from "./case";
+import { check } from "./check";
+import { nodeOf } from "./node";
+import { ReportView } from "./report";
+import { RECEIPT_LINE } from "./signed";
+
+/** The checker has the whole file in memory. */
+const FILE_MAX_BYTES = 512 * 1024 * 1024;
+
+function kindOf(start: string) {
+  if (start.startsWith(RECEIPT_LINE)) return "receipt";
+  if (/^[^\s{[,]+\r?\n\d+\r?\n/.test(start)) return "checkpoint";
+  return /^[^\s{[,+]+\+[0-9a-f]{8}\+/.test(start) ? "keys" : "events";
+}
+
+/** Sorts files by their content. */
+async function evidenceOf(files: File[], keys: string, origin: string): Promise<Evidence> {
+  const evidence: Evidence = { keys: keys || undefined, origin: origin || undefined };
+  for (const file of files) {
+    if (file.size > FILE_MAX_BYTES)
+      throw new Error(`${file.name} has more than ${bytes(FILE_MAX_BYTES)}. Use authrai audit verify.`);
+    const kind = kindOf(await file.slice(0, 1_024).text());
+    if (evidence[kind] !== undefined)
+      throw new Error(
+        `${file.name} is the second of its kind. Give at most one export, checkpoint, receipt and list of keys.`,
+      );
+    if (kind === "events") evidence.events = new Uint8Array(await file.arrayBuffer());
+    else evidence[kind] = await file.text();
+  }
+  if (!evidence.events && !evidence.receipt && !evidence.checkpoint)
+    throw new Error("Choose an export, a receipt or a checkpoint together with the keys.");
+  return evidence;
+}
+
+export function FileCheck({ log }: { log: Log }) {
+  // The number tells two choices apart, whose files can have the same names.
+  const [{ files, choice }, setChosen] = useState({ files: [] as File[], choice: 0 });
+  const [keys, setKeys] = useState("");
+  const [origin, setOrigin] = useState("");
+  const [typed] = useDebouncedValue(keys + origin, 400);
+  const report = useQuery({
+    queryKey: ["check", choice, keys, origin, log],
+    queryFn: async ({ signal }) => check(await evidenceOf(files, keys.trim(), origin.trim()), nodeOf(log), signal),
+    enabled: files.length > 0 && typed === keys + origin,
+    gcTime: 0,
+    refetchOnWindowFocus: false,
+  });
+  return (
+    <Panel
+      title="Check your files"
+      description="This browser computes the hashes and verifies the signatures. Your files do not leave it."
+    >
+      <Stack gap="md">
+        <FileInput
+          label="Files"
+          description="A receipt, a checkpoint, or an export without filters in JSON or JSON Lines. Choose an export together with its checkpoint, and anything together with your saved keys."
+          placeholder="Choose files"
+          leftSection={<IconFileUpload size={16} />}
+          multiple
+          clearable
+          clearButtonProps={{ "aria-label": "Clear" }}
+          value={files}
+          onChange={(files) => setChosen({ files, choice: choice + 1 })}
+        />
+        <More form={{ errors: {} }} fields={[]}>
+          <TextInput
+            label="A log key that you trust"
+            placeholder="NAME+ID+KEY"
+            description="Without one, the check takes the keys of this node."
+            value={keys}
+            onChange={({ target }) => setKeys(target.value)}
+          />
+          <TextInput
+            label="Name of the log"
+            description="The first line of your checkpoints. Without it, the check expects the log that you see here."
+            value={origin}
+            onChange={({ target }) => setOrigin(target.value)}
+          />
+        </More>
+        {files.length > 0 && (
+          <Loaded query={report} what="the result of the check" height={200}>
+            {(result) => <ReportView report={result} />}
+          </Loaded>
+        )}
+      </Stack>
+    </Panel>
+  );
+}

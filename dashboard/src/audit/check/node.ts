@@ -1,0 +1,19 @@
+// The node as the checker asks it.
+
+import { hasStatus } from "../../api/client";
+import { get } from "../../api/hooks";
+import { checkpointOf, type Log, logKeys, receiptOf } from "../log";
+import type { Node } from "./case";
+
+/** The statuses with which a node says that it has no such event. */
+const NO_EVENT = [404, 410, 422];
+
+export const nodeOf = (log: Log): Node => ({
+  keys: logKeys,
+  checkpoint: () => checkpointOf(log),
+  receipt: (seq) =>
+    receiptOf(log, seq).catch((error) =>
+      NO_EVENT.some((it) => hasStatus(error, it)) ? undefined : Promise.reject(error),
+    ),
+  consistency: async (from, to) => (await get("/v1/audit/consistency", { query: { ...log, from, to } })).hashes,
+});

@@ -1,0 +1,120 @@
+// Reads and verifies the signed forms of C2SP: verifier keys, checkpoints and receipts.
+
+import * as ed25519 from "@noble/ed25519";
+import { sha256, sha512 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { matchesItsHash, type Row, readRow } from "./chain";
+import { type Hash, included, isSame, leaf } from "./tree";
+
+// A browser has its own cryptography only for https and localhost.
+ed25519.hashes.sha512 = sha512;
+
+/** Why something is not proved. Any other error means that the check could not be made. */
+export class Refuted extends Error {}
+
+export function demand(condition: unknown, otherwise: string): asserts condition {
+  if (!condition) throw new Refuted(otherwise);
+}
+
+export function fromBase64(text: string, what: string): Uint8Array {
+  const decoded = /^[A-Za-z0-9+/]*={0,2}$/.test(text) && text.length % 4 === 0 ? atob(text) : undefined;
+  demand(decoded !== undefined && btoa(decoded) === text, `${what} is not in base64.`);
+  return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
+}
+
+export function hashFrom(text: string, what: string): Hash {
+  const hash = fromBase64(text, what);
+  demand(hash.length === 32, `${what} is not a hash.`);
+  return hash;
+}
+
+function decimal(text: string, what: string): number {
+  demand(/^(0|[1-9]\d*)$/.test(text) && Number.isSafeInteger(Number(text)), `${what} is not a plain number.`);
+  return Number(text);
+}
+
+/** `label` is `{name}+{id}`, which each signature names. */
+export type Key = { label: string; bytes: Uint8Array };
+
+/** Reads keys of the form `NAME+ID+KEY`, with white space between them. */
+export function readKeys(text: string): Key[] {
+  return text
+    .trim()
+    .split(/\s+/)
+    .map((line) => {
+      const [, name, id, material = ""] = line.match(/^([^+]+)\+([0-9a-f]{8})\+(.+)$/) ?? [];
+      demand(name, "A log key has the form NAME+ID+KEY.");
+      const typed = fromBase64(material, "The last part of a log key");
+      const ownId = bytesToHex(sha256(concatBytes(utf8ToBytes(`${name}\n`), typed))).slice(0, 8);
+      demand(
+        typed.length === 33 && typed[0] === 1 && ownId === id,
+        "A log key is damaged: its id does not belong to it.",
+      );
+      return { label: `${name}+${id}`, bytes: typed.subarray(1) };
+    });
+}
+
+export type Checkpoint = { origin: string; size: number; root: Hash; signer: string };
+
+/** Verifies a checkpoint: one of `keys` must have signed it, and every signature that names one of them must hold. */
+export function openCheckpoint(note: string, keys: Key[]): Checkpoint {
+  const end = note.lastIndexOf("\n\n");
+  const hasControls = [...note].some((character) => character < " " && character !== "\n");
+  demand(
+    end > 0 && note.endsWith("\n") && !hasControls,
+    "The checkpoint is damaged, for instance by other line endings.",
+  );
+  const text = note.slice(0, end + 1);
+  const signers = note
+    .slice(end + 2, -1)
+    .split("\n")
+    .flatMap((line) => {
+      const [, name, encoded = ""] = line.match(/^— (\S+) (\S+)$/) ?? [];
+      demand(name, "A signature line of the checkpoint is damaged.");
+      const bytes = fromBase64(encoded, "A signature of the checkpoint");
+      const named = keys.filter(({ label }) => label === `${name}+${bytesToHex(bytes.subarray(0, 4))}`);
+      const holds = (key: Key) =>
+        bytes.length === 68 && ed25519.verify(bytes.subarray(4), utf8ToBytes(text), key.bytes, { zip215: false });
+      demand(named.every(holds), "The checkpoint was changed: its signature does not hold.");
+      return named;
+    });
+  demand(signers[0], "None of the log keys has signed the checkpoint.");
+  const [origin = "", size = "", root = ""] = text.split("\n");
+  return {
+    origin,
+    size: decimal(size, "The size of the checkpoint"),
+    root: hashFrom(root, "The root of the checkpoint"),
+    signer: signers[0].label,
+  };
+}
+
+export const RECEIPT_LINE = "c2sp.org/tlog-proof@v1";
+
+/** Verifies a receipt. Nobody has signed the event in it, so its hash and its place are computed again. */
+export function openReceipt(receipt: string, keys: Key[]): { event: Row; checkpoint: Checkpoint; edge: Hash[] } {
+  const end = receipt.indexOf("\n\n");
+  const [first, extra = "", index = "", ...lines] = receipt.slice(0, end).split("\n");
+  demand(
+    end > 0 && first === RECEIPT_LINE && extra.startsWith("extra ") && index.startsWith("index "),
+    "The receipt is damaged.",
+  );
+  const checkpoint = openCheckpoint(receipt.slice(end + 2), keys);
+  const event = eventOf(fromBase64(extra.slice("extra ".length), "The event of the receipt"));
+  demand(matchesItsHash(event), "The event of the receipt was changed: it does not match its hash.");
+  demand(
+    decimal(index.slice("index ".length), "The index of the receipt") === event.seq - 1,
+    "The receipt has its event at another place.",
+  );
+  const path = lines.map((line) => hashFrom(line, "A line of the receipt's proof"));
+  const proved = included(leaf(event.hash), event.seq - 1, checkpoint.size, path);
+  demand(proved && isSame(proved.root, checkpoint.root), "The proof does not lead from the event to the signed root.");
+  return { event, checkpoint, edge: proved.edge };
+}
+
+export function eventOf(json: Uint8Array): Row {
+  try {
+    return readRow(json);
+  } catch {
+    throw new Refuted("The receipt contains no event.");
+  }
+}

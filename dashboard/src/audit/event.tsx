@@ -1,0 +1,121 @@
+// One event: what has happened, why, what has changed, and its place in the log.
+
+import { Button, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { RuleRows } from "../policies/sentence";
+import type { Rule } from "../policies/rules";
+import { ActionMenu } from "../ui/actions";
+import { Id } from "../ui/copy";
+import { Quote } from "../ui/foreign";
+import { number } from "../ui/format";
+import { openDialog } from "../ui/form";
+import { Name } from "../ui/name";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { exact, Time } from "../ui/time";
+import { Cause } from "./cause";
+import { Changes, changesOf } from "./changes";
+import type { Log } from "./log";
+import { Receipt } from "./receipt";
+import { Actor, type AuditEvent, EventBadge, Sentence } from "./sentence";
+import { Fields } from "./values";
+
+/** Returns the data that no other part of the page shows. */
+function detailsOf(event: AuditEvent): object {
+  const { changes: _, rules: _rules, rule: _rule, intent: _intent, ...data } = event.data as Record<string, unknown>;
+  const subject = data.subject === event.agent_id ? undefined : data.subject;
+  const reason = event.event === "token.denied" ? undefined : data.reason;
+  const { agent_id, token_id, policy_id } = event;
+  const { scope, target_service, ttl } = data;
+  return { agent_id, token_id, policy_id, scope, target_service, ttl, ...data, subject, reason };
+}
+
+export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
+  const { id, seq, at, actor, hash, request_id } = event;
+  const { intent, rules } = event.data as { intent?: string | null; rules?: Rule[] };
+  const changes = changesOf(event);
+  const details = detailsOf(event);
+  const actions = (
+    <>
+      <Button
+        variant="default"
+        onClick={() =>
+          openDialog(`Receipt of event ${number(seq)}`, <Receipt event={event} log={log} />, { size: "lg" })
+        }
+      >
+        Receipt…
+      </Button>
+      <ActionMenu
+        of="this event"
+        items={[]}
+        json={event}
+        read={(api) => api.GET("/v1/audit", { params: { query: { ...log, after_seq: seq - 1, limit: 1 } } })}
+      />
+    </>
+  );
+  const facts = {
+    When: (
+      <>
+        <Time at={at} />
+        <Text c="dimmed" size="xs">
+          {exact(at)}
+        </Text>
+      </>
+    ),
+    By: <Actor actor={actor} />,
+    Kind: (
+      <Link to="/audit" search={{ ...log, event: event.event }}>
+        {event.event}
+      </Link>
+    ),
+    Log: log.organization_id && (
+      <>
+        <Name id={log.organization_id} />, {log.environment ?? "live"}
+      </>
+    ),
+    Request: request_id && <Id id={request_id} />,
+    Hash: <Id id={hash} />,
+  };
+  const around = (
+    <Link to="/audit" search={{ ...log, to: new Date(Date.parse(at) + 1).toISOString() }}>
+      What came before
+    </Link>
+  );
+  return (
+    <Page
+      title={`Event ${number(seq)}`}
+      parent={{ title: "Audit log", to: "/audit", search: log }}
+      id={id}
+      badges={<EventBadge event={event} />}
+      actions={actions}
+    >
+      <Text size="lg" component="div">
+        <Sentence event={event} />
+      </Text>
+      <Columns
+        aside={
+          <Panel title="In the log" action={around}>
+            <Facts facts={facts} />
+          </Panel>
+        }
+      >
+        {intent && <Quote text={intent} />}
+        {(event.event === "token.denied" || event.event === "approval.requested") && <Cause event={event} log={log} />}
+        {changes && (
+          <Panel title="What has changed">
+            <Changes changes={changes} />
+          </Panel>
+        )}
+        {rules && (
+          <Panel title="Rules">
+            <RuleRows rules={rules} />
+          </Panel>
+        )}
+        {Object.values(details).some((it) => (it ?? null) !== null) && (
+          <Panel title="Details">
+            <Fields data={details} />
+          </Panel>
+        )}
+      </Columns>
+    </Page>
+  );
+}

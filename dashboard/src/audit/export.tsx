@@ -1,0 +1,100 @@
+// Saves the events that match the filters as a file, with what a later check needs.
+
+import { Alert, Button, Group, Radio, Stack, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { useState } from "react";
+import { type Action, type Schema, send } from "../api/client";
+import { download } from "../ui/download";
+import { CurlButton, copyAsCurl } from "../ui/form";
+import { bytes, number } from "../ui/format";
+import { Failure } from "../ui/loaded";
+import type { EventFilter } from "./events";
+import { type Log, receiptOf } from "./log";
+
+type Format = Schema<"ExportFormatName">;
+
+const FORMATS: Record<Format, [label: string, description: string, file: string]> = {
+  jsonl: ["JSON Lines", "One event in each line, for scripts and for checking.", "audit.jsonl"],
+  json: ["JSON", "One array of events.", "audit.json"],
+  csv: ["CSV", "For a spreadsheet.", "audit.csv"],
+  ocsf: ["OCSF", "For a SIEM.", "audit.ocsf.jsonl"],
+};
+
+export function Export({ filter, log }: { filter: EventFilter; log: Log }) {
+  const [format, setFormat] = useState<Format>("jsonl");
+  const isFiltered = Object.values(filter).some(Boolean);
+  const name = FORMATS[format][2];
+  // A link would lack the header that names the environment.
+  const action: Action<Blob> = (api) =>
+    api.GET("/v1/audit/export", { params: { query: { ...filter, ...log, format } }, parseAs: "blob" });
+  const saving = useMutation({
+    async mutationFn() {
+      let headers = new Headers();
+      const file = await send(async (api) => {
+        const answer = await action(api);
+        headers = answer.response.headers;
+        return answer;
+      });
+      const first = Number(headers.get("AuthRAI-First-Seq"));
+      const receipt = first > 1 && !isFiltered ? await receiptOf(log, first) : undefined;
+      const checkpoint = new Blob([
+        Uint8Array.from(atob(headers.get("AuthRAI-Checkpoint") ?? ""), (it) => it.charCodeAt(0)),
+      ]);
+      download(name, file);
+      return { size: file.size, first, checkpoint, receipt };
+    },
+  });
+  const choose = (chosen: string) => {
+    setFormat(chosen as Format);
+    saving.reset();
+  };
+  const saved = saving.data;
+  return (
+    <Stack gap="md">
+      <Text>
+        {isFiltered
+          ? "The file has the events that match your filters, oldest first. It has gaps, so it cannot be checked as a chain."
+          : "The file has all events that the nodes have, oldest first."}{" "}
+        For millions of events, use <code>authrai audit export</code>.
+      </Text>
+      <Radio.Group label="Format" value={format} onChange={choose}>
+        <Stack gap="xs">
+          {Object.entries(FORMATS).map(([value, [label, description]]) => (
+            <Radio key={value} value={value} label={label} description={description} disabled={saving.isPending} />
+          ))}
+        </Stack>
+      </Radio.Group>
+      {saving.error && <Failure error={saving.error} title="Nothing was saved." />}
+      {saved && (
+        <Alert color="teal" role="status" title={`${name} has ${bytes(saved.size)}.`}>
+          {saved.first > 1 && `The events before number ${number(saved.first)} are pruned. `}
+          {!isFiltered && format !== "ocsf" && (
+            <>
+              To prove later that it is complete and unchanged, keep {saved.receipt ? "these" : "this"} with it:
+              <Group gap="xs" mt="xs">
+                <Button size="xs" variant="default" onClick={() => download(`${name}.checkpoint`, saved.checkpoint)}>
+                  Signed checkpoint
+                </Button>
+                {saved.receipt && (
+                  <Button
+                    size="xs"
+                    variant="default"
+                    onClick={() => download(`${name}.tlog-proof`, saved.receipt ?? "")}
+                  >
+                    Receipt of the first event
+                  </Button>
+                )}
+              </Group>
+            </>
+          )}
+        </Alert>
+      )}
+      <Group justify="space-between">
+        <CurlButton onClick={() => copyAsCurl(action)} />
+        <Button loading={saving.isPending} onClick={() => saving.mutate()}>
+          Download
+        </Button>
+      </Group>
+    </Stack>
+  );
+}

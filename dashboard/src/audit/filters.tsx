@@ -1,0 +1,81 @@
+// The filters of the audit log, which all live in the URL.
+
+import { MultiSelect } from "@mantine/core";
+import { useSearch } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { ChoiceFilter, Filters, ObjectFilter } from "../ui/filters";
+import { useParam } from "../ui/params";
+import { eventKinds } from "./kinds";
+import { TimeFilter } from "./period";
+
+function KindFilter() {
+  const [value, setValue] = useParam("event");
+  return (
+    <MultiSelect
+      aria-label="Kinds of events"
+      placeholder={value ? undefined : "Kinds of events"}
+      flex={value ? "0 1 auto" : undefined}
+      miw={150}
+      styles={{ inputField: value ? { width: 40, minWidth: 40 } : {} }}
+      comboboxProps={{ width: 280, position: "bottom-start" }}
+      maxDropdownHeight={340}
+      searchable
+      clearable
+      nothingFoundMessage="No event has this name."
+      data={eventKinds({ ofCluster: useCan()("operator_key"), withPatterns: true })}
+      value={value?.split(",") ?? []}
+      onChange={(all) => setValue(all.join(","))}
+    />
+  );
+}
+
+/** An operator chooses among the logs. Everybody else has one. */
+export function LogFilter() {
+  const [organization] = useParam("organization_id");
+  if (!useCan()("operator_key")) return null;
+  return (
+    <>
+      <ObjectFilter param="organization_id" label="Organisation" kind="organization" />
+      {organization && <ChoiceFilter param="environment" label="Environment: live" choices={["live", "test"]} />}
+    </>
+  );
+}
+
+export function AuditFilters() {
+  const { agent_id, token_id, actor, about } = useSearch({ from: "__root__" });
+  const can = useCan();
+  // An operator can search nothing within an organisation, but must be able to remove the filter of a link.
+  const canSearch = !can("operator_key");
+  return (
+    <Filters>
+      <LogFilter />
+      <KindFilter />
+      {(can("agents:read") || agent_id) && <ObjectFilter param="agent_id" label="Agent" kind="agent" />}
+      {(canSearch || actor) && (
+        <ObjectFilter param="actor" label="Done by" kind={["person", "api_key", "agent", "identity_provider"]} />
+      )}
+      {(canSearch || about) && (
+        <ObjectFilter
+          param="about"
+          label="About"
+          kind={[
+            "policy",
+            "agent",
+            "person",
+            "token",
+            "api_key",
+            "resource",
+            "grant",
+            "approval",
+            "webhook",
+            "domain",
+            "identity_provider",
+            "trusted_issuer",
+          ]}
+        />
+      )}
+      {token_id && <ObjectFilter param="token_id" label="Token" kind="token" />}
+      <TimeFilter />
+    </Filters>
+  );
+}

@@ -1,0 +1,69 @@
+// The filter for the times of events: a usual period, or any two times.
+
+import { Button, Popover, SimpleGrid, Stack, TextInput } from "@mantine/core";
+import { IconCalendar } from "@tabler/icons-react";
+import { useNavigate, useSearch } from "@tanstack/react-router";
+import { useState } from "react";
+import type { Search } from "../ui/params";
+
+/** The length of each period in seconds. */
+const PRESETS = { "Last hour": 3_600, "Last 24 hours": 86_400, "Last 7 days": 604_800, "Any time": 0 };
+
+const isTime = (at?: string): at is string => !Number.isNaN(Date.parse(at ?? ""));
+const short = (at: string) =>
+  new Date(at).toLocaleString("en-GB", { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" });
+
+/** Returns a time as a field of the type `datetime-local` takes it. */
+const local = (at?: string) =>
+  isTime(at) ? new Date(Date.parse(at) - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16) : "";
+
+export function TimeFilter() {
+  const { from, to } = useSearch({ from: "__root__" });
+  const [isOpen, setOpen] = useState(false);
+  const navigate = useNavigate();
+  const set = (times: Search) => navigate({ to: ".", search: (old: Search) => ({ ...old, ...times }), replace: true });
+  const choose = (seconds: number) => {
+    setOpen(false);
+    void set({ from: seconds ? new Date(Date.now() - seconds * 1_000).toISOString() : undefined, to: undefined });
+  };
+  const field = (label: string, param: "from" | "to", at?: string) => (
+    <TextInput
+      type="datetime-local"
+      label={label}
+      defaultValue={local(at)}
+      onChange={({ target }) =>
+        set({ [param]: isTime(target.value) ? new Date(target.value).toISOString() : undefined })
+      }
+    />
+  );
+  const text = [isTime(from) && `From ${short(from)}`, isTime(to) && `${from ? "until" : "Until"} ${short(to)}`]
+    .filter(Boolean)
+    .join(" ");
+  return (
+    <Popover opened={isOpen} onChange={setOpen} position="bottom-start" shadow="md" trapFocus returnFocus>
+      <Popover.Target>
+        <Button
+          variant="default"
+          flex="0 1 auto"
+          leftSection={<IconCalendar size={15} />}
+          onClick={() => setOpen(!isOpen)}
+        >
+          {text || "Any time"}
+        </Button>
+      </Popover.Target>
+      <Popover.Dropdown>
+        <Stack gap="sm">
+          <SimpleGrid cols={2} spacing="xs" verticalSpacing="xs">
+            {Object.entries(PRESETS).map(([label, seconds]) => (
+              <Button key={label} variant="default" size="xs" onClick={() => choose(seconds)}>
+                {label}
+              </Button>
+            ))}
+          </SimpleGrid>
+          {field("From", "from", from)}
+          {field("Until", "to", to)}
+        </Stack>
+      </Popover.Dropdown>
+    </Popover>
+  );
+}

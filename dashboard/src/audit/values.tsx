@@ -1,0 +1,86 @@
+// The fields of an event's data, in words.
+
+import type { ReactNode } from "react";
+import { Id } from "../ui/copy";
+import { Foreign } from "../ui/foreign";
+import { duration, number, words } from "../ui/format";
+import { isId, Name, Target } from "../ui/name";
+import { Facts } from "../ui/page";
+import { Scopes } from "../ui/status";
+import { exact } from "../ui/time";
+
+/** The fields whose own names would not be understood. */
+const LABELS: Record<string, string> = {
+  act: "Chain of delegation",
+  allowed_scope: "Allowed scopes",
+  api_key_id: "API key",
+  client_auth: "Authenticated by",
+  expires_at: "Expires",
+  grant_id: "Connection",
+  grant_type: "OAuth grant",
+  jwks: "Public keys",
+  jwks_uri: "URL of the keys",
+  kid: "Signing key",
+  may_act: "Can be passed to",
+  organization_id: "Organisation",
+  parent_token_id: "Derived from",
+  request: "As requested",
+  resource_id: "Service",
+  retry_after: "Could ask again after",
+  scope: "Scopes",
+  sub: "Actor",
+  subject: "On behalf of",
+  target_service: "Service",
+  token_ttl: "Lifetime of tokens",
+  ttl: "Lifetime",
+};
+
+export function labelOf(field: string): string {
+  if (Object.hasOwn(LABELS, field)) return LABELS[field] ?? "";
+  const text = words(field.replace(/^is_|_id$|_seconds$/, "")).replace(/\b(url|uri|scim|id)(?=s?\b)/g, (it) =>
+    it.toUpperCase(),
+  );
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** The fields whose members a tenant has named. */
+const OWN_NAMES = ["metadata", "claims", "required_claims"];
+/** The fields in which a tenant's text could pass for an id or a time. */
+const FREE_TEXTS = ["name", "description", "owner", "intent", "reason", "external_subject"];
+
+function text(field: string, value: string): ReactNode {
+  if (FREE_TEXTS.includes(field)) return <Foreign text={value} most={1_000} />;
+  if (field === "target_service") return <Target target={value} />;
+  if (field === "client_auth" || field === "grant_type")
+    return <Foreign text={words(value.split(":").at(-1) ?? "").replace("api", "API")} />;
+  if (field.endsWith("_at") || field.endsWith("_until"))
+    return Number.isNaN(Date.parse(value)) ? <Foreign text={value} /> : exact(value);
+  if (/^[0-9a-f]{64}$/.test(value)) return <Id id={value} />;
+  return isId(value) ? <Name id={value} /> : <Foreign text={value} most={1_000} />;
+}
+
+export function Value({ field, value }: { field: string; value: unknown }): ReactNode {
+  const isEmpty = value instanceof Object ? !Object.keys(value).length : (value ?? "") === "";
+  if (isEmpty) return <span className="dimmed">{field === "allowed_scope" && !value ? "any" : "none"}</span>;
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (typeof value === "number") return /ttl$|_seconds$|^retry_after$/.test(field) ? duration(value) : number(value);
+  if (typeof value === "string") return text(field, value);
+  if (!Array.isArray(value)) return <Fields data={value as object} hasOwnNames={OWN_NAMES.includes(field)} />;
+  if (value.every((item) => typeof item === "string" && !isId(item))) return <Scopes scopes={value} most={200} />;
+  return [...value.entries()].map(([index, item]) => (
+    <div key={index} className="item">
+      <Value field={field} value={item} />
+    </div>
+  ));
+}
+
+/** Lists the fields that have a value, with the name first. */
+export function Fields({ data, hasOwnNames = false }: { data: object; hasOwnNames?: boolean }) {
+  const facts = Object.entries({ name: null, ...data })
+    .filter(([, value]) => value !== null && value !== undefined)
+    .map(([field, value]) => [
+      hasOwnNames ? field : labelOf(field),
+      <Value key={field} field={hasOwnNames ? "name" : field} value={value} />,
+    ]);
+  return <Facts facts={Object.fromEntries(facts)} />;
+}

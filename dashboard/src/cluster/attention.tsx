@@ -1,0 +1,136 @@
+// What is wrong with the cluster, or waits for an operator.
+
+import { Button } from "@mantine/core";
+import { IconAlertTriangle } from "@tabler/icons-react";
+import { Link } from "@tanstack/react-router";
+import { Children, type ReactNode } from "react";
+import { NeedsAttention } from "../ui/attention";
+import { count, roughly, words } from "../ui/format";
+import { Row } from "../ui/page";
+import { Time } from "../ui/time";
+import { type Cluster, confirmClock, raiseVersion } from "./actions";
+
+/** A certificate that expires or a disk that fills is named this long before. */
+const NOTICE_S = 14 * 86_400;
+
+export const CERTIFICATES = { api: "API certificate", peers: "Peer certificate" };
+
+const Item = ({ after, children }: { after?: ReactNode; children: ReactNode }) => (
+  <Row before={<IconAlertTriangle size={17} stroke={1.7} aria-hidden />} after={after}>
+    {children}
+  </Row>
+);
+
+const button = (label: string, onClick: () => void) => (
+  <Button variant="subtle" size="compact-sm" onClick={onClick}>
+    {label}
+  </Button>
+);
+
+function ofNode({
+  node: { id, not_ready, not_ready_detail, snapshot_refused, renewing, certificates, disk_forecast },
+}: Cluster) {
+  const fullIn = disk_forecast?.full_in_seconds ?? Number.POSITIVE_INFINITY;
+  const expiring = certificates.filter(({ expires_at }) => Date.parse(expires_at) < Date.now() + NOTICE_S * 1_000);
+  return [
+    not_ready && (
+      <Item key="ready" after={not_ready.startsWith("clock_") && button("Confirm the clock…", () => confirmClock(id))}>
+        <b>
+          Node {id}: {words(not_ready)}.
+        </b>{" "}
+        {not_ready_detail}
+      </Item>
+    ),
+    snapshot_refused && (
+      <Item key="snapshot">
+        <b>Node {id} cannot read its snapshot back</b>, so its log grows: {snapshot_refused}
+      </Item>
+    ),
+    renewing && (
+      <Item key="renewing">
+        <b>The store of node {id} was damaged.</b> It does not vote until it has received its data again.
+      </Item>
+    ),
+    fullIn < NOTICE_S && (
+      <Item key="disk">
+        <b>
+          The disk of node {id} is full in {roughly(fullIn)}.
+        </b>{" "}
+        Shorten the retention, or enlarge the disk.
+      </Item>
+    ),
+    ...expiring.map(({ of, expires_at }) => (
+      <Item key={of}>
+        <b>
+          {CERTIFICATES[of]} of node {id}:
+        </b>{" "}
+        its validity ends <Time at={expires_at} />.
+      </Item>
+    )),
+  ];
+}
+
+function ofMembers({ node, leader, members }: Cluster) {
+  const others = members.filter(({ id }) => id !== node.id);
+  return [
+    leader === null && (
+      <Item key="leader">
+        <b>Node {node.id} knows no leader.</b> Nothing can be changed until a majority of the voters reach each other.
+      </Item>
+    ),
+    ...others.map(
+      ({ id, not_ready }) =>
+        not_ready && (
+          <Item key={id}>
+            <b>Node {id}</b> {not_ready === "unreachable" ? "does not answer" : `is not ready: ${words(not_ready)}`}.
+          </Item>
+        ),
+    ),
+    ...node.set_back.map((id) => (
+      <Item key={`back ${id}`}>
+        <b>Node {id} has lost entries that it had acknowledged.</b> Unless it is being filled, remove it, and let a new
+        node join.
+      </Item>
+    )),
+  ];
+}
+
+function ofCluster({ audit, waiting, restored, version_available }: Cluster) {
+  const suspended = restored
+    ? restored.suspended_agents + restored.suspended_api_keys + restored.suspended_trust_anchors
+    : 0;
+  return [
+    audit.failure && (
+      <Item key="audit">
+        <b>Events cannot be archived or pruned.</b> {audit.failure}
+      </Item>
+    ),
+    waiting.length > 0 && (
+      <Item key="waiting">
+        <b>{count(waiting.length, "node waits", "nodes wait")}</b> for your admission.
+      </Item>
+    ),
+    suspended > 0 && (
+      <Item
+        key="restored"
+        after={
+          <Link to="/cluster" search={{ tab: "backup" }}>
+            Review
+          </Link>
+        }
+      >
+        <b>{count(suspended, "object is", "objects are")} suspended</b> since the cluster was restored.
+      </Item>
+    ),
+    version_available !== null && (
+      <Item key="version" after={button("Activate…", () => raiseVersion(version_available))}>
+        Every node supports <b>version {version_available}</b>, which is not active yet.
+      </Item>
+    ),
+  ];
+}
+
+export function Attention({ cluster }: { cluster: Cluster }) {
+  const rows = Children.toArray([ofNode(cluster), ofMembers(cluster), ofCluster(cluster)]);
+  return <NeedsAttention rows={rows} calm="Every node is ready, and nothing waits for you." />;
+}

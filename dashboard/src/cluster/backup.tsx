@@ -1,0 +1,123 @@
+// Making a backup, and lifting what a restore has suspended.
+
+import { Button, Stack, Text } from "@mantine/core";
+import type { Schema } from "../api/client";
+import { useChange } from "../api/hooks";
+import { confirm, titled } from "../ui/actions";
+import { Id, Snippet } from "../ui/copy";
+import { download } from "../ui/download";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { bytes, count, words } from "../ui/format";
+import { type Column, List } from "../ui/list";
+import { Failure } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Panel } from "../ui/page";
+import { Time } from "../ui/time";
+
+type Suspended = Schema<"Suspended">;
+
+const FILE = "authrai.backup";
+
+export function Backup() {
+  const saving = useChange<Blob>();
+  const save = () =>
+    saving.mutate((api) => api.GET("/v1/cluster/backup", { parseAs: "blob" }), {
+      onSuccess: (file) => download(FILE, file),
+    });
+  return (
+    <Panel
+      title="Backup"
+      description="One file with the state and the audit log. Keep a copy of the key file too, because the backup does not contain it."
+      action={
+        <Button size="xs" variant="default" loading={saving.isPending} onClick={save}>
+          Download a backup
+        </Button>
+      }
+    >
+      <Stack gap="sm">
+        {saving.error && <Failure error={saving.error} title="Nothing was saved." />}
+        {saving.data && (
+          <Text role="status">
+            {FILE} has {bytes(saving.data.size)}. The browser has not checked it:{" "}
+            <code>authrai backup verify {FILE}</code> does.
+          </Text>
+        )}
+        <Text>This command also checks the file, and suits a large cluster and a schedule.</Text>
+        <Snippet label="the command" code={`authrai backup create ${FILE} --url ${location.origin}`} />
+      </Stack>
+    </Panel>
+  );
+}
+
+const lift = (what: string, body: Schema<"LiftSuspension">) =>
+  confirm({
+    title: titled("Lift the suspension of", what),
+    body: "It works again as it did at the time of the backup. So first repeat every revocation, rotation and deletion that happened after the backup.",
+    label: "Lift",
+    action: (api) => api.POST("/v1/cluster/suspensions/lift", { body }),
+    report: (it) => `Lifted ${count(it.agents + it.api_keys + it.trust_anchors, "suspension")}.`,
+  });
+
+const liftOne = ({ kind, id, name }: Suspended) =>
+  lift(name, kind === "agent" ? { agent_id: id } : kind === "api_key" ? { api_key_id: id } : { trust_anchor_id: id });
+
+const KINDS: Partial<Record<Suspended["kind"], string>> = { api_key: "API key", resource: "service" };
+
+const COLUMNS: Column<Suspended>[] = [
+  {
+    title: "Name",
+    cell: (it) => (
+      <>
+        <Foreign text={it.name} most={80} /> <Id id={it.id} />
+      </>
+    ),
+  },
+  { title: "Kind", cell: (it) => KINDS[it.kind] ?? words(it.kind) },
+  {
+    title: "Organisation",
+    cell: (it) => (
+      <>
+        <Name id={it.organization_id} />, {it.environment}
+      </>
+    ),
+  },
+  {
+    title: "Suspension",
+    end: true,
+    cell: (it) => (
+      <Button size="compact-sm" variant="default" onClick={() => liftOne(it)}>
+        Lift…
+      </Button>
+    ),
+  },
+];
+
+export function Suspensions({ restored }: { restored: Schema<"Restored"> }) {
+  const left = restored.suspended_agents + restored.suspended_api_keys + restored.suspended_trust_anchors;
+  return (
+    <Panel
+      title="Suspended by the restore"
+      description={
+        <>
+          The cluster was restored <Time at={restored.restored_at} /> from a backup that was made{" "}
+          <Time at={restored.backup_made_at} />. It cannot know what was revoked after that.
+        </>
+      }
+      action={
+        left > 0 && (
+          <Button size="xs" variant="default" onClick={() => lift("everything", { all: true })}>
+            Lift all…
+          </Button>
+        )
+      }
+    >
+      <List
+        path="/v1/cluster/suspensions"
+        what="suspensions"
+        columns={COLUMNS}
+        empty={<Nothing>Every suspension is lifted.</Nothing>}
+      />
+    </Panel>
+  );
+}

@@ -1,0 +1,122 @@
+// The nodes that want to join the cluster, and their admission.
+
+import { Button, NumberInput, Radio, Stack, Text, TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import type { Schema } from "../api/client";
+import { ActionMenu, confirm } from "../ui/actions";
+import { Id } from "../ui/copy";
+import { Foreign } from "../ui/foreign";
+import { ApiForm, closeDialog, openDialog, tell } from "../ui/form";
+import { Panel, Row, Rows } from "../ui/page";
+import { Status } from "../ui/status";
+import type { Cluster } from "./actions";
+
+type Candidate = Schema<"ClusterAdmitted">;
+
+/** Admits a node that waits, or else one that will join later. */
+export const admitNode = (node?: Candidate) =>
+  openDialog(node ? `Admit node ${node.id}` : "Admit a node", <AdmitForm node={node} />, { size: "lg" });
+
+function AdmitForm({ node }: { node?: Candidate }) {
+  const form = useForm({
+    initialValues: {
+      node_id: node?.id ?? ("" as const),
+      fingerprint: node?.fingerprint ?? "",
+      directory: node?.directory ?? "",
+      role: node?.role ?? "voter",
+    },
+  });
+  const printed = { required: true, readOnly: node !== undefined, spellCheck: false, classNames: { input: "mono" } };
+  return (
+    <ApiForm
+      form={form}
+      submit="Admit node"
+      action={(values) => (api) =>
+        api.POST("/v1/cluster/nodes", { body: { ...values, node_id: Number(values.node_id) } })
+      }
+      onDone={({ node_id }) => {
+        closeDialog();
+        tell(`Node ${node_id} is admitted. It gets its role once it has caught up.`);
+      }}
+    >
+      <Text>
+        {node
+          ? "Compare both values with those that the node has printed"
+          : "Enter the values that the node has printed"}
+        , because another machine can ask with a certificate for the same id.
+      </Text>
+      {!node && (
+        <NumberInput
+          label="Id of the node"
+          required
+          min={1}
+          allowDecimal={false}
+          hideControls
+          {...form.getInputProps("node_id")}
+        />
+      )}
+      <TextInput label="Fingerprint of its certificate" {...printed} {...form.getInputProps("fingerprint")} />
+      <TextInput label="Id of its data directory" {...printed} {...form.getInputProps("directory")} />
+      <Radio.Group label="Role" {...form.getInputProps("role")}>
+        <Stack gap="xs">
+          <Radio value="voter" label="Voter" description="It counts for the majority, and gets the key file." />
+          <Radio value="learner" label="Learner" description="It verifies tokens, and has no vote." />
+        </Stack>
+      </Radio.Group>
+    </ApiForm>
+  );
+}
+
+const withdraw = (id: number) =>
+  confirm({
+    title: `Withdraw the admission of node ${id}?`,
+    body: "The node can no longer join. If it is already a member, it is removed for good.",
+    label: "Withdraw",
+    action: (api) => api.DELETE("/v1/cluster/nodes/{id}", { params: { path: { id } } }),
+    report: () => "The admission is withdrawn.",
+  });
+
+export function Joining({ cluster: { waiting, admitted } }: { cluster: Cluster }) {
+  if (!waiting.length && !admitted.length) return null;
+  return (
+    <Panel title="Nodes that join">
+      <Rows>
+        {waiting.map((node) => (
+          <Row
+            key={`${node.id} ${node.directory} ${node.fingerprint}`}
+            before={<Status status="waiting" />}
+            after={
+              <Button
+                size="compact-sm"
+                variant="default"
+                aria-label={`Admit node ${node.id}`}
+                onClick={() => admitNode(node)}
+              >
+                Admit…
+              </Button>
+            }
+          >
+            <b>Node {node.id}</b> at <Foreign text={node.address} most={80} /> asks to be a {node.role}, with the
+            certificate <Id id={node.fingerprint} />
+          </Row>
+        ))}
+        {admitted.map((node) => (
+          <Row
+            key={node.id}
+            before={<Status status="admitted" />}
+            after={
+              <ActionMenu
+                of={`the admission of node ${node.id}`}
+                inRow
+                json={node}
+                items={[{ label: "Withdraw…", danger: true, onClick: () => withdraw(node.id) }]}
+              />
+            }
+          >
+            <b>Node {node.id}</b> becomes a {node.role} once it has joined and caught up
+          </Row>
+        ))}
+      </Rows>
+    </Panel>
+  );
+}

@@ -1,0 +1,102 @@
+// The keys of operators.
+
+import { Button, TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import { Link } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { useIdentity } from "../api/session";
+import { ActionMenu, confirm, Guarantee, showSecret, titled } from "../ui/actions";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { ApiForm, openDialog } from "../ui/form";
+import { type Column, List } from "../ui/list";
+import { Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+type OperatorKey = Schema<"OperatorKey">;
+
+function CreateForm() {
+  const form = useForm({ initialValues: { name: "" } });
+  return (
+    <ApiForm
+      form={form}
+      submit="Create key"
+      action={(body) => (api) => api.POST("/v1/cluster/operator-keys", { body })}
+      onDone={({ key }) =>
+        showSecret(
+          "The new operator key",
+          "operator key",
+          key,
+          "It controls the cluster, and can create API keys for every organisation.",
+        )
+      }
+    >
+      <TextInput label="Name" required description="Whose key it is." data-autofocus {...form.getInputProps("name")} />
+    </ApiForm>
+  );
+}
+
+const remove = ({ id, name }: OperatorKey, isOwn: boolean) =>
+  confirm({
+    title: titled("Delete", name),
+    body: (
+      <>
+        Every node rejects the key. The API keys and operator keys that it has created stay valid.{" "}
+        {isOwn && <b>You are signed in with this key, so your session ends too.</b>}
+      </>
+    ),
+    label: "Delete key",
+    action: (api) => api.DELETE("/v1/cluster/operator-keys/{id}", { params: { path: { id } } }),
+    report: () => <Guarantee>The operator key is deleted.</Guarantee>,
+  });
+
+export function OperatorKeys() {
+  const { key_id } = useIdentity();
+  const columns: Column<OperatorKey>[] = [
+    {
+      title: "Name",
+      cell: ({ id, name }) => (
+        <>
+          <Link to="/audit" search={{ actor: id }} title="What this key has done">
+            <Foreign text={name} most={80} />
+          </Link>{" "}
+          {id === key_id && <Status status="yours" />}
+        </>
+      ),
+    },
+    { title: "Secret", cell: ({ key }) => <span className="mono">{key}</span> },
+    { title: "Created", end: true, cell: (it) => <Time at={it.created_at} /> },
+    {
+      title: "",
+      cell: (it) => (
+        <ActionMenu
+          of={it.name}
+          inRow
+          json={it}
+          items={[{ label: "Delete…", danger: true, onClick: () => remove(it, it.id === key_id) }]}
+        />
+      ),
+    },
+  ];
+  const create = (
+    <Button size="xs" variant="default" onClick={() => openDialog("New operator key", <CreateForm />)}>
+      New operator key
+    </Button>
+  );
+  return (
+    <Panel
+      title="Operator keys"
+      description="Give each operator their own, so that the audit log tells them apart."
+      action={create}
+    >
+      <List
+        path="/v1/cluster/operator-keys"
+        what="operator keys"
+        size={10}
+        columns={columns}
+        empty={<Nothing>There is no operator key.</Nothing>}
+      />
+    </Panel>
+  );
+}

@@ -1,0 +1,91 @@
+// The node that answers, and where the events of the audit log stay.
+
+import { Stack, Text } from "@mantine/core";
+import { Meter } from "../plan/usage";
+import { Id } from "../ui/copy";
+import { bytes, count, number, retention, roughly } from "../ui/format";
+import { Name } from "../ui/name";
+import { Facts, Panel, Row, Rows } from "../ui/page";
+import { Status } from "../ui/status";
+import { exact, Time } from "../ui/time";
+import type { Cluster } from "./actions";
+import { CERTIFICATES } from "./attention";
+
+export function ThisNode({ cluster: { node } }: { cluster: Cluster }) {
+  const forecast = node.disk_forecast;
+  const outlook =
+    forecast?.full_in_seconds == null
+      ? "it levels off before the disk is full"
+      : `the disk is full in ${roughly(forecast.full_in_seconds)}`;
+  const certificates = node.certificates.map(({ of, expires_at }) => [
+    CERTIFICATES[of],
+    `Valid until ${exact(expires_at)}`,
+  ]);
+  return (
+    <Panel title={`Node ${node.id}`} action={<span className="dimmed">The node that answers you</span>}>
+      <Stack gap="md">
+        <Meter
+          label="Disk"
+          used={node.disk_total_bytes - node.disk_free_bytes}
+          limit={node.disk_total_bytes}
+          show={bytes}
+        />
+        <Facts
+          facts={{
+            "Log and events": bytes(node.store_bytes),
+            Growth: forecast && `${bytes(forecast.bytes_per_day)} a day; ${outlook}`,
+            Snapshot:
+              node.snapshot_index === null
+                ? "None yet"
+                : `${bytes(node.snapshot_bytes)}, up to entry ${number(node.snapshot_index)}`,
+            "Open files": `At most ${number(node.open_files_max)}`,
+            ...Object.fromEntries(certificates),
+          }}
+        />
+      </Stack>
+    </Panel>
+  );
+}
+
+export function Archive({ cluster: { audit } }: { cluster: Cluster }) {
+  const { archive_url, backlog_events, backlog_since, held_by, failure } = audit;
+  const without =
+    audit.retention === "forever"
+      ? "None. The setting audit.archive_url turns it on."
+      : "None, so older events are deleted for good";
+  const backlog = (
+    <>
+      {count(backlog_events, "event")}
+      {backlog_since && (
+        <>
+          , the oldest for <Time at={backlog_since} form="span" />
+        </>
+      )}
+    </>
+  );
+  return (
+    <Panel title="Retention and archive" badge={failure && <Status status="failing" />}>
+      <Stack gap="sm">
+        <Facts
+          facts={{
+            Events: `Kept ${retention(audit.retention)} by default`,
+            Archive: archive_url ? <span className="mono">{archive_url}</span> : without,
+            "To upload": archive_url && backlog,
+          }}
+        />
+        {held_by.length > 0 && (
+          <div>
+            <Text mb="xs">These webhooks still need events whose retention has ended:</Text>
+            <Rows>
+              {held_by.map(({ webhook_id, organization_id, environment, oldest_event_at }) => (
+                <Row key={webhook_id} after={<Time at={oldest_event_at} />}>
+                  <Id id={webhook_id} /> of <Name id={organization_id} />, {environment}
+                </Row>
+              ))}
+            </Rows>
+          </div>
+        )}
+      </Stack>
+    </Panel>
+  );
+}

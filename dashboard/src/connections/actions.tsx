@@ -1,0 +1,43 @@
+// Ending a connection, which the API calls a grant.
+
+import type { Schema } from "../api/client";
+import { useCan } from "../api/session";
+import { ActionMenu, confirm, Guarantee } from "../ui/actions";
+import { Foreign } from "../ui/foreign";
+
+export type Grant = Schema<"Grant">;
+
+/** `path` is that for any connection, or that for one's own. */
+export const disconnect = (grant: Grant, path: "/v1/grants/{id}" | "/v1/me/grants/{id}" = "/v1/grants/{id}") =>
+  confirm({
+    title: "End this connection?",
+    body: (
+      <>
+        <b>
+          <Foreign text={grant.client_name} most={80} />
+        </b>{" "}
+        loses its access to{" "}
+        <b>
+          <Foreign text={grant.resource_name ?? "a deleted service"} most={80} />
+        </b>
+        . Its tokens end, and so do all that derive from them. {path === "/v1/grants/{id}" ? "The person" : "You"} can
+        connect it again.
+      </>
+    ),
+    label: "End connection",
+    action: (api) => api.DELETE(path, { params: { path: { id: grant.id } } }),
+    report: () => <Guarantee>The connection and its tokens have ended.</Guarantee>,
+  });
+
+export function ConnectionMenu({ grant, inRow }: { grant: Grant; inRow?: boolean }) {
+  const mayEnd = useCan()("grants:write");
+  return (
+    <ActionMenu
+      of={grant.client_name}
+      inRow={inRow}
+      json={grant}
+      read={(api) => api.GET("/v1/grants/{id}", { params: { path: { id: grant.id } } })}
+      items={[mayEnd && { label: "End connection…", danger: true, onClick: () => disconnect(grant) }]}
+    />
+  );
+}

@@ -1,0 +1,40 @@
+// Connections as a table: which host acts for whom, at which service.
+
+import { IconLink } from "@tabler/icons-react";
+import type { ReactNode } from "react";
+import type { Params } from "../api/hooks";
+import { Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Scopes } from "../ui/status";
+import { Time } from "../ui/time";
+import { ConnectionMenu } from "./actions";
+
+type Props = { query: NonNullable<Params<"/v1/grants">["query"]>; empty: ReactNode; size?: number };
+
+/** Leaves out the column that `query` makes the same in every row. */
+export function ConnectionList({ query, empty, size }: Props) {
+  return (
+    <List
+      path="/v1/grants"
+      params={{ query }}
+      what="connections"
+      size={size}
+      empty={empty}
+      columns={[
+        {
+          title: "Host",
+          cell: (it) => (
+            <Lead mark={<IconLink />}>
+              <Name id={it.id} name={it.client_name} />
+            </Lead>
+          ),
+        },
+        !query.person_id && { title: "Acts for", cell: (it) => <Name id={it.person_id} name={it.person_name} /> },
+        !query.resource_id && { title: "Service", cell: (it) => <Name id={it.resource_id} name={it.resource_name} /> },
+        { title: "Scopes", cell: (it) => <Scopes scopes={it.scope} most={3} /> },
+        { title: "Last used", end: true, cell: (it) => <Time at={it.last_used_at} /> },
+        { title: "", cell: (it) => <ConnectionMenu grant={it} inRow /> },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,63 @@
+// Checks a token of a platform as a token request would.
+
+import { Alert, List, Stack } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import type { Schema } from "../api/client";
+import { Checker, TokenField } from "../ui/checker";
+import { Foreign, Message } from "../ui/foreign";
+import { Name } from "../ui/name";
+import { Facts, Panel } from "../ui/page";
+
+export function IssuerCheck({ id }: { id: string }) {
+  const form = useForm({ initialValues: { token: "" } });
+  return (
+    <Panel
+      title="Check a token of this platform"
+      description="Names everything that is wrong with it. Nothing is issued or stored."
+    >
+      <Checker
+        form={form}
+        action={({ token }) =>
+          (api) =>
+            api.POST("/v1/trusted-issuers/{id}/check", { params: { path: { id } }, body: { token: token.trim() } })
+          }
+        result={(checked) => <Outcome checked={checked} />}
+      >
+        <TokenField placeholder="eyJ…" {...form.getInputProps("token")} />
+      </Checker>
+    </Panel>
+  );
+}
+
+function Outcome({ checked: { ok, agent_id, problems, claims } }: { checked: Schema<"CheckedToken"> }) {
+  const text = (value: unknown) => <Foreign text={typeof value === "string" ? value : JSON.stringify(value)} />;
+  const facts = Object.fromEntries(Object.entries(claims).map(([claim, value]) => [claim, text(value)]));
+  return (
+    <Stack gap="sm">
+      <Alert
+        color={ok ? "teal" : "red"}
+        role="none"
+        title={ok ? "This token would be accepted" : "This token would be refused"}
+      >
+        {ok && agent_id && (
+          <>
+            It identifies <Name id={agent_id} />. Which scopes the agent gets was not checked: policies decide that.
+          </>
+        )}
+        <List size="sm">
+          {problems.map((problem) => (
+            <List.Item key={problem}>
+              <Message text={problem} />
+            </List.Item>
+          ))}
+        </List>
+      </Alert>
+      {Object.keys(facts).length > 0 && (
+        <figure className="quote">
+          <figcaption className="dimmed">{ok ? "Its claims" : "What it claims, which can be forged"}</figcaption>
+          <Facts facts={facts} />
+        </figure>
+      )}
+    </Stack>
+  );
+}

@@ -1,0 +1,139 @@
+// The page of a trusted issuer: what it accepts, and the agents that use it.
+
+import { Button, Code, Stack, Text } from "@mantine/core";
+import { useNavigate } from "@tanstack/react-router";
+import { addWorkload } from "../agents/credentials";
+import { word } from "../ui/format";
+import { EVERY, useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { Events, History } from "../audit/events";
+import { Snippet } from "../ui/copy";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel, Row, Rows } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { IssuerMenu } from "./actions";
+import { IssuerCheck } from "./check";
+import { editIssuer, type Issuer } from "./form";
+import { acceptedOf, pasted } from "./keys";
+
+const PARENT = { title: "Trusted issuers", to: "/trusted-issuers" } as const;
+
+export function IssuerPage({ id }: { id: string }) {
+  const mayWrite = useCan()("trusted_issuers:write");
+  const navigate = useNavigate();
+  const query = useGet("/v1/trusted-issuers/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="trusted issuer"
+      gone="The issuer is no longer trusted, or belongs to the other environment."
+    >
+      {(issuer) => (
+        <Page
+          title={issuer.name}
+          parent={PARENT}
+          id={id}
+          badges={<Status status={issuer.enabled ? "active" : "disabled"} />}
+          description={<Foreign text={issuer.issuer} />}
+          actions={
+            <>
+              {mayWrite && (
+                <Button variant="default" onClick={() => editIssuer(issuer)}>
+                  Edit
+                </Button>
+              )}
+              <IssuerMenu issuer={issuer} onDeleted={() => navigate({ to: "/trusted-issuers" })} />
+            </>
+          }
+        >
+          <Columns
+            aside={
+              <>
+                <About issuer={issuer} />
+                <Use />
+              </>
+            }
+          >
+            {issuer.skipped_keys.length > 0 && <SkippedKeys issuer={issuer} />}
+            <Workloads id={id} />
+            <IssuerCheck key={JSON.stringify(issuer)} id={id} />
+            <History id={id} />
+          </Columns>
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function About({ issuer }: { issuer: Issuer }) {
+  const source = issuer.jwks_uri ? <Foreign text={issuer.jwks_uri} /> : "its OpenID configuration";
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          "Used by": issuer.dedicated ? "Only your own workloads" : "You, and perhaps others",
+          Keys: issuer.jwks ? pasted(issuer.jwks) : <>From {source}</>,
+          Audiences: <Scopes scopes={issuer.audiences} />,
+          Algorithms: issuer.algorithms.join(", "),
+          Tokens: acceptedOf(issuer),
+          Trusted: <Time at={issuer.created_at} />,
+        }}
+      />
+    </Panel>
+  );
+}
+
+/** The API lists workloads only by agent, so this shows what the audit log knows of them. */
+function Workloads({ id }: { id: string }) {
+  const can = useCan();
+  const add = can("agents:write") && (
+    <Button size="xs" variant="default" onClick={() => addWorkload({ trusted_issuer_id: id })}>
+      Add a workload…
+    </Button>
+  );
+  const filter = { about: id, event: "agent.identity_added,agent.identity_removed" };
+  const empty = <Nothing>The audit log has no workload of this platform.</Nothing>;
+  return (
+    <Panel
+      title="Workloads"
+      description="One whose token has the claims that you name acts as an agent, which lists it under Credentials."
+      action={add}
+    >
+      {can("audit:read") && <Events filter={filter} size={5} every={EVERY.seldom} empty={empty} />}
+    </Panel>
+  );
+}
+
+function Use() {
+  const { issuer } = useIdentity();
+  return (
+    <Panel title="In the workload">
+      <Stack gap="sm">
+        <Text>The SDKs and the command line need no secret, but this variable.</Text>
+        <Snippet label="the variable" code={`AUTHRAI_ISSUER=${word(issuer ?? "")}`} />
+        <Text c="dimmed">
+          Outside GitHub Actions, <Code>AUTHRAI_ASSERTION_FILE</Code> names the file with the platform's token.
+        </Text>
+      </Stack>
+    </Panel>
+  );
+}
+
+function SkippedKeys({ issuer }: { issuer: Issuer }) {
+  return (
+    <Panel title="Pasted keys that cannot be used" tone="waiting">
+      <Rows>
+        {issuer.skipped_keys.map(({ kid, reason }) => (
+          <Row key={`${kid} ${reason}`} before={<Scopes scopes={[kid ?? "no id"]} />}>
+            <Foreign text={reason} />
+          </Row>
+        ))}
+      </Rows>
+    </Panel>
+  );
+}

@@ -1,0 +1,24 @@
+// The pasted public keys of a trusted issuer or of an identity provider, and the tokens that an issuer can sign.
+
+import type { Textarea } from "@mantine/core";
+import type { Schema } from "../api/client";
+import { JsonField } from "../ui/fields";
+import { count, duration } from "../ui/format";
+
+type Keys = Schema<"TrustedJwks">;
+
+export const keysAsText = (keys: Keys | null | undefined) => (keys ? JSON.stringify(keys, null, 2) : "");
+
+export const pasted = (keys: Keys) => `${count(keys.keys.length, "key")}, pasted`;
+
+export const acceptedOf = ({ max_age_seconds, single_use }: Schema<"TrustedIssuer">) =>
+  `At most ${duration(max_age_seconds)} old${single_use ? ", used once" : ""}`;
+
+export const KeysField = (props: Textarea.Props) => (
+  <JsonField
+    label="Public keys"
+    description="Only if the nodes cannot fetch them. You then paste new ones after each rotation."
+    placeholder='{"keys": […]}'
+    {...props}
+  />
+);

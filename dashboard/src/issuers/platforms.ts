@@ -1,0 +1,88 @@
+// The platforms whose workloads people trust most often. docs/workloads.md describes them.
+
+import {
+  type Icon,
+  IconBrandGithub,
+  IconBrandGitlab,
+  IconBrandTerraform,
+  IconCertificate,
+  IconCloud,
+  IconHammer,
+  IconSteeringWheel,
+} from "@tabler/icons-react";
+import type { Schema } from "../api/client";
+
+export type Platform = {
+  name: string;
+  icon: Icon;
+  /** What runs there. */
+  workloads: string;
+  kind: Schema<"IssuerKind">;
+  /** The issuer that all customers of the platform share, if there is one. */
+  issuer?: string;
+  example?: string;
+  hint: string;
+};
+
+const SHARED = "Everybody can run jobs there, so each identity must name your repository or organisation.";
+
+export const OTHER: Platform = {
+  name: "Other",
+  icon: IconCloud,
+  workloads: "Any issuer of OpenID tokens",
+  kind: "workload",
+  example: "https://issuer.example.com",
+  hint: "Exactly as in the “iss” claim of its tokens. It cannot change.",
+};
+
+export const PLATFORMS: Platform[] = [
+  {
+    name: "Kubernetes",
+    icon: IconSteeringWheel,
+    workloads: "Pods, by service account",
+    kind: "workload",
+    example: "https://k8s.example.com",
+    hint: "kubectl get --raw /.well-known/openid-configuration prints it.",
+  },
+  {
+    name: "GitHub Actions",
+    icon: IconBrandGithub,
+    workloads: "Workflows, by repository",
+    kind: "workload",
+    issuer: "https://token.actions.githubusercontent.com",
+    hint: SHARED,
+  },
+  {
+    name: "GitLab.com",
+    icon: IconBrandGitlab,
+    workloads: "Pipelines, by project",
+    kind: "workload",
+    issuer: "https://gitlab.com",
+    hint: SHARED,
+  },
+  {
+    name: "Buildkite",
+    icon: IconHammer,
+    workloads: "Jobs, by pipeline",
+    kind: "workload",
+    issuer: "https://agent.buildkite.com",
+    hint: SHARED,
+  },
+  {
+    name: "HCP Terraform",
+    icon: IconBrandTerraform,
+    workloads: "Runs, by workspace",
+    kind: "workload",
+    issuer: "https://app.terraform.io",
+    hint: SHARED,
+  },
+  {
+    name: "SPIFFE",
+    icon: IconCertificate,
+    workloads: "Workloads, by SPIFFE id",
+    kind: "spiffe",
+    example: "spiffe://example.org",
+    hint: "The trust domain. Also give the URL of its keys, or paste them.",
+  },
+  OTHER,
+];

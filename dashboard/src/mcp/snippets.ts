@@ -1,0 +1,109 @@
+// The programs and commands of docs/mcp.md and docs/connect-mcp-hosts.md, with the values of a service.
+//
+// For the service of those pages they are the very texts that the tests run, and `tests/access.spec.ts` holds them to that.
+
+import type { Schema } from "../api/client";
+import { word } from "../ui/format";
+import { literal, type Place, verifier } from "../services/snippets";
+
+export type Server = Pick<Schema<"Resource">, "name" | "identifier" | "scopes" | "default_scope">;
+
+export const EXAMPLE: Server = {
+  name: "Files",
+  identifier: "http://127.0.0.1:8000/mcp",
+  scopes: [{ name: "files.read" }, { name: "files.write" }],
+  default_scope: null,
+};
+
+/** Returns the port of a service on this machine. Any other stands behind a proxy, which can use the port 8000. */
+function portOf(url: string): string {
+  return url.match(/^http:\/\/(?:127\.0\.0\.1|localhost):(\d+)/)?.[1] ?? "8000";
+}
+
+/** Returns the scope that every request needs, and one for a tool that changes something. */
+function scopesOf({ scopes, default_scope }: Server): [string, string] {
+  const basic = default_scope?.[0] ?? scopes[0]?.name ?? "files.read";
+  return [literal(basic), literal(scopes.find(({ name }) => name !== basic)?.name ?? basic)];
+}
+
+export function python(server: Server, place: Place): string {
+  const [read, write] = scopesOf(server);
+  const path = URL.parse(server.identifier)?.pathname ?? "/mcp";
+  return `from authrai import Verifier
+from authrai.fastmcp import FastMCPAuth
+from fastmcp import FastMCP
+
+verifier = ${verifier.python(server.identifier, place)}
+tool_scopes = {"list_files": ${read}, "delete_file": ${write}}
+mcp = FastMCP(${literal(server.name)}, auth=FastMCPAuth(verifier, scope=${read}, tool_scopes=tool_scopes))
+
+
+@mcp.tool
+def list_files() -> str:
+    return "report.txt"
+
+
+@mcp.tool
+def delete_file(name: str) -> str:
+    return f"{name} is deleted"
+
+
+mcp.run(transport="http", host="127.0.0.1", port=${portOf(server.identifier)}${path === "/mcp" ? "" : `, path=${literal(path)}`})`;
+}
+
+export function typescript(server: Server, place: Place): string {
+  const [read, write] = scopesOf(server);
+  return `import { Verifier } from "@authrai/sdk";
+import { McpAuth } from "@authrai/sdk/mcp";
+import { serve } from "@hono/node-server";
+import { createMcpHandler, McpServer } from "@modelcontextprotocol/server";
+
+const verifier = ${verifier.typescript(server.identifier, place)};
+const toolScopes = { list_files: ${read}, delete_files: ${write} };
+const auth = new McpAuth(verifier, { scope: ${read}, toolScopes });
+
+const handler = createMcpHandler(() => {
+  const server = new McpServer({ name: ${literal(server.name)}, version: "1.0.0" });
+  server.registerTool("list_files", {}, () => ({ content: [{ type: "text", text: "report.txt" }] }));
+  server.registerTool("delete_files", {}, () => ({ content: [{ type: "text", text: "All files are deleted" }] }));
+  return server;
+});
+serve({ fetch: auth.protect(handler.fetch), hostname: "127.0.0.1", port: ${portOf(server.identifier)} });`;
+}
+
+/** Returns for each host what to do, and the text to copy. */
+export function hosts({ name, identifier }: Server): Record<string, [string, string]> {
+  const key =
+    name
+      .toLowerCase()
+      .match(/[a-z0-9]+/g)
+      ?.join("-") ?? "server";
+  const [url, json] = [word(identifier), literal(identifier)];
+  return {
+    "Claude Code": [
+      `Run these commands. The list then shows ${key} as connected.`,
+      `claude mcp add --transport http ${key} ${url}\nclaude mcp login ${key}\nclaude mcp list`,
+    ],
+    "Claude.ai and ChatGPT": [
+      "Add this URL as a custom connector. They call from the internet, so your server and AuthRAI need public https addresses.",
+      identifier,
+    ],
+    Codex: ["Run this command.", `codex mcp add ${key} --url ${url}`],
+    "Gemini CLI": [
+      `Run this command, start gemini, and enter /mcp auth ${key}.`,
+      `gemini mcp add --scope user --transport http ${key} ${url}`,
+    ],
+    Cursor: [
+      `Save this as .cursor/mcp.json in your project, and connect ${key} in the MCP settings.`,
+      `{ "mcpServers": { "${key}": { "url": ${json} } } }`,
+    ],
+    "VS Code": [
+      `Save this as .vscode/mcp.json in your project, and start ${key}.`,
+      `{ "servers": { "${key}": { "type": "http", "url": ${json} } } }`,
+    ],
+    Inspector: [
+      "The MCP Inspector needs no account, so it is the quickest way to try the server.",
+      `mcp-inspector --cli ${url} --method tools/call --tool-name list_files`,
+    ],
+  };
+}

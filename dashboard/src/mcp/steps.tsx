@@ -1,0 +1,188 @@
+// The steps of the guide. Each ticks itself off from what the node knows, and shows no mark if the caller cannot read that.
+
+import { Button, Code, Group, Stack, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import type { ReactNode } from "react";
+import { EVERY, type Query, useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { ConnectionList } from "../connections/list";
+import { invite } from "../people/forms";
+import { Lacking } from "../people/lacking";
+import type { Service } from "../services/form";
+import { variables } from "../services/snippets";
+import { useStats } from "../stats/stats";
+import { Snippet } from "../ui/copy";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import { Variants } from "../ui/variants";
+import { EXAMPLE, hosts, python, typescript } from "./snippets";
+
+type StepProps = {
+  title: string;
+  isDone: boolean | undefined;
+  done?: string;
+  description: ReactNode;
+  children: ReactNode;
+};
+
+export function Step({ title, isDone, done = "done", description, children }: StepProps) {
+  const badge = isDone !== undefined && <Status status={isDone ? done : "to do"} tone={isDone ? "good" : "waiting"} />;
+  return (
+    <Panel title={title} badge={badge} description={description}>
+      <Stack gap="sm">{children}</Stack>
+    </Panel>
+  );
+}
+
+/** Says why a step has its mark. Shows nothing for a query that is not asked. */
+function Evidence<Data>({
+  query,
+  what,
+  children,
+}: {
+  query: Query<Data>;
+  what: string;
+  children: (data: Data) => ReactNode;
+}) {
+  return (
+    query.isEnabled && (
+      <Loaded query={query} what={what} height={21}>
+        {(data) => <Text c="dimmed">{children(data)}</Text>}
+      </Loaded>
+    )
+  );
+}
+
+export function Protect({ service }: { service?: Service }) {
+  const identity = useIdentity();
+  const stats = useStats({ target_service: service?.identifier }, "30d", { enabled: Boolean(service) });
+  const isDone = service ? stats.data && stats.data.totals.issued > 0 : false;
+  const program = (packages: string, file: string, start: string, code: string) => (
+    <>
+      <Text>
+        Install <Code>{packages}</Code>, save this as <Code>{file}</Code>, and start it with{" "}
+        <Code>
+          {start} {file}
+        </Code>
+        .
+      </Text>
+      <Snippet label="the server" code={code} />
+    </>
+  );
+  return (
+    <Step
+      title="2. Protect it"
+      isDone={isDone}
+      done="in use"
+      description="The SDK checks every request, and requires a scope for each tool. A tool that you forget is closed. The server needs no secret, only these variables."
+    >
+      <Snippet label="the variables" code={variables(identity)} />
+      <Variants
+        param="language"
+        label="Language"
+        variants={{
+          Python: program("authrai[fastmcp]", "server.py", "python", python(service ?? EXAMPLE, identity)),
+          TypeScript: program(
+            "@authrai/sdk @modelcontextprotocol/server hono @hono/node-server",
+            "server.mjs",
+            "node",
+            typescript(service ?? EXAMPLE, identity),
+          ),
+        }}
+      />
+      <Text c="dimmed">
+        The SDKs are not published yet, so install ours from <Code>sdk/</Code> in a checkout of AuthRAI, and not from a
+        registry.
+      </Text>
+      <Evidence query={stats} what="the counts of tokens">
+        {({ totals: { issued } }) =>
+          issued
+            ? `Clients got ${count(issued, "token")} for it in the last 30 days. Only your server can show that it refuses a request without one.`
+            : "This step is ticked off once a client gets a token for the server."
+        }
+      </Evidence>
+    </Step>
+  );
+}
+
+export function SignIn() {
+  const can = useCan();
+  const people = useGet("/v1/people", { query: { status: "active", limit: 1 } }, { enabled: can("people:read") });
+  const isDone = can("person") || (people.data && people.data.total > 0);
+  return (
+    <Step
+      title="3. Let people sign in"
+      isDone={isDone}
+      description="A host acts on behalf of a person, who signs in here and consents. Any role is enough for that."
+    >
+      <Evidence query={people} what="the people">
+        {({ total }) =>
+          total ? (
+            <>
+              <Link to="/people">{count(total, "person", "people")}</Link> can sign in.
+            </>
+          ) : (
+            "Nobody has an account yet."
+          )
+        }
+      </Evidence>
+      {!isDone && !can("everything") && <Lacking />}
+      {can("everything") && (
+        <Group gap="xs">
+          <Button variant="default" onClick={invite}>
+            Invite a person
+          </Button>
+          <Button variant="default" component={Link} to="/sign-in">
+            Set up single sign-on
+          </Button>
+        </Group>
+      )}
+    </Step>
+  );
+}
+
+export function Connect({ service }: { service?: Service }) {
+  const can = useCan();
+  const query = { resource_id: service?.id };
+  const grants = useGet(
+    "/v1/grants",
+    { query: { ...query, limit: 1 } },
+    { enabled: Boolean(service) && can("grants:read"), every: EVERY.often },
+  );
+  const isDone = service ? grants.data && grants.data.total > 0 : false;
+  const variants = Object.entries(hosts(service ?? EXAMPLE)).map(([host, [text, code]]) => [
+    host,
+    <>
+      <Text>{text}</Text>
+      <Snippet label={`the set-up of ${host}`} code={code} />
+    </>,
+  ]);
+  return (
+    <Step
+      title="4. Connect Claude, or another host"
+      isDone={isDone}
+      description="The host opens a page in the browser that shows who asks for what. Press Allow."
+    >
+      <Variants param="host" label="Host" variants={Object.fromEntries(variants)} />
+      {can("identity_providers:read") && can("policies:read") && (
+        <Text c="dimmed">
+          If that page refuses the host, see{" "}
+          <Link to="/sign-in" search={{ tab: "settings" }}>
+            which hosts people can connect
+          </Link>
+          .
+        </Text>
+      )}
+      <Evidence query={grants} what="the connections">
+        {({ total }) =>
+          total
+            ? `The server has ${count(total, "connection")}. When one ends, it refuses its tokens at once.`
+            : "Waiting for the first connection…"
+        }
+      </Evidence>
+      {isDone && <ConnectionList query={query} size={5} empty={null} />}
+    </Step>
+  );
+}

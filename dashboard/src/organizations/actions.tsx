@@ -1,0 +1,48 @@
+// The menu of an organisation.
+
+import { createKeyFor } from "../api-keys/form";
+import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
+import { editOrganization, type Organization, patch } from "./forms";
+
+const at = ({ id }: Organization) => ({ params: { path: { id } } });
+
+export const activate = (organization: Organization) =>
+  perform(patch(organization, { status: "active" }), () => "Its API keys and tokens work again.");
+
+const suspend = (organization: Organization) =>
+  confirm({
+    title: titled("Suspend", organization.name),
+    body: "Every node refuses its API keys and tokens, in both environments. All its data stays, and works again when you activate it.",
+    label: "Suspend organisation",
+    action: patch(organization, { status: "suspended" }),
+    report: () => <Guarantee until="you activate the organisation">The organisation is suspended.</Guarantee>,
+  });
+
+const remove = (organization: Organization) =>
+  confirm({
+    title: titled("Delete", organization.name),
+    body: "Its API keys and tokens end, and its people, identity providers, webhooks and domains are deleted. You can still read its audit log. This cannot be undone: to stop it for a while, suspend it instead.",
+    label: "Delete organisation",
+    action: (api) => api.DELETE("/v1/organizations/{id}", at(organization)),
+    report: () => <Guarantee>The organisation is deleted.</Guarantee>,
+  });
+
+/** The menu of an organisation. On its own page, the most common actions are buttons instead. */
+export function OrganizationMenu({ organization, inRow = false }: { organization: Organization; inRow?: boolean }) {
+  const { name, status } = organization;
+  return (
+    <ActionMenu
+      of={name}
+      inRow={inRow}
+      json={organization}
+      read={(api) => api.GET("/v1/organizations/{id}", at(organization))}
+      items={[
+        inRow && { label: "Edit…", onClick: () => editOrganization(organization) },
+        inRow && status !== "deleted" && { label: "New API key…", onClick: () => createKeyFor(organization) },
+        inRow && status === "suspended" && { label: "Activate", onClick: () => activate(organization) },
+        status === "active" && { label: "Suspend…", danger: true, onClick: () => suspend(organization) },
+        status !== "deleted" && { label: "Delete…", danger: true, onClick: () => remove(organization) },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,104 @@
+// The page of an organisation, for operators: its state, and what happens in it.
+
+import { Alert, Button } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { useGet } from "../api/hooks";
+import { createKeyFor } from "../api-keys/form";
+import { Events, History } from "../audit/events";
+import { retention } from "../ui/format";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { activate, OrganizationMenu } from "./actions";
+import { editOrganization, type Organization } from "./forms";
+
+const PARENT = { title: "Organisations", to: "/organizations" } as const;
+
+export function OrganizationPage({ id }: { id: string }) {
+  const query = useGet("/v1/organizations/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="organisation"
+      gone="This cluster has never had an organisation with this id."
+    >
+      {(it) => (
+        <Page
+          title={it.name}
+          parent={PARENT}
+          id={id}
+          badges={<Status status={it.status} />}
+          actions={
+            <>
+              {it.status === "suspended" && (
+                <Button variant="default" onClick={() => activate(it)}>
+                  Activate
+                </Button>
+              )}
+              {it.status !== "deleted" && (
+                <Button variant="default" onClick={() => createKeyFor(it)}>
+                  New API key
+                </Button>
+              )}
+              <Button variant="default" onClick={() => editOrganization(it)}>
+                Edit
+              </Button>
+              <OrganizationMenu organization={it} />
+            </>
+          }
+        >
+          {it.status === "suspended" && (
+            <Alert color="red" role="note">
+              No node accepts its API keys and tokens until you activate it.
+            </Alert>
+          )}
+          {it.status === "deleted" && (
+            <Alert color="gray" role="note">
+              Its API keys and tokens have ended for good. Its audit log remains.
+            </Alert>
+          )}
+          <Columns aside={<About organization={it} />}>
+            <History id={id} size={5} />
+            <Log id={id} environment="live" />
+            <Log id={id} environment="test" />
+          </Columns>
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function Log({ id, environment }: { id: string; environment: Schema<"Environment"> }) {
+  const log = { organization_id: id, environment };
+  return (
+    <Panel
+      title={`In its ${environment} environment`}
+      action={
+        <Link to="/audit" search={log}>
+          Audit log
+        </Link>
+      }
+    >
+      <Events filter={log} size={5} />
+    </Panel>
+  );
+}
+
+function About({ organization: { plan, audit_retention, created_at, updated_at } }: { organization: Organization }) {
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          Plan: plan,
+          "Audit log": `Kept ${retention(audit_retention)}`,
+          Created: <Time at={created_at} />,
+          Changed: updated_at !== created_at && <Time at={updated_at} />,
+        }}
+      />
+    </Panel>
+  );
+}

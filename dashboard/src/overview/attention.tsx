@@ -1,0 +1,212 @@
+// What is wrong, or waits for the caller. "Nothing" is only said once every source has answered.
+
+import {
+  type Icon,
+  IconAlertTriangle,
+  IconClock,
+  IconDots,
+  IconGauge,
+  IconKey,
+  IconServer,
+  IconWebhook,
+  IconWorld,
+} from "@tabler/icons-react";
+import { Link, type LinkProps } from "@tanstack/react-router";
+import type { ReactNode } from "react";
+import type { Schema } from "../api/client";
+import { EVERY, type Query, useAll, useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { useWaiting } from "../shell/navigation";
+import { type Stats, useStats } from "../stats/stats";
+import { NeedsAttention } from "../ui/attention";
+import { Foreign } from "../ui/foreign";
+import { count, number, words } from "../ui/format";
+import { Name } from "../ui/name";
+import { Row } from "../ui/page";
+import { Time } from "../ui/time";
+
+/** An agent is named if it was denied this often in 24 hours. */
+const DENIALS_MIN = 5;
+/** A limit of the plan is named from this share on. */
+const USAGE_MIN = 0.8;
+const KEY_EXPIRY_MS = 7 * 86_400_000;
+/** The most rows that one list adds. */
+const ROWS_MAX = 2;
+
+function Item({
+  icon: Icon,
+  verb,
+  link,
+  children,
+}: {
+  icon: Icon;
+  verb?: string;
+  link?: LinkProps;
+  children: ReactNode;
+}) {
+  return (
+    <Row before={<Icon size={17} stroke={1.7} aria-hidden />} after={link && <Link {...link}>{verb}</Link>}>
+      {children}
+    </Row>
+  );
+}
+
+function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
+  if (!oldest) return [];
+  return [
+    <Item key="approvals" icon={IconClock} verb="Review" link={{ to: "/approvals" }}>
+      <b>{count(total, "request")}</b> {total === 1 ? "has waited for approval" : "wait for approval; the oldest"} for{" "}
+      <Time at={oldest.created_at} form="span" />
+    </Item>,
+  ];
+}
+
+function Denials({ agent: { key, denied } }: { agent: Stats["groups"][number] }) {
+  const filter = { agent_id: key, group_by: "policy", order_by: "denied", limit: 1 } as const;
+  const policy = useStats(filter, "24h", { extra: "the policies that have denied" }).data?.groups[0];
+  return (
+    <Item
+      icon={IconAlertTriangle}
+      verb="Inspect"
+      link={{ to: "/audit", search: { agent_id: key, event: "token.denied" } }}
+    >
+      <Name id={key} /> was denied <b>{count(denied, "time")}</b> in the last 24 hours
+      {policy && policy.denied > 0 && (
+        <>
+          {policy.denied < denied && `, ${count(policy.denied, "time")}`} by <Name id={policy.key} />
+        </>
+      )}
+    </Item>
+  );
+}
+
+const denials = ({ groups }: Stats) =>
+  groups.filter(({ denied }) => denied >= DENIALS_MIN).map((agent) => <Denials key={agent.key} agent={agent} />);
+
+const webhooks = ({ data }: { data: Schema<"Webhook">[] }) =>
+  data
+    .filter(({ failing_since, enabled, disabled_reason }) =>
+      enabled ? failing_since : disabled_reason !== "requested",
+    )
+    .map(({ id, url, enabled, failing_since, last_error }) => (
+      <Item key={id} icon={IconWebhook} verb="Open" link={{ to: "/webhooks/$id", params: { id } }}>
+        Deliveries to{" "}
+        <b>
+          <Foreign text={new URL(url).host} />
+        </b>{" "}
+        {enabled ? (
+          <>
+            have failed for <Time at={failing_since} form="span" />
+          </>
+        ) : (
+          "were turned off"
+        )}
+        {last_error && (
+          <>
+            : <Foreign text={last_error} most={140} />
+          </>
+        )}
+      </Item>
+    ));
+
+const domains = ({ data }: { data: Schema<"Domain">[] }) =>
+  data
+    .filter(({ lost_at, status }) => lost_at && status !== "verified")
+    .map(({ id, domain, lost_at }) => (
+      <Item key={id} icon={IconWorld} verb="Open" link={{ to: "/domains/$id", params: { id } }}>
+        <b>{domain}</b> lost its verification <Time at={lost_at} />
+      </Item>
+    ));
+
+function keys({ data }: { data: Schema<"ApiKey">[] }) {
+  const isSoon = (at: number) => at > Date.now() && at < Date.now() + KEY_EXPIRY_MS;
+  return data
+    .filter(({ enabled, expires_at }) => enabled && expires_at && isSoon(Date.parse(expires_at)))
+    .map(({ id, name, expires_at }) => (
+      <Item key={id} icon={IconKey} verb="Open" link={{ to: "/api-keys/$id", params: { id } }}>
+        The API key{" "}
+        <b>
+          <Foreign text={name} />
+        </b>{" "}
+        expires <Time at={expires_at} />
+      </Item>
+    ));
+}
+
+function limits({ usage, limits }: Schema<"Billing">) {
+  const all = [
+    ["tokens this month", usage.tokens_this_month, limits.tokens_per_month],
+    ["agents", usage.agents, limits.agents],
+    ["bytes of events today", usage.event_bytes_today, limits.event_bytes_per_day],
+    ["bytes of stored objects", usage.state_bytes, limits.state_bytes],
+  ] as const;
+  return all.flatMap(([what, used, limit]) =>
+    limit && used >= limit * USAGE_MIN ? (
+      <Item key={what} icon={IconGauge} verb="See the plan" link={{ to: "/plan" }}>
+        You use{" "}
+        <b>
+          {number(used)} of {number(limit)}
+        </b>{" "}
+        {what}
+      </Item>
+    ) : (
+      []
+    ),
+  );
+}
+
+const warnings = ({ warnings }: Schema<"Readiness">) =>
+  warnings.map(({ code, detail }) => (
+    <Item key={code} icon={IconServer}>
+      <b>The node warns of {words(code)}.</b> {detail}
+    </Item>
+  ));
+
+/** Cuts the rows of a list, and then leads to the others. */
+function fewOf<Data>(rows: (data: Data) => ReactNode[], others: string, link: LinkProps) {
+  const more = (
+    <Item key={others} icon={IconDots} verb="See all" link={link}>
+      Further {others}
+    </Item>
+  );
+  return (data: Data) => {
+    const all = rows(data);
+    return all.length > ROWS_MAX ? [...all.slice(0, ROWS_MAX), more] : all;
+  };
+}
+
+const LISTS = {
+  denials: fewOf(denials, "agents were denied often", { to: "/audit", search: { event: "token.denied" } }),
+  webhooks: fewOf(webhooks, "webhooks get no events", { to: "/webhooks" }),
+  domains: fewOf(domains, "domains have lost their verification", { to: "/domains" }),
+  keys: fewOf(keys, "API keys expire soon", { to: "/api-keys" }),
+};
+
+/** Returns the rows of one source, or `undefined` while it loads. A source that has failed is a row itself. */
+function rowsOf<Data>(what: string, query: Query<Data>, rows: (data: Data) => ReactNode[]): ReactNode[] | undefined {
+  if (!query.isEnabled) return [];
+  if (!query.error) return query.data && rows(query.data);
+  return [
+    <Item key={what} icon={IconAlertTriangle}>
+      <span role="alert" className="danger">
+        Could not check {what}. <Foreign text={query.error.message} />
+      </span>
+    </Item>,
+  ];
+}
+
+export function Attention() {
+  const can = useCan();
+
+  const sources = [
+    rowsOf("the node", useGet("/readyz"), warnings),
+    rowsOf("the approvals", useWaiting(), approvals),
+    rowsOf("the denials", useStats({ group_by: "agent", order_by: "denied", limit: ROWS_MAX + 1 }), LISTS.denials),
+    rowsOf("the webhooks", useAll("/v1/webhooks", { enabled: can("webhooks:read") }), LISTS.webhooks),
+    rowsOf("the domains", useAll("/v1/domains", { enabled: can("domains:read") }), LISTS.domains),
+    rowsOf("the API keys", useAll("/v1/api-keys", { enabled: can("api_keys:read"), every: EVERY.never }), LISTS.keys),
+    rowsOf("the plan", useGet("/v1/billing", undefined, { enabled: can("billing:read") }), limits),
+  ];
+  const rows = sources.flatMap((rows) => rows ?? []);
+  return <NeedsAttention rows={rows} isChecking={sources.includes(undefined)} calm="Nothing needs your attention." />;
+}

@@ -1,0 +1,67 @@
+// The checklist of a new organisation: an agent, a token, a verification, a policy.
+//
+// Verifications leave no trace on a node, so only this browser knows that one was made.
+
+import { Button, Stack, Stepper, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { createAgent } from "../agents/create";
+import { issueToken } from "../tokens/actions";
+import { Snippet } from "../ui/copy";
+import { curl } from "../ui/empty";
+import { Panel } from "../ui/page";
+import type { Progress } from "./progress";
+
+export default function FirstSteps({ progress }: { progress: Progress }) {
+  const { agent, done, markVerified, hide } = progress;
+  const steps = [
+    {
+      title: "Register an agent",
+      text: "An agent is the identity of one program that acts for you.",
+      code: curl("/v1/agents", { name: "mailer", owner: "sales" }),
+      button: <Button onClick={createAgent}>New agent</Button>,
+    },
+    {
+      title: "Issue a token",
+      text: "A token lives for minutes, and carries the rights of one task.",
+      code: curl("/v1/tokens", { agent_id: agent?.id, scope: ["mail.send"], ttl: 300 }),
+      button: <Button onClick={() => issueToken(agent)}>Issue token</Button>,
+    },
+    {
+      title: "Verify it",
+      text: "Your service asks any node whether the token is valid. It needs no key for that.",
+      code: `curl ${location.origin}/v1/tokens/verify -H "Content-Type: application/json" \\\n  -d '{"token": "'"$TOKEN"'", "required_scope": "mail.send"}'`,
+      button: <Button onClick={markVerified}>I have verified it</Button>,
+    },
+    {
+      title: "Write a policy",
+      text: "A policy denies, throttles or asks a person before a token is issued.",
+      code: curl("/v1/policies", { name: "No deleting", rules: [{ effect: "deny", scopes: ["*.delete"] }] }),
+      button: <Button renderRoot={(props) => <Link {...props} to="/policies/new" />}>New policy</Button>,
+    },
+  ];
+  const active = done.indexOf(false);
+  const step = steps[active];
+  return (
+    <Panel
+      title="First steps"
+      action={
+        <Button variant="subtle" color="gray" size="compact-sm" onClick={hide}>
+          Hide
+        </Button>
+      }
+    >
+      <Stepper active={active} size="xs" my="md" allowNextStepsSelect={false}>
+        {steps.map(({ title }) => (
+          <Stepper.Step key={title} label={title} />
+        ))}
+      </Stepper>
+      {step && (
+        <Stack gap="sm" align="start">
+          <Text>{step.text}</Text>
+          <Snippet code={step.code} label="the command of this step" />
+          {step.button}
+        </Stack>
+      )}
+    </Panel>
+  );
+}

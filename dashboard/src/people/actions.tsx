@@ -1,0 +1,113 @@
+// What ends or restores the access of a person.
+
+import { Stack } from "@mantine/core";
+import { type Need, useCan } from "../api/session";
+import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
+import { Ending } from "./ending";
+import { changeRoles, nameOf, type Person, showLink } from "./forms";
+import { SecretsSeen, showSecretsSeen } from "./secrets";
+
+const at = ({ id }: Person) => ({ params: { path: { id } } });
+
+/** It ends both environments, so only the live one permits it. */
+export const mayEndAccess = (can: (need: Need) => boolean, { status }: Person) =>
+  can("tokens:revoke") && can("live") && status === "active";
+
+export const endAccess = (person: Person) =>
+  confirm({
+    title: titled("End everything that acts for", nameOf(person)),
+    body: (
+      <Stack gap="sm">
+        All their connections to hosts, every token on their behalf, their sessions and an unused sign-in link end, in
+        both environments. They keep their roles and API keys, and can sign in and connect again.
+        <Ending id={person.id} />
+      </Stack>
+    ),
+    label: "End them",
+    action: (api) => api.POST("/v1/people/{id}/revoke-tokens", at(person)),
+    report: () => <Guarantee>Their connections, tokens and sessions have ended.</Guarantee>,
+  });
+
+const suspend = (person: Person) =>
+  confirm({
+    title: titled("Suspend", nameOf(person)),
+    body: "Their sessions, their connections and every token on their behalf end for good. Until you reactivate them, they cannot sign in, and the API keys that they created stop, unless these were adopted.",
+    label: "Suspend",
+    action: (api) => api.PATCH("/v1/people/{id}", { ...at(person), body: { status: "suspended" } }),
+    report: ({ secrets_seen }) => (
+      <Stack gap="md">
+        <Guarantee until="you reactivate them">The person is suspended.</Guarantee>
+        <SecretsSeen seen={secrets_seen} />
+      </Stack>
+    ),
+  });
+
+const erase = (person: Person, onDone?: () => void) =>
+  confirm({
+    title: titled("Erase", nameOf(person)),
+    body: (
+      <>
+        All their rights end, as with a suspension, and their name, address and groups are erased. The audit log keeps
+        only their id. {person.identity_provider_id && "Their account at the identity provider stays blocked. "}This
+        cannot be undone.
+      </>
+    ),
+    label: "Erase",
+    action: (api) => api.DELETE("/v1/people/{id}", at(person)),
+    report: () => <Guarantee>The person is erased.</Guarantee>,
+    onDone,
+  });
+
+const unblock = (person: Person) =>
+  confirm({
+    title: "Let this account sign in again?",
+    body: "At its next sign-in it becomes a new person, with the roles of its groups. Nothing of the erased person returns.",
+    label: "Unblock",
+    action: (api) => api.DELETE("/v1/people/{id}/block", at(person)),
+    report: () => "The account can sign in again.",
+  });
+
+const reactivate = (person: Person) =>
+  perform(
+    (api) => api.PATCH("/v1/people/{id}", { ...at(person), body: { status: "active" } }),
+    () => "The person can sign in again, and their API keys work.",
+  );
+
+const newLink = (person: Person) =>
+  perform(
+    (api) => api.POST("/v1/people/{id}/sign-in-link", at(person)),
+    (linked) => {
+      showLink(linked);
+      return "The new link replaces any unused one.";
+    },
+  );
+
+type Props = { person: Person; inRow?: boolean; onErased?: () => void };
+
+export function PersonMenu({ person, inRow, onErased }: Props) {
+  const can = useCan();
+  const hasAll = can("everything");
+  const { status } = person;
+  const isActive = status === "active";
+  const mayChange = can("people:write") && status !== "erased";
+  return (
+    <ActionMenu
+      of={nameOf(person)}
+      inRow={inRow}
+      json={person}
+      read={status === "erased" ? undefined : (api) => api.GET("/v1/people/{id}", at(person))}
+      items={[
+        mayChange && { label: "Change roles…", onClick: () => changeRoles(person) },
+        hasAll &&
+          isActive &&
+          !person.identity_provider_id && { label: "New sign-in link", onClick: () => newLink(person) },
+        mayChange && { label: "Secrets they have seen", onClick: () => showSecretsSeen(person) },
+        mayChange && !isActive && { label: "Reactivate", onClick: () => reactivate(person) },
+        hasAll && status === "erased" && { label: "Unblock…", onClick: () => unblock(person) },
+        mayEndAccess(can, person) && { label: "End all access…", danger: true, onClick: () => endAccess(person) },
+        mayChange && isActive && { label: "Suspend…", danger: true, onClick: () => suspend(person) },
+        mayChange && { label: "Erase…", danger: true, onClick: () => erase(person, onErased) },
+      ]}
+    />
+  );
+}

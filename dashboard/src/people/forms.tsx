@@ -1,0 +1,89 @@
+// Inviting a person, their link for signing in, and changing their roles.
+
+import { TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import { useNavigate } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { showSecret } from "../ui/actions";
+import { Foreign } from "../ui/foreign";
+import { ApiForm, closeDialog, openDialog, orNull, tell } from "../ui/form";
+import { exact } from "../ui/time";
+import { type Role, RolesField } from "./roles";
+
+export type Person = Schema<"Person">;
+
+/** An identity provider need not send a name, and an erased person has none. */
+export const nameOf = (person: Person) =>
+  person.name ?? person.email ?? (person.status === "erased" ? "An erased person" : "A person without a name");
+
+export const Who = ({ person }: { person: Person }) => <Foreign text={nameOf(person)} most={80} />;
+
+export function showLink(person: Schema<"PersonWithLink">) {
+  showSecret(
+    "Send this link",
+    "sign-in link",
+    person.sign_in_url,
+    <>
+      Whoever opens it becomes <Who person={person} />, so use a channel that only they can read. It works once, until{" "}
+      {exact(person.sign_in_url_expires_at)}.
+    </>,
+  );
+}
+
+export const invite = () => openDialog("Invite a person", <Invitation />);
+
+function Invitation() {
+  const navigate = useNavigate();
+  const form = useForm({ initialValues: { name: "", email: "", roles: ["member"] as Role[] } });
+  return (
+    <ApiForm
+      form={form}
+      submit="Create sign-in link"
+      action={(values) => (api) => api.POST("/v1/people", { body: { ...values, email: orNull(values.email) } })}
+      onDone={(person) => {
+        showLink(person);
+        void navigate({ to: "/people/$id", params: { id: person.id } });
+      }}
+    >
+      <TextInput label="Name" required data-autofocus {...form.getInputProps("name")} />
+      <TextInput
+        label="Email address"
+        type="email"
+        description="Only for display. AuthRAI sends no mail: you get a link to pass on."
+        {...form.getInputProps("email")}
+      />
+      <RolesField {...form.getInputProps("roles")} />
+    </ApiForm>
+  );
+}
+
+export const changeRoles = (person: Person) =>
+  openDialog(
+    <>
+      Roles of <Who person={person} />
+    </>,
+    <RolesForm person={person} />,
+  );
+
+function RolesForm({ person }: { person: Person }) {
+  const form = useForm({ initialValues: { roles: person.assigned_roles } });
+  const given = person.roles.filter((role) => !person.assigned_roles.includes(role));
+  const kept = given.length ? `Their identity provider gives ${given.join(", ")}, which stays. ` : "";
+  return (
+    <ApiForm
+      form={form}
+      submit="Save roles"
+      action={(body) => (api) => api.PATCH("/v1/people/{id}", { params: { path: { id: person.id } }, body })}
+      onDone={() => {
+        closeDialog();
+        tell("The roles hold on every node.");
+      }}
+    >
+      <RolesField
+        label="Assigned roles"
+        description={`${kept}What depends on a lost role ends at once, also their API keys. Without any role, their sessions, connections and tokens end too.`}
+        {...form.getInputProps("roles")}
+      />
+    </ApiForm>
+  );
+}

@@ -1,0 +1,105 @@
+// The people of the organisation, with their filters.
+
+import { Button, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { IconUser, IconUsers } from "@tabler/icons-react";
+import { useCan } from "../api/session";
+import { curl, Empty, Nothing } from "../ui/empty";
+import { ChoiceFilter, Filters, TextFilter } from "../ui/filters";
+import { Foreign, visible } from "../ui/foreign";
+import { type Column, Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Page } from "../ui/page";
+import { useParam } from "../ui/params";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { endAccess, mayEndAccess, PersonMenu } from "./actions";
+import { invite, nameOf, type Person } from "./forms";
+import { Lacking } from "./lacking";
+import { ROLES, type Role, Roles } from "./roles";
+
+export const SignsInWith = ({ person }: { person: Person }) =>
+  person.identity_provider_id ? <Name id={person.identity_provider_id} /> : "A link";
+
+/** Opens the list of what acts for a person, below which all of it can be ended. */
+function Access({ person }: { person: Person }) {
+  if (!mayEndAccess(useCan(), person)) return null;
+  const label = `Review what acts for ${visible(nameOf(person))}`;
+  return (
+    <Button variant="default" size="compact-xs" px="xs" aria-label={label} onClick={() => endAccess(person)}>
+      Review…
+    </Button>
+  );
+}
+
+const initials = (name: string) =>
+  name
+    .match(/(?<!\S)\p{L}/gu)
+    ?.slice(0, 2)
+    .join("")
+    .toUpperCase();
+
+const COLUMNS: Column<Person>[] = [
+  {
+    title: "Person",
+    cell: (it) => (
+      <Lead mark={initials(it.name ?? "") ?? <IconUser />} detail={it.email && <Foreign text={it.email} most={60} />}>
+        <Name id={it.id} name={it.status === "erased" ? null : nameOf(it)} />
+      </Lead>
+    ),
+  },
+  { title: "Status", cell: (it) => <Status status={it.status} /> },
+  { title: "Roles", cell: (it) => <Roles roles={it.roles} /> },
+  { title: "Signs in with", cell: (it) => <SignsInWith person={it} /> },
+  { title: "Last sign-in", end: true, cell: (it) => <Time at={it.last_sign_in_at} /> },
+  { title: "Access", end: true, cell: (it) => <Access person={it} /> },
+  { title: "", cell: (it) => <PersonMenu person={it} inRow /> },
+];
+
+const STATES = ["active", "suspended", { value: "erased", label: "erased and blocked" }];
+
+export function People() {
+  const [q] = useParam("q");
+  const [role] = useParam<Role>("role");
+  const [status] = useParam<Person["status"]>("status");
+  const can = useCan();
+  const action = can("everything") && <Button onClick={invite}>Invite a person</Button>;
+  const provider = can("identity_providers:read") ? (
+    <Link to="/sign-in">your identity provider</Link>
+  ) : (
+    "your identity provider"
+  );
+  const first = (
+    <Empty
+      icon={IconUsers}
+      title="Nobody can sign in yet"
+      action={action || <Lacking />}
+      snippet={curl("/v1/people", { name: "Ada", roles: ["admin"] })}
+    >
+      <Text>
+        People connect hosts such as Claude, answer approvals, and manage agents. Invite one with a link, or let
+        everybody sign in with {provider}.
+      </Text>
+    </Empty>
+  );
+  return (
+    <Page
+      title="People"
+      description={`Who can sign in, and what acts on their behalf.${can("test") ? " People belong to both environments, so only the live one changes them." : ""}`}
+      actions={action}
+    >
+      <Filters>
+        <TextFilter param="q" label="Name or email" />
+        <ChoiceFilter param="role" label="Role" choices={ROLES} />
+        <ChoiceFilter param="status" label="Status" choices={STATES} />
+      </Filters>
+      <List
+        path="/v1/people"
+        params={{ query: { q, role, status } }}
+        what="people"
+        columns={COLUMNS.filter(({ title }) => title !== "Access" || (can("tokens:revoke") && can("live")))}
+        empty={q || role || status ? <Nothing>Nobody matches these filters.</Nothing> : first}
+      />
+    </Page>
+  );
+}

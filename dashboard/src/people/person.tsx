@@ -1,0 +1,126 @@
+// The page of a person: which hosts and agents act for them, and who they are.
+
+import { Button } from "@mantine/core";
+import { Link, useNavigate } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { History } from "../audit/events";
+import { ConnectionList } from "../connections/list";
+import { TokenList } from "../tokens/list";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { endAccess, mayEndAccess, PersonMenu } from "./actions";
+import { changeRoles, nameOf, type Person } from "./forms";
+import { SignsInWith } from "./list";
+import { Roles } from "./roles";
+
+const PARENT = { title: "People", to: "/people" } as const;
+
+export function PersonPage({ id }: { id: string }) {
+  const query = useGet("/v1/people/{id}", { path: { id } });
+  return (
+    <ObjectPage query={query} id={id} parent={PARENT} noun="person" gone="The person was erased, or the id is wrong.">
+      {(person) => (
+        <Page
+          title={nameOf(person)}
+          parent={PARENT}
+          id={id}
+          badges={<Status status={person.status} />}
+          description={person.email && <Foreign text={person.email} />}
+          actions={<Actions person={person} />}
+        >
+          <Columns aside={<About person={person} />}>
+            <Acting id={id} />
+            <History id={id} />
+          </Columns>
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function Actions({ person }: { person: Person }) {
+  const can = useCan();
+  const navigate = useNavigate();
+  return (
+    <>
+      {can("people:write") && (
+        <Button variant="default" onClick={() => changeRoles(person)}>
+          Change roles
+        </Button>
+      )}
+      {mayEndAccess(can, person) && (
+        <Button variant="default" c="var(--bad)" onClick={() => endAccess(person)}>
+          End all access…
+        </Button>
+      )}
+      <PersonMenu person={person} onErased={() => navigate({ to: "/people" })} />
+    </>
+  );
+}
+
+function Acting({ id }: { id: string }) {
+  const { environment } = useIdentity();
+  const can = useCan();
+  return (
+    <>
+      {can("grants:read") && (
+        <Panel title="Hosts that act for this person">
+          <ConnectionList
+            query={{ person_id: id }}
+            size={10}
+            empty={<Nothing>No host is connected in the {environment} environment.</Nothing>}
+          />
+        </Panel>
+      )}
+      {can("tokens:read") && (
+        <Panel
+          title="Agents that hold a token on their behalf"
+          action={
+            <Link to="/tokens" search={{ subject: id }}>
+              All tokens
+            </Link>
+          }
+        >
+          <TokenList
+            query={{ subject: id }}
+            size={10}
+            empty={<Nothing>No agent holds one in the {environment} environment.</Nothing>}
+          />
+        </Panel>
+      )}
+    </>
+  );
+}
+
+function About({ person }: { person: Person }) {
+  const mayAudit = useCan()("audit:read");
+  return (
+    <Panel
+      title="About"
+      action={
+        mayAudit && (
+          <Link to="/audit" search={{ actor: person.id }}>
+            What they did
+          </Link>
+        )
+      }
+    >
+      <Facts
+        facts={{
+          Roles: <Roles roles={person.roles} />,
+          Groups: person.groups.length > 0 && <Scopes scopes={person.groups} />,
+          "Signs in with": <SignsInWith person={person} />,
+          "Known there as": person.subject && <Foreign text={person.subject} />,
+          "Suspended by": person.suspended_by_scim && "The identity provider, over SCIM",
+          "Last sign-in": <Time at={person.last_sign_in_at} />,
+          Added: <Time at={person.created_at} />,
+        }}
+      />
+    </Panel>
+  );
+}

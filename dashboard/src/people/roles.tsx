@@ -1,0 +1,40 @@
+// The roles of people: what each allows, and the field that chooses them.
+
+import { Checkbox, Group, Stack } from "@mantine/core";
+import type { Schema } from "../api/client";
+import { Status } from "../ui/status";
+
+export type Role = Schema<"Role">;
+
+export const RIGHTS: Record<Role, string> = {
+  member: "Connects hosts and confirms their requests, as every role does.",
+  approver: "Answers approvals, and reads agents.",
+  auditor: "Reads everything.",
+  developer: "Reads everything, and changes the test environment.",
+  admin: "Has every permission.",
+};
+
+export const ROLES = Object.keys(RIGHTS) as Role[];
+
+export function Roles({ roles }: { roles: Role[] }) {
+  if (!roles.length) return <span className="dimmed">no role</span>;
+  return (
+    <Group gap={4}>
+      {roles.map((role) => (
+        <Status key={role} status={role} />
+      ))}
+    </Group>
+  );
+}
+
+export function RolesField(props: Omit<Checkbox.Group.Props, "children">) {
+  return (
+    <Checkbox.Group label="Roles" {...props}>
+      <Stack gap="xs" my={4}>
+        {ROLES.map((role) => (
+          <Checkbox key={role} value={role} label={role} description={RIGHTS[role]} />
+        ))}
+      </Stack>
+    </Checkbox.Group>
+  );
+}

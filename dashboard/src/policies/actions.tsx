@@ -1,0 +1,61 @@
+// What can be done to a policy: turning it off and on, copying and deleting it.
+
+import { useNavigate } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { ActionMenu, confirm, titled } from "../ui/actions";
+import type { Policy } from "./rules";
+import { RuleRows } from "./sentence";
+
+/** Says what happens to rules, and shows them. */
+const consequence = (text: string, { rules }: Policy) => (
+  <>
+    <p>{text} Tokens that exist stay as they are.</p>
+    <RuleRows rules={rules} />
+  </>
+);
+
+export function switchPolicy(policy: Policy) {
+  const { id, name, is_active } = policy;
+  const verb = is_active ? "Turn off" : "Turn on";
+  confirm({
+    title: titled(verb, name),
+    body: consequence(
+      is_active ? "These rules stop applying until you turn the policy on." : "These rules apply again.",
+      policy,
+    ),
+    label: verb,
+    action: (api) => api.PATCH("/v1/policies/{id}", { params: { path: { id } }, body: { is_active: !is_active } }),
+    report: () =>
+      `The policy ${is_active ? "is turned off" : "applies again"}. Every node now decides new requests ${is_active ? "without" : "with"} it.`,
+  });
+}
+
+export function PolicyMenu({ policy, inRow = false }: { policy: Policy; inRow?: boolean }) {
+  const { id, name, is_active } = policy;
+  const canWrite = useCan()("policies:write");
+  const navigate = useNavigate();
+  const remove = () =>
+    confirm({
+      title: titled("Delete", name),
+      body: consequence("These rules end for good, and only the audit log keeps them.", policy),
+      label: "Delete policy",
+      action: (api) => api.DELETE("/v1/policies/{id}", { params: { path: { id } } }),
+      report: () => "The policy is deleted. Every node now decides new requests without it.",
+      onDone: () => inRow || navigate({ to: "/policies" }),
+    });
+  const items = [
+    canWrite && inRow && { label: "Edit", onClick: () => navigate({ to: "/policies/$id/edit", params: { id } }) },
+    canWrite && { label: "Duplicate", onClick: () => navigate({ to: "/policies/new", search: { copy: id } }) },
+    canWrite && inRow && { label: is_active ? "Turn off…" : "Turn on…", onClick: () => switchPolicy(policy) },
+    canWrite && { label: "Delete…", danger: true, onClick: remove },
+  ];
+  return (
+    <ActionMenu
+      of={name}
+      inRow={inRow}
+      items={items}
+      json={policy}
+      read={(api) => api.GET("/v1/policies/{id}", { params: { path: { id } } })}
+    />
+  );
+}

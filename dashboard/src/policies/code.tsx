@@ -1,0 +1,117 @@
+// A field for code, with highlighting and with errors at their place. The key Tab leaves it.
+
+import { closeBrackets } from "@codemirror/autocomplete";
+import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
+import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
+import { setDiagnostics } from "@codemirror/lint";
+import type { Extension } from "@codemirror/state";
+import { EditorView, highlightSpecialChars, keymap } from "@codemirror/view";
+import { tags } from "@lezer/highlight";
+import { Input } from "@mantine/core";
+import { getNonce } from "get-nonce";
+import { type ReactNode, useEffectEvent, useId, useLayoutEffect, useRef } from "react";
+import { Message } from "../ui/foreign";
+import "./policies.css";
+
+/** An error in the text between two offsets. */
+export type Mark = { from: number; to: number; message: string };
+
+const colours = HighlightStyle.define([
+  { tag: [tags.variableName, tags.propertyName], color: "var(--link)" },
+  { tag: tags.string, color: "var(--good)" },
+  { tag: [tags.number, tags.keyword], color: "var(--waiting)" },
+  { tag: tags.comment, color: "var(--mantine-color-dimmed)" },
+]);
+
+/** Types over a selection. Chromium would keep its colour in an inline style, which the content security policy forbids. */
+const overtyping = EditorView.domEventHandlers({
+  beforeinput({ inputType, data }, view) {
+    const selection = getSelection();
+    if (inputType !== "insertText" || data === null || selection?.type !== "Range") return false;
+    const { startContainer, startOffset, endContainer, endOffset } = selection.getRangeAt(0);
+    const [anchor, head] = [view.posAtDOM(startContainer, startOffset), view.posAtDOM(endContainer, endOffset)];
+    // The editor's selection can lag behind that of the browser, or reach beyond the lines that are drawn.
+    const { from, to } = view.state.selection.main;
+    if (anchor < from || to < head) view.dispatch({ selection: { anchor, head } });
+    view.dispatch(view.state.replaceSelection(data), { userEvent: "input.type" });
+    return true;
+  },
+});
+
+const COMMON = [
+  overtyping,
+  history(),
+  keymap.of([...defaultKeymap, ...historyKeymap]),
+  closeBrackets(),
+  bracketMatching(),
+  highlightSpecialChars({ addSpecialChars: /\p{Cf}/u }),
+  syntaxHighlighting(colours),
+  EditorView.lineWrapping,
+];
+
+type Props = {
+  label: string;
+  description?: ReactNode;
+  /** Must stay the same. */
+  language: Extension;
+  value: string;
+  onChange: (value: string) => void;
+  marks: Mark[];
+};
+
+export function CodeField({ label, description, language, value, onChange, marks }: Props) {
+  const id = useId();
+  const parent = useRef<HTMLDivElement>(null);
+  const view = useRef<EditorView>(null);
+  const edited = useEffectEvent((text: string) => text !== value && onChange(text));
+  const isValid = marks.length === 0;
+
+  useLayoutEffect(() => {
+    const described = `${id}-error ${id}-description`;
+    const extensions = [
+      COMMON,
+      language,
+      EditorView.cspNonce.of(getNonce() ?? ""),
+      EditorView.contentAttributes.of({ "aria-labelledby": `${id}-label`, "aria-describedby": described }),
+      EditorView.updateListener.of(({ docChanged, state }) => docChanged && edited(state.doc.toString())),
+    ];
+    const editor = new EditorView({ parent: parent.current ?? undefined, extensions });
+    view.current = editor;
+    return () => editor.destroy();
+  }, [id, language]);
+
+  // This runs after each rendering, so that the editor never shows another text or other errors than its owner has.
+  // It runs at once, because a later effect could undo a key that was pressed meanwhile.
+  useLayoutEffect(() => {
+    const editor = view.current;
+    if (!editor) return;
+    if (editor.state.doc.toString() !== value)
+      editor.dispatch({ changes: { from: 0, to: editor.state.doc.length, insert: value } });
+    const within = (offset: number) => Math.min(offset, editor.state.doc.length);
+    const diagnostics = marks.map(({ from, to, message }) => ({
+      from: within(from),
+      to: within(to),
+      message,
+      severity: "error" as const,
+    }));
+    editor.dispatch(setDiagnostics(editor.state, diagnostics));
+  });
+
+  const errors = marks.slice(0, 5).map(({ from, message }) => (
+    <span key={from + message} className="code-error">
+      <Message text={message} />
+    </span>
+  ));
+  return (
+    <Input.Wrapper
+      id={id}
+      label={label}
+      labelElement="div"
+      description={description}
+      error={!isValid && errors}
+      errorProps={{ role: "alert" }}
+    >
+      <div ref={parent} className="code" data-invalid={!isValid || undefined} />
+    </Input.Wrapper>
+  );
+}

@@ -1,0 +1,134 @@
+// A policy as somebody writes it, in the one spelling that the editor compares and prints.
+
+import type { Schema } from "../api/client";
+import type { Rule } from "./rules";
+
+export type Draft = { name: string; description: string | null; priority: number; is_active: boolean; rules: Rule[] };
+export type Change = Schema<"PolicyChange">;
+export type Objection = Schema<"FieldError">;
+
+export const BLANK: Draft = {
+  name: "",
+  description: null,
+  priority: 100,
+  is_active: true,
+  rules: [{ effect: "deny" }],
+};
+
+/** What a value must be for the forms to show it: a type, a list of some shape, or an object with such members. */
+type Shape = "string" | "number" | "boolean" | RegExp | [Shape] | { [member: string]: Shape };
+
+const RULE: Record<keyof Rule, Shape> = {
+  effect: /^(deny|require_approval|throttle|allow)$/,
+  scopes: ["string"],
+  target_services: ["string"],
+  agents: ["string"],
+  owners: ["string"],
+  model_providers: ["string"],
+  model_names: ["string"],
+  frameworks: ["string"],
+  groups: ["string"],
+  signed: "boolean",
+  condition: "string",
+  max_ttl: "number",
+  limit: "number",
+  window_seconds: "number",
+  per: /^(agent|owner|organization)$/,
+  approvers: { count: "number", groups: ["string"], allow_local: "boolean", subject: "boolean" },
+  approval_ttl: "number",
+  single_use: "boolean",
+};
+
+export const POLICY: Record<keyof Draft, Shape> = {
+  name: "string",
+  description: "string",
+  priority: "number",
+  is_active: "boolean",
+  rules: [RULE],
+};
+
+/** A missing list of policies or of rules must not pass for an empty one. */
+const REQUIRED = ["policies", "rules", "effect"];
+const TYPES = { string: "a text", number: "a number", boolean: "true or false" };
+
+/** Returns where a value departs from its shape. Everything else about it is the node's to judge. */
+export function misfits(value: unknown, shape: Shape, field = ""): Objection[] {
+  const wrong = (expected: string) => [{ field, message: `must be ${expected}` }];
+  if (typeof shape === "string") return typeof value === shape ? [] : wrong(TYPES[shape]);
+  if (shape instanceof RegExp) {
+    return typeof value === "string" && shape.test(value)
+      ? []
+      : wrong(`one of ${shape.source.match(/\w+/g)?.join(", ")}`);
+  }
+  if (Array.isArray(shape)) {
+    if (!Array.isArray(value)) return wrong("a list, such as [a, b]");
+    return value.flatMap((item, index) => misfits(item, shape[0], `${field}[${index}]`));
+  }
+  const known = Object.keys(shape);
+  if (value?.constructor !== Object) return wrong(`a map with the fields ${known.join(", ")}`);
+  const members = { ...Object.fromEntries(known.map((name) => [name, null])), ...value };
+  return Object.entries(members).flatMap(([name, member]) => {
+    const inner = field ? `${field}.${name}` : name;
+    if (!known.includes(name)) return [{ field: inner, message: `is unknown; the fields are ${known.join(", ")}` }];
+    if (member === null) return REQUIRED.includes(name) ? [{ field: inner, message: "is missing" }] : [];
+    return misfits(member, shape[name] as Shape, inner);
+  });
+}
+
+const DEFAULTS: Record<string, unknown> = {
+  per: "agent",
+  approval_ttl: 3_600,
+  single_use: false,
+  count: 1,
+  allow_local: false,
+};
+
+/** Returns the members in a fixed order, without those that say nothing. */
+function lean<Value extends object>(value: Value, order: object): Value {
+  const members = Object.keys(order).map((name) => [name, value[name as keyof Value]] as const);
+  return Object.fromEntries(
+    members.filter(([name, it]) => it !== null && it !== undefined && it !== DEFAULTS[name]),
+  ) as Value;
+}
+
+function tidy(rule: Rule): Rule {
+  const approvers = lean(rule.approvers ?? {}, RULE.approvers as object);
+  return lean({ ...rule, approvers: Object.keys(approvers).length ? approvers : null }, RULE);
+}
+
+/** Returns a text that two rules share only if they say the same. */
+export const textOf = (rule: Rule) => JSON.stringify(tidy(rule));
+
+/** Returns the draft of a policy, or of some of its fields. */
+export const draftOf = (policy: Partial<Draft>): Draft => ({
+  name: policy.name ?? "",
+  description: policy.description || null,
+  priority: policy.priority ?? BLANK.priority,
+  is_active: policy.is_active ?? true,
+  rules: (policy.rules ?? []).map(tidy),
+});
+
+/** Returns the name of the file with which `authrai policy apply` manages a policy, if it does. */
+export const setOf = ({ description }: Pick<Draft, "description">) =>
+  description
+    ?.split("\n")
+    .at(-1)
+    ?.match(/^Managed by the file (.+)\.$/)?.[1];
+
+/** Returns the objections to what lies below `prefix`, with their fields relative to it. */
+export const below = (objections: Objection[], prefix: string): Objection[] =>
+  objections
+    .filter(({ field }) => field.startsWith(prefix))
+    .map((it) => ({ ...it, field: it.field.slice(prefix.length) }));
+
+/** Returns the first objection to a field or to a part of it. */
+export const objectionTo = (objections: Objection[], name: string) =>
+  objections.find(({ field }) => field === name || field.startsWith(`${name}[`))?.message;
+
+/** Returns the old and the new values of the fields that differ, in the form of an event's `changes`. */
+export function differences(from: Draft, to: Draft) {
+  const fields = (Object.keys(POLICY) as (keyof Draft)[]).filter(
+    (it) => JSON.stringify(from[it]) !== JSON.stringify(to[it]),
+  );
+  return Object.fromEntries(fields.map((field) => [field, { from: from[field], to: to[field] }]));
+}

@@ -1,0 +1,152 @@
+// The editor of one policy. Forms and YAML show the same draft, which the node checks, replays and simulates as it changes.
+
+import { Alert, Button, SegmentedControl, Stack } from "@mantine/core";
+import { useNavigate } from "@tanstack/react-router";
+import { useState } from "react";
+import { type Action, objectionsOf, type Schema } from "../api/client";
+import { useChange } from "../api/hooks";
+import { Changes } from "../audit/changes";
+import { ActionMenu } from "../ui/actions";
+import { Foreign } from "../ui/foreign";
+import { changed, tell } from "../ui/form";
+import { Failure } from "../ui/loaded";
+import { Columns, Page, Panel } from "../ui/page";
+import { below, type Change, type Draft, differences, draftOf, POLICY, setOf } from "./draft";
+import "./policies.css";
+import { PolicyForm } from "./policy-form";
+import { useDryRun } from "./queries";
+import { ReplayPanel } from "./replay";
+import type { Policy } from "./rules";
+import { DraftSimulator } from "./simulator";
+import { TemplateMenu } from "./templates";
+import { UnsavedGuard } from "./unsaved";
+import { fromYaml, toYaml, YamlField } from "./yaml";
+
+/** Returns the change that makes a policy as `draft` says. Its `revision` keeps it from overwriting somebody else's. */
+function changeTo(draft: Draft, base: Policy | undefined, revision?: number): Change {
+  if (!base) return { action: "create", policy: draft as Schema<"CreatePolicy"> };
+  return { action: "update", id: base.id, revision, policy: changed(draftOf(base), draft) as Schema<"PatchPolicy"> };
+}
+
+/** The draft, and its text while the YAML view is open. Without a `draft`, that text cannot be read. */
+function useDraft(initial: Draft) {
+  const [formed, setFormed] = useState(initial);
+  const [text, setText] = useState<string>();
+  const { value, marks } = text === undefined ? { value: formed, marks: [] } : fromYaml<Partial<Draft>>(text, POLICY);
+  const draft = value && draftOf(value);
+  const show = (view: string) => {
+    if (!draft) return;
+    setFormed(draft);
+    setText(view === "YAML" ? toYaml(draft) : undefined);
+  };
+  return { draft, formed, setFormed, text, setText, marks, show };
+}
+
+/** `policy` is the one to change, as it is now. Without it, a new one begins as `initial`. */
+export function Editor({ policy, initial }: { policy?: Policy; initial: Draft }) {
+  const [base, setBase] = useState(policy);
+  const [start] = useState(initial);
+  const { draft, formed, setFormed, text, setText, marks, show } = useDraft(start);
+  const isDirty = JSON.stringify(draft) !== JSON.stringify(base ? draftOf(base) : start);
+
+  // A name decides nothing, so typing one asks nothing again, and a draft is replayed before it has one.
+  const changes = draft && [
+    changeTo({ ...draft, name: policy?.name ?? "this draft", description: policy?.description ?? null }, policy),
+  ];
+  const check = useDryRun(changes);
+  const save = useChange<Schema<"AppliedChanges">>();
+  const [sent, setSent] = useState<string>();
+  const refusal = sent === JSON.stringify([draft, base]) ? save.error : null;
+  const error = refusal ?? check.error;
+  const objections = below(objectionsOf(error), "changes[0].policy.");
+  const isInPlace =
+    objections.length > 0 && (text !== undefined || objections.every(({ field }) => !/^rules(\[\d+\])?$/.test(field)));
+
+  const navigate = useNavigate();
+  const action: Action<Schema<"AppliedChanges">> = (api) =>
+    api.POST("/v1/policies/apply", { body: { changes: draft ? [changeTo(draft, base, base?.revision)] : [] } });
+  const submit = () => {
+    setSent(JSON.stringify([draft, base]));
+    save.mutate(action, {
+      onSuccess({ changes: [saved] }) {
+        tell(
+          draft?.is_active ? "The policy is saved, and applies on every node." : "The policy is saved, and turned off.",
+        );
+        void navigate({ to: "/policies/$id", params: { id: saved?.id ?? "" }, ignoreBlocker: true });
+      },
+    });
+  };
+
+  const actions = (
+    <>
+      {!base && <TemplateMenu />}
+      <SegmentedControl
+        aria-label="View"
+        data={[{ value: "Form", label: "Form", disabled: !draft }, "YAML"]}
+        value={text === undefined ? "Form" : "YAML"}
+        onChange={show}
+      />
+      <Button onClick={submit} loading={save.isPending} disabled={!draft || (base && !isDirty)}>
+        {base ? "Save changes" : "Create policy"}
+      </Button>
+      <ActionMenu of="the draft" items={[]} json={draft} read={draft && action} />
+    </>
+  );
+  const trials = { changes, isValid: check.isSuccess, isInvalid: !draft || check.isError };
+  const set = base && setOf(base);
+  return (
+    <Page
+      title={base ? `Edit ${base.name}` : "New policy"}
+      parent={{ title: "Policies", to: "/policies" }}
+      actions={actions}
+    >
+      <UnsavedGuard when={isDirty} />
+      {set && (
+        <Alert color="yellow" role="note">
+          The file{" "}
+          <b>
+            <Foreign text={set} />
+          </b>{" "}
+          manages this policy. The next <code>authrai policy apply</code> undoes what you change here.
+        </Alert>
+      )}
+      {policy && base && policy.revision > base.revision && !save.isPending && !save.isSuccess && (
+        <Overtaken base={base} policy={policy} onAccept={() => setBase(policy)} />
+      )}
+      {error && !isInPlace && (
+        <Failure
+          error={error}
+          title={refusal ? "The policy was not saved." : "Could not check the draft."}
+          retry={refusal ? undefined : () => check.refetch()}
+        />
+      )}
+      <Columns
+        aside={
+          <div className="trials">
+            <ReplayPanel {...trials} />
+            <DraftSimulator {...trials} />
+          </div>
+        }
+      >
+        {text === undefined ? (
+          <PolicyForm draft={formed} onChange={setFormed} objections={objections} />
+        ) : (
+          <YamlField label="The policy as YAML" text={text} onChange={setText} marks={marks} objections={objections} />
+        )}
+      </Columns>
+    </Page>
+  );
+}
+
+function Overtaken({ base, policy, onAccept }: { base: Policy; policy: Policy; onAccept: () => void }) {
+  return (
+    <Panel title="Somebody has changed this policy meanwhile" tone="waiting">
+      <Stack gap="sm">
+        <Changes changes={differences(draftOf(base), draftOf(policy))} />
+        <Button variant="default" mr="auto" onClick={onAccept}>
+          Keep my draft instead
+        </Button>
+      </Stack>
+    </Panel>
+  );
+}

@@ -1,0 +1,118 @@
+// The fields of a rule that belong to one effect.
+
+import { Checkbox, NumberInput, Select, SimpleGrid, Stack, Text } from "@mantine/core";
+import type { ReactNode } from "react";
+import { Pairs, SecondsField, Texts, unlessEmpty } from "./fields";
+import type { Effect, Rule } from "./rules";
+
+/** A rule, the way to change some of its fields, and the node's objection to each. */
+export type Fields = { rule: Rule; set: (fields: Partial<Rule>) => void; error: (field: string) => string | undefined };
+
+const Allow = ({ rule, set, error }: Fields) => (
+  <Pairs>
+    <SecondsField
+      label="Longest lifetime"
+      otherwise="Any"
+      value={rule.max_ttl}
+      onChange={(max_ttl) => set({ max_ttl })}
+      error={error("max_ttl")}
+    />
+    <Text c="dimmed" size="xs" mt={{ sm: 28 }}>
+      The rule does not match a request for a longer lifetime. It does not shorten the token.
+    </Text>
+  </Pairs>
+);
+
+const Throttle = ({ rule, set, error }: Fields) => (
+  <SimpleGrid cols={{ base: 1, sm: 3 }} verticalSpacing="sm">
+    <NumberInput
+      label="Most tokens"
+      hideControls
+      allowDecimal={false}
+      allowNegative={false}
+      value={rule.limit ?? ""}
+      onChange={(limit) => set({ limit: limit === "" ? undefined : Number(limit) })}
+      error={error("limit")}
+    />
+    <SecondsField
+      label="Within"
+      value={rule.window_seconds}
+      onChange={(window_seconds) => set({ window_seconds })}
+      error={error("window_seconds")}
+    />
+    <Select
+      label="Counted for"
+      allowDeselect={false}
+      data={[
+        { value: "agent", label: "Each agent" },
+        { value: "owner", label: "Each owner" },
+        { value: "organization", label: "All agents together" },
+      ]}
+      value={rule.per ?? "agent"}
+      onChange={(per) => set({ per: per as Rule["per"] })}
+    />
+  </SimpleGrid>
+);
+
+const APPROVERS = [
+  { value: "1", label: "One reviewer" },
+  { value: "2", label: "Two reviewers" },
+  { value: "3", label: "Three reviewers" },
+  { value: "subject", label: "The person for whom the agent acts" },
+];
+
+function Approval({ rule, set, error }: Fields) {
+  const approvers = rule.approvers ?? {};
+  const choose = (who: string | null) =>
+    set({ approvers: who === "subject" ? { subject: true } : { ...approvers, subject: null, count: Number(who) } });
+  return (
+    <Pairs>
+      <Select
+        label="Who approves"
+        allowDeselect={false}
+        data={APPROVERS}
+        value={approvers.subject ? "subject" : String(approvers.count ?? 1)}
+        onChange={choose}
+        error={error("approvers") ?? error("approvers.count") ?? error("approvers.subject")}
+      />
+      <SecondsField
+        label="The request expires after"
+        otherwise={3_600}
+        value={rule.approval_ttl}
+        onChange={(approval_ttl) => set({ approval_ttl })}
+        error={error("approval_ttl")}
+      />
+      {!approvers.subject && (
+        <Texts
+          label="Groups of the reviewers"
+          placeholder="Anybody who can approve"
+          value={approvers.groups ?? []}
+          onChange={(groups) => set({ approvers: { ...approvers, groups: unlessEmpty(groups) } })}
+          error={error("approvers.groups")}
+        />
+      )}
+      <Stack gap={8} justify="end">
+        <Checkbox
+          label="The token works only once"
+          checked={rule.single_use ?? false}
+          onChange={({ target }) => set({ single_use: target.checked })}
+        />
+        {!approvers.subject && (
+          <Checkbox
+            label="Trust whoever issues sign-in links"
+            title="A local person then counts as independent of the issuer of their sign-in link, who could have used it."
+            checked={approvers.allow_local ?? false}
+            onChange={({ target }) => set({ approvers: { ...approvers, allow_local: target.checked } })}
+          />
+        )}
+      </Stack>
+    </Pairs>
+  );
+}
+
+export const OWN_FIELDS: Record<Effect, (fields: Fields) => ReactNode> = {
+  deny: () => null,
+  require_approval: Approval,
+  throttle: Throttle,
+  allow: Allow,
+};

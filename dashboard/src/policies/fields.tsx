@@ -1,0 +1,95 @@
+// The fields that rules and simulated requests share: scopes, services and durations.
+
+import { Group, NumberInput, Select, SimpleGrid, TagsInput } from "@mantine/core";
+import { type ReactNode, useState } from "react";
+import { EVERY, useAll } from "../api/hooks";
+import { useCan } from "../api/session";
+
+/** Returns registered services to suggest. A field takes any text, so it also works without them. */
+function useServices() {
+  const enabled = useCan()("resources:read");
+  return useAll("/v1/resources", { enabled, every: EVERY.never, extra: "the suggested services" }).data?.data ?? [];
+}
+
+/** A list of texts in which case matters. */
+export function Texts({ placeholder, ...props }: TagsInput.Props) {
+  const isDuplicate = (text: string, all: string[]) => all.includes(text);
+  return (
+    <TagsInput
+      placeholder={props.value?.length ? undefined : placeholder}
+      isDuplicate={isDuplicate}
+      styles={{ inputField: { minWidth: 40 } }}
+      limit={20}
+      {...props}
+    />
+  );
+}
+
+export function ScopesField(props: TagsInput.Props) {
+  const scopes = useServices().flatMap((service) => service.scopes.map(({ name }) => name));
+  return <Texts label="Scopes" data={[...new Set(scopes)]} splitChars={[",", " "]} {...props} />;
+}
+
+export function ServicesField(props: TagsInput.Props) {
+  return <Texts label="Services" data={useServices().map(({ identifier }) => identifier)} {...props} />;
+}
+
+const UNITS = { days: 86_400, hours: 3_600, minutes: 60, seconds: 1 };
+type Unit = keyof typeof UNITS;
+
+type SecondsProps = {
+  label: string;
+  value: number | null | undefined;
+  onChange: (seconds: number | undefined) => void;
+  /** What applies without a value: a number of seconds, or words. */
+  otherwise?: number | string;
+  error?: string;
+};
+
+/** A duration in seconds, which is typed in a unit of the user's choice. */
+export function SecondsField({ label, value, onChange, otherwise, error }: SecondsProps) {
+  const shown = value ?? (typeof otherwise === "number" ? otherwise : 60);
+  const [chosen, choose] = useState<Unit>();
+  const unit = [chosen ?? [], Object.keys(UNITS) as Unit[]].flat().find((it) => shown % UNITS[it] === 0) ?? "seconds";
+  const amount = typeof value === "number" ? value / UNITS[unit] : "";
+  const set = (amount: number | string, unit: Unit) => {
+    choose(unit);
+    onChange(amount === "" ? undefined : Number(amount) * UNITS[unit]);
+  };
+  return (
+    <Group gap="xs" align="start" wrap="nowrap">
+      <NumberInput
+        label={label}
+        flex={1}
+        hideControls
+        allowDecimal={false}
+        allowNegative={false}
+        placeholder={typeof otherwise === "number" ? String(Number((otherwise / UNITS[unit]).toFixed(3))) : otherwise}
+        value={amount}
+        onChange={(typed) => set(typed, unit)}
+        error={error}
+      />
+      <Select
+        aria-label={`Unit of ${label}`}
+        w={112}
+        mt={25.5}
+        allowDeselect={false}
+        data={Object.keys(UNITS)
+          .toReversed()
+          .map((value) => ({ value, label: shown === UNITS[unit] ? value.slice(0, -1) : value }))}
+        value={unit}
+        onChange={(it) => set(amount, it as Unit)}
+      />
+    </Group>
+  );
+}
+
+/** Lays out fields in two columns. */
+export const Pairs = ({ children }: { children: ReactNode }) => (
+  <SimpleGrid cols={{ base: 1, sm: 2 }} verticalSpacing="sm">
+    {children}
+  </SimpleGrid>
+);
+
+/** A rule without a list matches everything, and the node refuses an empty one. */
+export const unlessEmpty = (texts: string[]) => (texts.length ? texts : undefined);

@@ -1,0 +1,117 @@
+// All policies as one text of YAML: to save, to edit, or to replace by a file. All its changes take effect together.
+
+import { Button, FileButton, Stack, Text } from "@mantine/core";
+import { useNavigate } from "@tanstack/react-router";
+import { useMemo, useState } from "react";
+import { objectionsOf } from "../api/client";
+import { useCan } from "../api/session";
+import { Changes } from "../audit/changes";
+import { confirm } from "../ui/actions";
+import { download } from "../ui/download";
+import { Foreign } from "../ui/foreign";
+import { count } from "../ui/format";
+import { Failure } from "../ui/loaded";
+import { Columns, Page, Panel, Row, Rows } from "../ui/page";
+import { Status } from "../ui/status";
+import { below, differences, draftOf } from "./draft";
+import { FILE, type PolicyFile, plan, type Step } from "./plan";
+import { useDryRun } from "./queries";
+import { ReplayPanel } from "./replay";
+import type { Policy } from "./rules";
+import { UnsavedGuard } from "./unsaved";
+import { fromYaml, toYaml, YamlField } from "./yaml";
+
+export function PoliciesFile({ policies }: { policies: Policy[] }) {
+  // The plan is against the policies as they were shown, so it never undoes what somebody has changed since.
+  const [base] = useState(policies);
+  const [text, setText] = useState(() => toYaml({ policies: base.map(draftOf) }));
+  const { value, marks } = useMemo(() => fromYaml<PolicyFile>(text, FILE), [text]);
+  const steps = useMemo(() => value && plan(value, base), [value, base]);
+  const changes = steps?.map(({ change }) => change);
+  const canWrite = useCan()("policies:write");
+  const check = useDryRun(canWrite && changes?.length ? changes : undefined);
+  const objections = (steps ?? []).flatMap(({ place }, index) =>
+    below(objectionsOf(check.error), `changes[${index}].policy.`).map((it) => ({
+      ...it,
+      field: `policies[${place}].${it.field}`,
+    })),
+  );
+  const navigate = useNavigate();
+  const apply = () =>
+    confirm({
+      title: `Change ${count(changes?.length ?? 0, "policy", "policies")}?`,
+      body: <Steps steps={steps ?? []} />,
+      label: "Apply changes",
+      action: (api) => api.POST("/v1/policies/apply", { body: { changes: changes ?? [] } }),
+      report: () => "All changes took effect together. Every node now decides new requests by them.",
+      onDone: () => navigate({ to: "/policies", ignoreBlocker: true }),
+    });
+  const actions = (
+    <>
+      <FileButton
+        accept=".yaml,.yml,.json"
+        inputProps={{ "aria-label": "File of policies" }}
+        onChange={(file) => file?.text().then(setText)}
+      >
+        {(props) => (
+          <Button variant="default" {...props}>
+            Open a file
+          </Button>
+        )}
+      </FileButton>
+      <Button variant="default" onClick={() => download("policies.yaml", text)}>
+        Download
+      </Button>
+      {canWrite && (
+        <Button disabled={!check.isSuccess} onClick={apply}>
+          Apply…
+        </Button>
+      )}
+    </>
+  );
+  const aside = (
+    <>
+      <Panel title="Plan">
+        {steps?.length ? (
+          <Steps steps={steps} />
+        ) : (
+          <Text c="dimmed">{steps ? "The text changes no policy." : "The text has an error."}</Text>
+        )}
+      </Panel>
+      <ReplayPanel changes={changes} isValid={check.isSuccess || !canWrite} isInvalid={!changes || check.isError} />
+    </>
+  );
+  return (
+    <Page
+      title="All policies as YAML"
+      parent={{ title: "Policies", to: "/policies" }}
+      description="Policies are matched by name, and one that the text lacks is deleted. A file with a set, as for authrai policy apply, concerns only that set."
+      actions={actions}
+    >
+      <UnsavedGuard when={steps?.length !== 0} />
+      {check.error && !objections.length && <Failure error={check.error} title="These changes cannot be applied." />}
+      <Columns aside={aside}>
+        <YamlField label="Policies" text={text} onChange={setText} marks={marks} objections={objections} />
+      </Columns>
+    </Page>
+  );
+}
+
+const TONES = { create: "good", update: "waiting", delete: "bad" } as const;
+
+function Steps({ steps }: { steps: Step[] }) {
+  return (
+    <Rows>
+      {steps.map(({ old, draft, place, change: { action } }) => (
+        <Row key={old?.id ?? place} before={<Status status={action} tone={TONES[action]} />}>
+          <Stack gap={4}>
+            <b>
+              <Foreign text={draft?.name ?? old?.name ?? ""} />
+            </b>
+            {old && draft && <Changes changes={differences(draftOf(old), draft)} />}
+          </Stack>
+        </Row>
+      ))}
+    </Rows>
+  );
+}

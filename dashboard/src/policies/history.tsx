@@ -1,0 +1,74 @@
+// What the audit log says about a policy: who has changed it from what, and which requests it has denied.
+
+import { Box, Stack } from "@mantine/core";
+import { useCan } from "../api/session";
+import { Changes, changesOf } from "../audit/changes";
+import { History } from "../audit/events";
+import type { AuditEvent } from "../audit/sentence";
+import { Ranking, TokenChart } from "../stats/chart";
+import { useStats } from "../stats/stats";
+import { Nothing } from "../ui/empty";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Panel } from "../ui/page";
+
+function changesIn(event: AuditEvent) {
+  const changes = changesOf(event);
+  return (
+    changes && (
+      <Box mt={8}>
+        <Changes changes={changes} />
+      </Box>
+    )
+  );
+}
+
+export const PolicyHistory = ({ id }: { id: string }) => (
+  <History
+    id={id}
+    event="policy.*"
+    size={5}
+    below={changesIn}
+    empty={<Nothing>The audit log has no change of this policy.</Nothing>}
+  />
+);
+
+export const Decisions = ({ id }: { id: string }) => (
+  <History
+    id={id}
+    title="Requests that it has stopped"
+    event="token.denied,approval.requested"
+    size={5}
+    empty={<Nothing>It has not denied a request, nor held one for an approval.</Nothing>}
+  />
+);
+
+export function Denials({ id }: { id: string }) {
+  const stats = useStats({ policy_id: id, group_by: "agent", order_by: "denied", limit: 5 }, "7d");
+  if (!useCan()("audit:read")) return null;
+  const total = stats.data && <span className="dimmed">{count(stats.data.totals.denied, "request")}</span>;
+  return (
+    <Panel title="Denied in the last 7 days" action={total}>
+      <Loaded query={stats} what="the denials" height={64}>
+        {(stats) =>
+          stats.totals.denied || stats.complete_from ? (
+            <Stack gap="xs">
+              <TokenChart
+                stats={{
+                  ...stats,
+                  totals: { ...stats.totals, issued: 0 },
+                  series: stats.series.map((it) => ({ ...it, issued: 0 })),
+                }}
+                height={110}
+              />
+              <Ranking groups={stats.groups} by="denied" name={(agent) => <Name id={agent} />} />
+            </Stack>
+          ) : (
+            <Nothing>This policy has denied nothing.</Nothing>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,79 @@
+// The policies in the order of evaluation, with their rules and what each has denied.
+
+import { Button, Stack } from "@mantine/core";
+import { useState } from "react";
+import { useCounts } from "../stats/stats";
+import { Nothing } from "../ui/empty";
+import { ChoiceFilter, Filters, TextFilter } from "../ui/filters";
+import { Foreign } from "../ui/foreign";
+import { count, number } from "../ui/format";
+import { type Column, DataTable, Lead } from "../ui/list";
+import { Name } from "../ui/name";
+import { useParam } from "../ui/params";
+import { Status } from "../ui/status";
+import { PolicyMenu } from "./actions";
+import type { Policy } from "./rules";
+import { RuleLine } from "./sentence";
+
+const POLICIES_SHOWN = 50;
+const RULES_SHOWN = 3;
+
+const NAME: Column<Policy> = {
+  title: "Policy",
+  cell: ({ id, name, description, is_active }) => (
+    <Lead detail={description && <Foreign text={description.split("\n")[0] ?? ""} />}>
+      <Name id={id} name={name} /> {!is_active && <Status status="off" />}
+    </Lead>
+  ),
+};
+
+const RULES: Column<Policy> = {
+  title: "Rules",
+  cell: ({ rules }) => (
+    <Stack gap={6} maw={560}>
+      {[...rules.slice(0, RULES_SHOWN).entries()].map(([index, rule]) => (
+        <RuleLine key={index} rule={rule} />
+      ))}
+      {rules.length > RULES_SHOWN && (
+        <span className="dimmed">and {count(rules.length - RULES_SHOWN, "more rule")}</span>
+      )}
+    </Stack>
+  ),
+};
+
+export function PolicyList({ policies }: { policies: Policy[] }) {
+  const [q = ""] = useParam("q");
+  const [status] = useParam("status");
+  const [most, setMost] = useState(POLICIES_SHOWN);
+  const denied = useCounts("policy", "denied");
+  const textOf = ({ id, name, description, rules }: Policy) =>
+    [id, name, description, ...rules.flatMap(Object.values)].join(" ").toLowerCase();
+  const found = policies.filter(
+    (it) => textOf(it).includes(q.toLowerCase()) && (!status || it.is_active === (status === "active")),
+  );
+  const columns: (Column<Policy> | false)[] = [
+    NAME,
+    RULES,
+    { title: "Priority", end: true, cell: ({ priority }) => number(priority) },
+    denied && { title: "Denied, 7 days", end: true, cell: ({ id }) => denied.of(id) },
+    { title: "", cell: (policy) => <PolicyMenu policy={policy} inRow /> },
+  ];
+  return (
+    <>
+      <Filters>
+        <TextFilter param="q" label="Search policies" />
+        <ChoiceFilter param="status" label="Status" choices={["active", "off"]} />
+      </Filters>
+      {found.length ? (
+        <DataTable label="policies" items={found.slice(0, most)} columns={columns} keyOf={({ id }) => id} />
+      ) : (
+        <Nothing>No policy matches these filters.</Nothing>
+      )}
+      {found.length > most && (
+        <Button variant="default" mx="auto" onClick={() => setMost(most + POLICIES_SHOWN)}>
+          Show more of {number(found.length)} policies
+        </Button>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,28 @@
+// Names the rule that has decided, or would decide.
+
+import { Link } from "@tanstack/react-router";
+import { useName } from "../api/names";
+import { useCan } from "../api/session";
+import { Foreign } from "../ui/foreign";
+import { Name } from "../ui/name";
+import type { Change } from "./draft";
+
+type Props = { id: string; name?: string | null; rule?: number | null; changes?: Change[] };
+
+/** Shows the name of a policy, which leads to the rule. A policy that only `changes` create has no page. */
+export function RuleLink({ id, name, rule, changes = [] }: Props) {
+  const canRead = useCan()("policies:read");
+  const shown = useName(id, canRead && !name) ?? name;
+  if (changes.some((it) => it.action === "create" && it.policy.name === name))
+    return (
+      <b>
+        <Foreign text={name ?? ""} most={80} />
+      </b>
+    );
+  if (!canRead || !shown) return <Name id={id} name={shown} />;
+  return (
+    <Link className="name" to="/policies/$id" params={{ id }} search={{ rule: rule?.toString() }}>
+      <Foreign text={shown} most={80} />
+    </Link>
+  );
+}

@@ -1,0 +1,100 @@
+// A draft as forms: what the policy is called, and its rules.
+
+import { Button, Group, NumberInput, Paper, Stack, Switch, Textarea, TextInput } from "@mantine/core";
+import { IconPlus } from "@tabler/icons-react";
+import { useState } from "react";
+import { ActionMenu } from "../ui/actions";
+import { BLANK, below, type Draft, type Objection, objectionTo } from "./draft";
+import { RuleForm } from "./rule-form";
+import { type Rule, ruleName } from "./rules";
+
+/** A policy with more rules shows the form of one, and the sentences of the others. */
+const FORMS_MAX = 2;
+
+type Props = { draft: Draft; onChange: (draft: Draft) => void; objections: Objection[] };
+
+export function PolicyForm({ draft, onChange, objections }: Props) {
+  const set = (fields: Partial<Draft>) => onChange({ ...draft, ...fields });
+  const { rules } = draft;
+  const [opened, open] = useState<number | undefined>(0);
+  const splice = (index: number, removed: number, ...added: Rule[]) => {
+    open(index);
+    set({ rules: rules.toSpliced(index, removed, ...added) });
+  };
+  const menuOf = (rule: Rule, index: number) => {
+    const [above, next] = [rules[index - 1], rules[index + 1]];
+    const items = [
+      { label: "Duplicate", onClick: () => splice(index, 0, rule) },
+      above !== undefined && { label: "Move up", onClick: () => splice(index - 1, 2, rule, above) },
+      next !== undefined && { label: "Move down", onClick: () => splice(index, 2, next, rule) },
+      rules.length > 1 && { label: "Remove", danger: true, onClick: () => splice(index, 1) },
+    ];
+    return <ActionMenu inRow of={`the ${ruleName(index)}`} items={items} />;
+  };
+  return (
+    <>
+      <Paper className="panel">
+        <Stack gap="sm">
+          <Group align="start" gap="md">
+            <TextInput
+              label="Name"
+              flex="3 1 220px"
+              value={draft.name}
+              onChange={({ target }) => set({ name: target.value })}
+              error={objectionTo(objections, "name")}
+            />
+            <NumberInput
+              label="Priority"
+              description="The highest one decides."
+              flex="1 1 140px"
+              allowDecimal={false}
+              allowNegative={false}
+              hideControls
+              defaultValue={draft.priority}
+              placeholder={String(BLANK.priority)}
+              onChange={(typed) => set({ priority: typed === "" ? BLANK.priority : Number(typed) })}
+              error={objectionTo(objections, "priority")}
+            />
+          </Group>
+          <Textarea
+            label="Description"
+            placeholder="Why this policy exists"
+            mt={{ sm: -12 }}
+            rows={2}
+            value={draft.description ?? ""}
+            onChange={({ target }) => set({ description: target.value || null })}
+            error={objectionTo(objections, "description")}
+          />
+          <Switch
+            label="Active"
+            checked={draft.is_active}
+            onChange={({ target }) => set({ is_active: target.checked })}
+          />
+        </Stack>
+      </Paper>
+      {[...rules.entries()].map(([index, rule]) => (
+        <RuleForm
+          key={index}
+          index={index}
+          rule={rule}
+          onChange={(changed) => splice(index, 1, changed)}
+          objections={below(objections, `rules[${index}].`)}
+          fold={
+            rules.length > FORMS_MAX
+              ? { isOpen: index === opened, toggle: () => open(index === opened ? undefined : index) }
+              : undefined
+          }
+          menu={menuOf(rule, index)}
+        />
+      ))}
+      <Button
+        variant="default"
+        mr="auto"
+        leftSection={<IconPlus size={15} />}
+        onClick={() => splice(rules.length, 0, ...BLANK.rules)}
+      >
+        Add a rule
+      </Button>
+    </>
+  );
+}

@@ -1,0 +1,191 @@
+// What changes that are not saved yet would have done to the real requests of the last week.
+
+import { Button, List, Stack, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { type ReactNode, useState } from "react";
+import type { Schema } from "../api/client";
+import { useCan } from "../api/session";
+import { count, number } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Panel, Row, Rows } from "../ui/page";
+import { Scopes } from "../ui/status";
+import { Time } from "../ui/time";
+import type { Change } from "./draft";
+import { RuleLink } from "./origin";
+import { useAnswer } from "./queries";
+import type { Effect } from "./rules";
+
+type Replay = Schema<"Replay">;
+
+/** Changes to try. They are neither valid nor invalid while the node checks them. */
+export type Trial = { changes: Change[] | undefined; isValid: boolean; isInvalid: boolean };
+
+/** The requests that are replayed unasked, after each pause in typing. The node's own limit is ten times as many. */
+const QUICK_LIMIT = 10_000;
+const GROUPS_SHOWN = 5;
+
+export function ReplayPanel({ changes, isValid, isInvalid }: Trial) {
+  const canReplay = useCan()("audit:read");
+  const [thorough, setThorough] = useState("");
+  const isQuick = thorough !== JSON.stringify(changes);
+  const isIdle = changes?.every((it) => it.action === "update" && Object.keys(it.policy).length === 0);
+  const body =
+    canReplay && changes && isValid && !isIdle ? { changes, limit: isQuick ? QUICK_LIMIT : undefined } : undefined;
+  const replay = useAnswer("replay", body, 400, (request) => (api) => api.POST("/v1/policies/replay", request));
+  const instead =
+    (!canReplay && "A replay of past requests needs the permission audit:read.") ||
+    (isInvalid && "The replay waits until the draft has passed the node's check.") ||
+    (isIdle && "Change a rule to see what it would have done to your real requests.");
+  return (
+    <Panel title="What this would have changed" action={<span className="dimmed">Last 7 days</span>}>
+      <div aria-live="polite">
+        {instead ? (
+          <Text c="dimmed">{instead}</Text>
+        ) : (
+          <Loaded query={replay} what="the replay">
+            {(result) => (
+              <Stack gap="sm">
+                <Summary replay={result} />
+                <Groups groups={result.groups} changes={changes} />
+                <Caveats replay={result} />
+                {isQuick && result.stopped?.reason === "limit" && (
+                  <Button variant="default" size="xs" onClick={() => setThorough(JSON.stringify(changes))}>
+                    Replay more requests
+                  </Button>
+                )}
+              </Stack>
+            )}
+          </Loaded>
+        )}
+      </div>
+    </Panel>
+  );
+}
+
+const OUTCOMES: Record<keyof Replay["changed_to"], string> = {
+  deny: "been denied",
+  require_approval: "needed an approval",
+  allow: "been allowed",
+  other_scopes: "got other scopes",
+};
+
+function Summary({ replay: { examined, changed, changed_to, stopped } }: { replay: Replay }) {
+  const requests = `${stopped ? "the newest " : ""}${count(examined, "request")}`;
+  if (!examined) return <Text>There are no requests to replay.</Text>;
+  if (!changed)
+    return (
+      <Text>
+        <b>Nothing</b> would have changed for {requests}.
+      </Text>
+    );
+  const outcomes = Object.entries(OUTCOMES)
+    .map(([key, text]) => [changed_to[key as keyof typeof OUTCOMES], text] as const)
+    .filter(([n]) => n);
+  const all = outcomes.map(([n, text]) => `${number(n)} would have ${text}`).join(", ");
+  return (
+    <Text>
+      <Text span fz="xl" fw={650}>
+        {number(changed)}
+      </Text>{" "}
+      of {requests} would have {outcomes.length === 1 ? <b>{outcomes[0]?.[1]}</b> : `ended otherwise: ${all}`}.
+    </Text>
+  );
+}
+
+const VERDICTS: Record<Effect, string> = {
+  allow: "allowed",
+  deny: "denied",
+  require_approval: "held for approval",
+  throttle: "throttled",
+};
+
+function Groups({ groups, changes }: { groups: Replay["groups"]; changes?: Change[] }) {
+  const [isAll, showAll] = useState(false);
+  if (!groups.length) return null;
+  const outcome = ({ decision, policy_id, policy_name, rule, withheld_scope }: Schema<"ReplayOutcome">) => (
+    <>
+      {VERDICTS[decision]}
+      {withheld_scope.length > 0 && (
+        <>
+          {" "}
+          without <Scopes scopes={withheld_scope} most={3} />
+        </>
+      )}
+      {policy_id && (
+        <>
+          {" "}
+          by <RuleLink id={policy_id} name={policy_name} rule={rule} changes={changes} />
+        </>
+      )}
+    </>
+  );
+  return (
+    <>
+      <Rows>
+        {groups
+          .slice(0, isAll ? undefined : GROUPS_SHOWN)
+          .map(({ agent_id, agent_name, scope, current, proposed, requests, examples: [newest] }) => (
+            <Row
+              key={newest?.seq}
+              after={
+                <Link
+                  to="/audit/$id"
+                  params={{ id: String(newest?.seq) }}
+                  target="_blank"
+                  title="Opens the newest of these requests in another tab"
+                >
+                  {number(requests)}×
+                </Link>
+              }
+            >
+              <Name id={agent_id} name={agent_name} /> <Scopes scopes={scope} most={3} />
+              <Text size="xs" c="dimmed" mt={2} component="div">
+                {outcome(current)} → {outcome(proposed)}
+              </Text>
+            </Row>
+          ))}
+      </Rows>
+      {!isAll && groups.length > GROUPS_SHOWN && (
+        <Button variant="subtle" size="compact-sm" mr="auto" onClick={() => showAll(true)}>
+          Show {number(groups.length - GROUPS_SHOWN)} more
+        </Button>
+      )}
+    </>
+  );
+}
+
+/** Says what the replay has left out, and what it cannot know. */
+function Caveats({ replay }: { replay: Replay }) {
+  const { stopped, pruned, uncertain, ungrouped, skipped_rules, not_replayed } = replay;
+  const refused = Object.values(not_replayed).reduce((sum, n) => sum + n, 0);
+  const notes: Record<string, ReactNode> = {
+    stopped: stopped && (
+      <>
+        The replay reaches back only to <Time at={stopped.at} />
+        {stopped.reason === "time" && ", because its time ran out"}.
+      </>
+    ),
+    pruned: pruned && (
+      <>
+        Events from before <Time at={pruned.at} /> are pruned.
+      </>
+    ),
+    throttles: skipped_rules.some(({ reason }) => reason === "throttle") && "Throttles refuse nothing in a replay.",
+    uncertain:
+      uncertain > 0 &&
+      `The outcome of ${count(uncertain, "request")} is uncertain: a rule reads details or parts of a URL that no event has.`,
+    refused:
+      refused > 0 && `Left out: ${count(refused, "request")} of agents or people that have lost this access since.`,
+    ungrouped: ungrouped > 0 && `The list has no room for ${count(ungrouped, "changed request")}.`,
+  };
+  const given = Object.entries(notes).filter(([, note]) => note);
+  if (!given.length) return null;
+  return (
+    <List size="xs" c="dimmed" listStyleType="none" p={0} spacing={2}>
+      {given.map(([key, note]) => (
+        <List.Item key={key}>{note}</List.Item>
+      ))}
+    </List>
+  );
+}

@@ -1,0 +1,139 @@
+// The form of a token request to simulate.
+
+import { Checkbox, MultiSelect, Stack, Textarea, TextInput } from "@mantine/core";
+import { useState } from "react";
+import type { Schema } from "../api/client";
+import { get } from "../api/hooks";
+import { useCan } from "../api/session";
+import { ROLES } from "../people/roles";
+import { Unfold } from "../ui/fields";
+import { Picker, TargetField } from "../ui/picker";
+import { type Objection, objectionTo } from "./draft";
+import { ScopesField, SecondsField, Texts } from "./fields";
+
+/** A request as it is typed. `details` is a text of JSON. */
+export type Request = Partial<Omit<Schema<"Simulate">, "changes" | "authorization_details">> & { details?: string };
+
+type Props = { request: Request; onChange: (request: Request) => void; objections: Objection[] };
+
+export function RequestForm({ request, onChange, objections }: Props) {
+  const set = (fields: Request) => onChange({ ...request, ...fields });
+  const error = (field: string) => objectionTo(objections, field);
+  const [isOpened, open] = useState(() => Boolean(request.ttl ?? request.intent));
+  return (
+    <Stack gap="sm">
+      <Picker
+        kind="agent"
+        label="Agent"
+        placeholder="Search by name"
+        value={request.agent_id}
+        onChange={(id) => set({ agent_id: id ?? undefined })}
+        error={error("agent_id")}
+      />
+      <ScopesField
+        label="Requested scopes"
+        placeholder="Such as db.write"
+        value={request.scope ?? []}
+        onChange={(scope) => set({ scope })}
+        error={error("scope")}
+      />
+      <TargetField
+        label="Service"
+        placeholder="Any service"
+        value={request.target_service ?? ""}
+        onChange={(it) => set({ target_service: it || undefined })}
+        error={error("target_service")}
+      />
+      {isOpened ? (
+        <>
+          <SecondsField
+            label="Lifetime"
+            otherwise={300}
+            value={request.ttl}
+            onChange={(ttl) => set({ ttl })}
+            error={error("ttl")}
+          />
+          <TextInput
+            label="Stated purpose"
+            value={request.intent ?? ""}
+            onChange={({ target }) => set({ intent: target.value || undefined })}
+            error={error("intent")}
+          />
+          <Textarea
+            label="Details of the action"
+            placeholder='[{"type": "refund", "cents": 500}]'
+            value={request.details ?? ""}
+            onChange={({ target }) => set({ details: target.value })}
+            error={error("authorization_details")}
+          />
+          <Checkbox
+            label="The agent signs the request"
+            checked={request.signed ?? false}
+            onChange={({ target }) => set({ signed: target.checked })}
+          />
+          <Checkbox
+            label="It asks for a token that works once"
+            checked={request.single_use ?? false}
+            onChange={({ target }) => set({ single_use: target.checked })}
+          />
+          <Checkbox
+            label="It acts on behalf of a person"
+            checked={Boolean(request.person)}
+            onChange={({ target }) => set({ person: target.checked ? {} : undefined })}
+          />
+          {request.person && (
+            <PersonFields person={request.person} onChange={(person) => set({ person })} error={error} />
+          )}
+        </>
+      ) : (
+        <Unfold label="Lifetime, details and person" onClick={() => open(true)} />
+      )}
+    </Stack>
+  );
+}
+
+type Person = Schema<"SimulatedPerson">;
+type PersonProps = { person: Person; onChange: (person: Person) => void; error: (field: string) => string | undefined };
+
+function PersonFields({ person, onChange, error }: PersonProps) {
+  const canPick = useCan()("people:read");
+  const [failure, setFailure] = useState<string>();
+  const pick = async (id: string | null) => {
+    setFailure(undefined);
+    if (!id) return onChange({ ...person, id });
+    try {
+      const { roles, groups } = await get("/v1/people/{id}", { path: { id } });
+      onChange({ id, roles, groups: groups.length ? groups : null });
+    } catch (error) {
+      setFailure((error as Error).message);
+    }
+  };
+  return (
+    <>
+      {canPick && (
+        <Picker
+          kind="person"
+          label="Person"
+          placeholder="Anybody with these roles and groups"
+          clearable
+          value={person.id}
+          onChange={pick}
+          error={failure}
+        />
+      )}
+      <MultiSelect
+        label="Roles"
+        data={ROLES}
+        value={person.roles ?? ["member"]}
+        onChange={(roles) => onChange({ ...person, roles: roles as Person["roles"] })}
+        error={error("person.roles")}
+      />
+      <Texts
+        label="Groups"
+        value={person.groups ?? []}
+        onChange={(groups) => onChange({ ...person, groups: groups.length ? groups : null })}
+        error={error("person.groups")}
+      />
+    </>
+  );
+}

@@ -1,0 +1,173 @@
+// Tries a token request on the policies, or on a draft, and explains the decision. Nothing is issued.
+
+import { Group, Stack, Text } from "@mantine/core";
+import { useState } from "react";
+import { objectionsOf, type Schema } from "../api/client";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { ActionMenu } from "../ui/actions";
+import { isJson, parsed } from "../ui/fields";
+import { Foreign } from "../ui/foreign";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Panel, Row, Rows } from "../ui/page";
+import { Scopes, Status, type Tone } from "../ui/status";
+import type { Change } from "./draft";
+import { RuleLink } from "./origin";
+import { useAnswer, usePolicies } from "./queries";
+import type { Trial } from "./replay";
+import { type Request, RequestForm } from "./request-form";
+import { type Effect, type Policy, type Rule, ruleName } from "./rules";
+import { RuleBadge, RuleSentence } from "./sentence";
+
+const MATCHES_SHOWN = 50;
+
+/** Simulates a request as soon as it is complete, and unless it `isHeld`. */
+export function useSimulation(
+  { details = "", agent_id, scope = [], ...rest }: Request,
+  changes?: Change[],
+  isHeld = false,
+) {
+  const message = isJson(details);
+  const own = message ? [{ field: "authorization_details", message }] : [];
+  const isComplete = Boolean(agent_id) && scope.length > 0 && !own.length;
+  const body =
+    isComplete && !isHeld
+      ? { ...rest, agent_id: agent_id ?? "", scope, authorization_details: parsed(details), changes }
+      : undefined;
+  const query = useAnswer("simulation", body, 300, (request) => (api) => api.POST("/v1/policies/simulate", request));
+  return { query, body, isComplete, objections: [...own, ...objectionsOf(query.error)] };
+}
+
+type Simulated = ReturnType<typeof useSimulation>;
+
+export function SimulationMenu({ simulated: { body, query } }: { simulated: Simulated }) {
+  return (
+    <ActionMenu
+      inRow
+      of="the simulation"
+      items={[]}
+      json={query.data}
+      read={body && ((api) => api.POST("/v1/policies/simulate", { body }))}
+    />
+  );
+}
+
+const VERDICTS: Record<Effect, [string, Tone, string]> = {
+  allow: ["allowed", "good", "allows it"],
+  deny: ["denied", "bad", "denies it"],
+  throttle: ["throttled", "bad", "has reached its limit"],
+  require_approval: ["needs approval", "waiting", "requires an approval"],
+};
+
+/** Finds a rule among the changes, or else among the saved policies. */
+function ruleOf(
+  { policy_id, policy_name, rule }: Schema<"MatchedRule">,
+  policies: Policy[],
+  changes: Change[] = [],
+): Rule | undefined {
+  const saved = policies.find(({ id }) => id === policy_id);
+  const change = changes.find((it) =>
+    it.action === "create" ? !saved && it.policy.name === policy_name : it.id === policy_id,
+  );
+  return ((change && "policy" in change && change.policy.rules) || saved?.rules)?.[rule];
+}
+
+/** Says what else can refuse a request that the policies let pass. */
+function Unchecked({ agent: id }: { agent: string }) {
+  const agent = useGet(
+    "/v1/agents/{id}",
+    { path: { id } },
+    { enabled: useCan()("agents:read"), extra: "the allowed scopes" },
+  ).data;
+  return (
+    <Text size="xs" c="dimmed" component="div">
+      Only the policies are checked, as for a request with an API key. An agent that asks for itself also gets nothing
+      beyond its allowed scopes
+      {agent?.allowed_scope ? (
+        <>
+          : <Scopes scopes={agent.allowed_scope} most={8} />
+        </>
+      ) : (
+        ", and without any it needs a rule that allows the request."
+      )}
+    </Text>
+  );
+}
+
+export function Decision({ simulated: { query, body } }: { simulated: Simulated }) {
+  const policies = usePolicies();
+  const changes = body?.changes;
+  return (
+    <Loaded query={query} what="the decision">
+      {({ decision, policy_id, rule, matched, more_matched = 0 }) => {
+        const [label, tone, verb] = VERDICTS[decision];
+        const name = matched.find((it) => it.policy_id === policy_id)?.policy_name;
+        const more = more_matched + Math.max(0, matched.length - MATCHES_SHOWN);
+        return (
+          <Stack gap="sm">
+            <Group gap="xs" role="status">
+              <Status status={label} tone={tone} />
+              <div>
+                {policy_id ? (
+                  <>
+                    The {ruleName(rule ?? 0)} of <RuleLink id={policy_id} name={name} rule={rule} changes={changes} />{" "}
+                    {verb}.
+                  </>
+                ) : (
+                  `No rule decides, so the default ${verb}.`
+                )}
+              </div>
+            </Group>
+            {matched.length > 0 && (
+              <Loaded query={policies} what="the rules">
+                {({ data }) => (
+                  <Rows>
+                    {matched.slice(0, MATCHES_SHOWN).map((match) => {
+                      const found = ruleOf(match, data, changes);
+                      const decides = match.policy_id === policy_id && match.rule === rule;
+                      return (
+                        <Row key={match.policy_id + match.rule} before={<RuleBadge rule={match} />}>
+                          {found?.effect === match.effect && <RuleSentence rule={found} />}
+                          <Text size="xs" c="dimmed" component="div">
+                            <RuleLink
+                              id={match.policy_id}
+                              name={match.policy_name}
+                              rule={match.rule}
+                              changes={changes}
+                            />{" "}
+                            · priority {match.priority} · {decides ? "decides" : "also matches"}
+                          </Text>
+                          {match.error && (
+                            <Text size="xs" className="danger">
+                              Its condition has failed: <Foreign text={match.error} most={400} />
+                            </Text>
+                          )}
+                        </Row>
+                      );
+                    })}
+                  </Rows>
+                )}
+              </Loaded>
+            )}
+            {more > 0 && <Text c="dimmed">And {count(more, "more matching rule")}.</Text>}
+            {body && decision !== "deny" && <Unchecked agent={body.agent_id} />}
+          </Stack>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+export function DraftSimulator({ changes, isValid, isInvalid }: Trial) {
+  const [request, setRequest] = useState<Request>({});
+  const simulated = useSimulation(request, changes, !isValid);
+  return (
+    <Panel title="Try a request on the draft" action={<SimulationMenu simulated={simulated} />}>
+      <Stack gap="md">
+        <RequestForm request={request} onChange={setRequest} objections={simulated.objections} />
+        {simulated.isComplete && !isInvalid && <Decision simulated={simulated} />}
+      </Stack>
+    </Panel>
+  );
+}

@@ -1,0 +1,22 @@
+// Asks before somebody leaves a page with work that is not saved.
+
+import { Button, Group, Modal, Text } from "@mantine/core";
+import { useBlocker } from "@tanstack/react-router";
+
+/** A navigation with `ignoreBlocker` passes, as after saving. */
+export function UnsavedGuard({ when }: { when: boolean }) {
+  const blocker = useBlocker({ shouldBlockFn: () => true, disabled: !when, withResolver: true });
+  return (
+    <Modal opened={blocker.status === "blocked"} onClose={() => blocker.reset?.()} title="Leave without saving?">
+      <Text>Your changes are not saved, and will be lost.</Text>
+      <Group justify="end" gap="xs" mt="md">
+        <Button variant="default" onClick={blocker.reset} data-autofocus>
+          Keep editing
+        </Button>
+        <Button color="red.9" onClick={blocker.proceed}>
+          Discard changes
+        </Button>
+      </Group>
+    </Modal>
+  );
+}

@@ -1,0 +1,64 @@
+// Policies as YAML: printing, reading, and a field that shows each objection at its line.
+
+import { yaml } from "@codemirror/lang-yaml";
+import { lineNumbers } from "@codemirror/view";
+import { Document, isNode, isScalar, parseDocument, visit } from "yaml";
+import { CodeField, type Mark } from "./code";
+import { misfits, type Objection } from "./draft";
+
+/** Prints a value without its nulls, and lists of patterns in one line. */
+export function toYaml(value: object): string {
+  const document = new Document(value, (_: unknown, member: unknown) => member ?? undefined, {
+    aliasDuplicateObjects: false,
+  });
+  visit(document, {
+    Seq(_, list) {
+      list.flow = list.items.every(isScalar);
+    },
+  });
+  return document.toString({ lineWidth: 0, flowCollectionPadding: false });
+}
+
+/** Marks the value at a path such as `rules[0].scopes`, or else the nearest one above it that exists. */
+function markOf(document: Document, text: string, { field, message }: Objection): Mark {
+  const path = field.match(/[^.[\]]+/g) ?? [];
+  const nodes = path.map((_, up) => document.getIn(path.slice(0, path.length - up), true));
+  const [from = 0, end = 0] = nodes.find(isNode)?.range ?? [];
+  const line = text.slice(0, from).split("\n").length;
+  const to = from + (text.slice(from, end).split("\n")[0]?.length ?? 0);
+  return {
+    from,
+    to,
+    message: `Line ${line}, ${path.findLast((name) => !/^\d+$/.test(name)) ?? "the text"}: ${message.replace(/^line 1, /, "")}`,
+  };
+}
+
+/** Reads a text. It has a `value` only if it is YAML of the given shape; otherwise `marks` says why not. */
+export function fromYaml<Value>(text: string, shape: Parameters<typeof misfits>[1]): { value?: Value; marks: Mark[] } {
+  const document = parseDocument(text);
+  const marks = document.errors.map(({ pos: [from, to], message }) => ({
+    from,
+    to,
+    message: message.split(":\n")[0] ?? "",
+  }));
+  if (marks.length) return { marks };
+  try {
+    const value = document.toJS();
+    const wrong = misfits(value, shape).map((it) => markOf(document, text, it));
+    return wrong.length ? { marks: wrong } : { value, marks };
+  } catch (error) {
+    // An alias has no anchor, as in `scopes: [*]` without quotes.
+    return { marks: [{ from: 0, to: 0, message: (error as Error).message }] };
+  }
+}
+
+const LANGUAGE = [yaml(), lineNumbers()];
+
+type Props = { label: string; text: string; onChange: (text: string) => void; marks: Mark[]; objections: Objection[] };
+
+/** `marks` are those of `fromYaml`, and `objections` those of the node. */
+export function YamlField({ label, text, onChange, marks, objections }: Props) {
+  const document = objections.length ? parseDocument(text) : undefined;
+  const all = document ? [...marks, ...objections.map((it) => markOf(document, text, it))] : marks;
+  return <CodeField label={label} language={LANGUAGE} value={text} onChange={onChange} marks={all} />;
+}

@@ -1,0 +1,112 @@
+// The page of an agent.
+
+import { Alert, Button } from "@mantine/core";
+import { createFileRoute } from "@tanstack/react-router";
+import { AgentMenu, pauseAgent, resumeAgent, revokeAgent } from "../agents/actions";
+import { Credentials } from "../agents/credentials";
+import type { Agent } from "../agents/fields";
+import { AgentSettings } from "../agents/settings";
+import { AgentSummary, By } from "../agents/summary";
+import { useTokensOf } from "../agents/tokens";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { Events } from "../audit/events";
+import { issueToken } from "../tokens/actions";
+import { TokenList } from "../tokens/list";
+import { Foreign } from "../ui/foreign";
+import { number } from "../ui/format";
+import { ObjectPage } from "../ui/object";
+import { Page, PageTabs } from "../ui/page";
+import { Status } from "../ui/status";
+import { exact } from "../ui/time";
+
+export const Route = createFileRoute("/agents/$id")({ component: LoadedAgent });
+
+const PARENT = { title: "Agents", to: "/agents" } as const;
+
+function LoadedAgent() {
+  const { id } = Route.useParams();
+  const agent = useGet("/v1/agents/{id}", { path: { id } });
+  const gone = "It was revoked some time ago, or belongs to the other environment.";
+  return (
+    <ObjectPage query={agent} id={id} parent={PARENT} noun="agent" gone={gone}>
+      {(agent) => <AgentPage agent={agent} />}
+    </ObjectPage>
+  );
+}
+
+function AgentPage({ agent }: { agent: Agent }) {
+  const can = useCan();
+  const { id, status, description, revoked_at } = agent;
+  const mayChange = can("agents:write") && status !== "revoked";
+  const tokens = useTokensOf(id);
+  const actions = (
+    <>
+      {can("tokens:issue") && status === "active" && (
+        <Button variant="default" onClick={() => issueToken(agent)}>
+          Issue token
+        </Button>
+      )}
+      {mayChange && status === "active" && (
+        <Button variant="default" onClick={() => pauseAgent(agent)}>
+          Pause…
+        </Button>
+      )}
+      {mayChange && status === "paused" && (
+        <Button variant="default" onClick={() => resumeAgent(agent)}>
+          Resume
+        </Button>
+      )}
+      {mayChange && (
+        <Button variant="default" c="var(--bad)" onClick={() => revokeAgent(agent)}>
+          Revoke…
+        </Button>
+      )}
+      <AgentMenu agent={agent} />
+    </>
+  );
+  return (
+    <Page
+      title={agent.name}
+      parent={PARENT}
+      id={id}
+      badges={
+        <>
+          <Status status={status} />
+          {agent.is_host && <Status status="MCP host" />}
+        </>
+      }
+      description={description && <Foreign text={description} most={500} />}
+      actions={actions}
+    >
+      {revoked_at && (
+        <Alert color="red" role="note">
+          Revoked on {exact(revoked_at)}
+          <By id={id} event="agent.revoked" />. Since the cluster acknowledged that, no node has accepted a token of
+          this agent, or one that was delegated from it.
+        </Alert>
+      )}
+      <PageTabs
+        tabs={[
+          { value: "overview", label: "Overview", content: <AgentSummary agent={agent} /> },
+          can("tokens:read") && {
+            value: "tokens",
+            label: <>Tokens {tokens.isSuccess && <Status status={number(tokens.data.own.total)} tone="neutral" />}</>,
+            content: <TokenList query={{ agent_id: id }} />,
+          },
+          can("audit:read") && {
+            value: "activity",
+            label: "Activity",
+            content: (
+              <div className="panel">
+                <Events filter={{ agent_id: id }} />
+              </div>
+            ),
+          },
+          { value: "credentials", label: "Credentials", content: <Credentials agent={agent} /> },
+          mayChange && { value: "settings", label: "Settings", content: <AgentSettings agent={agent} /> },
+        ]}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,72 @@
+// The API keys of the organisation.
+
+import { Button, Stack } from "@mantine/core";
+import { IconKey } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { useCan, useIdentity } from "../api/session";
+import { KeyMenu } from "../api-keys/actions";
+import { createKey } from "../api-keys/form";
+import { summary } from "../api-keys/permissions";
+import { type ApiKey, Environment, useStanding } from "../api-keys/standing";
+import { curl, Empty } from "../ui/empty";
+import { type Column, DataTable, Lead, Pages } from "../ui/list";
+import { Name } from "../ui/name";
+import { Page } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/api-keys/")({ component: Keys });
+
+function KeyTable({ keys }: { keys: ApiKey[] }) {
+  const { key_id } = useIdentity();
+  const { stateOf, failure } = useStanding(keys);
+  const columns: Column<ApiKey>[] = [
+    {
+      title: "Key",
+      cell: ({ id, name, key }) => (
+        <Lead mark={<IconKey />} detail={<span className="mono">{key}</span>}>
+          <Name id={id} name={name} /> {id === key_id && <Status status="yours" />}
+        </Lead>
+      ),
+    },
+    { title: "Status", cell: (key) => <Status status={stateOf(key)} /> },
+    { title: "Environment", cell: (key) => <Environment of={key} /> },
+    { title: "Permissions", cell: (key) => summary(key.permissions) },
+    { title: "Created by", cell: ({ created_by }) => (created_by ? <Name id={created_by} /> : "An operator") },
+    { title: "Expires", end: true, cell: (key) => <Time at={key.expires_at} /> },
+    { title: "Last used", end: true, cell: (key) => <Time at={key.last_used_at} /> },
+    { title: "", cell: (key) => <KeyMenu apiKey={key} inRow /> },
+  ];
+  return (
+    <Stack gap="md">
+      {failure}
+      <DataTable label="API keys" items={keys} columns={columns} keyOf={({ id }) => id} />
+    </Stack>
+  );
+}
+
+function Keys() {
+  const { environment } = useIdentity();
+  const action = useCan()("api_keys:write") && <Button onClick={createKey}>New API key</Button>;
+  const empty = (
+    <Empty
+      icon={IconKey}
+      title="Create an API key"
+      action={action}
+      snippet={curl("/v1/api-keys", { name: "backend", environment, permissions: ["tokens:issue"] })}
+    >
+      Give each program a key of its own, with only the permissions that it needs.
+    </Empty>
+  );
+  return (
+    <Page
+      title="API keys"
+      description="Your own programs call the API with these. Agents have their own credentials."
+      actions={action}
+    >
+      <Pages path="/v1/api-keys" what="API keys" empty={empty}>
+        {(keys) => <KeyTable keys={keys} />}
+      </Pages>
+    </Page>
+  );
+}

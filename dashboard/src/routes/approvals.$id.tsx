@@ -1,0 +1,91 @@
+// The page of an approval.
+
+import { SimpleGrid, Stack } from "@mantine/core";
+import { createFileRoute } from "@tanstack/react-router";
+import { useState } from "react";
+import { refresh } from "../api/cache";
+import { EVERY, useGet } from "../api/hooks";
+import { Answer } from "../approvals/answer";
+import { ApprovalStatus, Card, useRecent } from "../approvals/card";
+import { ApprovalMenu } from "../approvals/menu";
+import type { Approval } from "../approvals/request";
+import { History } from "../audit/events";
+import { Reviewers } from "../policies/sentence";
+import { Foreign, Quote } from "../ui/foreign";
+import { Name } from "../ui/name";
+import { ObjectPage } from "../ui/object";
+import { Facts, Page, Panel } from "../ui/page";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/approvals/$id")({ component: LoadedApproval });
+
+const parent = { title: "Approvals", to: "/approvals" } as const;
+
+function LoadedApproval() {
+  const { id } = Route.useParams();
+  const approval = useGet("/v1/approvals/{id}", { path: { id } }, { every: EVERY.often });
+  const gone = "A request is deleted 7 days after it has expired. It can also belong to another environment.";
+  return (
+    <ObjectPage query={approval} id={id} parent={parent} noun="request" gone={gone}>
+      {(approval) => <ApprovalPage approval={approval} />}
+    </ObjectPage>
+  );
+}
+
+function ApprovalPage({ approval }: { approval: Approval }) {
+  const { id, status, agent, approvers, asked_by, reviews, reason, answered_at, answered_by, expires_at, token_id } =
+    approval;
+  const recent = useRecent();
+  // The buttons of a request that was open stay, and with them the focus.
+  const [wasOpen] = useState(status === "pending");
+  const model = [agent?.model_provider, agent?.model_name].filter(Boolean).join(" ");
+  const facts = {
+    "Behind the request":
+      asked_by.length > 0 &&
+      asked_by.map((party) => (
+        <div key={party}>
+          <Name id={party} />
+        </div>
+      )),
+    "Agent's owner": agent && <Foreign text={agent.owner} />,
+    "Agent's model": model && <Foreign text={model} />,
+    Needs: <Reviewers approvers={approvers} />,
+    "Approved by":
+      reviews.length > 0 &&
+      reviews.map(({ by, name, at }) => (
+        <div key={by}>
+          <Name id={by} name={name} />, <Time at={at} />
+        </div>
+      )),
+    "Denied by": status === "denied" && answered_by && (
+      <>
+        <Name id={answered_by} />, <Time at={answered_at} />
+      </>
+    ),
+    [status === "expired" ? "Expired" : "Expires"]: status !== "denied" && status !== "consumed" && (
+      <Time at={expires_at} />
+    ),
+    Token: token_id && <Name id={token_id} />,
+  };
+  return (
+    <Page
+      title={`Request of ${agent?.name ?? "an agent"}`}
+      parent={parent}
+      id={id}
+      badges={<ApprovalStatus of={approval} />}
+    >
+      <SimpleGrid cols={{ base: 1, md: 2 }} style={{ alignItems: "start" }}>
+        <Card approval={approval} recent={recent} menu={<ApprovalMenu of={approval} inRow />}>
+          {wasOpen && <Answer of={approval} isOpen={status === "pending"} onAnswer={refresh} />}
+        </Card>
+        <Stack gap="md">
+          {reason && <Quote text={reason} source="The reviewer's reason" />}
+          <Panel title="Review">
+            <Facts facts={facts} />
+          </Panel>
+          <History id={id} />
+        </Stack>
+      </SimpleGrid>
+    </Page>
+  );
+}

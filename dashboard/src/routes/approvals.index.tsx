@@ -1,0 +1,84 @@
+// The requests that wait for an approval, and all earlier ones.
+
+import { Text } from "@mantine/core";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { ApprovalStatus } from "../approvals/card";
+import { ApprovalMenu } from "../approvals/menu";
+import { Queue } from "../approvals/queue";
+import type { Approval } from "../approvals/request";
+import { Nothing } from "../ui/empty";
+import { ChoiceFilter, Filters } from "../ui/filters";
+import { Foreign } from "../ui/foreign";
+import { type Column, List } from "../ui/list";
+import { Name, Target } from "../ui/name";
+import { Page, PageTabs } from "../ui/page";
+import { Scopes } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/approvals/")({ component: Approvals });
+
+const COLUMNS: Column<Approval>[] = [
+  {
+    title: "Request of",
+    cell: ({ id, agent, request }) => (
+      <Link to="/approvals/$id" params={{ id }}>
+        <Foreign text={agent?.name ?? request.agent_id} most={80} />
+      </Link>
+    ),
+  },
+  { title: "Scopes", cell: ({ request }) => <Scopes scopes={request.scope} most={3} /> },
+  { title: "Service", cell: ({ request }) => <Target target={request.target_service} /> },
+  { title: "Status", cell: (approval) => <ApprovalStatus of={approval} /> },
+  { title: "Answered by", cell: ({ answered_by }) => answered_by && <Name id={answered_by} /> },
+  {
+    title: "Asked",
+    end: true,
+    cell: ({ created_at }) => (
+      <span className="dimmed">
+        <Time at={created_at} />
+      </span>
+    ),
+  },
+  { title: "", cell: (approval) => <ApprovalMenu of={approval} inRow /> },
+];
+
+const STATUSES = [
+  { value: "pending", label: "Waiting" },
+  { value: "approved", label: "Approved, not yet collected" },
+  { value: "consumed", label: "Token issued" },
+  { value: "denied", label: "Denied" },
+  { value: "expired", label: "Expired" },
+];
+
+function Approvals() {
+  const status = Route.useSearch().status as Approval["status"] | undefined;
+  const all = (
+    <>
+      <Filters>
+        <ChoiceFilter param="status" label="Status" choices={STATUSES} />
+      </Filters>
+      <List
+        path="/v1/approvals"
+        params={{ query: { status } }}
+        what="requests"
+        columns={COLUMNS}
+        empty={
+          <Nothing>{status ? "No request has this status." : "No recent request has needed an approval."}</Nothing>
+        }
+      />
+      <Text c="dimmed" size="xs">
+        A request is deleted 7 days after it has expired. The audit log keeps its events.
+      </Text>
+    </>
+  );
+  return (
+    <Page title="Approvals" description="Token requests that a policy holds until a person answers.">
+      <PageTabs
+        tabs={[
+          { value: "waiting", label: "Waiting", content: <Queue /> },
+          { value: "all", label: "All requests", content: all },
+        ]}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,34 @@
+// Checks that the audit log is unchanged: in this browser, or by the node itself.
+
+import { createFileRoute } from "@tanstack/react-router";
+import { FileCheck } from "../audit/check/files";
+import { NodeCheck, SignedHead } from "../audit/check/panels";
+import { LogFilter } from "../audit/filters";
+import { useLog } from "../audit/log";
+import { Filters } from "../ui/filters";
+import { Columns, Page } from "../ui/page";
+import { useCan } from "../api/session";
+
+export const Route = createFileRoute("/audit/check")({ component: CheckLog });
+
+function CheckLog() {
+  const log = useLog();
+  const isOperator = useCan()("operator_key");
+  return (
+    <Page
+      title="Check the log"
+      parent={{ title: "Audit log", to: "/audit", search: log }}
+      description="Each event has a hash of the one before it, and the cluster signs them all. So what you save today exposes any later change."
+    >
+      {isOperator && (
+        <Filters>
+          <LogFilter />
+        </Filters>
+      )}
+      <Columns key={JSON.stringify(log)} aside={<SignedHead log={log} />}>
+        <FileCheck log={log} />
+        <NodeCheck log={log} />
+      </Columns>
+    </Page>
+  );
+}

@@ -1,0 +1,111 @@
+// The audit log, newest first and live.
+
+import { Button, Text } from "@mantine/core";
+import { IconLogs, IconPlayerPause, IconPlayerPlay } from "@tabler/icons-react";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { useState } from "react";
+import { EVERY, useGet } from "../api/hooks";
+import { type EventFilter, Events } from "../audit/events";
+import { Export } from "../audit/export";
+import { AuditFilters } from "../audit/filters";
+import { useLog } from "../audit/log";
+import type { AuditEvent } from "../audit/sentence";
+import { ActionMenu } from "../ui/actions";
+import { curl, Empty, Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { openDialog } from "../ui/form";
+import { count } from "../ui/format";
+import { Failure } from "../ui/loaded";
+import { Page, Panel } from "../ui/page";
+import { exact } from "../ui/time";
+
+export const Route = createFileRoute("/audit/")({ component: AuditLog });
+
+function AuditLog() {
+  const { event, agent_id, token_id, actor, about, from, to } = Route.useSearch();
+  const filter = { event, agent_id, token_id, actor, about, from, to };
+  const log = useLog();
+  const query = { ...filter, ...log };
+  const oldest = useGet("/v1/audit", { query: { ...log, limit: 1 } });
+  const actions = (
+    <>
+      <Button variant="default" renderRoot={(props) => <Link {...props} to="/audit/check" search={log} />}>
+        Check the log
+      </Button>
+      <Button variant="default" onClick={() => openDialog("Export events", <Export filter={filter} log={log} />)}>
+        Export…
+      </Button>
+      <ActionMenu
+        of="the audit log"
+        items={[]}
+        read={(api) => api.GET("/v1/audit", { params: { query: { ...query, order: "desc" } } })}
+      />
+    </>
+  );
+  return (
+    <Page title="Audit log" description="Who did what, newest first." actions={actions}>
+      <AuditFilters />
+      {oldest.isSuccess && !oldest.data.data.length && !oldest.data.has_more && !log.organization_id ? (
+        <Empty
+          icon={IconLogs}
+          title="Nothing has happened yet"
+          snippet={curl("/v1/agents", { name: "mailer", owner: "sales" })}
+        >
+          Every change and every token request becomes an event, and nobody can alter one unnoticed. Register an agent
+          to see the first.
+        </Empty>
+      ) : (
+        <LiveEvents filter={query} />
+      )}
+      {oldest.error && <Failure error={oldest.error} title="Could not load where the log begins." />}
+      {oldest.data && oldest.data.first_seq > 1 && (
+        <Text c="dimmed" size="sm">
+          The retention has pruned the first {count(oldest.data.first_seq - 1, "event")}
+          {oldest.data.data[0] && `, from before ${exact(oldest.data.data[0].at)}`}. No filter finds them. If the
+          cluster has an archive, its operator can read them there.
+        </Text>
+      )}
+    </Page>
+  );
+}
+
+function purposeOf({ event, data }: AuditEvent) {
+  // In the row of a reviewer's answer, the agent's words would pass for the reviewer's.
+  if (!event.startsWith("token.") && event !== "approval.requested") return null;
+  const { intent } = data as { intent?: string | null };
+  return (
+    intent && (
+      <q className="purpose" title="The agent's own words, not checked">
+        <Foreign text={intent} most={80} />
+      </q>
+    )
+  );
+}
+
+/** A reader can hold the list, in which a busy log would move each row away. */
+function LiveEvents({ filter }: { filter: EventFilter }) {
+  const [isPaused, setPaused] = useState(false);
+  const Icon = isPaused ? IconPlayerPlay : IconPlayerPause;
+  const toggle = (
+    <Button
+      variant="subtle"
+      color="gray"
+      size="compact-sm"
+      leftSection={<Icon size={14} />}
+      onClick={() => setPaused(!isPaused)}
+    >
+      {isPaused ? "Resume updates" : "Pause updates"}
+    </Button>
+  );
+  return (
+    <Panel title="Events" action={toggle}>
+      <Events
+        filter={filter}
+        size={50}
+        below={purposeOf}
+        every={isPaused ? EVERY.never : EVERY.live}
+        empty={<Nothing>No event matches these filters.</Nothing>}
+      />
+    </Panel>
+  );
+}

@@ -1,0 +1,101 @@
+// The cluster, for operators: its health, its members, its keys and its backups.
+
+import { SimpleGrid } from "@mantine/core";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { EVERY, useGet } from "../api/hooks";
+import { Events } from "../audit/events";
+import { type Cluster, confirmClock } from "../cluster/actions";
+import { Attention } from "../cluster/attention";
+import { Backup, Suspensions } from "../cluster/backup";
+import { admitNode, Joining } from "../cluster/joining";
+import { Members } from "../cluster/members";
+import { OperatorKeys } from "../cluster/operator-keys";
+import { LogKey, SigningKeys } from "../cluster/signing-keys";
+import { Archive, ThisNode } from "../cluster/storage";
+import { ActionMenu } from "../ui/actions";
+import { Nothing } from "../ui/empty";
+import { count } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Page, PageTabs, Panel } from "../ui/page";
+import { Status } from "../ui/status";
+
+export const Route = createFileRoute("/cluster")({ component: ClusterPage });
+
+function Ready({ cluster: { members } }: { cluster: Cluster }) {
+  const ready = members.filter(({ not_ready }) => !not_ready).length;
+  return (
+    <Status
+      status={`${ready} of ${count(members.length, "node")} ready`}
+      tone={ready === members.length ? "good" : "bad"}
+    />
+  );
+}
+
+const Nodes = ({ cluster }: { cluster: Cluster }) => (
+  <>
+    <Attention cluster={cluster} />
+    <Joining cluster={cluster} />
+    <Members cluster={cluster} />
+    <SimpleGrid cols={{ base: 1, md: 2 }}>
+      <ThisNode cluster={cluster} />
+      <Archive cluster={cluster} />
+    </SimpleGrid>
+    <Panel title="Activity" action={<Link to="/audit">Audit log</Link>}>
+      <Events filter={{}} size={5} />
+    </Panel>
+  </>
+);
+
+const Backups = ({ cluster: { restored } }: { cluster: Cluster }) => (
+  <>
+    {restored && <Suspensions restored={restored} />}
+    <Backup />
+    <Panel title="Earlier backups">
+      <Events
+        filter={{ event: "cluster.backup_ordered" }}
+        size={5}
+        empty={<Nothing>Nobody has asked a running node for a backup.</Nothing>}
+      />
+    </Panel>
+  </>
+);
+
+function ClusterPage() {
+  const query = useGet("/v1/cluster", undefined, { every: EVERY.live });
+  const cluster = query.data;
+  const items = [
+    { label: "Admit a node…", onClick: () => admitNode() },
+    cluster !== undefined && { label: "Confirm the clock…", onClick: () => confirmClock(cluster.node.id) },
+  ];
+  return (
+    <Page
+      title="Cluster"
+      id={cluster?.cluster_id}
+      badges={query.isSuccess && <Ready cluster={query.data} />}
+      description={cluster && `Version ${cluster.version}, term ${cluster.term}`}
+      actions={<ActionMenu of="the cluster" items={items} json={cluster} read={(api) => api.GET("/v1/cluster")} />}
+    >
+      <Loaded query={query} what="the cluster" height={320}>
+        {(cluster) => (
+          <PageTabs
+            tabs={[
+              { value: "nodes", label: "Nodes", content: <Nodes cluster={cluster} /> },
+              {
+                value: "keys",
+                label: "Keys",
+                content: (
+                  <>
+                    <OperatorKeys />
+                    <SigningKeys />
+                    <LogKey />
+                  </>
+                ),
+              },
+              { value: "backup", label: "Backup", content: <Backups cluster={cluster} /> },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}

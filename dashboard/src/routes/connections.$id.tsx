@@ -1,0 +1,94 @@
+// The page of a connection: what the person has allowed, and the tokens that it has produced.
+
+import { Button } from "@mantine/core";
+import { createFileRoute } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { History } from "../audit/events";
+import { ConnectionMenu, disconnect, type Grant } from "../connections/actions";
+import { TokenList } from "../tokens/list";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { Name } from "../ui/name";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/connections/$id")({ component: Connection });
+
+const PARENT = { title: "Connections", to: "/connections" } as const;
+
+function Connection() {
+  const { id } = Route.useParams();
+  const can = useCan();
+  const query = useGet("/v1/grants/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="connection"
+      gone="The connection has ended, or belongs to the other environment."
+    >
+      {(grant) => (
+        <Page
+          title={grant.client_name}
+          parent={PARENT}
+          id={id}
+          badges={<Status status="active" />}
+          description={
+            <>
+              Acts for <Name id={grant.person_id} name={grant.person_name} /> at{" "}
+              <Name id={grant.resource_id} name={grant.resource_name} />
+            </>
+          }
+          actions={
+            <>
+              {can("grants:write") && (
+                <Button variant="default" c="var(--bad)" onClick={() => disconnect(grant)}>
+                  End connection…
+                </Button>
+              )}
+              <ConnectionMenu grant={grant} />
+            </>
+          }
+        >
+          <Columns aside={<About grant={grant} />}>
+            {can("tokens:read") && (
+              <Panel title="Live tokens">
+                <TokenList
+                  query={{ grant_id: id }}
+                  size={10}
+                  empty={<Nothing>None at the moment. The host can get one without asking again.</Nothing>}
+                />
+              </Panel>
+            )}
+            <History id={id} />
+          </Columns>
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function About({ grant }: { grant: Grant }) {
+  const isDocument = grant.client_id.startsWith("https://");
+  const isRegistered = !isDocument && grant.client_id !== grant.agent_id;
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          Allowed: <Scopes scopes={grant.scope} />,
+          "With an approval": grant.on_approval.length > 0 && <Scopes scopes={grant.on_approval} />,
+          Agent: <Name id={grant.agent_id} />,
+          "Identified by": isDocument && <Foreign text={grant.client_id} />,
+          "Its name": isRegistered && "Chosen by the host itself, and not checked",
+          Connected: <Time at={grant.created_at} />,
+          "Last used": <Time at={grant.last_used_at} />,
+          Ends: <Time at={grant.expires_at} />,
+        }}
+      />
+    </Panel>
+  );
+}

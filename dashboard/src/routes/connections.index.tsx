@@ -1,0 +1,49 @@
+// All connections of the environment.
+
+import { Button } from "@mantine/core";
+import { IconLink } from "@tabler/icons-react";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { ConnectionList } from "../connections/list";
+import { Empty, Nothing } from "../ui/empty";
+import { Filters, ObjectFilter } from "../ui/filters";
+import { Page } from "../ui/page";
+
+export const Route = createFileRoute("/connections/")({ component: Connections });
+
+function Connections() {
+  const { person_id, agent_id, resource_id } = Route.useSearch();
+  const can = useCan();
+  const first = (
+    <Empty
+      icon={IconLink}
+      title="No host is connected"
+      action={
+        can("resources:read") && (
+          <Button component={Link} to="/mcp">
+            Connect a host
+          </Button>
+        )
+      }
+      snippet={`claude mcp add --transport http files https://files.example.com/mcp\n# Its people sign in at ${location.origin}`}
+    >
+      A person adds your MCP server to a host such as Claude, signs in, and presses Allow. Nobody copies a secret.
+    </Empty>
+  );
+  return (
+    <Page
+      title="Connections"
+      description="Hosts such as Claude that a person has allowed to use one service on their behalf."
+    >
+      <Filters>
+        {can("people:read") && <ObjectFilter param="person_id" label="Person" kind="person" />}
+        {can("agents:read") && <ObjectFilter param="agent_id" label="Agent of the host" kind="agent" />}
+        {can("resources:read") && <ObjectFilter param="resource_id" label="Service" kind="resource" />}
+      </Filters>
+      <ConnectionList
+        query={{ person_id, agent_id, resource_id }}
+        empty={person_id || agent_id || resource_id ? <Nothing>No connection matches these filters.</Nothing> : first}
+      />
+    </Page>
+  );
+}

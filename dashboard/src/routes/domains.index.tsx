@@ -1,0 +1,54 @@
+// The domains whose control the organisation proves.
+
+import { Button } from "@mantine/core";
+import { IconWorld } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { addDomain, type Domain, DomainMenu, DomainStatus } from "../domains/actions";
+import { curl, Empty } from "../ui/empty";
+import { type Column, Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Page } from "../ui/page";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/domains/")({ component: Domains });
+
+const COLUMNS: Column<Domain>[] = [
+  {
+    title: "Domain",
+    cell: (it) => (
+      <Lead mark={<IconWorld />}>
+        <Name id={it.id} name={it.domain} />
+      </Lead>
+    ),
+  },
+  { title: "Status", cell: (it) => <DomainStatus domain={it} /> },
+  { title: "Last check", end: true, cell: (it) => <Time at={it.last_checked_at} /> },
+  { title: "Added", end: true, cell: (it) => <Time at={it.created_at} /> },
+  { title: "", cell: (it) => <DomainMenu domain={it} inRow /> },
+];
+
+function Domains() {
+  const can = useCan();
+  const action = can("domains:write") && <Button onClick={addDomain}>Add a domain</Button>;
+  const shared = can("test") ? "They are changed in the live environment." : "";
+  const empty = (
+    <Empty
+      icon={IconWorld}
+      title="Prove whose agents these are"
+      action={action}
+      snippet={curl("/v1/domains", { domain: "example.com" })}
+    >
+      Add your domain, and create one DNS record. A service of another company then knows that it deals with you.
+    </Empty>
+  );
+  return (
+    <Page
+      title="Domains"
+      description={`A service that verifies one of your tokens learns your verified domains. ${shared}`}
+      actions={action}
+    >
+      <List path="/v1/domains" what="domains" columns={COLUMNS} empty={empty} />
+    </Page>
+  );
+}

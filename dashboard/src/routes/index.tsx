@@ -1,0 +1,13 @@
+// The overview, or else the first page that is of use to the caller.
+
+import { createFileRoute, Navigate } from "@tanstack/react-router";
+import { Overview } from "../overview/overview";
+import { useSections } from "../shell/navigation";
+
+export const Route = createFileRoute("/")({ component: Landing });
+
+function Landing() {
+  const first = useSections()[0]?.[1][0];
+  if (!first) return <p>This key has no permission to read anything. Sign in with another one.</p>;
+  return first.to === "/" ? <Overview /> : <Navigate to={first.to} replace />;
+}

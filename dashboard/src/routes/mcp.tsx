@@ -1,0 +1,110 @@
+// The guide from an MCP server to a connected host, with the values of this organisation.
+
+import { Button, Group, Text } from "@mantine/core";
+import { IconCheck } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { Connect, Protect, SignIn, Step } from "../mcp/steps";
+import { registerService, type Service } from "../services/form";
+import { Foreign } from "../ui/foreign";
+import { Loaded } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Columns, Facts, Page, Panel, Row, Rows } from "../ui/page";
+import { useParam } from "../ui/params";
+import { Picker } from "../ui/picker";
+import { Scopes } from "../ui/status";
+
+export const Route = createFileRoute("/mcp")({ component: Guide });
+
+function Guide() {
+  const [id] = useParam("service");
+  const chosen = useGet("/v1/resources/{id}", { path: { id: id ?? "" } }, { enabled: Boolean(id) });
+  const newest = useGet("/v1/resources", { query: { limit: 100 } }, { enabled: !id });
+  return (
+    <Page
+      title="Connect MCP"
+      description="Protect your MCP server, and connect Claude to it. Every snippet has your own values."
+    >
+      {id ? (
+        <Loaded query={chosen} what="the service" height={320}>
+          {(service) => <Steps service={service} />}
+        </Loaded>
+      ) : (
+        <Loaded query={newest} what="the services" height={320}>
+          {({ data }) => <Steps service={data.find(({ identifier }) => identifier.includes("mcp")) ?? data[0]} />}
+        </Loaded>
+      )}
+    </Page>
+  );
+}
+
+function Steps({ service }: { service?: Service }) {
+  return (
+    <Columns aside={<Outcome />}>
+      <Register service={service} />
+      <Protect service={service} />
+      <SignIn />
+      <Connect service={service} />
+    </Columns>
+  );
+}
+
+const OUTCOMES = [
+  "People sign in and consent in their browser. Nobody copies a secret.",
+  "A token works only at your server, and only for the scopes that the person has allowed.",
+  "Your policies decide on every token, and the audit log says which host got it for whom.",
+  "You or the person can end a connection, and its next request fails.",
+];
+
+const Outcome = () => (
+  <Panel title="What you get">
+    <Rows>
+      {OUTCOMES.map((text) => (
+        <Row key={text} before={<IconCheck size={16} color="var(--good)" aria-hidden />}>
+          {text}
+        </Row>
+      ))}
+    </Rows>
+  </Panel>
+);
+
+function Register({ service }: { service?: Service }) {
+  const [, choose] = useParam("service");
+  return (
+    <Step
+      title="1. Register your server"
+      isDone={Boolean(service)}
+      description="That tells hosts and people which scopes it has."
+    >
+      <Group gap="xs">
+        {service && (
+          <Picker
+            kind="resource"
+            aria-label="Service"
+            w={260}
+            allowDeselect={false}
+            value={service.id}
+            onChange={choose}
+          />
+        )}
+        {useCan()("resources:write") && (
+          <Button variant={service ? "default" : "filled"} onClick={() => registerService(({ id }) => choose(id))}>
+            Register {service ? "another" : "a"} server
+          </Button>
+        )}
+      </Group>
+      {service ? (
+        <Facts
+          facts={{
+            Service: <Name id={service.id} name={service.name} />,
+            URL: <Foreign text={service.identifier} />,
+            Scopes: <Scopes scopes={service.scopes.map(({ name }) => name)} most={8} />,
+          }}
+        />
+      ) : (
+        <Text c="dimmed">Until then, the steps below show an example on your own machine.</Text>
+      )}
+    </Step>
+  );
+}

@@ -1,0 +1,143 @@
+// The caller's own page: the applications that act for them, and the browsers in which they are signed in.
+
+import { Button, Text } from "@mantine/core";
+import { IconBrowser, IconPlugConnected } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { useIdentity } from "../api/session";
+import { disconnect, type Grant } from "../connections/actions";
+import type { Person } from "../people/forms";
+import { RIGHTS } from "../people/roles";
+import { signOut } from "../shell/account";
+import { confirm, Guarantee } from "../ui/actions";
+import { Nothing } from "../ui/empty";
+import { Foreign, visible } from "../ui/foreign";
+import { Pages } from "../ui/list";
+import { Columns, Facts, Page, Panel, Row, Rows } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/me")({ component: Me });
+
+function Me() {
+  const { person } = useIdentity();
+  const none = (
+    <Nothing>
+      You have connected nothing. When you connect an application such as Claude to a service, it appears here.
+    </Nothing>
+  );
+  return (
+    <Page title="Your account" description="Your connections and your browsers. Whatever you end here stops at once.">
+      <Columns aside={person && <You person={person} />}>
+        <Panel title="Your connections">
+          <Pages path="/v1/me/grants" what="connections" empty={none}>
+            {(grants) => (
+              <Rows>
+                {grants.map((grant) => (
+                  <Connection key={grant.id} grant={grant} />
+                ))}
+              </Rows>
+            )}
+          </Pages>
+        </Panel>
+        <Panel title="Where you are signed in">
+          <Pages path="/v1/me/sessions" what="sessions" empty={<Nothing>Nowhere.</Nothing>}>
+            {(sessions) => (
+              <Rows>
+                {sessions.map((session) => (
+                  <Session key={session.id} session={session} />
+                ))}
+              </Rows>
+            )}
+          </Pages>
+        </Panel>
+      </Columns>
+    </Page>
+  );
+}
+
+function Connection({ grant }: { grant: Grant }) {
+  const end = (
+    <Button
+      size="xs"
+      variant="default"
+      aria-label={`Disconnect ${visible(grant.client_name)}`}
+      onClick={() => disconnect(grant, "/v1/me/grants/{id}")}
+    >
+      Disconnect…
+    </Button>
+  );
+  return (
+    <Row before={<IconPlugConnected size={16} aria-hidden />} after={end}>
+      <b>
+        <Foreign text={grant.client_name} most={80} />
+      </b>{" "}
+      can use{" "}
+      <b>
+        <Foreign text={grant.resource_name ?? "a deleted service"} most={80} />
+      </b>{" "}
+      for you, with <Scopes scopes={grant.scope} />
+      {grant.on_approval.length > 0 && (
+        <>
+          , and after an approval <Scopes scopes={grant.on_approval} />
+        </>
+      )}{" "}
+      {grant.environment === "test" && <Status status="test" tone="waiting" />}
+      <Text c="dimmed" mt={2}>
+        Connected <Time at={grant.created_at} />, last used <Time at={grant.last_used_at} />, ends{" "}
+        <Time at={grant.expires_at} />
+      </Text>
+    </Row>
+  );
+}
+
+const endSession = ({ id }: Schema<"Session">) =>
+  confirm({
+    title: "Sign that browser out?",
+    body: "Whoever uses it has to sign in again. Your connections stay.",
+    label: "Sign it out",
+    action: (api) => api.DELETE("/v1/me/sessions/{id}", { params: { path: { id } } }),
+    report: () => <Guarantee>The browser is signed out.</Guarantee>,
+  });
+
+function Session({ session }: { session: Schema<"Session"> }) {
+  const end = (
+    <Button size="xs" variant="default" onClick={session.current ? signOut : () => endSession(session)}>
+      {session.current ? "Sign out" : "Sign it out…"}
+    </Button>
+  );
+  return (
+    <Row before={<IconBrowser size={16} aria-hidden />} after={end}>
+      <b>{session.current ? "This browser" : "Another browser"}</b>
+      <Text c="dimmed" mt={2}>
+        Signed in <Time at={session.created_at} />, ends <Time at={session.expires_at} />
+      </Text>
+    </Row>
+  );
+}
+
+function You({ person }: { person: Person }) {
+  return (
+    <>
+      <Panel title="You">
+        <Facts
+          facts={{
+            Name: person.name && <Foreign text={person.name} />,
+            Email: person.email && <Foreign text={person.email} />,
+            Groups: person.groups.length > 0 && <Scopes scopes={person.groups} />,
+            "Signed in with": person.identity_provider_id ? "Single sign-on" : "A link",
+          }}
+        />
+      </Panel>
+      <Panel title="Your roles">
+        <Rows>
+          {person.roles.map((role) => (
+            <Row key={role} before={<Status status={role} />}>
+              {RIGHTS[role]}
+            </Row>
+          ))}
+        </Rows>
+      </Panel>
+    </>
+  );
+}

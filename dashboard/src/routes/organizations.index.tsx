@@ -1,0 +1,55 @@
+// The tenants of the cluster, for operators.
+
+import { Button } from "@mantine/core";
+import { IconBuilding } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { OrganizationMenu } from "../organizations/actions";
+import { createOrganization, type Organization } from "../organizations/forms";
+import { curl, Empty } from "../ui/empty";
+import { retention } from "../ui/format";
+import { type Column, Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Page } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/organizations/")({ component: Organizations });
+
+const COLUMNS: Column<Organization>[] = [
+  {
+    title: "Organisation",
+    cell: (it) => (
+      <Lead mark={<IconBuilding />}>
+        <Name id={it.id} name={it.name} />
+      </Lead>
+    ),
+  },
+  { title: "Status", cell: (it) => <Status status={it.status} /> },
+  { title: "Plan", cell: (it) => it.plan },
+  { title: "Audit log", cell: (it) => `Kept ${retention(it.audit_retention)}` },
+  { title: "Created", end: true, cell: (it) => <Time at={it.created_at} /> },
+  { title: "", cell: (it) => <OrganizationMenu organization={it} inRow /> },
+];
+
+function Organizations() {
+  const action = <Button onClick={createOrganization}>New organisation</Button>;
+  const empty = (
+    <Empty
+      icon={IconBuilding}
+      title="Create the first organisation"
+      action={action}
+      snippet={curl("/v1/organizations", { name: "Acme" })}
+    >
+      Then give it an API key, with which it registers its agents.
+    </Empty>
+  );
+  return (
+    <Page
+      title="Organisations"
+      description="The tenants of this cluster. None sees the agents, the people or the events of another."
+      actions={action}
+    >
+      <List path="/v1/organizations" what="organisations" columns={COLUMNS} empty={empty} />
+    </Page>
+  );
+}

@@ -1,0 +1,6 @@
+// One person.
+
+import { createFileRoute } from "@tanstack/react-router";
+import { PersonPage } from "../people/person";
+
+export const Route = createFileRoute("/people/$id")({ component: () => <PersonPage id={Route.useParams().id} /> });

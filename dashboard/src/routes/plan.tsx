@@ -1,0 +1,90 @@
+// The organisation's plan, how much of it is used, and what the operator has set.
+
+import { createFileRoute, Link } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { Events } from "../audit/events";
+import { Plans } from "../plan/plans";
+import { Usage } from "../plan/usage";
+import { ActionMenu } from "../ui/actions";
+import { Id } from "../ui/copy";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { count, retention } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+
+export const Route = createFileRoute("/plan")({ component: Plan });
+
+function Plan() {
+  const can = useCan();
+  const query = useGet("/v1/billing");
+  return (
+    <Page
+      title="Plan"
+      description="What your organisation uses, and what its plan permits."
+      actions={<ActionMenu of="the plan" items={[]} json={query.data} read={(api) => api.GET("/v1/billing")} />}
+    >
+      <Loaded query={query} what="the plan" height={320}>
+        {(billing) => (
+          <>
+            <Columns aside={<Organization billing={billing} />}>
+              <Usage billing={billing} />
+            </Columns>
+            <Plans billing={billing} />
+            {can("live") && can("audit:read") && <Changes />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+/** The changes of the plan are in the live log. */
+const Changes = () => (
+  <Panel title="History">
+    <Events
+      filter={{ event: "billing.*" }}
+      size={5}
+      empty={<Nothing>The audit log has no change of the plan.</Nothing>}
+    />
+  </Panel>
+);
+
+function Organization({ billing: { organization_id, plan, price, limits } }: { billing: Schema<"Billing"> }) {
+  const can = useCan();
+  const enabled = can("policies:read");
+  const settings = useGet("/v1/settings", undefined, { enabled });
+  return (
+    <Panel title="Your organisation">
+      <Facts
+        facts={{
+          Name: <Foreign text={useIdentity().organization_name ?? ""} />,
+          Id: <Id id={organization_id} />,
+          Plan: <b>{plan}</b>,
+          Price: price,
+          Rate: `${count(limits.requests_per_second, "request")} a second`,
+          "Audit log": enabled && (
+            <Loaded query={settings} what="the retention" height={20}>
+              {({ audit_retention }) => `Kept ${retention(audit_retention)}`}
+            </Loaded>
+          ),
+          Settings: enabled && (
+            <>
+              <Link to="/policies">Defaults</Link>
+              {can("identity_providers:read") && (
+                <>
+                  ,{" "}
+                  <Link to="/sign-in" search={{ tab: "settings" }}>
+                    hosts and tokens
+                  </Link>
+                </>
+              )}
+            </>
+          ),
+        }}
+      />
+    </Panel>
+  );
+}

@@ -1,0 +1,107 @@
+// The page of a policy. `?rule=` is the index of a rule that stands out.
+
+import { Alert, Button } from "@mantine/core";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { PolicyMenu, switchPolicy } from "../policies/actions";
+import { setOf } from "../policies/draft";
+import { Decisions, Denials, PolicyHistory } from "../policies/history";
+import type { Policy } from "../policies/rules";
+import { RuleRows } from "../policies/sentence";
+import { Foreign } from "../ui/foreign";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/policies/$id")({ component: LoadedPolicy });
+
+const parent = { title: "Policies", to: "/policies" } as const;
+
+function LoadedPolicy() {
+  const { id } = Route.useParams();
+  const policy = useGet("/v1/policies/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={policy}
+      id={id}
+      parent={parent}
+      noun="policy"
+      gone="It is deleted, or belongs to another environment."
+    >
+      {(policy) => <PolicyPage policy={policy} />}
+    </ObjectPage>
+  );
+}
+
+function PolicyPage({ policy }: { policy: Policy }) {
+  const { id, name, description, is_active, priority, rules, revision, created_at, updated_at } = policy;
+  const { rule } = Route.useSearch();
+  const canWrite = useCan()("policies:write");
+  const set = setOf(policy);
+  const purpose = description
+    ?.split("\n")
+    .slice(0, set ? -1 : undefined)
+    .join(" ");
+  const actions = (
+    <>
+      {canWrite && (
+        <Button variant="default" onClick={() => switchPolicy(policy)}>
+          {is_active ? "Turn off…" : "Turn on…"}
+        </Button>
+      )}
+      {canWrite && (
+        <Button variant="default" renderRoot={(props) => <Link {...props} to="/policies/$id/edit" params={{ id }} />}>
+          Edit
+        </Button>
+      )}
+      <PolicyMenu policy={policy} />
+    </>
+  );
+  const facts = {
+    Priority: priority,
+    "Managed by": set && (
+      <>
+        the file{" "}
+        <b>
+          <Foreign text={set} />
+        </b>
+      </>
+    ),
+    Created: <Time at={created_at} />,
+    Changed: revision > 1 && <Time at={updated_at} />,
+  };
+  return (
+    <Page
+      title={name}
+      parent={parent}
+      id={id}
+      badges={<Status status={is_active ? "active" : "off"} />}
+      description={purpose && <Foreign text={purpose} most={1_000} />}
+      actions={actions}
+    >
+      {!is_active && (
+        <Alert color="yellow" role="note">
+          This policy is turned off, so its rules decide nothing.
+        </Alert>
+      )}
+      <Columns
+        aside={
+          <>
+            <Panel title="About">
+              <Facts facts={facts} />
+            </Panel>
+            <Denials id={id} />
+          </>
+        }
+      >
+        <Panel title="Rules" action={<Link to="/policies/try">Try a request</Link>}>
+          <RuleRows rules={rules} marked={rule ? Number(rule) : undefined} />
+        </Panel>
+        <PolicyHistory id={id} />
+        <Decisions id={id} />
+      </Columns>
+    </Page>
+  );
+}

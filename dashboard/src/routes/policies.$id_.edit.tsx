@@ -1,0 +1,25 @@
+// The editor for a policy that exists.
+
+import { createFileRoute } from "@tanstack/react-router";
+import { EVERY, useGet } from "../api/hooks";
+import { draftOf } from "../policies/draft";
+import { Editor } from "../policies/editor";
+import { ObjectPage } from "../ui/object";
+
+export const Route = createFileRoute("/policies/$id_/edit")({ component: EditPolicy });
+
+function EditPolicy() {
+  const { id } = Route.useParams();
+  const policy = useGet("/v1/policies/{id}", { path: { id } }, { every: EVERY.often });
+  return (
+    <ObjectPage
+      query={policy}
+      id={id}
+      parent={{ title: "Policies", to: "/policies" }}
+      noun="policy"
+      gone="It is deleted, or belongs to another environment."
+    >
+      {(policy) => <Editor policy={policy} initial={draftOf(policy)} />}
+    </ObjectPage>
+  );
+}

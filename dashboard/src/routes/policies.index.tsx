@@ -1,0 +1,56 @@
+// The list of policies, and what decides without one.
+
+import { Button } from "@mantine/core";
+import { IconShield } from "@tabler/icons-react";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { Defaults } from "../policies/defaults";
+import { PolicyList } from "../policies/list";
+import { usePolicies } from "../policies/queries";
+import { Templates } from "../policies/templates";
+import { curl, Empty } from "../ui/empty";
+import { Loaded } from "../ui/loaded";
+import { Page } from "../ui/page";
+
+export const Route = createFileRoute("/policies/")({ component: Policies });
+
+function Policies() {
+  const canWrite = useCan()("policies:write");
+  const actions = (
+    <>
+      <Button variant="default" component={Link} to="/policies/yaml">
+        YAML
+      </Button>
+      <Button variant="default" component={Link} to="/policies/try">
+        Try a request
+      </Button>
+      {canWrite && (
+        <Button component={Link} to="/policies/new">
+          New policy
+        </Button>
+      )}
+    </>
+  );
+  const first = { name: "No writes", rules: [{ effect: "deny", scopes: ["db.write"] }] };
+  const empty = (
+    <>
+      <Empty icon={IconShield} title="Write your first policy" snippet={curl("/v1/policies", first)}>
+        A policy denies token requests, throttles them, or lets a person approve them.
+        {canWrite && " Start from a template below."}
+      </Empty>
+      {canWrite && <Templates />}
+    </>
+  );
+  return (
+    <Page
+      title="Policies"
+      description="Of the rules that match a token request, the one with the highest priority decides."
+      actions={actions}
+    >
+      <Loaded query={usePolicies()} what="the policies" height={240}>
+        {({ data }) => (data.length ? <PolicyList policies={data} /> : empty)}
+      </Loaded>
+      <Defaults />
+    </Page>
+  );
+}

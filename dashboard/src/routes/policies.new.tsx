@@ -1,0 +1,30 @@
+// The editor for a new policy: blank, from a `template`, or a `copy` of the policy with that id.
+
+import { createFileRoute } from "@tanstack/react-router";
+import { EVERY, useGet } from "../api/hooks";
+import { BLANK, draftOf, setOf } from "../policies/draft";
+import { Editor } from "../policies/editor";
+import { TEMPLATES } from "../policies/templates";
+import { Loaded } from "../ui/loaded";
+
+export const Route = createFileRoute("/policies/new")({ component: NewPolicy });
+
+function NewPolicy() {
+  const { template = "", copy } = Route.useSearch();
+  const original = useGet(
+    "/v1/policies/{id}",
+    { path: { id: copy ?? "" } },
+    { enabled: Boolean(copy), every: EVERY.never },
+  );
+  if (!copy) return <Editor key={template} initial={draftOf({ ...BLANK, ...TEMPLATES[template] })} />;
+  return (
+    <Loaded query={original} what="the policy to copy" height={320}>
+      {/* The file that manages the original would delete a copy that claims to be its own. */}
+      {(it) => (
+        <Editor
+          initial={draftOf({ ...it, name: `Copy of ${it.name}`, description: setOf(it) ? null : it.description })}
+        />
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,53 @@
+// Tries a token request on the saved policies. The URL has its agent, scopes, service and lifetime.
+
+import { SimpleGrid } from "@mantine/core";
+import { useDebouncedCallback } from "@mantine/hooks";
+import { createFileRoute } from "@tanstack/react-router";
+import { useState } from "react";
+import { type Request, RequestForm } from "../policies/request-form";
+import { Decision, SimulationMenu, useSimulation } from "../policies/simulator";
+import { Nothing } from "../ui/empty";
+import { Page, Panel } from "../ui/page";
+
+export const Route = createFileRoute("/policies/try")({ component: TryRequest });
+
+function TryRequest() {
+  const { agent_id, scope, target_service, ttl } = Route.useSearch();
+  const [request, setRequest] = useState<Request>({
+    agent_id,
+    scope: scope?.split(" "),
+    target_service,
+    ttl: Number(ttl) || undefined,
+  });
+  const navigate = Route.useNavigate();
+  const remember = useDebouncedCallback(({ agent_id, scope, target_service, ttl }: Request) => {
+    const search = {
+      agent_id,
+      scope: scope?.join(" ") || undefined,
+      target_service: target_service ?? undefined,
+      ttl: ttl?.toString(),
+    };
+    void navigate({ search, replace: true, resetScroll: false });
+  }, 300);
+  const change = (next: Request) => {
+    setRequest(next);
+    remember(next);
+  };
+  const simulated = useSimulation(request);
+  return (
+    <Page
+      title="Try a request"
+      parent={{ title: "Policies", to: "/policies" }}
+      description="See what the policies would decide, and why. No token is issued, and no throttle counts it."
+    >
+      <SimpleGrid cols={{ base: 1, md: 2 }} style={{ alignItems: "start" }}>
+        <Panel title="Request">
+          <RequestForm request={request} onChange={change} objections={simulated.objections} />
+        </Panel>
+        <Panel title="Decision" action={<SimulationMenu simulated={simulated} />}>
+          {simulated.isComplete ? <Decision simulated={simulated} /> : <Nothing>Choose an agent and a scope.</Nothing>}
+        </Panel>
+      </SimpleGrid>
+    </Page>
+  );
+}

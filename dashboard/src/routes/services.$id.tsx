@@ -1,0 +1,6 @@
+// One service, by its id or its URL.
+
+import { createFileRoute } from "@tanstack/react-router";
+import { ServicePage } from "../services/service";
+
+export const Route = createFileRoute("/services/$id")({ component: () => <ServicePage id={Route.useParams().id} /> });

@@ -1,0 +1,103 @@
+// How people sign in, and which hosts they can connect.
+
+import { Button } from "@mantine/core";
+import { IconLogin2 } from "@tabler/icons-react";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { useCan, useIdentity } from "../api/session";
+import { Lacking } from "../people/lacking";
+import { ProviderMenu } from "../sign-in/actions";
+import { addProvider, type Provider } from "../sign-in/form";
+import { RIGHTS, ROLES } from "../people/roles";
+import { ScimStatus } from "../sign-in/scim";
+import { EnvironmentSettings } from "../sign-in/settings";
+import { Snippet } from "../ui/copy";
+import { curl, Empty } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { count } from "../ui/format";
+import { type Column, Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Columns, Page, PageTabs, Panel, Row, Rows } from "../ui/page";
+import { Status } from "../ui/status";
+
+export const Route = createFileRoute("/sign-in/")({ component: SignIn });
+
+const rolesOf = ({ role_mappings, default_role }: Provider) =>
+  [role_mappings.length > 0 && count(role_mappings.length, "group"), default_role && `everybody is ${default_role}`]
+    .filter(Boolean)
+    .join(", ");
+
+const COLUMNS: Column<Provider>[] = [
+  {
+    title: "Provider",
+    cell: (it) => (
+      <Lead mark={<IconLogin2 />} detail={<Foreign text={it.issuer} most={80} />}>
+        <Name id={it.id} name={it.name} />
+      </Lead>
+    ),
+  },
+  { title: "Status", cell: (it) => <Status status={it.enabled ? "active" : "disabled"} /> },
+  { title: "Roles", cell: (it) => rolesOf(it) || "none" },
+  { title: "SCIM", cell: (it) => <ScimStatus provider={it} /> },
+  { title: "", cell: (it) => <ProviderMenu provider={it} inRow /> },
+];
+
+const FIRST = {
+  name: "Okta",
+  issuer: "https://acme.okta.com",
+  client_id: "…",
+  client_secret: "…",
+  default_role: "member",
+};
+
+function SignIn() {
+  const { organization_id } = useIdentity();
+  const can = useCan();
+  const action = can("everything") && <Button onClick={addProvider}>Add a provider</Button>;
+  const none = (
+    <Empty
+      icon={IconLogin2}
+      title="People sign in with links"
+      action={action || <Lacking />}
+      snippet={curl("/v1/identity-providers", FIRST)}
+    >
+      Add Entra, Okta, Google or another OpenID provider. People then use their company account, and their groups give
+      their roles.
+    </Empty>
+  );
+  const providers = (
+    <>
+      <List path="/v1/identity-providers" what="identity providers" columns={COLUMNS} empty={none} />
+      <Columns
+        aside={
+          <Panel title="Your sign-in page" description="Give your people this address. It serves both environments.">
+            <Snippet label="the address" code={`${location.origin}/sign-in/${organization_id}`} />
+          </Panel>
+        }
+      >
+        <Panel title="What each role can do" action={can("people:read") && <Link to="/people">People</Link>}>
+          <Rows>
+            {ROLES.map((role) => (
+              <Row key={role} before={<Status status={role} />}>
+                {RIGHTS[role]}
+              </Row>
+            ))}
+          </Rows>
+        </Panel>
+      </Columns>
+    </>
+  );
+  return (
+    <Page
+      title="Sign-in"
+      description={`How people sign in, and which hosts they can connect.${can("test") ? " Providers serve both environments, so only the live one changes them." : ""}`}
+      actions={action}
+    >
+      <PageTabs
+        tabs={[
+          { value: "providers", label: "Identity providers", content: providers },
+          can("policies:read") && { value: "settings", label: "Hosts and tokens", content: <EnvironmentSettings /> },
+        ]}
+      />
+    </Page>
+  );
+}

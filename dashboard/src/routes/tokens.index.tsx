@@ -1,0 +1,86 @@
+// The live tokens of the environment, and the check of a pasted one.
+
+import { Button, Pill } from "@mantine/core";
+import { IconTicket } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { issueToken } from "../tokens/actions";
+import { TokenCheck } from "../tokens/check";
+import { TokenList } from "../tokens/list";
+import { curl, Empty, Nothing } from "../ui/empty";
+import { Filters, ObjectFilter } from "../ui/filters";
+import { Name } from "../ui/name";
+import { Page, PageTabs } from "../ui/page";
+import { useParam } from "../ui/params";
+
+export const Route = createFileRoute("/tokens/")({ component: Tokens });
+
+function IssueButton() {
+  return useCan()("tokens:issue") && <Button onClick={() => issueToken()}>Issue token</Button>;
+}
+
+function Tokens() {
+  return (
+    <Page
+      title="Tokens"
+      description="What agents can do right now. The audit log has the tokens that have ended."
+      actions={<IssueButton />}
+    >
+      <PageTabs
+        tabs={[
+          { value: "live", label: "Live tokens", content: <LiveTokens /> },
+          { value: "check", label: "Check a token", content: <TokenCheck /> },
+        ]}
+      />
+    </Page>
+  );
+}
+
+function LiveTokens() {
+  const can = useCan();
+  const { agent_id, subject, grant_id, parent_id, root_id } = Route.useSearch();
+  const query = { agent_id, subject, grant_id, parent_id, root_id };
+  const first = (
+    <Empty
+      icon={IconTicket}
+      title="No token is live"
+      action={<IssueButton />}
+      snippet={curl("/v1/tokens", { agent_id: "agent_…", scope: ["db.read"], ttl: 300 })}
+    >
+      A token lets one agent do a few things for a short time. It is listed here until it expires or is revoked.
+    </Empty>
+  );
+  return (
+    <>
+      <Filters>
+        {can("agents:read") && <ObjectFilter param="agent_id" label="Agent" kind="agent" />}
+        {can("people:read") && <ObjectFilter param="subject" label="On behalf of" kind="person" />}
+        {can("grants:read") && <ObjectFilter param="grant_id" label="Connection" kind="grant" />}
+        <Origin param="parent_id" label="Directly below" />
+        <Origin param="root_id" label="Anywhere below" />
+      </Filters>
+      <TokenList
+        query={query}
+        empty={Object.values(query).some(Boolean) ? <Nothing>No live token matches these filters.</Nothing> : first}
+      />
+    </>
+  );
+}
+
+/** A filter that the page of a token sets. */
+function Origin({ param, label }: { param: string; label: string }) {
+  const [id, setId] = useParam(param);
+  if (!id) return null;
+  return (
+    <Pill
+      size="lg"
+      flex="none"
+      my="auto"
+      withRemoveButton
+      onRemove={() => setId(null)}
+      removeButtonProps={{ "aria-label": "Remove this filter", "aria-hidden": false, tabIndex: 0 }}
+    >
+      {label} <Name id={id} />
+    </Pill>
+  );
+}

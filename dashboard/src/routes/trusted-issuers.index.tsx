@@ -1,0 +1,90 @@
+// The platforms whose workloads can get tokens as agents.
+
+import { Button, SimpleGrid, UnstyledButton } from "@mantine/core";
+import { IconCloud } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { IssuerMenu } from "../issuers/actions";
+import { type Issuer, trustIssuer } from "../issuers/form";
+import { acceptedOf, pasted } from "../issuers/keys";
+import { OTHER, PLATFORMS } from "../issuers/platforms";
+import { curl, Empty } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { type Column, Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Page, Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export const Route = createFileRoute("/trusted-issuers/")({ component: Issuers });
+
+function Platform({ issuer: { id, name, issuer } }: { issuer: Issuer }) {
+  const Icon = (PLATFORMS.find((it) => it.issuer === issuer || it.name === name) ?? OTHER).icon;
+  return (
+    <Lead mark={<Icon />} detail={<Foreign text={issuer} most={80} />}>
+      <Name id={id} name={name} />
+    </Lead>
+  );
+}
+
+const COLUMNS: Column<Issuer>[] = [
+  { title: "Issuer", cell: (it) => <Platform issuer={it} /> },
+  { title: "Status", cell: (it) => <Status status={it.enabled ? "active" : "disabled"} /> },
+  { title: "Keys", cell: (it) => (it.jwks ? pasted(it.jwks) : "Fetched from the issuer") },
+  { title: "Its tokens", cell: acceptedOf },
+  { title: "Trusted", end: true, cell: (it) => <Time at={it.created_at} /> },
+  { title: "", cell: (it) => <IssuerMenu issuer={it} inRow /> },
+];
+
+const FIRST = { name: "GitHub", kind: "workload", issuer: "https://token.actions.githubusercontent.com" };
+
+function Issuers() {
+  const can = useCan();
+  const action = can("trusted_issuers:write") && can("agents:write") && (
+    <Button onClick={() => trustIssuer()}>Trust an issuer</Button>
+  );
+  return (
+    <Page
+      title="Trusted issuers"
+      description="Platforms such as Kubernetes and GitHub Actions, whose workloads act as agents without a secret."
+      actions={action}
+    >
+      <List
+        path="/v1/trusted-issuers"
+        what="trusted issuers"
+        columns={COLUMNS}
+        empty={
+          <Empty
+            icon={IconCloud}
+            title="No platform is trusted"
+            action={action}
+            snippet={curl("/v1/trusted-issuers", FIRST)}
+          >
+            A pod or a job already has a token of its platform. Trust the platform, and there is no secret to store, to
+            rotate or to leak.
+          </Empty>
+        }
+      />
+      {action && <Platforms />}
+    </Page>
+  );
+}
+
+function Platforms() {
+  return (
+    <Panel
+      title="Trust a platform"
+      description="Then name the workloads that act as each agent. No other gets a token."
+    >
+      <SimpleGrid cols={{ base: 1, xs: 2, lg: 3 }} spacing="xs">
+        {PLATFORMS.filter((it) => it !== OTHER).map((platform) => (
+          <UnstyledButton key={platform.name} className="choice" onClick={() => trustIssuer(platform)}>
+            <Lead mark={<platform.icon />} detail={platform.workloads}>
+              <span className="name">{platform.name}</span>
+            </Lead>
+          </UnstyledButton>
+        ))}
+      </SimpleGrid>
+    </Panel>
+  );
+}

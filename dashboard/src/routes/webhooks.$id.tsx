@@ -1,0 +1,6 @@
+// One webhook.
+
+import { createFileRoute } from "@tanstack/react-router";
+import { WebhookPage } from "../webhooks/webhook";
+
+export const Route = createFileRoute("/webhooks/$id")({ component: () => <WebhookPage id={Route.useParams().id} /> });

@@ -1,0 +1,65 @@
+// The endpoints that receive the events of the environment.
+
+import { Button, Text } from "@mantine/core";
+import { IconWebhook } from "@tabler/icons-react";
+import { createFileRoute } from "@tanstack/react-router";
+import { curl, Empty } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { type Column, Lead, List } from "../ui/list";
+import { Name } from "../ui/name";
+import { Page } from "../ui/page";
+import { WebhookMenu } from "../webhooks/actions";
+import { Subscribed } from "../webhooks/events";
+import { addWebhook, useMayEdit } from "../webhooks/form";
+import { Fault, Health, hostOf, type Webhook } from "../webhooks/health";
+
+export const Route = createFileRoute("/webhooks/")({ component: Webhooks });
+
+const COLUMNS: Column<Webhook>[] = [
+  {
+    title: "Endpoint",
+    cell: (it) => (
+      <Lead mark={<IconWebhook />} detail={<Foreign text={it.description ?? new URL(it.url).pathname} />}>
+        <Name id={it.id} name={hostOf(it)} />
+      </Lead>
+    ),
+  },
+  {
+    title: "Status",
+    cell: (it) => (
+      <>
+        <Health webhook={it} />
+        <Text c="var(--bad)" size="xs" maw={440} mt={2}>
+          <Fault webhook={it} />
+        </Text>
+      </>
+    ),
+  },
+  { title: "Receives", cell: (it) => <Subscribed events={it.events} most={2} /> },
+  { title: "", cell: (it) => <WebhookMenu webhook={it} inRow /> },
+];
+
+const FIRST = { url: "https://example.com/hooks/authrai", events: ["approval.requested", "token.denied"] };
+
+function Webhooks() {
+  const action = useMayEdit() && <Button onClick={addWebhook}>New webhook</Button>;
+  const empty = (
+    <Empty
+      icon={IconWebhook}
+      title="Send events to your own systems"
+      action={action}
+      snippet={curl("/v1/webhooks", FIRST)}
+    >
+      Tell a chat when a request waits for approval, or give every event to your SIEM.
+    </Empty>
+  );
+  return (
+    <Page
+      title="Webhooks"
+      description="Endpoints that receive events as they happen, each signed and at least once."
+      actions={action}
+    >
+      <List path="/v1/webhooks" what="webhooks" columns={COLUMNS} empty={empty} />
+    </Page>
+  );
+}

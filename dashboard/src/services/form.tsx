@@ -1,0 +1,157 @@
+// The form that registers or changes a service, which the API calls a resource.
+
+import { Checkbox, Group, MultiSelect, NumberInput, Select, Switch, TagsInput, TextInput } from "@mantine/core";
+import { type UseFormReturnType, useForm } from "@mantine/form";
+import type { Schema } from "../api/client";
+import { useCan } from "../api/session";
+import { fixed, More, type Pairs, PairsField } from "../ui/fields";
+import { ApiForm, changed, closeDialog, openDialog, orNull, tell } from "../ui/form";
+import { Picker } from "../ui/picker";
+
+export type Service = Schema<"Resource">;
+
+export const PERSON_CLAIMS = {
+  name: "name",
+  email: "email address",
+  groups: "groups",
+  sub_id: "id at the identity provider",
+} as const;
+export const FORMATS = { jwt: "A plain JWT", prefixed: "A JWT after rai_live_ or rai_test_" } as const;
+
+const valuesOf = (service?: Service) => ({
+  identifier: service?.identifier ?? "",
+  name: service?.name ?? "",
+  scopes: (service?.scopes.map((it) => [it.name, it.description ?? ""]) ?? [["", ""]]) as Pairs,
+  default_scope: service?.default_scope ?? [],
+  agent_id: service?.agent_id ?? null,
+  token_ttl: service?.token_ttl ?? 900,
+  token_format: service?.token_format ?? "jwt",
+  person_claims: service?.person_claims ?? [],
+  /** `null` allows every type, and an empty list none. */
+  detail_types: service?.detail_types ?? null,
+  documentation: service?.documentation ?? "",
+});
+
+type Values = ReturnType<typeof valuesOf>;
+
+const bodyOf = (values: Values) => ({
+  ...values,
+  scopes: values.scopes
+    .filter((pair) => pair.some(Boolean))
+    .map(([name, text]) => ({ name, description: orNull(text) })),
+  default_scope: orNull(values.default_scope),
+  documentation: orNull(values.documentation),
+});
+
+export const registerService = (onDone: (service: Service) => void) =>
+  openDialog("Register a service", <ServiceForm onDone={onDone} />, { size: "lg" });
+
+export const editService = (service: Service) =>
+  openDialog(
+    "Edit the service",
+    <ServiceForm service={service} onDone={() => tell("The change applies to new tokens.")} />,
+    { size: "lg" },
+  );
+
+function ServiceForm({ service, onDone }: { service?: Service; onDone: (service: Service) => void }) {
+  const form = useForm({ initialValues: valuesOf(service) });
+  const names = new Set(form.values.scopes.map(([name]) => name).filter(Boolean));
+  return (
+    <ApiForm<Values, Service>
+      form={form}
+      submit={service ? "Save" : "Register service"}
+      action={(values) => (api) =>
+        service
+          ? api.PATCH("/v1/resources/{id}", {
+              params: { path: { id: service.id } },
+              body: changed(bodyOf(valuesOf(service)), bodyOf(values)),
+            })
+          : api.POST("/v1/resources", { body: bodyOf(values) })
+      }
+      onDone={(result) => {
+        closeDialog();
+        onDone(result);
+      }}
+    >
+      <TextInput label="Name" required data-autofocus {...form.getInputProps("name")} />
+      <TextInput
+        label="URL"
+        required
+        {...fixed(Boolean(service))}
+        placeholder="https://files.example.com/mcp"
+        description="Exactly the address that clients call. It cannot change."
+        {...form.getInputProps("identifier")}
+      />
+      <PairsField
+        label="Scopes"
+        description="Each with the words that people read when they consent."
+        examples={["files.read", "List and read your files"]}
+        {...form.getInputProps("scopes")}
+      />
+      <MultiSelect
+        label="Default scopes"
+        description="Some hosts ask for no scope, and get these."
+        data={[...new Set([...names, ...form.values.default_scope])]}
+        {...form.getInputProps("default_scope")}
+      />
+      <More
+        form={form}
+        fields={["agent_id", "token_ttl", "token_format", "person_claims", "detail_types", "documentation"]}
+      >
+        <RareFields form={form} />
+      </More>
+    </ApiForm>
+  );
+}
+
+function RareFields({ form }: { form: UseFormReturnType<Values> }) {
+  const types = form.values.detail_types;
+  return (
+    <>
+      {useCan()("agents:write") && (
+        <Picker
+          kind="agent"
+          label="The service's own agent"
+          description="It can inspect the tokens that the service receives, and exchange them to call the next service."
+          clearable
+          {...form.getInputProps("agent_id")}
+        />
+      )}
+      <NumberInput
+        label="Lifetime of a person's tokens"
+        suffix=" seconds"
+        min={1}
+        allowDecimal={false}
+        hideControls
+        {...form.getInputProps("token_ttl")}
+      />
+      <Select
+        label="Token format"
+        data={Object.entries(FORMATS).map(([value, label]) => ({ value, label }))}
+        allowDeselect={false}
+        {...form.getInputProps("token_format")}
+      />
+      <Checkbox.Group
+        label="What the service learns about a person, besides their id"
+        {...form.getInputProps("person_claims")}
+      >
+        <Group mt={4}>
+          {Object.entries(PERSON_CLAIMS).map(([value, label]) => (
+            <Checkbox key={value} value={value} label={label} />
+          ))}
+        </Group>
+      </Checkbox.Group>
+      <Switch
+        label="Limit the types of actions that a token can name"
+        checked={types !== null}
+        onChange={({ target }) => form.setFieldValue("detail_types", target.checked ? [] : null)}
+      />
+      {types && <TagsInput label="Types of actions" placeholder="payment" {...form.getInputProps("detail_types")} />}
+      <TextInput
+        label="Documentation for developers"
+        placeholder="https://…"
+        {...form.getInputProps("documentation")}
+      />
+    </>
+  );
+}

@@ -1,0 +1,195 @@
+// The page of a service: who uses it, its scopes, and how it checks tokens.
+
+import { Button, Code, Stack, Text } from "@mantine/core";
+import { Link, Navigate, useNavigate } from "@tanstack/react-router";
+import { EVERY, useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { History } from "../audit/events";
+import { ConnectionList } from "../connections/list";
+import { Json, Snippet } from "../ui/copy";
+import { Variants } from "../ui/variants";
+import { Nothing } from "../ui/empty";
+import { Foreign, ForeignLink } from "../ui/foreign";
+import { duration } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { isId, Name } from "../ui/name";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, PageTabs, Panel, Row, Rows } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { ServiceMenu } from "./actions";
+import { editService, FORMATS, PERSON_CLAIMS, type Service } from "./form";
+import { variables, verifying } from "./snippets";
+import { Users } from "./usage";
+import { Requests } from "../stats/chart";
+
+const PARENT = { title: "Services", to: "/services" } as const;
+
+/** `id` can also be the URL of the service, by which tokens name it. */
+export const ServicePage = ({ id }: { id: string }) => (isId(id) ? <ById id={id} /> : <ByUrl url={id} />);
+
+function ByUrl({ url }: { url: string }) {
+  const found = useGet("/v1/search", { query: { q: url, kind: "resource" } }, { every: EVERY.never });
+  return (
+    <Page title={url} parent={PARENT}>
+      <Loaded query={found} what="the service">
+        {({ data }) => {
+          const id = data.find(({ detail }) => detail === url)?.id ?? (data.length === 1 ? data[0]?.id : undefined);
+          return id ? (
+            <Navigate to="/services/$id" params={{ id }} replace />
+          ) : (
+            <Nothing>No service is registered with this URL.</Nothing>
+          );
+        }}
+      </Loaded>
+    </Page>
+  );
+}
+
+function ById({ id }: { id: string }) {
+  const can = useCan();
+  const navigate = useNavigate();
+  const query = useGet("/v1/resources/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="service"
+      gone="The service was deleted, or belongs to the other environment."
+    >
+      {(service) => (
+        <Page
+          title={service.name}
+          parent={PARENT}
+          id={id}
+          description={<Foreign text={service.identifier} />}
+          actions={
+            <>
+              <Button variant="default" renderRoot={(props) => <Link {...props} to="/mcp" search={{ service: id }} />}>
+                Connect a host
+              </Button>
+              {can("resources:write") && (
+                <Button variant="default" onClick={() => editService(service)}>
+                  Edit
+                </Button>
+              )}
+              <ServiceMenu service={service} onDeleted={() => navigate({ to: "/services" })} />
+            </>
+          }
+        >
+          <PageTabs
+            tabs={[
+              { value: "overview", label: "Overview", content: <Overview service={service} /> },
+              can("grants:read") && {
+                value: "connections",
+                label: "Connections",
+                content: (
+                  <ConnectionList
+                    query={{ resource_id: id }}
+                    empty={<Nothing>Nobody has connected a host to this service.</Nothing>}
+                  />
+                ),
+              },
+              { value: "verify", label: "Verify tokens", content: <Verify service={service} /> },
+              can("audit:read") && { value: "history", label: "History", content: <History id={id} size={25} /> },
+            ]}
+          />
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function Overview({ service }: { service: Service }) {
+  const { agent_id, person_claims, detail_types, documentation } = service;
+  const about = (
+    <Panel title="About">
+      <Facts
+        facts={{
+          "Its own agent": agent_id && <Name id={agent_id} />,
+          "Token lifetime": `${duration(service.token_ttl)}, for people`,
+          "Token format": FORMATS[service.token_format],
+          "Personal data": ["Id", ...person_claims.map((claim) => PERSON_CLAIMS[claim])].join(", "),
+          "Types of actions": detail_types && (detail_types.length ? <Scopes scopes={detail_types} /> : "None"),
+          Documentation: documentation && <ForeignLink url={documentation} />,
+          Registered: <Time at={service.created_at} />,
+        }}
+      />
+    </Panel>
+  );
+  return (
+    <Columns
+      aside={
+        <>
+          {about}
+          {useCan()("audit:read") && <Users url={service.identifier} />}
+        </>
+      }
+    >
+      <Requests filter={{ target_service: service.identifier }} />
+      <Panel title="Scopes">
+        <Rows>
+          {service.scopes.map(({ name, description }) => (
+            <Row
+              key={name}
+              before={<Scopes scopes={[name]} />}
+              after={service.default_scope?.includes(name) && <Status status="default" />}
+            >
+              {description ? <Foreign text={description} /> : <span className="dimmed">No description</span>}
+            </Row>
+          ))}
+        </Rows>
+      </Panel>
+    </Columns>
+  );
+}
+
+function Verify({ service }: { service: Service }) {
+  const identity = useIdentity();
+  const metadata = useGet("/v1/resources/{id}/metadata", { path: { id: service.id } });
+  const checks = Object.entries(verifying(service.identifier, service.scopes[0]?.name ?? "files.read", identity));
+  const path = `/.well-known/oauth-protected-resource${URL.parse(service.identifier)?.pathname.replace(/^\/$/, "") ?? ""}`;
+  const byHand = useCan()("tokens:read") && (
+    <Link to="/tokens" search={{ tab: "check", service: service.identifier }}>
+      Check one by hand
+    </Link>
+  );
+  return (
+    <>
+      <Panel
+        title="Check every token"
+        description="The service asks a node about each token, so it learns of a revocation at once. It needs no secret."
+        action={byHand}
+      >
+        <Stack gap="sm">
+          <Variants
+            param="language"
+            label="Language"
+            variants={Object.fromEntries(
+              checks.map(([language, code]) => [language, <Snippet key={language} label="the check" code={code} />]),
+            )}
+          />
+          <Text c="dimmed">The SDKs find this node through these variables.</Text>
+          <Snippet label="the variables" code={variables(identity)} />
+        </Stack>
+      </Panel>
+      <Panel
+        title="Tell clients where to get tokens"
+        description={
+          <>
+            The service serves this document at{" "}
+            <Code>
+              <Foreign text={path} />
+            </Code>
+            . The SDKs do that for an MCP server.
+          </>
+        }
+      >
+        <Loaded query={metadata} what="the metadata">
+          {(document) => <Json value={document} />}
+        </Loaded>
+      </Panel>
+    </>
+  );
+}

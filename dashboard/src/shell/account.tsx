@@ -1,0 +1,68 @@
+// The menu of the caller: the colour scheme, the documentation, and signing out.
+
+import { Menu, Text, UnstyledButton, useMantineColorScheme } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
+import { IconCheck, IconKey, IconUserCircle } from "@tabler/icons-react";
+import { send } from "../api/client";
+import { useIdentity } from "../api/session";
+import { Foreign } from "../ui/foreign";
+import { Status } from "../ui/status";
+
+/** Ends the session. If that fails, the user must know that it still works. */
+export async function signOut() {
+  try {
+    await send((api) => api.DELETE("/v1/session"));
+    location.assign("/dashboard");
+  } catch (error) {
+    notifications.show({
+      title: "You are still signed in.",
+      message: (error as Error).message,
+      color: "red",
+      autoClose: false,
+    });
+  }
+}
+
+const SCHEMES = [
+  ["auto", "Like the system"],
+  ["light", "Light"],
+  ["dark", "Dark"],
+] as const;
+const ROLES = ["admin", "developer", "auditor", "approver", "member"] as const;
+
+export function Account() {
+  const { name, person } = useIdentity();
+  const { colorScheme, setColorScheme } = useMantineColorScheme({ keepTransitions: true });
+  const Icon = person ? IconUserCircle : IconKey;
+  const role = person ? ROLES.find((role) => person.roles.includes(role)) : "key";
+  return (
+    <Menu position="top-start" width={208}>
+      <Menu.Target>
+        <UnstyledButton className="account">
+          <Icon size={17} stroke={1.7} aria-hidden />
+          <Text span truncate flex={1}>
+            <Foreign text={name} />
+          </Text>
+          {role && <Status status={role} />}
+        </UnstyledButton>
+      </Menu.Target>
+      <Menu.Dropdown>
+        <Menu.Label>Appearance</Menu.Label>
+        {SCHEMES.map(([scheme, label]) => (
+          <Menu.Item
+            key={scheme}
+            onClick={() => setColorScheme(scheme)}
+            rightSection={scheme === colorScheme && <IconCheck size={14} role="img" aria-label="chosen" />}
+          >
+            {label}
+          </Menu.Item>
+        ))}
+        <Menu.Divider />
+        <Menu.Item component="a" href="/docs">
+          API documentation
+        </Menu.Item>
+        <Menu.Item onClick={signOut}>Sign out</Menu.Item>
+      </Menu.Dropdown>
+    </Menu>
+  );
+}

@@ -1,0 +1,92 @@
+// Shows the dashboard within a session, and otherwise the page on which a user signs in.
+
+import { Button, Divider, Paper, PasswordInput, Stack, Text, Title } from "@mantine/core";
+import { useMutation, useQuery } from "@tanstack/react-query";
+import { type FormEvent, type ReactNode, useState } from "react";
+import { cache } from "../api/cache";
+import { ApiError, hasStatus, send } from "../api/client";
+import { get } from "../api/hooks";
+import { Session } from "../api/session";
+import { Failure } from "../ui/loaded";
+import { signOut } from "./account";
+import { Logo } from "./logo";
+
+export function SessionGate({ children }: { children: ReactNode }) {
+  const { data, error, refetch } = useQuery({
+    queryKey: ["session"],
+    queryFn: () => get("/v1/session"),
+    refetchInterval: 60_000,
+  });
+  if (error instanceof ApiError && error.problem.code === "organization_ambiguous") {
+    return (
+      <Door title="Several organisations">
+        <Text>This browser is signed in to several organisations. Sign out, and sign in to the one that you need.</Text>
+        <Button onClick={signOut}>Sign out</Button>
+      </Door>
+    );
+  }
+  if (hasStatus(error, 401) || hasStatus(error, 403)) return <SignIn />;
+  if (data) return <Session value={data}>{children}</Session>;
+  if (!error) return null;
+  return (
+    <Door title="AuthRAI is not available">
+      <Failure error={error} retry={() => refetch()} />
+    </Door>
+  );
+}
+
+function Door({ title, children }: { title: string; children: ReactNode }) {
+  return (
+    <main className="door">
+      <Paper className="panel" p="xl">
+        <Stack gap="md">
+          <Logo size={40} />
+          <Title order={1}>{title}</Title>
+          {children}
+        </Stack>
+      </Paper>
+    </main>
+  );
+}
+
+function SignIn() {
+  const [key, setKey] = useState("");
+  const headers = { Authorization: `Bearer ${key.trim().replace(/^Bearer\s+/i, "")}` };
+  const start = useMutation({
+    mutationFn: () => send((api) => api.POST("/v1/session", { headers })),
+    // The cache can hold what an earlier session was permitted to see.
+    onSuccess: () => cache.resetQueries(),
+  });
+  const onSubmit = (event: FormEvent) => {
+    event.preventDefault();
+    start.mutate();
+  };
+  return (
+    <Door title="Sign in to AuthRAI">
+      <Button
+        component="a"
+        href={`/sign-in?${new URLSearchParams({ return_to: location.pathname + location.search })}`}
+      >
+        Continue with single sign-on
+      </Button>
+      <Divider label="or" />
+      <Stack component="form" gap="md" onSubmit={onSubmit}>
+        <PasswordInput
+          label="API key or operator key"
+          description="authrai dev prints both at its first start. The key stays in an encrypted cookie for at most 12 hours."
+          autoComplete="current-password"
+          required
+          value={key}
+          onChange={({ target }) => {
+            setKey(target.value);
+            start.reset();
+          }}
+        />
+        {start.error && <Failure error={start.error} />}
+        <Button type="submit" variant="default" loading={start.isPending}>
+          Sign in
+        </Button>
+      </Stack>
+    </Door>
+  );
+}

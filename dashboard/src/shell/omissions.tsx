@@ -1,0 +1,29 @@
+// Says what a page lacks because a request with the option `extra` has failed. No other place shows those failures.
+
+import { Box } from "@mantine/core";
+import { notifyManager, type Query } from "@tanstack/react-query";
+import { useSyncExternalStore } from "react";
+import { cache } from "../api/cache";
+import { hasStatus } from "../api/client";
+import { Failure } from "../ui/loaded";
+
+const queries = cache.getQueryCache();
+const subscribe = (listener: () => void) => queries.subscribe(notifyManager.batchCalls(listener));
+
+/** The status 422 is an answer: nothing can have what was typed as its name. */
+const predicate = ({ meta, state }: Query) =>
+  Boolean(meta?.extra) && state.status === "error" && !hasStatus(state.error, 422);
+const FAILED = { type: "active", predicate } as const;
+
+const lacking = () => [...new Set(queries.findAll(FAILED).map(({ meta }) => meta?.extra))].join(", nor ");
+
+export function Omissions() {
+  const what = useSyncExternalStore(subscribe, lacking);
+  const error = what && queries.findAll(FAILED)[0]?.state.error;
+  if (!error) return null;
+  return (
+    <Box mb="md">
+      <Failure error={error} title={`Could not load ${what}.`} retry={() => cache.refetchQueries(FAILED)} />
+    </Box>
+  );
+}

@@ -1,0 +1,101 @@
+// The search for everything: pages, names, ids, and pasted tokens or keys.
+//
+// Any text could be a secret, so it always travels in the body of a request, and is forgotten when the search closes.
+
+import { useDebouncedValue } from "@mantine/hooks";
+import { Spotlight } from "@mantine/spotlight";
+import "@mantine/spotlight/styles.css";
+import { IconSearch } from "@tabler/icons-react";
+import { useNavigate } from "@tanstack/react-router";
+import { useState } from "react";
+import type { Schema } from "../api/client";
+import { useFound } from "../api/hooks";
+import { Foreign } from "../ui/foreign";
+import { pageOf } from "../ui/name";
+import { Status } from "../ui/status";
+import { useSections } from "./navigation";
+
+const KINDS: Record<Schema<"SearchResult">["kind"], string> = {
+  agent: "Agent",
+  person: "Person",
+  token: "Token",
+  api_key: "API key",
+  policy: "Policy",
+  resource: "Service",
+  grant: "Connection",
+  approval: "Approval",
+  webhook: "Webhook",
+  domain: "Domain",
+  identity_provider: "Identity provider",
+  trusted_issuer: "Trusted issuer",
+  event: "Event",
+  organization: "Organisation",
+};
+
+export default function Search({ onClose }: { onClose: () => void }) {
+  const navigate = useNavigate();
+  const [typed, setTyped] = useState("");
+  const [q] = useDebouncedValue(typed.trim(), 150);
+  const found = useFound(q);
+  const answer = q === typed.trim() ? found : undefined;
+  const pages = useSections()
+    .flatMap(([, entries]) => entries)
+    .filter(({ title }) => title.toLowerCase().includes(typed.trim().toLowerCase()));
+  const results = answer?.data?.data ?? [];
+  const remark = answer?.error
+    ? `The search has failed. ${answer.error.message}`
+    : !answer?.data
+      ? "Searching…"
+      : answer.data.truncated
+        ? "The search has left something out. Type more of the name."
+        : !results.length && !pages.length && "Nothing that you can see in this environment matches.";
+  const openFirst = () => document.querySelector<HTMLElement>(".found:first-child")?.click();
+  return (
+    <Spotlight.Root
+      forceOpened
+      query={typed}
+      onQueryChange={setTyped}
+      onSpotlightClose={onClose}
+      shortcut={null}
+      scrollable={pages.length + results.length > 8}
+      attributes={{ content: { "aria-label": "Search" } }}
+    >
+      <Spotlight.Search
+        aria-label="Search"
+        placeholder="Search, or paste any id, token or key"
+        leftSection={<IconSearch size={18} />}
+        onKeyDown={({ key }) => {
+          if (key === "Escape") onClose();
+          if (key === "Enter" && !document.querySelector(".found[data-selected]")) openFirst();
+        }}
+      />
+      <Spotlight.ActionsList>
+        {results.map(({ id, kind, name, detail, status }) => (
+          <Spotlight.Action
+            key={id}
+            className="found"
+            onClick={() => navigate(pageOf(id) ?? { to: "/" }).then(onClose)}
+          >
+            <span className="kind">{KINDS[kind]}</span>
+            <span className="text">
+              <b>
+                <Foreign text={name} most={80} />
+              </b>{" "}
+              <span className="detail">{detail && <Foreign text={detail} most={120} />}</span>
+            </span>
+            {status && <Status status={status} />}
+          </Spotlight.Action>
+        ))}
+        {pages.map(({ title, to }) => (
+          <Spotlight.Action key={to} className="found" onClick={() => navigate({ to }).then(onClose)}>
+            <span className="kind">Page</span>
+            <b className="text">{title}</b>
+          </Spotlight.Action>
+        ))}
+        {typed.trim() && remark && (
+          <Spotlight.Empty role={answer?.error ? "alert" : "status"}>{remark}</Spotlight.Empty>
+        )}
+      </Spotlight.ActionsList>
+    </Spotlight.Root>
+  );
+}

@@ -1,0 +1,96 @@
+// The frame of every page: the sidebar, the search, and the page if the caller can use it.
+
+import { AppShell, Burger, Group, Kbd, Text, UnstyledButton } from "@mantine/core";
+import { useDisclosure, useHotkeys } from "@mantine/hooks";
+import { ModalsProvider } from "@mantine/modals";
+import { IconLock, IconSearch } from "@tabler/icons-react";
+import { Outlet, useLocation } from "@tanstack/react-router";
+import { lazy, Suspense, useEffect } from "react";
+import { useCan, useIdentity } from "../api/session";
+import { Empty } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { closeDialog } from "../ui/form";
+import { Page } from "../ui/page";
+import { Account } from "./account";
+import { Logo } from "./logo";
+import { entryOf, Navigation } from "./navigation";
+import { Omissions } from "./omissions";
+import { EnvironmentMenu, Health } from "./state";
+
+const Search = lazy(() => import("./search"));
+
+export function Shell() {
+  const identity = useIdentity();
+  const [isNavigating, navigation] = useDisclosure();
+  const [isSearching, search] = useDisclosure();
+  useHotkeys([["mod+K", search.open]], []);
+  return (
+    <ModalsProvider>
+      <AppShell
+        layout="alt"
+        transitionDuration={0}
+        header={{ height: 54 }}
+        navbar={{ width: 232, breakpoint: "sm", collapsed: { mobile: !isNavigating } }}
+      >
+        <a className="skip" href="#main">
+          Skip to the page
+        </a>
+        <AppShell.Navbar aria-label="Pages" className="sidebar" data-open={isNavigating || undefined}>
+          <Group gap="xs" wrap="nowrap" px={8} pb="sm">
+            <Logo />
+            <div className="organization">
+              <Text fw={600} truncate>
+                <Foreign text={identity.organization_name ?? "Operator"} />
+              </Text>
+              <Text c="dimmed" size="xs">
+                AuthRAI
+              </Text>
+            </div>
+            <Burger opened onClick={navigation.close} hiddenFrom="sm" size="sm" aria-label="Close the menu" />
+          </Group>
+          <AppShell.Section grow className="entries">
+            <Navigation onChoose={navigation.close} />
+          </AppShell.Section>
+          <Account />
+        </AppShell.Navbar>
+        <AppShell.Header className="topbar">
+          <Burger onClick={navigation.open} hiddenFrom="sm" size="sm" aria-label="Open the menu" />
+          <UnstyledButton className="search" onClick={search.open}>
+            <IconSearch size={15} aria-hidden />
+            <span>Search, or paste any id or token</span>
+            <Kbd visibleFrom="sm">Ctrl K</Kbd>
+          </UnstyledButton>
+          <Health />
+          <EnvironmentMenu />
+        </AppShell.Header>
+        <AppShell.Main>
+          <div id="main" className="content" tabIndex={-1}>
+            <Omissions />
+            <PermittedPage />
+          </div>
+        </AppShell.Main>
+      </AppShell>
+      <Suspense>{isSearching && <Search onClose={search.close} />}</Suspense>
+    </ModalsProvider>
+  );
+}
+
+function PermittedPage() {
+  const path = useLocation({ select: ({ pathname }) => pathname });
+  const entry = entryOf(path);
+  const can = useCan();
+  // A link in a dialog leads to a page that the dialog must not cover.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the effect belongs to a change of the path.
+  useEffect(() => {
+    if (document.activeElement?.closest("[role=dialog] a")) closeDialog();
+  }, [path]);
+  if (!entry || entry.to === "/" || can(entry.need)) return <Outlet />;
+  const needed = { operator_key: "an operator key", person: "a person's session" }[entry.need as string];
+  return (
+    <Page title={entry.title}>
+      <Empty icon={IconLock} title="You cannot see this page">
+        It needs {needed ?? `the permission ${entry.need}, which an admin can give you`}.
+      </Empty>
+    </Page>
+  );
+}

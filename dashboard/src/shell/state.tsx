@@ -1,0 +1,62 @@
+// What the top bar says about the place: whether the node is well, and which environment is shown.
+
+import { Button, Menu, Text } from "@mantine/core";
+import { IconActivity, IconChevronDown } from "@tabler/icons-react";
+import { useGet } from "../api/hooks";
+import { useIdentity } from "../api/session";
+import { count } from "../ui/format";
+
+/** Tenants cannot see the nodes of the cluster, so this is the readiness of the node that answers. */
+export function Health() {
+  const { data, error } = useGet("/readyz");
+  if (!data && !error) return null;
+  const warnings = data?.warnings.length ?? 0;
+  return (
+    <Text
+      className={error ? "health danger" : "health dimmed"}
+      visibleFrom={error ? undefined : "sm"}
+      title={error ? `Could not reach a ready node. ${error.message}` : undefined}
+    >
+      <IconActivity size={15} aria-hidden />
+      {error ? "Node not ready" : warnings ? `Node ready, ${count(warnings, "warning")}` : "Node ready"}
+    </Text>
+  );
+}
+
+const NAMES = { live: "Live", test: "Test" };
+
+/** A person chooses the environment, and a key has its own. The list of the page stays, because objects differ. */
+export function EnvironmentMenu() {
+  const { environment, person } = useIdentity();
+  if (!environment) return null;
+  const list = location.pathname.split("/").slice(0, 3).join("/");
+  return (
+    <Menu position="bottom-end" width={240}>
+      <Menu.Target>
+        <Button
+          variant="default"
+          size="xs"
+          h={32}
+          fz="md"
+          flex="none"
+          aria-label={`Environment: ${NAMES[environment]}`}
+          leftSection={<span className="dot" data-tone={environment === "live" ? "good" : "waiting"} />}
+          rightSection={<IconChevronDown size={14} />}
+        >
+          {NAMES[environment]}
+        </Button>
+      </Menu.Target>
+      <Menu.Dropdown>
+        {!person && (
+          <Menu.Label>An API key belongs to one environment. Sign in with another key to see the other.</Menu.Label>
+        )}
+        <Menu.Item component="a" href={list} disabled={!person}>
+          Live
+        </Menu.Item>
+        <Menu.Item component="a" href={`${list}?env=test`} disabled={!person}>
+          Test
+        </Menu.Item>
+      </Menu.Dropdown>
+    </Menu>
+  );
+}

@@ -1,0 +1,72 @@
+// The menu of an identity provider. Whoever controls a provider can become its people, so changes take every permission.
+
+import type { Action, Schema } from "../api/client";
+import { useCan } from "../api/session";
+import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
+import { editProvider, type Provider } from "./form";
+
+const ENDS =
+  "The sessions, connections and tokens of its people end for good, also yours if you sign in with it. Their API keys stop, unless these were adopted.";
+
+export function ProviderMenu({
+  provider,
+  inRow,
+  onDeleted,
+}: {
+  provider: Provider;
+  inRow?: boolean;
+  onDeleted?: () => void;
+}) {
+  const mayWrite = useCan()("everything");
+  const at = { params: { path: { id: provider.id } } };
+  const patch =
+    (body: Schema<"PatchIdentityProvider">): Action<Provider> =>
+    (api) =>
+      api.PATCH("/v1/identity-providers/{id}", { ...at, body });
+  const report = () => <Guarantee>Its people can no longer act.</Guarantee>;
+  const disable = () =>
+    confirm({
+      title: titled("Disable", provider.name),
+      body: ENDS,
+      label: "Disable",
+      action: patch({ enabled: false }),
+      report,
+    });
+  const forgetSecret = () =>
+    confirm({
+      title: "Delete the client secret?",
+      body: "AuthRAI then is a public client. Nobody can sign in if the provider demands a secret.",
+      label: "Delete secret",
+      action: patch({ client_secret: null }),
+      report: () => "The client secret is deleted.",
+    });
+  const remove = () =>
+    confirm({
+      title: titled("Delete", provider.name),
+      body: `${ENDS} The people stay on record, but can never act again.`,
+      label: "Delete provider",
+      action: (api) => api.DELETE("/v1/identity-providers/{id}", at),
+      report,
+      onDone: onDeleted,
+    });
+  return (
+    <ActionMenu
+      of={provider.name}
+      inRow={inRow}
+      json={provider}
+      read={(api) => api.GET("/v1/identity-providers/{id}", at)}
+      items={[
+        mayWrite && { label: "Edit…", onClick: () => editProvider(provider) },
+        mayWrite &&
+          !provider.enabled && {
+            label: "Enable",
+            onClick: () => perform(patch({ enabled: true }), () => "Its people can sign in again."),
+          },
+        mayWrite && provider.enabled && { label: "Disable…", danger: true, onClick: disable },
+        mayWrite &&
+          provider.has_client_secret && { label: "Delete client secret…", danger: true, onClick: forgetSecret },
+        mayWrite && { label: "Delete…", danger: true, onClick: remove },
+      ]}
+    />
+  );
+}

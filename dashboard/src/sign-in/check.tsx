@@ -1,0 +1,71 @@
+// Asks an identity provider whether sign-ins can work.
+
+import { Button, Stack, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { type Schema, send } from "../api/client";
+import { Snippet } from "../ui/copy";
+import { Message } from "../ui/foreign";
+import { Failure } from "../ui/loaded";
+import { Name } from "../ui/name";
+import { Panel, Row, Rows } from "../ui/page";
+import { Status, type Tone } from "../ui/status";
+import type { Provider } from "./form";
+
+/** Give it a new `key` when the provider changes, so that the result goes. */
+export function ProviderCheck({ provider: { id, redirect_uri } }: { provider: Provider }) {
+  const check = useMutation({
+    mutationFn: () => send((api) => api.POST("/v1/identity-providers/{id}/check", { params: { path: { id } } })),
+  });
+  const action = (
+    <Button size="xs" variant="default" loading={check.isPending} onClick={() => check.mutate()}>
+      Check the provider
+    </Button>
+  );
+  return (
+    <Panel
+      title="Set-up"
+      description="Register this redirect URI with the application at the provider."
+      action={action}
+    >
+      <Snippet label="the redirect URI" code={redirect_uri} />
+      <div role="status">
+        {(check.data || check.error) && (
+          <Stack gap="sm" mt="sm">
+            {check.error && <Failure title="Nothing was checked." error={check.error} />}
+            {check.data && <Findings checked={check.data} />}
+          </Stack>
+        )}
+      </div>
+    </Panel>
+  );
+}
+
+function Findings({ checked }: { checked: Schema<"CheckedProvider"> }) {
+  const rows = (findings: Schema<"Finding">[], status: string, tone: Tone) =>
+    findings.map(({ problem, remedy }) => (
+      <Row key={problem} before={<Status status={status} tone={tone} />}>
+        <Message text={problem} />
+        <Text c="dimmed">
+          <Message text={remedy} />
+        </Text>
+      </Row>
+    ));
+  return (
+    <>
+      <Rows>
+        {checked.ok && <Row before={<Status status="fine" tone="good" />}>The check has found no problem.</Row>}
+        {rows(checked.problems, "problem", "bad")}
+        {rows(checked.warnings, "warning", "waiting")}
+        {checked.people_without_scim_user.map(({ id }) => (
+          <Row key={id} before={<Status status="warning" tone="waiting" />}>
+            SCIM does not know <Name id={id} />, so it cannot report that they leave.
+          </Row>
+        ))}
+      </Rows>
+      <Text c="dimmed">
+        The check tries the discovery document, the keys and the client secret. Only a sign-in shows whether the
+        redirect URI is registered, and whether the provider sends groups.
+      </Text>
+    </>
+  );
+}

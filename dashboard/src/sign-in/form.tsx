@@ -1,0 +1,195 @@
+// The form that adds an identity provider, or changes one.
+
+import { PasswordInput, Select, Switch, TagsInput, TextInput } from "@mantine/core";
+import { type UseFormReturnType, useForm } from "@mantine/form";
+import { useNavigate } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { KeysField, keysAsText } from "../issuers/keys";
+import { ROLES, type Role } from "../people/roles";
+import { fixed, isJson, More, type Pairs, PairsField, parsed, RowsField } from "../ui/fields";
+import { ApiForm, changed, closeDialog, openDialog, orNull, tell } from "../ui/form";
+
+export type Provider = Schema<"IdentityProvider">;
+
+/** A number or a boolean is typed as it is, and a text that looks like one in quotes. */
+const LITERAL = /^(true|false|-?(0|[1-9]\d*)|"[^"\\]*")$/;
+const claimAsText = (value: unknown) =>
+  typeof value === "string" && !LITERAL.test(value) ? value : JSON.stringify(value);
+const claimOf = (text: string): string | number | boolean => (LITERAL.test(text) ? JSON.parse(text) : text);
+
+const valuesOf = (provider?: Provider) => ({
+  name: provider?.name ?? "",
+  issuer: provider?.issuer ?? "",
+  client_id: provider?.client_id ?? "",
+  /** Empty keeps the stored secret. */
+  client_secret: "",
+  role_mappings: provider?.role_mappings ?? [],
+  default_role: provider?.default_role ?? null,
+  required_claims: Object.entries(provider?.required_claims ?? {}).map(([name, value]) => [
+    name,
+    claimAsText(value),
+  ]) as Pairs,
+  groups: provider?.groups ?? [],
+  groups_claim: provider?.groups_claim ?? "groups",
+  subject_claim: provider?.subject_claim ?? "",
+  scopes: provider?.scopes ?? ["openid", "email", "profile"],
+  accept_id_jag: provider?.accept_id_jag ?? false,
+  jwks: keysAsText(provider?.jwks),
+});
+
+type Values = ReturnType<typeof valuesOf>;
+
+const bodyOf = (values: Values) => ({
+  ...values,
+  client_id: orNull(values.client_id),
+  client_secret: orNull(values.client_secret),
+  subject_claim: orNull(values.subject_claim),
+  role_mappings: values.role_mappings.filter(({ group }) => group),
+  required_claims: Object.fromEntries(
+    values.required_claims.filter((pair) => pair.some(Boolean)).map(([name, text]) => [name, claimOf(text)]),
+  ),
+  jwks: parsed(values.jwks),
+});
+
+export const addProvider = () => openDialog("Add an identity provider", <ProviderForm />, { size: "lg" });
+
+export const editProvider = (provider: Provider) =>
+  openDialog("Edit the identity provider", <ProviderForm provider={provider} />, { size: "lg" });
+
+function ProviderForm({ provider }: { provider?: Provider }) {
+  const navigate = useNavigate();
+  const form = useForm({ initialValues: valuesOf(provider), validate: { jwks: isJson } });
+  return (
+    <ApiForm<Values, Provider>
+      form={form}
+      submit={provider ? "Save" : "Add provider"}
+      action={(values) => (api) =>
+        provider
+          ? api.PATCH("/v1/identity-providers/{id}", {
+              params: { path: { id: provider.id } },
+              body: changed(bodyOf(valuesOf(provider)), bodyOf(values)),
+            })
+          : api.POST("/v1/identity-providers", { body: bodyOf(values) })
+      }
+      onDone={({ id }) => {
+        closeDialog();
+        if (provider) tell("The change holds on every node.");
+        else void navigate({ to: "/sign-in/$id", params: { id } });
+      }}
+    >
+      <TextInput
+        label="Name"
+        required
+        data-autofocus
+        description="The sign-in page shows it."
+        {...form.getInputProps("name")}
+      />
+      <TextInput
+        label="Issuer"
+        required
+        {...fixed(Boolean(provider))}
+        placeholder="https://acme.okta.com"
+        description="For Entra https://login.microsoftonline.com/TENANT-ID/v2.0, and for Google https://accounts.google.com. It cannot change."
+        {...form.getInputProps("issuer")}
+      />
+      <TextInput
+        label="Client id"
+        description="Register a web application at the provider to get one."
+        {...form.getInputProps("client_id")}
+      />
+      <PasswordInput
+        label="Client secret"
+        autoComplete="new-password"
+        description={
+          provider?.has_client_secret
+            ? "Leave it empty to keep the stored one."
+            : "It is stored encrypted, and never shown again."
+        }
+        {...form.getInputProps("client_secret")}
+      />
+      <RoleFields form={form} />
+      <More
+        form={form}
+        fields={["required_claims", "groups", "groups_claim", "subject_claim", "scopes", "accept_id_jag", "jwks"]}
+      >
+        <RareFields form={form} isNew={!provider} />
+      </More>
+    </ApiForm>
+  );
+}
+
+function RoleFields({ form }: { form: UseFormReturnType<Values> }) {
+  return (
+    <>
+      <RowsField<Provider["role_mappings"][number]>
+        label="Roles by group"
+        blank={{ group: "", role: "member" }}
+        {...form.getInputProps("role_mappings")}
+      >
+        {({ group, role }, set, position) => (
+          <>
+            <TextInput
+              flex={3}
+              aria-label={`Group ${position}`}
+              placeholder="Group"
+              value={group}
+              onChange={({ target }) => set({ group: target.value, role })}
+            />
+            <Select
+              flex={2}
+              aria-label={`Role of group ${position}`}
+              data={ROLES}
+              value={role}
+              onChange={(next) => set({ group, role: (next as Role | null) ?? role })}
+            />
+          </>
+        )}
+      </RowsField>
+      <Select
+        label="Default role"
+        placeholder="None"
+        description="Whoever has no role cannot sign in. If you take a person's last role, their sessions, connections and tokens end."
+        data={ROLES}
+        clearable
+        {...form.getInputProps("default_role")}
+      />
+    </>
+  );
+}
+
+function RareFields({ form, isNew }: { form: UseFormReturnType<Values>; isNew: boolean }) {
+  return (
+    <>
+      <PairsField
+        label="Claims that every token must have"
+        description="Where everybody can have an account, one must name your organisation, such as hd at Google. Put a text that looks like a number in quotes."
+        examples={["hd", "acme.example"]}
+        {...form.getInputProps("required_claims")}
+      />
+      <TagsInput
+        label="Groups that policies need"
+        description="A person keeps only these groups, and those that give roles."
+        {...form.getInputProps("groups")}
+      />
+      <TextInput
+        label="Claim with the groups"
+        description="A name, or a JSON pointer such as /realm_access/roles."
+        {...form.getInputProps("groups_claim")}
+      />
+      <TextInput
+        label="Claim that identifies a person"
+        {...fixed(!isNew)}
+        placeholder="sub, and for Entra oid"
+        description="It cannot change."
+        {...form.getInputProps("subject_claim")}
+      />
+      <TagsInput label="Scopes of a sign-in" description="Okta also needs groups." {...form.getInputProps("scopes")} />
+      <Switch
+        label="Agents can act for its people without a browser"
+        description="They present an assertion of the provider (ID-JAG)."
+        {...form.getInputProps("accept_id_jag", { type: "checkbox" })}
+      />
+      <KeysField {...form.getInputProps("jwks")} />
+    </>
+  );
+}

@@ -1,0 +1,125 @@
+// The page of an identity provider: whether it works, and who gets which role.
+
+import { Button } from "@mantine/core";
+import { useNavigate } from "@tanstack/react-router";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { History } from "../audit/events";
+import { pasted } from "../issuers/keys";
+import { RIGHTS } from "../people/roles";
+import { Nothing } from "../ui/empty";
+import { Foreign } from "../ui/foreign";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel, Row, Rows } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { ProviderMenu } from "./actions";
+import { ProviderCheck } from "./check";
+import { editProvider, type Provider } from "./form";
+import { Scim } from "./scim";
+
+const PARENT = { title: "Sign-in", to: "/sign-in" } as const;
+
+export function ProviderPage({ id }: { id: string }) {
+  const mayWrite = useCan()("everything");
+  const navigate = useNavigate();
+  const query = useGet("/v1/identity-providers/{id}", { path: { id } });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="identity provider"
+      gone="The provider was deleted, or the id is wrong."
+    >
+      {(provider) => (
+        <Page
+          title={provider.name}
+          parent={PARENT}
+          id={id}
+          badges={<Status status={provider.enabled ? "active" : "disabled"} />}
+          description={<Foreign text={provider.issuer} />}
+          actions={
+            <>
+              {mayWrite && (
+                <Button variant="default" onClick={() => editProvider(provider)}>
+                  Edit
+                </Button>
+              )}
+              <ProviderMenu provider={provider} onDeleted={() => navigate({ to: "/sign-in" })} />
+            </>
+          }
+        >
+          <Columns
+            aside={
+              <>
+                <About provider={provider} />
+                <Scim provider={provider} />
+              </>
+            }
+          >
+            <ProviderCheck key={JSON.stringify(provider)} provider={provider} />
+            <RoleMappings provider={provider} />
+            <History id={id} />
+          </Columns>
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function RoleMappings({ provider: { role_mappings, default_role, client_id } }: { provider: Provider }) {
+  return (
+    <Panel
+      title="Who gets which role"
+      description={
+        client_id
+          ? "The groups of a person are those of their latest sign-in."
+          : "Groups give no role yet: they come with a sign-in, which needs a client id."
+      }
+    >
+      {role_mappings.length || default_role ? (
+        <Rows>
+          {role_mappings.map(({ group, role }) => (
+            <Row key={`${role} ${group}`} before={<Status status={role} />}>
+              The group{" "}
+              <b>
+                <Foreign text={group} />
+              </b>
+              . <span className="dimmed">{RIGHTS[role]}</span>
+            </Row>
+          ))}
+          {default_role && (
+            <Row before={<Status status={default_role} />}>
+              Everybody. <span className="dimmed">{RIGHTS[default_role]}</span>
+            </Row>
+          )}
+        </Rows>
+      ) : (
+        <Nothing>Nobody gets a role here, so no new person can sign in.</Nothing>
+      )}
+    </Panel>
+  );
+}
+
+function About({ provider }: { provider: Provider }) {
+  const required = Object.entries(provider.required_claims).map(([claim, value]) => `${claim}=${value}`);
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          "Client id": provider.client_id ? <Foreign text={provider.client_id} /> : "None, so nobody signs in here",
+          "Client secret": provider.has_client_secret ? "Stored" : "None",
+          Scopes: <Scopes scopes={provider.scopes} />,
+          "Identifies by": <Scopes scopes={[provider.subject_claim]} />,
+          "Groups in": <Scopes scopes={[provider.groups_claim]} />,
+          "Also keeps": provider.groups.length > 0 && <Scopes scopes={provider.groups} />,
+          Requires: required.length > 0 && <Scopes scopes={required} />,
+          Agents: provider.accept_id_jag && "Can act for its people with an assertion",
+          Keys: provider.jwks && pasted(provider.jwks),
+          Added: <Time at={provider.created_at} />,
+        }}
+      />
+    </Panel>
+  );
+}

@@ -1,0 +1,76 @@
+// The secret with which an identity provider reports over SCIM that a person has left.
+
+import { Button, Stack, Text } from "@mantine/core";
+import type { Action, Schema } from "../api/client";
+import { useCan } from "../api/session";
+import { ActionMenu, confirm, perform, showSecret } from "../ui/actions";
+import { Snippet } from "../ui/copy";
+import { Panel } from "../ui/page";
+import { Status } from "../ui/status";
+import type { Provider } from "./form";
+
+const show = ({ secret, scim_url }: Schema<"ScimSecret">) =>
+  showSecret(
+    "The secret for SCIM",
+    "secret",
+    secret,
+    <Stack gap="xs">
+      Enter both at the provider. Entra calls this the tenant URL, and Okta the base URL.
+      <Snippet label="the SCIM URL" code={scim_url} />
+    </Stack>,
+  );
+
+export const ScimStatus = ({ provider }: { provider: Provider }) =>
+  provider.has_scim_secret ? <Status status="on" tone="good" /> : <Status status="off" />;
+
+export function Scim({ provider }: { provider: Provider }) {
+  const mayWrite = useCan()("everything");
+  const isOn = provider.has_scim_secret;
+  const at = { params: { path: { id: provider.id } } };
+  const create: Action<Schema<"ScimSecret">> = (api) => api.POST("/v1/identity-providers/{id}/scim-secret", at);
+  const begin = () =>
+    perform(create, (created) => {
+      show(created);
+      return "The provider can now report who has left.";
+    });
+  const replace = () =>
+    confirm({
+      title: "Replace the secret for SCIM?",
+      body: "The old one stops at once. Until the provider has the new one, it cannot report that a person has left.",
+      label: "Replace secret",
+      action: create,
+      report: () => null,
+      onDone: show,
+    });
+  const remove = () =>
+    confirm({
+      title: "Delete the secret for SCIM?",
+      body: "The provider can no longer report that a person has left. The suspensions that it has caused stay.",
+      label: "Delete secret",
+      action: (api) => api.DELETE("/v1/identity-providers/{id}/scim-secret", at),
+      report: () => "The secret no longer works.",
+    });
+  const items = [
+    { label: "Replace secret…", danger: true, onClick: replace },
+    { label: "Delete secret…", danger: true, onClick: remove },
+  ];
+  const action = isOn ? (
+    <ActionMenu of="SCIM" items={items} inRow />
+  ) : (
+    <Button size="xs" variant="default" onClick={begin}>
+      Create secret
+    </Button>
+  );
+  return (
+    <Panel title="SCIM" badge={<ScimStatus provider={provider} />} action={mayWrite && action}>
+      <Stack gap="sm">
+        <Text c="dimmed">
+          {isOn
+            ? "When somebody leaves, the provider reports it at this URL. That suspends the person, and ends all that acts for them."
+            : "When somebody leaves, their connections work for up to 30 days, unless you suspend them. With SCIM, the provider does that for you."}
+        </Text>
+        {isOn && <Snippet label="the SCIM URL" code={provider.scim_url} />}
+      </Stack>
+    </Panel>
+  );
+}

@@ -1,0 +1,57 @@
+// The bars of issued and denied requests. Mantine's charts would take 117 of the 300 kB that the first page can have.
+
+import "./bars.css";
+import { number } from "../ui/format";
+import type { Stats } from "./stats";
+
+const format = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat("en-GB", options).format;
+const [day, clock] = [
+  { day: "numeric", month: "short" },
+  { hour: "2-digit", minute: "2-digit" },
+] as const;
+const [asDay, asClock, asMoment] = [format(day), format(clock), format({ ...day, ...clock, second: "2-digit" })];
+const compact = new Intl.NumberFormat("en", { notation: "compact" });
+
+/** The axis has labels at round local times, with one of these distances. */
+const STEPS_S = [60, 600, 4 * 3_600, 86_400, 5 * 86_400];
+const LABELS_MAX = 7;
+/** The horizontal lines, from the top, in units. */
+const LINES = [3, 2, 1, 0];
+
+/** Returns the smallest round distance between two lines with which `most` fits below the top one. */
+function unitFor(most: number): number {
+  const least = Math.max(1, most / (LINES.length - 1));
+  const power = 10 ** Math.floor(Math.log10(least));
+  return power * ([1, 2, 3, 4, 5, 6, 8].find((factor) => factor * power >= least) ?? 10);
+}
+
+export function Bars({ stats: { series, interval } }: { stats: Stats }) {
+  const unit = unitFor(Math.max(...series.map(({ issued, denied }) => issued + denied)));
+  const heightOf = (count: number) => `${(100 * count) / (unit * (LINES.length - 1))}%`;
+  const step = STEPS_S.find((step) => step * LABELS_MAX >= series.length * interval) ?? interval;
+  const isRound = (at: Date) => (at.getTime() / 1_000 - at.getTimezoneOffset() * 60) % step < interval;
+  return (
+    <div className="bars">
+      <div className="lines">
+        {LINES.map((line) => (
+          <div key={line} data-label={compact.format(line * unit)} />
+        ))}
+      </div>
+      {series.map(({ at, issued, denied }, index) => {
+        const time = new Date(at);
+        const label = isRound(time) ? (step < 86_400 ? asClock : asDay)(time) : undefined;
+        return (
+          <div key={at} className="bar" data-label={label}>
+            {denied > 0 && <div className="denied" style={{ height: heightOf(denied) }} />}
+            {issued > 0 && <div className="issued" style={{ height: heightOf(issued) }} />}
+            <div className="tip" data-side={index < series.length / 2 ? "after" : "before"}>
+              <b>{asMoment(time)}</b>
+              <br />
+              {number(issued)} issued · {number(denied)} denied
+            </div>
+          </div>
+        );
+      })}
+    </div>
+  );
+}

@@ -1,0 +1,99 @@
+// Counts as pictures: requests over time, and the largest groups.
+
+import { Progress, Select, Text } from "@mantine/core";
+import type { ReactNode } from "react";
+import { useCan } from "../api/session";
+import { Nothing } from "../ui/empty";
+import { count, number } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Panel } from "../ui/page";
+import { useParam } from "../ui/params";
+import { exact } from "../ui/time";
+import { Bars } from "./bars";
+import { PERIODS, type Period, type Stats, type StatsFilter, useDefaultPeriod, useStats } from "./stats";
+
+export function TokenChart({ stats, height = 150 }: { stats: Stats; height?: number }) {
+  const { totals, from, complete_from } = stats;
+  const summary = `${count(totals.issued, "token")} issued and ${count(totals.denied, "request")} denied`;
+  return (
+    <>
+      <div role="img" aria-label={`${summary} since ${exact(from)}`} style={{ height, display: "flex" }}>
+        <Bars stats={stats} />
+      </div>
+      {complete_from && Date.parse(complete_from) > Date.parse(from) && (
+        <Text c="dimmed" size="xs" mt="xs">
+          The retention has removed the events before {exact(complete_from)}, so they are not counted.
+        </Text>
+      )}
+    </>
+  );
+}
+
+/** Returns the period that the URL names, and the field that changes it. */
+export function usePeriod(size: "xs" | "sm" = "sm"): [Period, ReactNode] {
+  const [chosen = "", choose] = useParam("period");
+  const usual = useDefaultPeriod();
+  const period = Object.hasOwn(PERIODS, chosen) ? (chosen as Period) : usual;
+  const data = Object.entries(PERIODS).map(([value, { label }]) => ({ value, label }));
+  const width = size === "xs" ? 136 : 160;
+  return [
+    period,
+    <Select
+      key="period"
+      aria-label="Period"
+      size={size}
+      w={width}
+      data={data}
+      value={period}
+      onChange={choose}
+      allowDeselect={false}
+    />,
+  ];
+}
+
+/** A panel with the requests that `filter` selects, for callers who can read the audit log. */
+export function Requests({ filter, title = "Tokens requested" }: { filter: StatsFilter; title?: string }) {
+  const [period, field] = usePeriod("xs");
+  const stats = useStats(filter, period);
+  if (!useCan()("audit:read")) return null;
+  const { issued, denied } = stats.data?.totals ?? {};
+  const totals = issued !== undefined && denied !== undefined && (
+    <Text c="dimmed">
+      {number(issued)} issued · {number(denied)} denied
+    </Text>
+  );
+  return (
+    <Panel title={title} badge={totals} action={field}>
+      <Loaded query={stats} what="the counts" height={130}>
+        {(stats) => <TokenChart stats={stats} height={130} />}
+      </Loaded>
+    </Panel>
+  );
+}
+
+type RankingProps = { groups: Stats["groups"]; by?: "issued" | "denied"; name: (key: string) => ReactNode };
+
+/** Lists groups with a bar for each, and leaves out those with a count of zero. */
+export function Ranking({ groups, by = "issued", name }: RankingProps) {
+  const shown = groups.filter((group) => group[by] > 0);
+  const most = Math.max(...shown.map((group) => group[by]));
+  if (!shown.length) return <Nothing>No token was {by} in this period.</Nothing>;
+  return (
+    <ul className="rows ranking">
+      {shown.map((group) => (
+        <li key={group.key}>
+          <div>{name(group.key)}</div>
+          <Progress
+            value={(100 * group[by]) / most}
+            size={6}
+            color="var(--bar)"
+            bg="transparent"
+            styles={{ section: { borderRadius: 3 } }}
+            aria-hidden
+          />
+          <div className="after">{number(group[by])}</div>
+        </li>
+      ))}
+    </ul>
+  );
+}

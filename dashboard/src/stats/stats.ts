@@ -1,0 +1,65 @@
+// Counts of token requests in a period that ends now.
+
+import { useQuery } from "@tanstack/react-query";
+import type { Schema } from "../api/client";
+import { EVERY, get, type GetOptions, PAGE_MAX, type Params, useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { number } from "../ui/format";
+
+export type Stats = Schema<"Stats">;
+export type StatsFilter = Omit<NonNullable<Params<"/v1/stats">["query"]>, "from" | "to" | "interval">;
+
+/** The periods, with their length and that of one bar in seconds. */
+export const PERIODS = {
+  "5m": { label: "Last 5 minutes", length: 300, interval: 5 },
+  "1h": { label: "Last hour", length: 3_600, interval: 60 },
+  "24h": { label: "Last 24 hours", length: 86_400, interval: 1_800 },
+  "7d": { label: "Last 7 days", length: 7 * 86_400, interval: 10_800 },
+  "30d": { label: "Last 30 days", length: 30 * 86_400, interval: 43_200 },
+};
+
+export type Period = keyof typeof PERIODS;
+
+/** Loads the first token that the audit log has, and the number of all. */
+export function useFirstToken({ enabled = true } = {}) {
+  const mayRead = useCan()("audit:read");
+  return useGet(
+    "/v1/audit",
+    { query: { event: "token.issued", order: "asc", limit: 1 } },
+    { enabled: enabled && mayRead, extra: "the age of the log" },
+  );
+}
+
+/** Returns a day, or a shorter period that holds the whole history of a young organisation, whose chart would be one bar. */
+export function useDefaultPeriod(): Period {
+  const first = useFirstToken().data?.data[0];
+  const age = first ? (Date.now() - Date.parse(first.at)) / 1_000 : Infinity;
+  return (["5m", "1h"] as const).find((period) => age < PERIODS[period].length - PERIODS[period].interval) ?? "24h";
+}
+
+/** Loads the counts, if the caller can read them. The period begins at a round time, so that bars do not wander. */
+export function useStats(filter: StatsFilter, period: Period = "24h", { enabled = true, extra }: GetOptions = {}) {
+  const { length, interval } = PERIODS[period];
+  const mayRead = useCan()("audit:read");
+  const from = () => new Date(Math.ceil((Date.now() / 1_000 - length) / interval) * interval * 1_000).toISOString();
+  return useQuery({
+    queryKey: ["/v1/stats", filter, period],
+    queryFn: () => get("/v1/stats", { query: { ...filter, from: from(), interval } }),
+    refetchInterval: length > 3_600 ? EVERY.seldom : EVERY.often,
+    enabled: enabled && mayRead,
+    meta: { extra },
+  });
+}
+
+/** Loads the counts of the last 7 days for all rows of a list at once. `of` returns that of one row as text. */
+export function useCounts(group_by: StatsFilter["group_by"], order_by: "issued" | "denied") {
+  const { data, isError, isEnabled } = useStats({ group_by, order_by, limit: PAGE_MAX }, "7d", { extra: "the counts" });
+  const of = (key: string) => {
+    if (isError || !data) return isError ? "unknown" : "…";
+    const { groups, groups_total } = data;
+    const least = groups.length < groups_total ? (groups.at(-1)?.[order_by] ?? 0) : 0;
+    const own = groups.find((group) => group.key === key);
+    return own || !least ? number(own?.[order_by] ?? 0) : `at most ${number(least)}`;
+  };
+  return isEnabled && { of };
+}

@@ -1,0 +1,142 @@
+// Issuing and revoking tokens.
+
+import { Checkbox, NumberInput, SimpleGrid, Stack, TagsInput, Text, TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import type { Schema } from "../api/client";
+import { useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { ActionMenu, confirm, Guarantee, showSecret } from "../ui/actions";
+import { shortened } from "../ui/copy";
+import { isJson, JsonField, More, parsed } from "../ui/fields";
+import { ApiForm, openDialog, orNull } from "../ui/form";
+import { count } from "../ui/format";
+import { Name, Target } from "../ui/name";
+import { Picker, TargetField } from "../ui/picker";
+import { Scopes } from "../ui/status";
+import { Time } from "../ui/time";
+
+type Token = Schema<"Token">;
+
+/** The API counts the tokens that end with their ancestor up to this number. */
+const DELEGATED_COUNTED_MAX = 1_000;
+
+export function revokeToken({ token_id, agent_id, scope, target_service }: Token) {
+  confirm({
+    title: "Revoke this token?",
+    body: (
+      <Text>
+        <Name id={agent_id} /> loses <Scopes scopes={scope} most={6} /> at <Target target={target_service} />. Every
+        token that was delegated from this one ends with it. The agent can still get new tokens.
+      </Text>
+    ),
+    label: "Revoke token",
+    action: (api) => api.POST("/v1/tokens/revoke", { body: { token_id } }),
+    report: ({ delegated_tokens: below }) => (
+      <Guarantee>
+        The token is revoked
+        {below > 0 && `, and ${below === DELEGATED_COUNTED_MAX ? "at least " : ""}${count(below, "token")} below it`}.
+      </Guarantee>
+    ),
+  });
+}
+
+export function TokenMenu({ token, inRow = true }: { token: Token; inRow?: boolean }) {
+  const { token_id } = token;
+  return (
+    <ActionMenu
+      of={`token ${shortened(token_id)}`}
+      inRow={inRow}
+      items={[useCan()("tokens:revoke") && { label: "Revoke…", danger: true, onClick: () => revokeToken(token) }]}
+      json={token}
+      read={(api) => api.GET("/v1/tokens/{token_id}", { params: { path: { token_id } } })}
+    />
+  );
+}
+
+export const issueToken = (agent?: { id: string }) => openDialog("Issue a token", <IssueForm agentId={agent?.id} />);
+
+function showIssued(answer: Schema<"IssuedToken"> | Schema<"PendingApproval">) {
+  if ("token" in answer) {
+    const use = (
+      <>
+        It allows <Name id={answer.agent_id} /> <Scopes scopes={answer.scope} /> at{" "}
+        <Target target={answer.target_service} />, and expires <Time at={answer.expires_at} />.
+      </>
+    );
+    return showSecret("The token is issued", "token", answer.token, use);
+  }
+  const waiting = (
+    <Text>
+      A policy requires a person to decide on <Name id={answer.approval_id} name="this request" />. Once it is approved,
+      send the same request again to get the token.
+    </Text>
+  );
+  openDialog("The request waits for approval", waiting);
+}
+
+function IssueForm({ agentId = "" }: { agentId?: string }) {
+  const form = useForm({
+    initialValues: {
+      agent_id: agentId,
+      scope: [] as string[],
+      target_service: "",
+      ttl: 300,
+      intent: "",
+      may_act: "",
+      single_use: false,
+      authorization_details: "",
+    },
+    validate: { agent_id: (id) => (id ? null : "Choose an agent."), authorization_details: isJson },
+  });
+  const id = form.values.agent_id;
+  const agent = useGet(
+    "/v1/agents/{id}",
+    { path: { id } },
+    { enabled: useCan()("agents:read") && Boolean(id), extra: "the allowed scopes" },
+  ).data;
+  return (
+    <ApiForm
+      form={form}
+      submit="Issue token"
+      onDone={showIssued}
+      action={({ target_service, intent, may_act, single_use, authorization_details, ...rest }) =>
+        (api) =>
+          api.POST("/v1/tokens", {
+            body: {
+              ...rest,
+              target_service: orNull(target_service),
+              intent: orNull(intent),
+              may_act: may_act || null,
+              single_use: single_use || null,
+              authorization_details: parsed(authorization_details),
+            },
+          })
+        }
+    >
+      <Picker kind="agent" label="Agent" data-autofocus={!agentId || undefined} {...form.getInputProps("agent_id")} />
+      <TagsInput
+        label="Scopes"
+        placeholder="mail.send"
+        splitChars={[",", " "]}
+        data={agent?.allowed_scope ?? []}
+        {...form.getInputProps("scope")}
+      />
+      <SimpleGrid cols={2}>
+        <TargetField label="Service" placeholder="Any service" {...form.getInputProps("target_service")} />
+        <NumberInput label="Lifetime in seconds" min={1} allowDecimal={false} {...form.getInputProps("ttl")} />
+      </SimpleGrid>
+      <TextInput label="Purpose" description="The audit log keeps it." {...form.getInputProps("intent")} />
+      <More form={form} fields={["may_act", "single_use", "authorization_details"]}>
+        <Stack gap="md">
+          <Picker kind="agent" label="Can be delegated to" clearable {...form.getInputProps("may_act")} />
+          <Checkbox label="The token works only once" {...form.getInputProps("single_use", { type: "checkbox" })} />
+          <JsonField
+            label="The one action that it allows"
+            description="Authorization details (RFC 9396)."
+            {...form.getInputProps("authorization_details")}
+          />
+        </Stack>
+      </More>
+    </ApiForm>
+  );
+}

@@ -1,0 +1,77 @@
+// What a token derives from, and what derives from it.
+
+import { Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
+import type { Schema } from "../api/client";
+import { EVERY, get, PAGE_MAX, type Params } from "../api/hooks";
+import { Nothing } from "../ui/empty";
+import { number } from "../ui/format";
+import { Loaded } from "../ui/loaded";
+import { Panel } from "../ui/page";
+import { distinct, subtree, TokenTree } from "./tree";
+
+type Token = Schema<"Token">;
+
+function ancestors(token: Pick<Token, "parent_token_id">, tokens: Token[]): Token[] {
+  const parent = tokens.find(({ token_id }) => token_id === token.parent_token_id);
+  return parent ? [...ancestors(parent, tokens), parent] : [];
+}
+
+/** Loads the ancestors and the descendants of a token, without its siblings. Of a large tree it loads only a part. */
+async function relativesOf(token: Token) {
+  const { token_id, root_token_id } = token;
+  const page = (query: Params<"/v1/tokens">["query"]) => get("/v1/tokens", { query: { ...query, limit: PAGE_MAX } });
+  const [root, below] = await Promise.all([
+    root_token_id ? get("/v1/tokens/{token_id}", { path: { token_id: root_token_id } }) : token,
+    page({ root_id: root_token_id ?? token_id }),
+  ]);
+  const children = below.has_more ? (await page({ parent_id: token_id })).data : [];
+  const all = distinct([root, ...below.data, ...children]);
+  return { tokens: [...ancestors(token, all), ...subtree(token, all)], isPart: below.has_more, total: below.total + 1 };
+}
+
+/** Shows the relatives of a live token. */
+export function Family({ token }: { token: Token }) {
+  const { token_id, root_token_id } = token;
+  const root_id = root_token_id ?? token_id;
+  const relatives = useQuery({
+    queryKey: ["relatives of", token_id],
+    queryFn: () => relativesOf(token),
+    refetchInterval: EVERY.often,
+  });
+  const whole = root_token_id && (
+    <Link to="/tokens/$id" params={{ id: root_id }}>
+      The whole tree
+    </Link>
+  );
+  const remark = (total: number) => (
+    <Text c="dimmed" mb="sm">
+      Its tree has {number(total)} tokens, so relatives can be missing here. List{" "}
+      <Link to="/tokens" search={{ parent_id: token_id }}>
+        those directly below it
+      </Link>
+      , or{" "}
+      <Link to="/tokens" search={{ root_id }}>
+        all below the first
+      </Link>
+      .
+    </Text>
+  );
+  return (
+    <Panel title="Delegation tree" action={whole}>
+      <Loaded query={relatives} what="the related tokens">
+        {({ tokens, isPart, total }) =>
+          total === 1 && !isPart ? (
+            <Nothing>It derives from no token, and no live token derives from it.</Nothing>
+          ) : (
+            <>
+              {isPart && remark(total)}
+              <TokenTree tokens={tokens} current={token_id} />
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,216 @@
+// The page of a token: whose it is, whether it is valid, and what derives from it.
+//
+// The search knows the status of every token. The node describes a live one, and the audit log one that has ended.
+
+import { Alert, Button } from "@mantine/core";
+import { IconTicketOff } from "@tabler/icons-react";
+import { hasStatus, type Schema } from "../api/client";
+import { EVERY, useGet } from "../api/hooks";
+import { useCan, useIdentity } from "../api/session";
+import { History } from "../audit/events";
+import { Actor } from "../audit/sentence";
+import { Json } from "../ui/copy";
+import { Empty } from "../ui/empty";
+import { Foreign, Quote } from "../ui/foreign";
+import { Loaded } from "../ui/loaded";
+import { isId, Name, Target } from "../ui/name";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Scopes, Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { revokeToken, TokenMenu } from "./actions";
+import { Family } from "./family";
+
+type Issued = Schema<"TokenIssuedEvent">;
+type Found = Schema<"SearchResult">;
+
+/** What a live token and the event of its issuance both say. */
+type Description = Pick<
+  Schema<"Token">,
+  "scope" | "target_service" | "subject" | "intent" | "issued_at" | "expires_at" | "parent_token_id" | "root_token_id"
+> & {
+  grant_id?: string | null;
+  single_use?: boolean;
+};
+
+const PARENT = { title: "Tokens", to: "/tokens" } as const;
+
+/** What each status but `valid` means. */
+const NOT_VALID: Record<string, string> = {
+  paused: "Its agent is paused, or one from whose token it derives. It works again if that agent is resumed in time.",
+  consumed: "It was for single use, and a service has used it up.",
+  revoked:
+    "It was revoked: alone, or with its agent, its connection, its person, or a token from which it derives. Every token that derived from it has ended too.",
+  expired: "It has expired, and so has every token that derived from it.",
+};
+
+const PROOFS: Record<string, string> = {
+  api_key: "An API key",
+  key: "A signature of the agent",
+  secret: "The agent's secret",
+  workload: "A token of its platform",
+  none: "The connection alone",
+};
+
+export function TokenPage({ id }: { id: string }) {
+  // Any other text could be a secret, which must not travel in the URL of a request.
+  const isToken = isId(id) && id.startsWith("tok_");
+  const search = useGet("/v1/search", { query: { q: id, kind: "token" } }, { enabled: isToken, every: EVERY.often });
+  const found = search.data?.data.find((it) => it.id === id);
+  const { environment } = useIdentity();
+  const mayAudit = useCan()("audit:read");
+  const unknown = (
+    <Empty icon={IconTicketOff} title="This token is not known here">
+      It is not live in the {environment} environment, and{" "}
+      {mayAudit
+        ? "was not found in its audit log"
+        : "you cannot read the audit log, which has the tokens that have ended"}
+      . It can also belong to the other environment or to another organisation.
+    </Empty>
+  );
+  if (found)
+    return (
+      <Loaded query={search} what="the status of the token">
+        {() => <Known found={found} />}
+      </Loaded>
+    );
+  return (
+    <Page title="Token" parent={PARENT} id={isToken ? id : undefined}>
+      {isToken ? (
+        <Loaded query={search} what="the token" height={320}>
+          {() => unknown}
+        </Loaded>
+      ) : (
+        unknown
+      )}
+    </Page>
+  );
+}
+
+function Known({ found: { id, name, status, detail, agent_id = "" } }: { found: Found }) {
+  const can = useCan();
+  const isLive = status === "valid" || status === "paused";
+  const live = useGet("/v1/tokens/{token_id}", { path: { token_id: id } }, { enabled: isLive });
+  const log = useGet(
+    "/v1/audit",
+    { query: { token_id: id, event: "token.issued", limit: 1 } },
+    { enabled: can("audit:read"), every: EVERY.never },
+  );
+  // A token can end between two answers.
+  const isDescribed = isLive && !hasStatus(live.error, 404);
+  const token = isDescribed ? live.data : undefined;
+  const issued = log.data?.data[0] as Issued | undefined;
+  const past = issued && { ...issued.data, issued_at: issued.at };
+  const known: Description | undefined = token ?? past;
+  const actions = token && (
+    <>
+      {can("tokens:revoke") && (
+        <Button variant="default" c="var(--bad)" onClick={() => revokeToken(token)}>
+          Revoke…
+        </Button>
+      )}
+      <TokenMenu token={token} inRow={false} />
+    </>
+  );
+  const summary = known ? (
+    <Access agent={agent_id} token={known} isLive={isLive} />
+  ) : (
+    detail && <Foreign text={detail} />
+  );
+  return (
+    <Page
+      title={isId(name) ? "Token" : `Token of ${name}`}
+      parent={PARENT}
+      id={id}
+      badges={status && <Status status={status} />}
+      description={summary}
+      actions={actions}
+    >
+      {status !== "valid" && (
+        <Alert
+          color={status === "expired" ? "gray" : status === "paused" ? "yellow" : "red"}
+          role="note"
+          title="No node accepts this token"
+        >
+          {NOT_VALID[status ?? ""]}
+        </Alert>
+      )}
+      <Columns
+        aside={
+          <Panel title="About">
+            {isDescribed && (
+              <Loaded query={live} what="the token" height={0}>
+                {() => null}
+              </Loaded>
+            )}
+            {can("audit:read") && (
+              <Loaded query={log} what="the issuance of the token" height={0}>
+                {() => null}
+              </Loaded>
+            )}
+            <About agent={agent_id} token={known} issued={issued} isLive={isLive} />
+          </Panel>
+        }
+      >
+        {known?.intent && <Quote text={known.intent} source="Its purpose in the requester's own words, not checked" />}
+        {token?.authorization_details && (
+          <Panel title="The one action that it allows">
+            <Json value={token.authorization_details} />
+          </Panel>
+        )}
+        {token && <Family token={token} />}
+        <History id={id} />
+      </Columns>
+    </Page>
+  );
+}
+
+function Access({ agent, token, isLive }: { agent: string; token: Description; isLive: boolean }) {
+  return (
+    <>
+      {isLive ? "Allows" : "Allowed"} <Name id={agent} /> <Scopes scopes={token.scope} most={4} /> at{" "}
+      <Target target={token.target_service} />
+      {token.subject !== agent && (
+        <>
+          , on behalf of <Name id={token.subject} />
+        </>
+      )}
+    </>
+  );
+}
+
+function About({
+  agent,
+  token,
+  issued,
+  isLive,
+}: {
+  agent: string;
+  token?: Description;
+  issued?: Issued;
+  isLive: boolean;
+}) {
+  const named = (id?: string | null) => id && <Name id={id} />;
+  const asked = issued?.data;
+  return (
+    <Facts
+      facts={{
+        Agent: named(agent),
+        "On behalf of": token?.subject !== agent && named(token?.subject),
+        Service: token && <Target target={token.target_service} />,
+        Scopes: token && <Scopes scopes={token.scope} />,
+        Works: token?.single_use && "Once",
+        Issued: token && <Time at={token.issued_at} />,
+        [isLive ? "Expires" : "Expiry"]: token && <Time at={token.expires_at} />,
+        "Requested by": issued && <Actor actor={issued.actor} />,
+        "Proved with": asked && PROOFS[asked.client_auth],
+        Platform: named(asked?.trusted_issuer_id),
+        Workload: asked?.external_subject && <Foreign text={asked.external_subject} />,
+        Approval: named(asked?.request?.approval_id),
+        Connection: named(token?.grant_id),
+        "Derives from": named(token?.parent_token_id),
+        "First token": token?.root_token_id !== token?.parent_token_id && named(token?.root_token_id),
+        "Delegable to": named(asked?.may_act),
+      }}
+    />
+  );
+}

@@ -1,0 +1,24 @@
+// The panel of what is wrong or waits, and the calm line that stands in its place.
+
+import { Text } from "@mantine/core";
+import { IconCircleCheck } from "@tabler/icons-react";
+import type { ReactNode } from "react";
+import { Panel, Rows } from "./page";
+
+type Props = { rows: ReactNode[]; isChecking?: boolean; calm: string };
+
+/** Says `calm` only if there is no row, and every source has answered. */
+export function NeedsAttention({ rows, isChecking, calm }: Props) {
+  if (rows.length > 0) {
+    return (
+      <Panel title="Needs attention" tone="waiting">
+        <Rows>{rows}</Rows>
+      </Panel>
+    );
+  }
+  return (
+    <Text className="panel calm" c="dimmed" role="status">
+      {!isChecking && <IconCircleCheck size={17} aria-hidden />} {isChecking ? "Checking what needs attention…" : calm}
+    </Text>
+  );
+}

@@ -1,0 +1,58 @@
+// Things to copy: ids, snippets and JSON.
+
+import { ActionIcon, Code, UnstyledButton } from "@mantine/core";
+import { useTimeout } from "@mantine/hooks";
+import { notifications } from "@mantine/notifications";
+import { IconCheck, IconCopy } from "@tabler/icons-react";
+import { useState } from "react";
+import { visible } from "./foreign";
+
+/** Copies a text, and returns whether that worked. A browser has a clipboard only for https and localhost. */
+export async function copy(text: string): Promise<boolean> {
+  try {
+    await navigator.clipboard.writeText(text);
+    return true;
+  } catch {
+    const title = "The browser does not permit copying. Select this text instead.";
+    notifications.show({ title, message: <Code block>{text}</Code>, color: "red", autoClose: false });
+    return false;
+  }
+}
+
+function useCopy(text: string) {
+  const [isCopied, setCopied] = useState(false);
+  const { start } = useTimeout(() => setCopied(false), 1_500);
+  const Icon = isCopied ? IconCheck : IconCopy;
+  return { icon: <Icon size={14} aria-hidden />, onClick: () => copy(text).then(setCopied).then(start) };
+}
+
+/** Returns an id as `agent_01ma…qd9ff`. */
+export const shortened = (id: string) => id.replace(/^((?:[a-z]+_)?.{4}).{8,}(.{5})$/, "$1…$2");
+
+/** Shows an id or a hash in short. A click copies all of it. */
+export function Id({ id }: { id: string }) {
+  const { icon, onClick } = useCopy(id);
+  return (
+    <UnstyledButton className="id" title={id} aria-label={`Copy ${id}`} onClick={onClick}>
+      {shortened(id)} {icon}
+    </UnstyledButton>
+  );
+}
+
+/** Shows a command or some code, with a button that copies it. `label` says what it is. */
+export function Snippet({ code, label }: { code: string; label: string }) {
+  const { icon, onClick } = useCopy(code);
+  return (
+    <figure className="snippet" aria-label={label}>
+      {/* Lines keep their shape and scroll, also by keyboard. A single line wraps, so that all of it shows. */}
+      <Code block tabIndex={code.includes("\n") ? 0 : undefined}>
+        {code.split("\n").map(visible).join("\n")}
+      </Code>
+      <ActionIcon variant="default" aria-label={`Copy ${label}`} onClick={onClick}>
+        {icon}
+      </ActionIcon>
+    </figure>
+  );
+}
+
+export const Json = ({ value }: { value: unknown }) => <Snippet code={JSON.stringify(value, null, 2)} label="JSON" />;

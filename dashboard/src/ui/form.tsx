@@ -1,0 +1,107 @@
+// Forms that send one request. The node checks the values, and each of its objections stands at its field.
+
+import { Button, Group, Stack } from "@mantine/core";
+import type { UseFormReturnType } from "@mantine/form";
+import { modals } from "@mantine/modals";
+import { notifications } from "@mantine/notifications";
+import { IconTerminal2 } from "@tabler/icons-react";
+import { type FormEvent, type ReactNode, useState } from "react";
+import { type Action, asCurl, objectionsOf } from "../api/client";
+import { useChange } from "../api/hooks";
+import { copy } from "./copy";
+import { Failure } from "./loaded";
+
+/** Confirms briefly that something has worked. */
+export const tell = (message: ReactNode) => notifications.show({ message, color: "teal" });
+
+/** Opens a dialog in place of any other. */
+export function openDialog(
+  title: ReactNode,
+  children: ReactNode,
+  options: { modalId?: string; size?: string; closeOnClickOutside?: boolean } = {},
+) {
+  modals.closeAll();
+  modals.open({ title, children, ...options });
+}
+
+export const closeDialog = () => modals.closeAll();
+
+export async function copyAsCurl(action: Action<unknown>) {
+  if (await copy(await asCurl(action))) tell("The curl command is copied.");
+}
+
+/** The quiet button beside the one that sends a request. */
+export const CurlButton = ({ onClick }: { onClick: () => void }) => (
+  <Button
+    variant="subtle"
+    color="gray"
+    c="dimmed"
+    px={6}
+    ml={-6}
+    mr="auto"
+    leftSection={<IconTerminal2 size={15} aria-hidden />}
+    onClick={onClick}
+  >
+    Copy as curl
+  </Button>
+);
+
+/** Returns `null` for a field that was left empty. */
+export const orNull = <Value extends string | unknown[]>(value: Value) => (value.length ? value : null);
+
+/** Returns the members of `now` that differ from `before`, so that an update overwrites nobody else's change. */
+export function changed<Body extends object>(before: Body, now: Body): Partial<Body> {
+  const differs = ([key, value]: [string, unknown]) =>
+    JSON.stringify(value) !== JSON.stringify(before[key as keyof Body]);
+  return Object.fromEntries(Object.entries(now).filter(differs)) as Partial<Body>;
+}
+
+type Props<Values, Result> = {
+  /** The fields have the names of the API. */
+  form: UseFormReturnType<Values>;
+  action: (values: Values) => Action<Result>;
+  /** The text of the button. */
+  submit: string;
+  onDone: (result: Result) => void;
+  children: ReactNode;
+};
+
+export function ApiForm<Values extends object, Result>({
+  form,
+  action,
+  submit,
+  onDone,
+  children,
+}: Props<Values, Result>) {
+  const change = useChange<Result>();
+  const [sent, setSent] = useState("");
+  const fieldOf = (path: string) => path.split(/[.[]/)[0] ?? "";
+
+  const isAtFields = (error: Error) =>
+    objectionsOf(error).length > 0 && objectionsOf(error).every(({ field }) => fieldOf(field) in form.getValues());
+  const onSubmit = (event: FormEvent) => {
+    event.preventDefault();
+    if (form.validate().hasErrors) return;
+    setSent(JSON.stringify(form.getValues()));
+    change.mutate(action(form.getValues()), {
+      onSuccess: onDone,
+      onError: (error) =>
+        form.setErrors(Object.fromEntries(objectionsOf(error).map((it) => [fieldOf(it.field), it.message]))),
+    });
+  };
+  const isCurrent = sent === JSON.stringify(form.getValues());
+  return (
+    <form onSubmit={onSubmit}>
+      <Stack gap="md">
+        {children}
+        {change.error && isCurrent && !isAtFields(change.error) && <Failure error={change.error} />}
+        <Group justify="space-between">
+          <CurlButton onClick={() => copyAsCurl(action(form.getValues()))} />
+          <Button type="submit" loading={change.isPending}>
+            {submit}
+          </Button>
+        </Group>
+      </Stack>
+    </form>
+  );
+}

@@ -1,0 +1,53 @@
+// Numbers and durations in words, and texts for a shell.
+
+const numbers = new Intl.NumberFormat("en");
+
+export const number = (value: number) => numbers.format(value);
+
+/** Returns "1 token" or "14 tokens". */
+export const count = (value: number, one: string, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
+
+/** Turns an identifier of the API, such as `scope_not_allowed`, into words. */
+export const words = (identifier: string) => identifier.replaceAll("_", " ");
+
+const UNITS = [
+  [86_400, "day", "d"],
+  [3_600, "hour", "h"],
+  [60, "minute", "min"],
+  [1, "second", "s"],
+] as const;
+
+/** Returns an exact duration in its largest whole unit: "90 seconds", "2 hours". */
+export function duration(seconds: number): string {
+  const [size, unit] = UNITS.find(([size]) => seconds >= size && seconds % size === 0) ?? UNITS[3];
+  return count(seconds / size, unit);
+}
+
+/** Returns a duration rounded down to its largest unit: "8 s", "52 min", "3 days". */
+export function roughly(seconds: number): string {
+  const [size, unit, short] = UNITS.find(([size]) => seconds >= size) ?? UNITS[3];
+  const value = Math.floor(seconds / size);
+  return size >= 3_600 ? count(value, unit) : `${value} ${short}`;
+}
+
+/** Returns how long a retention such as `30d` keeps events: "for 30 days", or "for ever". */
+export function retention(text: string): string {
+  const [size] = UNITS.find(([, unit]) => text.endsWith(unit.charAt(0))) ?? [];
+  return size ? `for ${duration(Number.parseInt(text, 10) * size)}` : "for ever";
+}
+
+/** Returns a size in binary units: "1.5 MiB". */
+export function bytes(size: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(size, 1)) / 10));
+  return `${number(Number((size / 1024 ** power).toFixed(1)))} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+/** Returns the total of a list as "14 tokens", and says so if the node has `searched` only a part for it. */
+export function totalOf({ total, searched }: { total: number; searched?: number }, one: string, many?: string) {
+  const bound = searched === undefined ? "" : total > searched ? "about " : "at least ";
+  return bound + count(total, one, many);
+}
+
+/** Returns a text as one word of a shell. */
+export const word = (text: string) =>
+  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;

@@ -1,0 +1,44 @@
+// The page of an object before its answer has come, and after the object has ended.
+
+import { IconGhost2 } from "@tabler/icons-react";
+import type { ComponentProps, ReactNode } from "react";
+import { hasStatus } from "../api/client";
+import type { Query } from "../api/hooks";
+import { History } from "../audit/events";
+import { Empty } from "./empty";
+import { Loaded } from "./loaded";
+import { isId } from "./name";
+import { Page } from "./page";
+
+type Props<Data> = Pick<ComponentProps<typeof Page>, "parent"> & {
+  query: Query<Data>;
+  id: string;
+  /** The kind of the object, as in "service". */
+  noun: string;
+  /** Why the node can have no such object. */
+  gone: string;
+  children: (data: Data) => ReactNode;
+};
+
+/** Shows the page that `children` makes. Of an object that has ended, even while it was shown, only the history stays. */
+export function ObjectPage<Data>({ query, id, parent, noun, gone, children }: Props<Data>) {
+  const isGone = hasStatus(query.error, 404);
+  const loaded = (
+    <Loaded query={query} what={`the ${noun}`} height={320}>
+      {children}
+    </Loaded>
+  );
+  if (query.data !== undefined && !isGone) return loaded;
+  return (
+    <Page title={noun.replace(/^./, (first) => first.toUpperCase())} parent={parent} id={isId(id) ? id : undefined}>
+      {isGone ? (
+        <Empty icon={IconGhost2} title={`This ${noun} does not exist${query.data === undefined ? "" : " any more"}`}>
+          {gone}
+        </Empty>
+      ) : (
+        loaded
+      )}
+      {isGone && isId(id) && <History id={id} />}
+    </Page>
+  );
+}

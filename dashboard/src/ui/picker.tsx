@@ -1,0 +1,73 @@
+// Fields that take ids: the user searches by name.
+
+import { Autocomplete, MultiSelect, Select } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { useQueries } from "@tanstack/react-query";
+import { useState } from "react";
+import type { Schema } from "../api/client";
+import { EVERY, useGet } from "../api/hooks";
+import { nameQuery } from "../api/names";
+import { useCan } from "../api/session";
+import { shortened } from "./copy";
+import { visible } from "./foreign";
+
+export type Kind = Schema<"SearchResult">["kind"];
+
+/** Returns the properties of a list that offers what the node finds, and always the `chosen` ids. */
+function useOffers(kinds: Kind | Kind[], chosen: string[]) {
+  const [typed, setTyped] = useState("");
+  const [isOpen, setOpen] = useState(false);
+  const names = useQueries({ queries: chosen.map(nameQuery) });
+  const labels = new Map(chosen.map((id, index) => [id, visible(names[index]?.data ?? shortened(id))]));
+  const [q] = useDebouncedValue([...labels.values()].includes(typed) ? "" : typed.trim(), 200);
+  // A search takes one kind or all. Of several kinds, the first is listed until something is typed.
+  const all = [kinds].flat();
+  const kind = q && all.length > 1 ? undefined : all[0];
+  const found = useGet("/v1/search", { query: { kind, q: q || undefined } }, { enabled: isOpen, every: EVERY.never });
+  const offered = found.data?.data.filter((it) => all.includes(it.kind)) ?? [];
+  const details = new Map(offered.map(({ id, detail }) => [id, detail]));
+  for (const { id, name } of offered) labels.set(id, visible(name));
+  const none = found.data?.truncated ? "Type more of the name." : "Nothing has this name.";
+  return {
+    searchable: true,
+    data: [...labels].map(([value, label]) => ({ value, label })),
+    filter: ({ options }) => options.filter((option) => "value" in option && details.has(option.value)),
+    renderOption: ({ option }) => (
+      <span>
+        <bdi>{option.label}</bdi> <bdi className="dimmed">{visible(details.get(option.value) ?? "")}</bdi>
+      </span>
+    ),
+    nothingFoundMessage: found.error?.message ?? (found.data ? none : "Searching…"),
+    onSearchChange: setTyped,
+    onDropdownOpen: () => setOpen(true),
+    onDropdownClose: () => setOpen(false),
+  } satisfies Select.Props;
+}
+
+export function Picker({ kind, ...props }: { kind: Kind | Kind[] } & Select.Props) {
+  return <Select {...useOffers(kind, props.value ? [props.value] : [])} {...props} value={props.value || null} />;
+}
+
+export function MultiPicker({ kind, ...props }: { kind: Kind } & MultiSelect.Props) {
+  return <MultiSelect {...useOffers(kind, props.value ?? [])} {...props} />;
+}
+
+/** Takes the target of a token: any text, or the URL of a service that the user picks by its name. */
+export function TargetField(props: Autocomplete.Props) {
+  const [q] = useDebouncedValue(props.value?.trim() || undefined, 200);
+  const options = { enabled: useCan()("resources:read"), every: EVERY.never, extra: "the suggested services" };
+  const found = useGet("/v1/search", { query: { kind: "resource", q } }, options).data?.data ?? [];
+  const names = new Map(found.map(({ detail, name }) => [detail ?? "", name]));
+  return (
+    <Autocomplete
+      data={[...names.keys()]}
+      filter={({ options }) => options}
+      renderOption={({ option }) => (
+        <span>
+          <bdi>{visible(names.get(option.value) ?? "")}</bdi> <bdi className="dimmed">{visible(option.value)}</bdi>
+        </span>
+      )}
+      {...props}
+    />
+  );
+}

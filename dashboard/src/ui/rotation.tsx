@@ -1,0 +1,49 @@
+// The form that replaces a secret, and asks how long the old one continues to work.
+
+import { Select, Text } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import type { ReactNode } from "react";
+import type { Action } from "../api/client";
+import { ApiForm } from "./form";
+import { duration } from "./format";
+
+const GRACES_S = [0, 3_600, 86_400, 7 * 86_400];
+
+type Props<Result> = {
+  action: (body: { grace_seconds: number }) => Action<Result>;
+  onDone: (result: Result) => void;
+  /** Whether the session of this browser uses the old secret. Its end would close the dialog with the new one. */
+  isOwn?: boolean;
+  /** What the rotation does. */
+  children: ReactNode;
+};
+
+export function Rotation<Result>({ action, onDone, isOwn = false, children }: Props<Result>) {
+  const form = useForm({ initialValues: { grace_seconds: "3600" } });
+  const choices = GRACES_S.map((grace) => ({
+    value: String(grace),
+    label: grace ? `In ${duration(grace)}` : "At once",
+    disabled: isOwn && !grace,
+  }));
+  return (
+    <ApiForm
+      form={form}
+      submit="Rotate"
+      action={(values) => action({ grace_seconds: Number(values.grace_seconds) })}
+      onDone={onDone}
+    >
+      <Text>{children}</Text>
+      <Select
+        label="The old secret ends"
+        description={
+          isOwn
+            ? "You are signed in with it, so it cannot end at once here. The curl command can do that."
+            : "If it has leaked, end it at once."
+        }
+        data={choices}
+        allowDeselect={false}
+        {...form.getInputProps("grace_seconds")}
+      />
+    </ApiForm>
+  );
+}

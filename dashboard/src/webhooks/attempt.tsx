@@ -1,0 +1,51 @@
+// What an endpoint has answered: to a test, or to the latest attempt of a delivery.
+
+import { Alert, Button, Stack } from "@mantine/core";
+import { IconAlertTriangle, IconCircleCheck } from "@tabler/icons-react";
+import { ApiError, type Schema } from "../api/client";
+import { useChange } from "../api/hooks";
+import { Foreign, Quote } from "../ui/foreign";
+import { openDialog } from "../ui/form";
+import { number } from "../ui/format";
+import { Failure } from "../ui/loaded";
+import { Facts } from "../ui/page";
+
+type Answer = Pick<Schema<"Delivery">, "response_status" | "response_body" | "latency_ms">;
+
+/** Shows an attempt in a dialog. It has failed if there is a `fault`. */
+export function showAttempt(
+  title: string,
+  { response_status, response_body, latency_ms }: Answer,
+  fault?: string | null,
+) {
+  const Icon = fault ? IconAlertTriangle : IconCircleCheck;
+  openDialog(
+    title,
+    <Stack gap="md">
+      <Alert color={fault ? "red" : "teal"} role="status" icon={<Icon size={18} />}>
+        {fault ? <Foreign text={fault} most={1_000} /> : "The endpoint has accepted the message."}
+      </Alert>
+      {response_body && <Quote text={response_body} source="The endpoint's own words" />}
+      <Facts facts={{ "HTTP status": response_status ?? "No answer", Duration: `${number(latency_ms)} ms` }} />
+    </Stack>,
+  );
+}
+
+export function TestButton({ id }: { id: string }) {
+  const change = useChange<Schema<"TestResult">>();
+  const onError = (error: Error) => {
+    const answer = error instanceof ApiError && error.problem.target;
+    if (answer) showAttempt("The test has failed", answer, error.message);
+    else openDialog("Could not test the webhook", <Failure error={error} />);
+  };
+  const test = () =>
+    change.mutate((api) => api.POST("/v1/webhooks/{id}/test", { params: { path: { id } } }), {
+      onSuccess: (answer) => showAttempt("The test has succeeded", answer),
+      onError,
+    });
+  return (
+    <Button variant="default" loading={change.isPending} onClick={test}>
+      Send a test
+    </Button>
+  );
+}

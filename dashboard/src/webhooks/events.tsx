@@ -1,0 +1,60 @@
+// The events that a webhook receives: in words, and as the field that chooses them.
+
+import { Checkbox, Group, Input, MultiSelect, Radio, Stack } from "@mantine/core";
+import type { ReactNode } from "react";
+import { eventKinds } from "../audit/kinds";
+import { Scopes } from "../ui/status";
+import type { Webhook } from "./health";
+
+type Events = Webhook["events"];
+
+const ALL = "*";
+/** A checkpoint is no event of the log, so `ALL` does not include it. */
+export const CHECKPOINT = "audit.checkpoint";
+
+export function Subscribed({ events, most }: { events: Events; most?: number }) {
+  if (events.includes(ALL)) return events.includes(CHECKPOINT) ? "All events, and checkpoints" : "All events";
+  return <Scopes scopes={events} most={most} />;
+}
+
+type Props = { value?: Events; onChange: (events: Events) => void; error?: ReactNode };
+
+export function EventsField({ value = [], onChange, error }: Props) {
+  const events = value.filter((it) => it !== CHECKPOINT);
+  const hasCheckpoints = value.includes(CHECKPOINT);
+  const isAll = events.includes(ALL);
+  const set = (events: string[], withCheckpoints = hasCheckpoints) =>
+    onChange([...events, ...(withCheckpoints ? [CHECKPOINT] : [])] as Events);
+  return (
+    <Stack gap="sm">
+      <Radio.Group
+        label="Events"
+        value={isAll ? "all" : "some"}
+        onChange={(choice) => set(choice === "all" ? [ALL] : [])}
+      >
+        <Group>
+          <Radio value="all" label="All events" />
+          <Radio value="some" label="Only some" />
+        </Group>
+      </Radio.Group>
+      {!isAll && (
+        <MultiSelect
+          aria-label="Chosen events"
+          placeholder="Search events"
+          searchable
+          nothingFoundMessage="No event has this name."
+          data={eventKinds()}
+          value={events}
+          onChange={(chosen) => set(chosen)}
+        />
+      )}
+      <Checkbox
+        label="Also signed checkpoints of the audit log"
+        description="Keep them elsewhere, and you can prove later that the log was not changed."
+        checked={hasCheckpoints}
+        onChange={({ target }) => set(events, target.checked)}
+      />
+      {error && <Input.Error>{error}</Input.Error>}
+    </Stack>
+  );
+}

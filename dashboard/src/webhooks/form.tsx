@@ -1,0 +1,80 @@
+// The form that adds a webhook, or changes one.
+
+import { Code, TextInput } from "@mantine/core";
+import { useForm } from "@mantine/form";
+import { useNavigate } from "@tanstack/react-router";
+import { useCan } from "../api/session";
+import { showSecret } from "../ui/actions";
+import { ApiForm, changed, closeDialog, openDialog, orNull, tell } from "../ui/form";
+import { EventsField } from "./events";
+import type { Webhook } from "./health";
+
+/** A webhook receives the audit log, so whoever adds or changes one must be able to read that. */
+export const useMayEdit = () => (["webhooks:write", "audit:read"] as const).every(useCan());
+
+export const addWebhook = () => openDialog("New webhook", <WebhookForm />, { size: "lg" });
+
+export const editWebhook = (webhook: Webhook) =>
+  openDialog("Edit the webhook", <WebhookForm webhook={webhook} />, { size: "lg" });
+
+export function showSigningSecret({ secret = "" }: Webhook) {
+  const use = (
+    <>
+      Your endpoint checks each message with it: by <Code>verify_webhook</Code> of an SDK, or by any library for
+      Standard Webhooks.
+    </>
+  );
+  showSecret("The webhook's signing secret", "signing secret", secret, use);
+}
+
+const valuesOf = (webhook?: Webhook) => ({
+  url: webhook?.url ?? "",
+  description: webhook?.description ?? "",
+  events: webhook?.events ?? (["*"] as Webhook["events"]),
+});
+
+type Values = ReturnType<typeof valuesOf>;
+
+const bodyOf = (values: Values) => ({ ...values, url: values.url.trim(), description: orNull(values.description) });
+
+function WebhookForm({ webhook }: { webhook?: Webhook }) {
+  const navigate = useNavigate();
+  const initialValues = valuesOf(webhook);
+  const form = useForm({
+    initialValues,
+    validate: { events: (chosen) => (chosen.length ? null : "Choose at least one event.") },
+  });
+  const created = (added: Webhook) => {
+    showSigningSecret(added);
+    void navigate({ to: "/webhooks/$id", params: { id: added.id } });
+  };
+  const saved = () => {
+    closeDialog();
+    tell("The webhook is saved.");
+  };
+  return (
+    <ApiForm<Values, Webhook>
+      form={form}
+      submit={webhook ? "Save" : "Add webhook"}
+      action={(values) => (api) =>
+        webhook
+          ? api.PATCH("/v1/webhooks/{id}", {
+              params: { path: { id: webhook.id } },
+              body: changed(bodyOf(initialValues), bodyOf(values)),
+            })
+          : api.POST("/v1/webhooks", { body: bodyOf(values) })
+      }
+      onDone={webhook ? saved : created}
+    >
+      <TextInput
+        label="URL of the endpoint"
+        required
+        placeholder="https://example.com/hooks/authrai"
+        data-autofocus
+        {...form.getInputProps("url")}
+      />
+      <TextInput label="Description" {...form.getInputProps("description")} />
+      <EventsField {...form.getInputProps("events")} />
+    </ApiForm>
+  );
+}

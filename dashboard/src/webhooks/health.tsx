@@ -1,0 +1,90 @@
+// Whether a webhook gets its events, and if not, why.
+
+import { Alert } from "@mantine/core";
+import { IconAlertTriangle } from "@tabler/icons-react";
+import { Link } from "@tanstack/react-router";
+import type { ReactNode } from "react";
+import type { Schema } from "../api/client";
+import { Foreign } from "../ui/foreign";
+import { number } from "../ui/format";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+
+export type Webhook = Schema<"Webhook">;
+
+export const hostOf = ({ url }: Webhook) => new URL(url).host;
+
+/** Returns what is wrong with a webhook, and the remedy. One that somebody has disabled has no fault. */
+function faultOf({ disabled_reason, disabled_at, failing_since }: Webhook): [ReactNode, string] | undefined {
+  switch (disabled_reason) {
+    case "failing":
+      return [
+        <>
+          Disabled <Time at={disabled_at} />, because every delivery had failed for days
+        </>,
+        "Repair the endpoint and enable the webhook. It then gets the events that were waiting, but not those that happened meanwhile.",
+      ];
+    case "restored":
+      return [
+        "Disabled, because the cluster was restored from a backup",
+        "Check that the endpoint is still yours, and enable the webhook.",
+      ];
+    case "requested":
+      return undefined;
+    case null:
+      if (!failing_since) return undefined;
+      return [
+        <>
+          Deliveries have failed for <Time at={failing_since} form="span" />
+        </>,
+        "Each event is tried again. After five days without a success, the webhook is disabled.",
+      ];
+  }
+}
+
+export function Health({ webhook }: { webhook: Webhook }) {
+  if (faultOf(webhook)) return <Status status={webhook.enabled ? "failing" : "disabled"} tone="bad" />;
+  return <Status status={webhook.enabled ? "active" : "disabled"} />;
+}
+
+/** Says in one sentence what is wrong, if anything is. */
+export function Fault({ webhook }: { webhook: Webhook }) {
+  const [fault] = faultOf(webhook) ?? [];
+  return (
+    fault && (
+      <>
+        {fault}
+        {webhook.last_error && (
+          <>
+            : <Foreign text={webhook.last_error} />
+          </>
+        )}
+      </>
+    )
+  );
+}
+
+export function Alerts({ webhook }: { webhook: Webhook }) {
+  const [, remedy] = faultOf(webhook) ?? [];
+  const missed = webhook.missed_events;
+  return (
+    <>
+      {remedy && (
+        <Alert color="red" role="note" icon={<IconAlertTriangle size={18} />} title={<Fault webhook={webhook} />}>
+          {remedy}
+        </Alert>
+      )}
+      {webhook.disabled_reason === "requested" && (
+        <Alert color="gray" role="note">
+          Disabled <Time at={webhook.disabled_at} />. The events that happen meanwhile are never sent.
+        </Alert>
+      )}
+      {missed && (
+        <Alert color="yellow" role="note" title="The endpoint can have missed events">
+          The events {number(missed.from_seq)} to {number(missed.through_seq)} of the <Link to="/audit">audit log</Link>{" "}
+          were pruned while the webhook was disabled.
+        </Alert>
+      )}
+    </>
+  );
+}

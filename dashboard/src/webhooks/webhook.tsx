@@ -1,0 +1,95 @@
+// The page of a webhook: its health, its deliveries, and what it receives.
+
+import { Button, Text } from "@mantine/core";
+import { useNavigate } from "@tanstack/react-router";
+import { EVERY, useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { History } from "../audit/events";
+import { Foreign } from "../ui/foreign";
+import { ObjectPage } from "../ui/object";
+import { Columns, Facts, Page, Panel } from "../ui/page";
+import { Time } from "../ui/time";
+import { enableWebhook, WebhookMenu } from "./actions";
+import { TestButton } from "./attempt";
+import { Deliveries } from "./deliveries";
+import { Subscribed } from "./events";
+import { editWebhook, useMayEdit } from "./form";
+import { Alerts, Health, hostOf, type Webhook } from "./health";
+
+const PARENT = { title: "Webhooks", to: "/webhooks" } as const;
+
+export function WebhookPage({ id }: { id: string }) {
+  const mayWrite = useCan()("webhooks:write");
+  const mayEdit = useMayEdit();
+  const navigate = useNavigate();
+  const query = useGet("/v1/webhooks/{id}", { path: { id } }, { every: EVERY.often });
+  return (
+    <ObjectPage
+      query={query}
+      id={id}
+      parent={PARENT}
+      noun="webhook"
+      gone="The webhook was deleted, or belongs to the other environment."
+    >
+      {(webhook) => (
+        <Page
+          title={hostOf(webhook)}
+          parent={PARENT}
+          id={id}
+          badges={<Health webhook={webhook} />}
+          description={webhook.description && <Foreign text={webhook.description} most={500} />}
+          actions={
+            <>
+              {mayEdit && !webhook.enabled && (
+                <Button variant="default" onClick={() => enableWebhook(webhook)}>
+                  Enable
+                </Button>
+              )}
+              {mayWrite && <TestButton id={id} />}
+              {mayEdit && (
+                <Button variant="default" onClick={() => editWebhook(webhook)}>
+                  Edit
+                </Button>
+              )}
+              <WebhookMenu webhook={webhook} onDeleted={() => navigate({ to: "/webhooks" })} />
+            </>
+          }
+        >
+          <Alerts webhook={webhook} />
+          <Columns aside={<About webhook={webhook} />}>
+            {mayWrite ? (
+              <Deliveries webhook={webhook} />
+            ) : (
+              <Panel title="Latest deliveries">
+                <Text c="dimmed">
+                  They contain the endpoint's answers, so only those who can change webhooks see them.
+                </Text>
+              </Panel>
+            )}
+            <History id={id} size={5} />
+          </Columns>
+        </Page>
+      )}
+    </ObjectPage>
+  );
+}
+
+function About({ webhook: { url, events, previous_secret_expires_at, created_at } }: { webhook: Webhook }) {
+  return (
+    <Panel title="About">
+      <Facts
+        facts={{
+          URL: <Foreign text={url} most={500} />,
+          Receives: <Subscribed events={events} most={events.length} />,
+          Signature: "Standard Webhooks",
+          "Old secret": previous_secret_expires_at && (
+            <>
+              Ends <Time at={previous_secret_expires_at} />
+            </>
+          ),
+          Created: <Time at={created_at} />,
+        }}
+      />
+    </Panel>
+  );
+}

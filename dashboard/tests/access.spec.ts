@@ -1,0 +1,216 @@
+// Tokens, people and their connections, and what an organisation trusts. A test of a question starts at the overview.
+
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import type { Page } from "@playwright/test";
+import { EXAMPLE, hosts, python, typescript } from "../src/mcp/snippets";
+import { type Api, expect, find, region, test } from "./node";
+
+const VERIFIER = "v".repeat(43);
+
+/** Posts a form to the token endpoint as an agent, and returns the token. */
+async function tokenOf({ request }: Page, api: Api, agent: Record<string, string>, fields: Record<string, string>) {
+  const form = { client_id: agent.id ?? "", client_secret: agent.secret_key ?? "", ...fields };
+  const answer = await request.post(`${(await api.get("/settings")).issuer}/oauth/token`, { form });
+  await expect(answer).toBeOK();
+  return (await answer.json()).access_token as string;
+}
+
+/** Invites a member, who signs in with this browser and connects a new host to a service. Returns the host's token. */
+async function connect(page: Page, api: Api, name: string, resource: string) {
+  const { issuer } = await api.get("/settings");
+  const redirect_uri = `${new URL(issuer).origin}/healthz`;
+  const host = await api.post("/agents", { name: `host-of-${name}`, owner: "tests", redirect_uris: [redirect_uri] });
+  await page.goto((await api.post("/people", { name, roles: ["member"] })).sign_in_url);
+  await page.getByRole("button").click();
+  await page.waitForURL(/dashboard/);
+  const challenge = {
+    code_challenge: createHash("sha256").update(VERIFIER).digest("base64url"),
+    code_challenge_method: "S256",
+  };
+  const query = {
+    client_id: host.id,
+    response_type: "code",
+    scope: "notes.read",
+    redirect_uri,
+    resource,
+    ...challenge,
+  };
+  await page.goto(`${issuer}/oauth/authorize?${new URLSearchParams(query)}`);
+  await page.getByRole("button", { name: "Allow" }).click();
+  await page.waitForURL(/healthz\?/);
+  const code = new URL(page.url()).searchParams.get("code") ?? "";
+  return tokenOf(page, api, host, { grant_type: "authorization_code", code, redirect_uri, code_verifier: VERIFIER });
+}
+
+async function newService(api: Api, name: string): Promise<string> {
+  const identifier = `https://${name}.example/api`;
+  await api.post("/resources", { name, identifier, scopes: [{ name: "notes.read" }] });
+  return identifier;
+}
+
+test("I found this token in a log. Whose is it, is it valid, and what derives from it?", async ({
+  page,
+  api,
+  visit,
+  clicks,
+}) => {
+  const [boss, helper] = [
+    await api.post("/agents", { name: "boss", owner: "tests" }),
+    await api.post("/agents", { name: "deputy", owner: "tests" }),
+  ];
+  const { token } = await api.post("/tokens", {
+    agent_id: boss.id,
+    scope: ["notes.read"],
+    ttl: 3600,
+    may_act: helper.id,
+  });
+  const derived = await tokenOf(page, api, helper, {
+    grant_type: "urn:ietf:params:oauth:grant-type:token-exchange",
+    subject_token_type: "urn:ietf:params:oauth:token-type:access_token",
+    subject_token: token,
+  });
+  await visit();
+  await find(page, `Bearer ${token}`, "boss");
+  const main = page.getByRole("main");
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Token of boss");
+  await expect(main.getByText("valid", { exact: true })).toBeVisible();
+  await expect(region(page, "Delegation tree").getByRole("row", { name: /level 1 deputy/ })).toBeVisible();
+  await find(page, derived, "deputy");
+  await expect(region(page, "Delegation tree").getByRole("row", { name: /Token boss/ })).toBeVisible();
+  await page.getByRole("link", { name: "The whole tree" }).press("Enter");
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Token of boss");
+  expect(clicks()).toBe(0);
+
+  await page.getByRole("button", { name: "Revoke…" }).click();
+  await page.getByRole("button", { name: "Revoke token" }).click();
+  await expect(page.getByRole("dialog").getByRole("status")).toContainText(
+    "The token is revoked, and 1 token below it.",
+  );
+  await page.getByRole("button", { name: "Done" }).click();
+  await find(page, derived, "deputy");
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Token of deputy");
+  await expect(main.getByRole("note")).toContainText("It was revoked");
+});
+
+test("the check of a token says what it has checked, and forgets its result when the input changes", async ({
+  page,
+  api,
+  visit,
+}) => {
+  const agent = await api.post("/agents", { name: "checked", owner: "tests" });
+  const { token } = await api.post("/tokens", {
+    agent_id: agent.id,
+    scope: ["notes.read"],
+    target_service: "notes",
+    ttl: 3600,
+  });
+  await visit("/tokens?tab=check");
+  const [check, result] = [
+    page.getByRole("button", { name: "Check", exact: true }),
+    page.getByRole("status", { name: "Result" }),
+  ];
+  await page.getByRole("textbox", { name: "Token" }).fill(`Authorization: Bearer ${token}`);
+  await check.click();
+  await expect(result).toContainText("Valid, as far as it was checked");
+  await expect(result.getByText("not checked")).toHaveCount(2);
+  await page.getByRole("combobox", { name: "Service" }).fill("another");
+  await expect(result).toBeEmpty();
+  await page.keyboard.press("Escape");
+  await check.click();
+  await expect(result).toContainText(/Not valid.*It is for another service.*of checked/);
+});
+
+test("Which hosts and agents act for this person? End them.", async ({ page, api, visit, clicks }) => {
+  const token = await connect(page, api, "Leaver", await newService(api, "minutes"));
+  await visit();
+  await find(page, "Leaver", "Leaver");
+  const [connected, holders] = [
+    region(page, "Hosts that act for this person"),
+    region(page, /Agents that hold a token/),
+  ];
+  await expect(connected).toContainText(/host-of-Leaver.*minutes/);
+  await expect(holders).toContainText("host-of-Leaver");
+  await page.goBack();
+  const before = clicks();
+  await page.getByRole("link", { name: "People", exact: true }).click();
+  await page.getByRole("button", { name: "Review what acts for Leaver" }).click();
+  const dialog = page.getByRole("dialog");
+  await expect(dialog).toContainText(/host-of-Leaver at minutes.*1 live token.*held by host-of-Leaver/);
+  await dialog.getByRole("button", { name: "End them" }).click();
+  await expect(dialog.getByRole("status")).toContainText("This holds on every node since");
+  expect(clicks() - before).toBe(3);
+  expect(await api.post("/tokens/verify", { token })).toMatchObject({ valid: false });
+  await page.keyboard.press("Escape");
+  await page.getByRole("link", { name: "Leaver", exact: true }).click();
+  await expect(connected).toContainText("No host is connected");
+});
+
+test("a member lands on their connections, and ends one", async ({ page, api, node }) => {
+  const token = await connect(page, api, "Member", await newService(api, "diary"));
+  await page.goto(`${node.url}/dashboard/`);
+  await expect(region(page, "Your connections")).toContainText("host-of-Member can use diary for you");
+  await page.getByRole("button", { name: "Disconnect host-of-Member" }).click();
+  await page.getByRole("button", { name: "End connection" }).click();
+  await expect(page.getByRole("dialog").getByRole("status")).toContainText("The connection and its tokens have ended.");
+  expect(await api.post("/tokens/verify", { token })).toMatchObject({ valid: false });
+});
+
+test("How do I protect my MCP server and connect Claude to it?", async ({ page, api, visit, clicks }) => {
+  const key = await api.newOrganisation("Builders");
+  await visit("/", { key });
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Connect MCP" }).click();
+  await expect(region(page, /Connect Claude/)).toBeVisible();
+  expect(clicks()).toBe(1);
+  await page.getByRole("button", { name: "Register a server" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("Team notes");
+  await dialog.getByRole("textbox", { name: "URL" }).fill("https://notes.example/mcp");
+  await dialog.getByLabel("Scopes: name 1").fill("notes.read");
+  await dialog.getByRole("button", { name: "Register service" }).click();
+  await expect(region(page, /Register your server/)).toContainText("done");
+  await expect(page.getByRole("figure", { name: "the variables" })).toContainText(
+    (await api.as(key).get("/settings")).issuer,
+  );
+  await expect(page.getByRole("figure", { name: "the server" })).toContainText(
+    /service="https:\/\/notes.example\/mcp".*scope="notes.read"/s,
+  );
+  await expect(region(page, /Connect Claude/)).toContainText(
+    /to do.*claude mcp add --transport http team-notes https:\/\/notes.example\/mcp/s,
+  );
+});
+
+test("the guide's programs and commands are those of the documentation, which other tests run", () => {
+  const page = (name: string) => readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), "utf8");
+  for (const program of [python, typescript]) expect(page("mcp")).toContain(program(EXAMPLE, { environment: "live" }));
+  for (const [, code] of Object.values(hosts(EXAMPLE))) expect(page("connect-mcp-hosts")).toContain(code);
+});
+
+test("an edit of a provider keeps its secret, and the types of its claims", async ({ page, api, visit }) => {
+  const required_claims = { tier: 1, tenant: "1", verified: true };
+  const first = {
+    name: "Okta",
+    issuer: "https://edit.okta.example",
+    client_id: "id",
+    client_secret: "a secret of the client",
+    required_claims,
+  };
+  const { id } = await api.post("/identity-providers", first);
+  await visit(`/sign-in/${id}`);
+  await page.getByRole("button", { name: "Edit" }).click();
+  await page.getByRole("button", { name: "More options" }).click();
+  await page.getByRole("button", { name: "Add to Claims" }).click();
+  await page.getByLabel("name 4").fill("hd");
+  await page.getByLabel("value 4").fill("acme.example");
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByRole("dialog")).toBeHidden();
+  const expected = { has_client_secret: true, required_claims: { ...required_claims, hd: "acme.example" } };
+  expect(await api.get(`/identity-providers/${id}`)).toMatchObject(expected);
+});
+
+test("the list of services counts the tokens of each", async ({ page, visit }) => {
+  await visit("/services");
+  await expect(
+    page.getByRole("row", { name: /Orders database/ }).getByRole("cell", { name: /^[1-9][\d,]*$/ }),
+  ).toBeVisible();
+});

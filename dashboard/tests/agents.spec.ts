@@ -1,0 +1,80 @@
+// The overview, the search and agents. A test of a question starts at the overview and counts its clicks.
+
+import { expect, find, region, test } from "./node";
+
+test("Is anything wrong, or waiting for me?", async ({ page, visit, clicks }) => {
+  await visit();
+  const attention = region(page, "Needs attention");
+  await expect(attention).toContainText(/\d+ requests wait for approval/);
+  await expect(attention).toContainText(/mailer was denied \d+ times.* by Sales writes nothing/);
+  await expect(attention).toContainText("Deliveries to siem.acme.example have failed");
+  expect(clicks()).toBe(0);
+});
+
+test("What did mailer do today, what can it do now, and which scopes does it never request?", async ({
+  page,
+  visit,
+  clicks,
+}) => {
+  await visit();
+  await region(page, "Needs attention").getByRole("link", { name: "mailer" }).click();
+  await expect(region(page, "Tokens requested")).toContainText(/[1-9]\d* issued · [1-9]\d* denied/);
+  await expect(region(page, "Latest activity")).toContainText("mailer");
+  await expect(region(page, "Rules that can apply to this agent")).toContainText("Sales writes nothing");
+  const scopes = region(page, "Allowed scopes").getByRole("listitem");
+  await expect(scopes.filter({ hasText: "mail.send" })).toContainText(/\d+ requests?/);
+  await expect(scopes.filter({ hasText: "not requested in 7 days" })).toHaveCount(1);
+  expect(clicks()).toBe(1);
+});
+
+test("Stop this agent. What else ends with it, and since when is it dead?", async ({ page, api, visit, clicks }) => {
+  const agent = await api.post("/agents", { name: "runaway", owner: "tests" });
+  const { token } = await api.post("/tokens", { agent_id: agent.id, scope: ["db.read"], ttl: 3600 });
+  await visit();
+  await find(page, "runaway", "runaway");
+  await page.getByRole("button", { name: "Revoke…" }).click();
+  const dialog = page.getByRole("dialog");
+  await expect(dialog).toContainText("1 live token");
+  await dialog.getByRole("button", { name: "Revoke agent" }).click();
+  await expect(dialog.getByRole("status")).toContainText(/The agent is revoked.*This holds on every node since/);
+  await expect(dialog).toHaveAccessibleName("Done");
+  expect(await api.post("/tokens/verify", { token })).toMatchObject({ valid: false, reason: "agent_revoked" });
+  expect(clicks()).toBe(2);
+});
+
+test("a pasted secret is found, and never appears in a URL", async ({ page, api, visit }) => {
+  const agent = await api.post("/agents", { name: "leaky", owner: "tests" });
+  const { key } = await api.post("/api-keys", { name: "Found in a log", environment: "live" });
+  const urls: string[] = [];
+  page.on("request", (request) => urls.push(request.url()));
+  await visit();
+  for (const [secret, title] of [
+    [agent.secret_key, "leaky"],
+    [`Bearer ${key}`, "Found in a log"],
+  ]) {
+    await find(page, secret, title);
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText(title);
+  }
+  expect(urls.filter((url) => url.includes(key) || url.includes(agent.secret_key))).toEqual([]);
+});
+
+test("a new organisation is led from its first agent to a policy", async ({ page, api, visit }) => {
+  await visit("/", { key: await api.newOrganisation("Newcomers") });
+  const [steps, dialog] = [region(page, "First steps"), page.getByRole("dialog")];
+  await expect(steps).toContainText(new URL(page.url()).origin);
+  await steps.getByRole("button", { name: "New agent" }).click();
+  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("first");
+  await dialog.getByLabel("Owner").fill("platform");
+  await dialog.getByRole("button", { name: "Create agent" }).click();
+  await expect(dialog).toContainText("sk_live_");
+  await dialog.getByRole("button", { name: "Done" }).click();
+  await page.getByRole("link", { name: "Overview" }).click();
+  await steps.getByRole("button", { name: "Issue token" }).click();
+  await dialog.getByLabel("Scopes").first().fill("mail.send");
+  await page.keyboard.press("Enter");
+  await dialog.getByRole("button", { name: "Issue token" }).click();
+  await expect(dialog).toContainText("rai_live_");
+  await dialog.getByRole("button", { name: "Done" }).click();
+  await steps.getByRole("button", { name: "I have verified it" }).click();
+  await expect(steps.getByRole("link", { name: "New policy" })).toBeVisible();
+});

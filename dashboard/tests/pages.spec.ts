@@ -1,0 +1,191 @@
+// What holds for every page. The pages are found as a person finds them: by the sidebar, a list's first row, and tabs.
+
+import AxeBuilder from "@axe-core/playwright";
+import type { Locator, Page } from "@playwright/test";
+import { type Caller, expect, region, test, top } from "./node";
+
+/** The requests of a second that the plan `free` permits. */
+const RATE_OF_FREE = 20;
+/** The most compressed bytes that the first page can need. */
+const FIRST_PAGE_MAX_BYTES = 300_000;
+
+const sidebar = (page: Page) => page.getByRole("navigation", { name: "Pages" });
+
+async function untilLoaded(page: Page) {
+  await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
+  await expect(page.getByRole("status", { name: /^Loading/ })).toHaveCount(0);
+}
+
+const hrefs = (links: Locator) => links.evaluateAll((all: HTMLAnchorElement[]) => all.map(({ href }) => href));
+
+/** Opens each page of the sidebar, the page of its first row, and each of their tabs. Calls `check` on all. */
+async function everyPage(page: Page, check: () => Promise<void>) {
+  const main = page.getByRole("main");
+  const checkTabs = async () => {
+    for (let tab = 0; tab === 0 || tab < (await main.getByRole("tab").count()); tab++) {
+      if (tab > 0) await main.getByRole("tab").nth(tab).click();
+      if (tab > 0) await expect(main.getByRole("tab").nth(tab)).toHaveAttribute("aria-selected", "true");
+      await untilLoaded(page);
+      await test.step(page.url(), check);
+    }
+  };
+  const targets = await hrefs(sidebar(page).getByRole("link"));
+  expect(targets.length).toBeGreaterThan(1);
+  for (const target of targets) {
+    await page.goto(target);
+    await untilLoaded(page);
+    const [object] = await hrefs(main.locator(`a[href^="${new URL(target).pathname}/"]:is([href*="_"], .quiet)`));
+    await checkTabs();
+    if (!object) continue;
+    await page.goto(object);
+    await checkTabs();
+  }
+}
+
+async function expectAccessibleAndFitting(page: Page) {
+  const { violations } = await new AxeBuilder({ page })
+    .options({ resultTypes: ["violations"] })
+    .setLegacyMode()
+    .analyze();
+  const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
+  expect.soft(serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
+  const size = page.viewportSize();
+  await page.setViewportSize({ width: 380, height: 800 });
+  await expect.poll(() => page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(380);
+  if (size) await page.setViewportSize(size);
+}
+
+/** Returns what the requests of one part of a page have in common: the path without ids, and the names of the parameters. */
+function kindOf(url: string) {
+  const { pathname, searchParams } = new URL(url);
+  return `${pathname.replaceAll(/\w+_\w{26}/g, "id")}?${[...searchParams.keys()]}`;
+}
+
+/** Fails the kind of request that the fragment of the page's address names. `page.route` would turn off the cache. */
+const FAILING = `{
+  const [kindOf, failing, send] = [${kindOf}, location.hash.slice(1), fetch];
+  fetch = async (request, ...rest) =>
+    kindOf(request.url ?? new URL(request, location)) === failing ? new Response("Bad Gateway", { status: 502 }) : send(request, ...rest);
+}`;
+
+/** Returns what the page has loaded since it was opened. */
+const loadedBy = (page: Page): Promise<PerformanceResourceTiming[]> =>
+  page.evaluate("performance.getEntriesByType('resource').map((it) => it.toJSON())");
+
+/** Checks that no second had too many requests to the API, and returns the addresses of all. */
+async function expectWithinRate(page: Page) {
+  const requests = (await loadedBy(page)).filter(({ name }) => /\/v1\/|\/readyz/.test(name));
+  const inSecond = (from: number) => requests.filter(({ startTime }) => startTime >= from && startTime < from + 1_000);
+  expect.soft(Math.max(...requests.map(({ startTime }) => inSecond(startTime).length))).toBeLessThan(RATE_OF_FREE);
+  return requests.map(({ name }) => name);
+}
+
+/** Whether a page looks up names depends on the order of its other answers, so a reload need not repeat that. */
+const OF_NAMES = /^\/v1\/search\?q,limit$/;
+/** The requests that every page makes. */
+const OF_THE_SHELL = /^\/(v1\/(session|me)\?|readyz|v1\/approvals\?status,limit,order$)/;
+
+test.describe.configure({ timeout: 900_000 });
+
+for (const [caller, colorScheme] of [
+  ["admin", "light"],
+  ["operator", "dark"],
+] as const) {
+  test(`every page of the ${caller} is accessible, fits a phone, and shows each failed request`, async ({
+    page,
+    visit,
+  }) => {
+    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+    await visit("/", caller);
+    // Each kind of request fails once for each page, in the first tab that makes it.
+    const failures = new Map<string, string>();
+    await everyPage(page, async () => {
+      await expectAccessibleAndFitting(page);
+      for (const kind of (await expectWithinRate(page)).map(kindOf)) {
+        const key = OF_THE_SHELL.test(kind) ? kind : `${new URL(page.url()).pathname} ${kind}`;
+        if (!failures.has(key) && !OF_NAMES.test(kind)) failures.set(key, `${page.url()}#${kind}`);
+      }
+    });
+    await page.addInitScript(FAILING);
+    const shown = page
+      .getByText("status 502")
+      .or(page.getByTitle(/^Could not/))
+      .first();
+    for (const address of failures.values()) {
+      await page.goto("about:blank");
+      await page.goto(address);
+      await expect.soft(shown, `the failure at ${address}`).toBeVisible();
+    }
+  });
+}
+
+for (const [caller, landing] of [
+  ["member", "Your account"],
+  ["approver", "Approvals"],
+  ["auditor", "Overview"],
+] satisfies [Caller, string][]) {
+  test(`the ${caller} lands on "${landing}", and no page that is offered asks for too much`, async ({
+    page,
+    visit,
+  }) => {
+    await visit("/", caller);
+    await expect(sidebar(page).getByRole("link", { name: landing })).toHaveAttribute("aria-current", "page");
+    const refused: string[] = [];
+    page.on("response", (answer) => answer.status() >= 400 && refused.push(answer.url()));
+    for (const link of await sidebar(page).getByRole("link").all()) {
+      await link.click();
+      await expect(link).toHaveAttribute("aria-current", "page");
+      await untilLoaded(page);
+    }
+    expect(refused).toEqual([]);
+  });
+}
+
+test("the first page is small, and comes only from the node", async ({ page, node, visit }) => {
+  await visit();
+  await untilLoaded(page);
+  await expect(page.getByRole("region", { name: "Tokens" }).getByRole("img")).toBeVisible();
+  const loaded = await loadedBy(page);
+  expect(loaded.filter(({ name }) => !name.startsWith(node.url))).toEqual([]);
+  const files = loaded.filter(({ name }) => name.includes("/dashboard/"));
+  expect(files.reduce((sum, { encodedBodySize }) => sum + encodedBodySize, 0)).toBeLessThan(FIRST_PAGE_MAX_BYTES);
+});
+
+test("the overview finds the one of 1,000 API keys that expires, and stays within the rate", async ({
+  page,
+  api,
+  visit,
+}) => {
+  const [key] = (await api.get("/api-keys")).data;
+  const expiring = { ...key, name: "Oldest", enabled: true, expires_at: new Date(Date.now() + 86_400_000) };
+  await page.route("**/v1/api-keys?*", (route) => {
+    const next = Number(new URL(route.request().url()).searchParams.get("starting_after")) + 1;
+    const data = Array(100).fill({ ...key, expires_at: null });
+    return route.fulfill({
+      json: next < 10 ? { data, next_starting_after: String(next) } : { data: data.with(99, expiring) },
+    });
+  });
+  await visit();
+  await expect(region(page, "Needs attention")).toContainText("The API key Oldest expires");
+  await expectWithinRate(page);
+});
+
+test("on a phone, the facts of an object come before its history", async ({ page, api, visit }) => {
+  await page.setViewportSize({ width: 380, height: 800 });
+  await visit(`/people/${(await api.get("/people")).data[0].id}`);
+  expect(await top(region(page, "About"))).toBeLessThan(await top(region(page, "History")));
+});
+
+test("a wrong key is refused with the reason, and the right one opens the page that was asked for", async ({
+  page,
+  node,
+}) => {
+  await page.goto(`${node.url}/dashboard/policies`);
+  const [field, button] = [page.getByLabel("API key or operator key"), page.getByRole("button", { name: "Sign in" })];
+  await field.fill("hunter2");
+  await button.click();
+  await expect(page.getByRole("alert")).toContainText("not a complete key");
+  await field.fill(node.key);
+  await button.click();
+  await expect(page.getByRole("heading", { name: "Policies", level: 1 })).toBeVisible();
+});

@@ -1,0 +1,73 @@
+// Writing policies, and finding out what they were and what they would do.
+
+import { readFileSync } from "node:fs";
+import { VARIABLES } from "../src/policies/variables";
+import { expect, test } from "./node";
+
+test("who changed a policy, and what it was before, takes at most three clicks", async ({ page, visit, clicks }) => {
+  await visit();
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Policies" }).click();
+  await page.getByRole("table").getByRole("link", { name: "Sales writes nothing" }).click();
+  const change = page.getByRole("region", { name: "History" }).getByRole("listitem").first();
+  await expect(change).toContainText("Dana Example changed rules");
+  await expect(change.getByRole("definition")).toHaveText([
+    /db\.write is denied/,
+    /db\.write, db\.delete or wiki\.write/,
+  ]);
+  expect(clicks()).toBeLessThanOrEqual(3);
+});
+
+test("What would this new rule have changed? The editor replays the draft of its forms and its YAML", async ({
+  page,
+  api,
+  visit,
+  clicks,
+}) => {
+  const agent = await api.post("/agents", { name: "archivist", owner: "library" });
+  for (const ttl of [60, 900, 900]) await api.post("/tokens", { agent_id: agent.id, scope: ["shelf.sort"], ttl });
+  await visit();
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Policies" }).click();
+  await page.getByRole("link", { name: "New policy" }).click();
+  await page.getByRole("textbox", { name: "Name", exact: true }).fill("Short sorting");
+  await page.getByLabel("Scopes", { exact: true }).first().fill("shelf.sort");
+  await page.keyboard.press("Enter");
+  const replay = page.getByRole("region", { name: "What this would have changed" });
+  await expect(replay).toContainText(/3 of \d+ requests would have been denied/);
+
+  const condition = page.getByRole("textbox", { name: "Condition" });
+  await condition.fill("request.t");
+  await condition.press("t");
+  await expect(page.getByRole("option", { name: /request\.ttl/ })).toBeVisible();
+  await expect(condition).toHaveAccessibleDescription(/\btt\b/);
+  await expect(replay).not.toContainText("would have been");
+  await condition.fill("request.ttl > 600");
+  await expect(replay).toContainText(/2 of \d+ requests would have been denied/);
+  expect(clicks()).toBe(2);
+
+  await page.getByRole("radiogroup", { name: "View" }).getByText("YAML").click();
+  const yaml = page.getByRole("textbox", { name: "The policy as YAML" });
+  await expect(yaml).toContainText("condition: request.ttl > 600");
+  await yaml.fill("{name: Short sorting, rules: [{effect: deny, scopes: [shelf.sort], condition: request.ttl < 600}]}");
+  await expect(replay).toContainText(/1 of \d+ requests would have been denied/);
+  await page.getByRole("button", { name: "Create policy" }).click();
+  await expect(page.getByRole("region", { name: "Rules" })).toContainText("shelf.sort is denied if request.ttl < 600");
+});
+
+test("the editor overwrites the change of somebody else only after it has shown it", async ({ page, api, visit }) => {
+  const { id } = await api.post("/policies", { name: "Contested", rules: [{ effect: "deny", scopes: ["contested"] }] });
+  await visit(`/policies/${id}/edit`);
+  await page.getByRole("textbox", { name: "Priority" }).fill("7");
+  await api.send("PATCH", `/policies/${id}`, { priority: 8 });
+  await page.getByRole("button", { name: "Save changes" }).click();
+  await expect(page.getByRole("alert")).toContainText("The policy was not saved.");
+  expect((await api.get(`/policies/${id}`)).priority).toBe(8);
+  await page.getByRole("button", { name: "Keep my draft instead" }).click();
+  await page.getByRole("button", { name: "Save changes" }).click();
+  await expect(page.getByRole("region", { name: "About" })).toContainText("Priority7");
+});
+
+test("conditions complete the variables that the reference describes", () => {
+  const reference = readFileSync(new URL("../../docs/rules.md", import.meta.url), "utf8");
+  const table = reference.split("| variable |")[1]?.split("\n\n")[0] ?? "";
+  expect(Object.keys(VARIABLES)).toEqual([...table.matchAll(/^\| `([\w.]+)`/gm)].map(([, name]) => name));
+});
