@@ -42,7 +42,7 @@ pub enum Dimension {
 }
 
 impl Dimension {
-    /// All dimensions, in the order of [`Counted::keys`].
+    /// All dimensions, in the order of `Counted::keys`.
     pub const ALL: [Self; 4] = [Self::Agent, Self::Scope, Self::Target, Self::Policy];
 
     /// Returns the word for the dimension in a query.
