@@ -20,12 +20,13 @@ pub const STATS_MAX_MS: u64 = 20_000;
 pub const STATS_COUNTING_MAX: usize = 8;
 /// The same for one organisation.
 pub const STATS_COUNTING_PER_ORGANIZATION_MAX: usize = 2;
-/// The positions in a stretch of a chain. No summary crosses the end of a stretch.
-pub const SUMMARY_STRETCH_RECORDS: u64 = 16_384;
+/// The positions in a stretch of a chain. No summary crosses the end of a stretch. A query looks up each key of each
+/// summary, so a stretch should hold several events of each agent.
+pub const SUMMARY_STRETCH_RECORDS: u64 = 65_536;
 /// The keys of a summary, after which it ends before its stretch does.
 pub const SUMMARY_KEYS_MAX_BYTES: usize = 1024 * 1024;
 /// The texts of the events of a summary, after which it ends before its stretch does.
-pub const SUMMARY_EVENTS_MAX_BYTES: u64 = 32 * 1024 * 1024;
+pub const SUMMARY_EVENTS_MAX_BYTES: u64 = 64 * 1024 * 1024;
 /// New events for which a summary is written again. A request reads fewer ones from the journal.
 pub const SUMMARY_BEHIND_MAX_RECORDS: u64 = 2_048;
 /// How often a node looks for chains with so many new events.

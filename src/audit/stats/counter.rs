@@ -2,6 +2,8 @@
 //!
 //! This module must not know on which threads it works.
 
+use std::borrow::Cow;
+
 use authrai_core::{
     Millis,
     id::{AgentId, PolicyId},
@@ -131,7 +133,7 @@ impl Counter {
         for (dimension, groups) in self.groups.iter_mut().filter(|(_, it)| !it.is_done()) {
             // Rows are added up by the numbers of their keys, so that each key is looked up once.
             let mut sums = vec![Tally::EMPTY; summary.keys(*dimension).count()];
-            for row in &rows {
+            for row in rows.iter() {
                 sums[key_of(row, *dimension)].add(tally(row));
             }
             let keys = summary.keys(*dimension).zip(sums);
@@ -142,12 +144,12 @@ impl Counter {
     }
 
     /// Returns the rows in the period that pass the filters; `None` if the summary lacks the key of a filter.
-    fn matching(&self, summary: &Summary) -> Option<Vec<Row>> {
+    fn matching<'a>(&self, summary: &'a Summary) -> Option<Cow<'a, [Row]>> {
         let period = self.query.from..self.query.to;
-        let mut rows = summary.rows_in(period, self.chain.state.head.seq).to_vec();
+        let mut rows = Cow::from(summary.rows_in(period, self.chain.state.head.seq));
         for (dimension, wanted) in &self.filters {
             let number = summary.keys(*dimension).position(|key| key == wanted)?;
-            rows.retain(|row| key_of(row, *dimension) == number);
+            rows = rows.iter().filter(|row| key_of(row, *dimension) == number).copied().collect();
         }
         Some(rows)
     }

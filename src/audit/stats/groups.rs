@@ -84,7 +84,7 @@ pub struct Groups {
     range: Option<(u64, u64)>,
     /// Is random, so that nobody can choose keys with equal hashes.
     hasher: RandomState,
-    /// Is searched for each key of each summary, which is half of the work of a query.
+    /// Is searched for each key of each summary, which is much of the work of a query.
     open: HashMap<Box<[u8]>, Tally, foldhash::fast::RandomState>,
     open_bytes: usize,
     bytes_max: usize,

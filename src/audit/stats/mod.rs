@@ -1,6 +1,6 @@
 //! Statistics: exact counts of the issued, denied and revoked tokens of a period.
 //!
-//! Reading a million events takes seconds. So each node keeps a `summary` of every few thousand events in a file
+//! Reading a million events takes seconds. So each node keeps a `summary` of every 65,536 events in a file
 //! (`summaries`), which the `summarizer` writes behind the journal, away from the path of a token request. A
 //! `counter` answers a query from these files, and reads only the newest events from the journal. A node holds
 //! nothing in memory between two queries. This module must not know HTTP.
@@ -26,8 +26,8 @@ pub use counter::{Statistics, StatsQuery};
 pub use groups::{Ranking, Tally};
 pub use summarizer::Summarizer;
 
-/// The cost of counting one summary in the fair queue of the readers: about that of reading a thousand events.
-const STEP_COST: u64 = 4;
+/// The cost of counting one summary in the fair queue of the readers: about that of reading two thousand events.
+const STEP_COST: u64 = 8;
 
 impl AuditLog {
     /// Counts the events of `tenant`. The work ends when the result is no longer awaited.
