@@ -62,7 +62,7 @@ pub(crate) const LOG_ROW_MAX_BYTES: usize = 56 * 1024;
 /// just written. A larger number delays the next write.
 pub(crate) const LOG_PURGE_STEP_PARTS: usize = 16;
 /// Bytes of the newest entries that stay in memory for replication and application.
-pub(crate) const LOG_CACHE_MAX_BYTES: usize = 64 * 1024 * 1024;
+pub(crate) const LOG_CACHE_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// Entries that one limited read of the log returns. A follower gets one such read in each round
 /// trip, so this number bounds the rate of writes between distant nodes.
 pub(crate) const LOG_READ_MAX_ENTRIES: u64 = 4_096;
@@ -138,6 +138,8 @@ pub(crate) const REMOVAL_SNAPSHOT_BYTES_PER_SECOND: u64 = 256 * 1024;
 pub(crate) const SNAPSHOT_AT_STOP_MAX: Duration = Duration::from_secs(5);
 /// The pause before the next snapshot after one that could not be read back.
 pub(crate) const SNAPSHOT_RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// The bytes of a new snapshot after which it is synced. The sync of the log can wait for as many.
+pub(crate) const SNAPSHOT_SYNC_BYTES: usize = 1024 * 1024;
 /// The size of a snapshot's chunks. Each has its own checksum.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 

@@ -13,6 +13,8 @@ pub use authrai_token::{
 /// Largest item that is read from the log, from a snapshot or from another node. Far larger than
 /// any item that can be proposed, so every accepted item stays readable.
 pub const STORED_ITEM_MAX_BYTES: usize = 8 * 1024 * 1024;
+/// Tokens in one record of a snapshot. With the longest scopes and intents, they take two thirds of such an item.
+pub const SNAPSHOT_BLOCK_TOKENS: usize = 512;
 /// Largest command that can be proposed, as the decoder counts it: 8 bytes for a length, and the
 /// bytes of its type for a number. So many small parts count for more than their encoded size.
 pub const PROPOSED_MAX_BYTES: usize = 1024 * 1024;
@@ -237,6 +239,8 @@ pub const EVENT_BYTES_PER_DAY_MAX: u64 = 64 * 1024 * 1024 * 1024;
 pub const TEST_BYTES_PART: u64 = 2;
 /// State charged for each item in addition to its encoded size, for its index entries.
 pub const ITEM_INDEX_BYTES: u64 = 256;
+/// State charged for the ids, the hash and the times of a live token.
+pub const TOKEN_FIXED_BYTES: u64 = 89;
 /// State charged for an API key.
 pub const API_KEY_BYTES: u64 = 1024;
 /// State charged for the record of a token, valid or not.

@@ -210,7 +210,7 @@ fn ended_secrets(before: &State, action: &Action) -> Vec<Hash> {
 
 /// Asserts that the lists have exactly the live tokens, those of paused agents included.
 fn assert_lists_are_complete(state: &State) {
-    let listed: BTreeSet<TokenId> = state.listed_tokens().map(|token| token.id).collect();
+    let listed: BTreeSet<TokenId> = state.tokens.lists.iter().collect();
     let has_not_expired = |id: &TokenId| {
         let token = state.tokens.get(id).expect("a record").live;
         (token.expires_at, *id) > state.tokens.expired_through

@@ -7,6 +7,7 @@
 //! module must not know the content of a state.
 
 pub(crate) mod file;
+mod steps;
 pub(crate) mod tail;
 
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
@@ -36,6 +37,7 @@ use crate::base::metrics;
 use crate::base::start_error::StartError;
 use crate::base::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use file::{Header, Reader, UnknownVersion, Writer};
+use steps::SyncedInSteps;
 
 const EXTENSION: &str = "snap";
 /// The extension of a snapshot that is not complete.
@@ -168,10 +170,10 @@ impl Snapshots {
             digest,
             admitted: state.admitted.clone(),
         };
-        let mut out = Writer::new(BufWriter::new(self.files.create(&temp)?), &header)?;
+        let file = SyncedInSteps::new(self.files.create(&temp)?);
+        let mut out = Writer::new(BufWriter::new(file), &header)?;
         M::write_snapshot(frozen, &mut out)?;
-        let file = out.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
-        file.sync_all()?;
+        out.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?.finish()?;
         Ok(temp)
     }
 

@@ -15,3 +15,4 @@ pub use span::{Found, Span};
 pub(crate) use table::deref_to_table;
 pub use table::{Record, Table};
 pub use tree::Tree;
+pub(crate) use tree::TreeBuilder;

@@ -72,8 +72,10 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
             match &**node {
                 Node::Branch(children) => node = &children[child_with(children, key)].node,
                 Node::Leaf(entries) => {
-                    let place = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
-                    return entries.get(place).map(|(_, value)| value);
+                    // A leaf is seldom in the cache. Unlike a binary search, this loads all its keys at once.
+                    let place = entries.iter().filter(|(known, _)| known < key).count();
+                    let (known, value) = entries.get(place)?;
+                    return (known == key).then_some(value);
                 }
             }
         }
@@ -208,8 +210,9 @@ impl<K, V> Node<K, V> {
 }
 
 impl<K: Ord + Copy, V: Clone> Node<K, V> {
-    /// Entries of a full leaf: fewer if they are large, because a change copies the leaf.
-    const LEAF_MAX: usize = if size_of::<(K, V)>() > 64 { 16 } else { 32 };
+    /// Entries of a full leaf: fewer if they are large, because a change copies the leaf. They fill 2 KiB then,
+    /// because an allocator rounds any more up by a quarter.
+    const LEAF_MAX: usize = if size_of::<(K, V)>() > 64 { 2_048 / size_of::<(K, V)>() } else { 32 };
 
     /// Inserts an entry below `node`. Returns the old value, and the right half of the node if it
     /// was full.
@@ -283,37 +286,60 @@ fn insert_at<T>(items: &mut Vec<T>, place: usize, item: T, most: usize) -> Optio
     Some(right)
 }
 
-/// Returns nodes with `most` of the items each, and a last one with the others.
-fn in_nodes<K: Copy, V, T>(
-    items: &mut impl Iterator<Item = T>,
-    most: usize,
-    node: fn(Vec<T>) -> Node<K, V>,
-) -> Vec<Child<K, V>> {
-    let nodes = iter::from_fn(|| {
-        let mut part = Vec::with_capacity(most);
-        part.extend(items.take(most));
-        part.shrink_to_fit();
-        Child::of(Arc::new(node(part)))
-    });
-    nodes.collect()
+/// Builds a tree from entries with ascending keys. It fills one leaf after the other, without a search.
+pub(crate) struct TreeBuilder<K, V> {
+    full: Vec<Child<K, V>>,
+    /// The last leaf, which is empty only before the first entry.
+    open: Vec<(K, V)>,
+}
+
+impl<K, V> Default for TreeBuilder<K, V> {
+    fn default() -> Self {
+        Self { full: Vec::new(), open: Vec::new() }
+    }
+}
+
+impl<K: Ord + Copy, V: Clone> TreeBuilder<K, V> {
+    /// Adds an entry.
+    ///
+    /// # Errors
+    ///
+    /// Returns the entry if its key is not above all earlier ones.
+    #[inline]
+    pub(crate) fn push(&mut self, key: K, value: V) -> Result<(), (K, V)> {
+        if self.open.last().is_some_and(|(last, _)| *last >= key) {
+            return Err((key, value));
+        }
+        if self.open.len() == Node::<K, V>::LEAF_MAX {
+            let leaf =
+                std::mem::replace(&mut self.open, Vec::with_capacity(Node::<K, V>::LEAF_MAX));
+            self.full.extend(Child::of(Arc::new(Node::Leaf(leaf))));
+        }
+        self.open.push((key, value));
+        Ok(())
+    }
+
+    /// Returns the tree with all entries.
+    pub(crate) fn finish(self) -> Tree<K, V> {
+        let Self { full: mut nodes, mut open } = self;
+        open.shrink_to_fit();
+        nodes.extend(Child::of(Arc::new(Node::Leaf(open))));
+        while nodes.len() > 1 {
+            let branch =
+                |children: &[Child<K, V>]| Child::of(Arc::new(Node::Branch(children.to_vec())));
+            nodes = nodes.chunks(BRANCH_MAX).filter_map(branch).collect();
+        }
+        nodes.pop().map_or_else(Tree::default, |root| Tree { root: root.node })
+    }
 }
 
 impl<K: Ord + Copy, V: Clone> FromIterator<(K, V)> for Tree<K, V> {
-    /// Puts entries into full nodes, without a search, as long as their keys ascend.
+    /// Is fast as long as the keys ascend.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
-        let mut last = None;
-        let mut entries = entries.into_iter().peekable();
-        let mut ascending = iter::from_fn(|| {
-            let entry = entries.next_if(|(key, _)| last.is_none_or(|last| last < *key))?;
-            last = Some(entry.0);
-            Some(entry)
-        });
-        let mut nodes = in_nodes(&mut ascending, Node::<K, V>::LEAF_MAX, Node::Leaf);
-        while nodes.len() > 1 {
-            nodes = in_nodes(&mut nodes.into_iter(), BRANCH_MAX, Node::Branch);
-        }
-        let mut tree = nodes.pop().map_or_else(Self::default, |root| Self { root: root.node });
-        for (key, value) in entries {
+        let (mut entries, mut builder) = (entries.into_iter(), TreeBuilder::default());
+        let unordered = entries.find_map(|(key, value)| builder.push(key, value).err());
+        let mut tree = builder.finish();
+        for (key, value) in unordered.into_iter().chain(entries) {
             tree.insert(key, value);
         }
         tree

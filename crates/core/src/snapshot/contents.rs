@@ -31,7 +31,7 @@ use crate::{
     scim_user::ScimUser,
     session::Session,
     signing_key::SigningKey,
-    token::{DenialReason, LiveToken, Origin, RequestId, TokenDetails},
+    token::{DenialReason, Origin, RequestId, TokenBlock},
     trust::{Identity, TrustedIssuer},
     webhook::{Delivery, OpenRetry, Outbox, Progress, Webhook},
 };
@@ -162,23 +162,14 @@ contents! { state, no_other;
         "a signing key with a number that was not assigned yet",
         unique no_other(state.signing_keys.by_id(key.id).map(|found| found.number == key.number)),
         "two signing keys with the same id";
-    8 Token((hash, token) => (Hash, LiveToken)):
-        state.tokens.iter().map(|token| (token.hash, token.live)),
-        token.id.0, {},
-        needs state.agents.contains(&token.agent), "a token of an unknown agent";
+    8 Tokens(block => TokenBlock): state.token_blocks(),
+        block.fingerprints().next().map_or([0; 16], |first| first.id.0), {},
+        needs block.fits(state), "a token of an unknown agent, or a listed one that cannot be valid";
     9 TokenRevokedAt((id, at) => (TokenId, Millis)):
         state.tokens.revoked_at.iter().map(|(id, at)| (*id, *at)),
-        id.0, {},
+        id.0, state.tokens.revoked_at.insert(id, at),
         needs state.tokens.get(id).is_some_and(|token| token.live.revoked),
         "the revocation time of a token that is unknown or not revoked";
-    10 ListedToken(token => TokenDetails): state.listed_tokens(),
-        {
-            let number = state.signing_keys.by_id(token.signing_key).map_or(0, |key| key.number);
-            [token.agent.0.as_slice(), &number.to_be_bytes(), &token.id.0].concat()
-        },
-        {},
-        needs state.tokens.get(&token.id).is_some_and(|record| record.fits(token, state)),
-        "the details of a token that is unknown, different or revoked";
     11 Chain((tenant, chain) => (Tenant, Arc<ChainState>)):
         state.chains.iter().map(|(tenant, chain)| (*tenant, Arc::clone(chain))),
         tenant.chain_key(), state.chains.insert(tenant, chain),

@@ -62,17 +62,19 @@ fn write_record(out: &mut impl Write, record: &Record) -> io::Result<()> {
 pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
     let mut from = open(from)?;
     let mut state = State::default();
-    // There can be millions of tokens, so their records are collected, and restored together.
-    let mut tokens = RestoredTokens::default();
+    // There can be millions of tokens, so they are collected, and restored together.
+    let mut tokens: Option<RestoredTokens> = None;
     let mut last: Option<Place> = None;
     for number in 0.. {
         let invalid = |why: &str| Damaged::Record(number, why.to_owned());
         let record = read_record(&mut from, number)?;
+        if let Some(tokens) = tokens.take_if(|_| !matches!(record, Record::Tokens(_))) {
+            tokens.restore(&mut state).map_err(invalid)?;
+        }
         if let Record::End(count) = record {
             if last.is_none() || !is_end(&mut from, count, number)? {
                 return Err(unexpected_end(number));
             }
-            tokens.restore(&mut state).map_err(invalid)?;
             check_plans(&state).map_err(invalid)?;
             state.count_revoked_agents();
             return Ok(state);
@@ -81,15 +83,11 @@ pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
             return Err(invalid("the first record of every snapshot is missing"));
         }
         check_order(&mut last, record.place(&state)).map_err(invalid)?;
-        match record {
-            Record::Token(token) => tokens.tokens.push(token),
-            Record::TokenRevokedAt(revoked) => tokens.revoked_at.push(revoked),
-            Record::ListedToken(details) => tokens.list(details),
-            other => {
-                std::mem::take(&mut tokens).restore(&mut state).map_err(invalid)?;
-                other.restore(&mut state).map_err(invalid)?;
-            }
+        if let Record::Tokens(block) = &record {
+            let tokens = tokens.get_or_insert_with(|| RestoredTokens::new(&state));
+            tokens.add(block).map_err(invalid)?;
         }
+        record.restore(&mut state).map_err(invalid)?;
     }
     Err(Damaged::NotASnapshot)
 }

@@ -24,9 +24,24 @@ use crate::{
         golden::*, golden_clients::*, golden_people::*, golden_plans::*, golden_policy::*,
         golden_webhook::*,
     },
-    token::DenialReason,
+    token::{DenialReason, LiveToken, TokenBlock, TokenDetails},
     webhook::OpenRetry,
 };
+
+/// Returns a listed token, and one that is not.
+fn a_token_block() -> TokenBlock {
+    let mut state = State::default();
+    state.agents.insert(Arc::new(an_agent()));
+    state.signing_keys.insert(Arc::new(a_signing_key()));
+    state.tokens.insert(ALICE_TENANT, hash(3), a_live_token());
+    state.tokens.list(ALICE_TENANT, &TokenDetails { intent: Some("c".into()), ..a_token() });
+    state.tokens.insert(
+        ALICE_TENANT,
+        hash(4),
+        LiveToken { id: tok(2), revoked: true, ..a_live_token() },
+    );
+    state.token_blocks().next().expect("a block")
+}
 
 #[test]
 fn every_snapshot_record_keeps_its_meaning() {
@@ -62,14 +77,10 @@ fn every_snapshot_record_keeps_its_meaning() {
             "010700000000000000000000000000000001020304040404040404040404040404040404040404040404040404040404040404040501060007",
         ),
         (
-            Record::Token((hash(3), a_live_token())),
-            "01080303030303030303030303030303030303030303030303030303030303030303000000000000000000000000000000010000000000000000000000000000000102030600",
+            Record::Tokens(a_token_block()),
+            "010860000000000000000000000000000000010303030303030303030303030303030303030303030303030303030303030303000000000000000000000000000000020404040404040404040404040404040404040404040404040404040404040404020002030600010500010163000203060100010162010161",
         ),
         (Record::TokenRevokedAt((tok(1), 2)), "01090000000000000000000000000000000102"),
-        (
-            Record::ListedToken(a_token()),
-            "010a00000000000000000000000000000001000000000000000000000000000000010303030303030303030303030303030303030303030303030303030303030303000000000000000000000000000000010101610162000506",
-        ),
         (
             Record::Chain((Tenant::SYSTEM, Arc::new(a_chain()))),
             "010b0000000000000000000000000000000001040101010101010101010101010101010101010101010101010101010101010101010202020202020202020202020202020202020202020202020202020202020202010101010101010101010101010101010101010101010101010101010101010101010202020202020202020202020202020202020202020202020202020202020202020103",

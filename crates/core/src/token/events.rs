@@ -291,11 +291,6 @@ impl State {
         self.tokens.list(tenant, &details);
     }
 
-    /// Returns the details of every live token, in the order of agent, signing key and id.
-    pub fn listed_tokens(&self) -> impl Iterator<Item = TokenDetails> {
-        self.tokens.lists.iter().filter_map(|id| self.details(self.tokens.get(&id)?))
-    }
-
     fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {
         record.details(self.signing_keys.get(&record.live.signing_key)?.id)
     }

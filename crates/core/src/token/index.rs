@@ -13,7 +13,7 @@ use super::{
 use crate::{
     Hash, Millis, codec,
     collections::{Counts, Tree},
-    id::{SigningKeyId, Tenant, TokenId},
+    id::{Tenant, TokenId},
     limits,
 };
 
@@ -114,8 +114,7 @@ impl Tokens {
             record.access = Some(Self::intern(&mut self.accesses, details));
             record.intent.clone_from(&details.intent);
         }
-        let origin = record.origin.as_deref();
-        self.lists.insert(tenant, record.live, origin, bytes_of(details, origin));
+        self.lists.insert(tenant, record.live, record.origin.as_deref(), bytes_of(record));
     }
 
     /// Sets the origin of a token that is not listed yet.
@@ -181,12 +180,8 @@ impl Tokens {
 
     pub(super) fn unlist(&mut self, tenant: Tenant, id: TokenId) {
         let Some(record) = self.records.get(&id) else { return };
-        if self.lists.contains(&record.live)
-            // The length of the stored form does not depend on the signing key.
-            && let Some(details) = record.details(SigningKeyId([0; 16]))
-        {
-            let origin = record.origin.as_deref();
-            self.lists.remove(tenant, record.live, origin, bytes_of(&details, origin));
+        if self.lists.contains(&record.live) {
+            self.lists.remove(tenant, record.live, record.origin.as_deref(), bytes_of(record));
         }
     }
 }
@@ -207,7 +202,9 @@ impl PartialEq for Tokens {
 impl Eq for Tokens {}
 
 /// Returns the bytes that a live token counts towards its tenant's quota.
-pub(super) fn bytes_of(token: &TokenDetails, origin: Option<&Origin>) -> u64 {
-    let of_origin = origin.map_or(0, |it| codec::encoded_len(it) as u64 + limits::ITEM_INDEX_BYTES);
-    codec::encoded_len(token) as u64 + limits::ITEM_INDEX_BYTES + of_origin
+pub(super) fn bytes_of(token: &TokenRecord) -> u64 {
+    let of_origin = |origin| codec::encoded_len(origin) as u64 + limits::ITEM_INDEX_BYTES;
+    let texts = codec::encoded_len(&(&token.access, &token.intent)) as u64;
+    let own = limits::TOKEN_FIXED_BYTES + texts + limits::ITEM_INDEX_BYTES;
+    own + token.origin.as_ref().map_or(0, of_origin)
 }

@@ -19,7 +19,7 @@ use super::{
     live_ids::{self, LiveIds},
 };
 use crate::{
-    collections::{Counts, merge},
+    collections::{Counts, TreeBuilder, merge},
     id::{AgentId, Tenant, TokenId},
     person::Mandate,
 };
@@ -57,15 +57,55 @@ struct KeyLists {
     bytes: Counts<Tenant>,
 }
 
-/// The live tokens of an agent that one key signed, to restore their list.
-pub(super) struct AgentTokens {
-    pub(super) signing_key: u32,
-    pub(super) tenant: Tenant,
-    pub(super) agent: AgentId,
-    /// In ascending order.
-    pub(super) ids: Vec<TokenId>,
-    /// The bytes that count towards the quota.
-    pub(super) bytes: u64,
+/// The lists of the tokens so far, which arrive in the order of their ids.
+#[derive(Default)]
+pub(super) struct ListsBuilder {
+    /// By the position of the agent, one for each signing key.
+    agents: Vec<Vec<AgentList>>,
+    tenants: BTreeMap<(u32, Tenant), TreeBuilder<TokenId, ()>>,
+}
+
+struct AgentList {
+    first: LiveToken,
+    tenant: Tenant,
+    ids: TreeBuilder<TokenId, ()>,
+    bytes: u64,
+}
+
+impl ListsBuilder {
+    /// Adds a token that counts `bytes` towards the quota. `agent` is the position of its agent among all.
+    pub(super) fn push(&mut self, agent: usize, tenant: Tenant, token: LiveToken, bytes: u64) {
+        if self.agents.len() <= agent {
+            self.agents.resize_with(agent + 1, Vec::new);
+        }
+        let lists = &mut self.agents[agent];
+        let known = lists.iter().rposition(|list| list.first.signing_key == token.signing_key);
+        let place = known.unwrap_or_else(|| {
+            lists.push(AgentList { first: token, tenant, ids: TreeBuilder::default(), bytes: 0 });
+            lists.len() - 1
+        });
+        lists[place].bytes += bytes;
+        // The caller refuses ids that do not ascend.
+        let _ = lists[place].ids.push(token.id, ());
+        let _ = self.tenants.entry((token.signing_key, tenant)).or_default().push(token.id, ());
+    }
+
+    pub(super) fn finish(self) -> TokenLists {
+        let mut keys: BTreeMap<u32, KeyLists> = BTreeMap::new();
+        for AgentList { first, tenant, ids, bytes } in self.agents.into_iter().flatten() {
+            let (of_key, tokens) =
+                (keys.entry(first.signing_key).or_default(), LiveIds::from(ids.finish()));
+            of_key.tokens.add(tenant, tokens.len() as u64);
+            of_key.bytes.add(tenant, bytes);
+            of_key.agents.insert(first.agent, List { tokens, bytes });
+        }
+        for ((signing_key, tenant), ids) in self.tenants {
+            keys.entry(signing_key).or_default().tenants.insert(tenant, ids.finish().into());
+        }
+        TokenLists {
+            keys: keys.into_iter().map(|(number, lists)| (number, Arc::new(lists))).collect(),
+        }
+    }
 }
 
 /// All lists, by the number of the signing key. Few signing keys have live tokens: those that sign,
@@ -103,12 +143,10 @@ impl TokenLists {
         list.is_some_and(|list| list.tokens.contains(&token.id))
     }
 
-    /// Returns the id of every live token, in the order of agent, signing key and id.
+    /// Returns the id of every live token, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = TokenId> {
-        let lists = self.keys.iter().map(|(number, of_key)| {
-            of_key.agents.iter().map(move |(agent, list)| (Reverse((*agent, *number)), list))
-        });
-        merge(lists).flat_map(|(_, list)| list.tokens.iter())
+        let lists = self.keys.values().flat_map(|of_key| of_key.tenants.values());
+        merge(lists.map(|ids| ids.iter().map(|id| (Reverse(id), ())))).map(|(id, ())| id.0)
     }
 
     /// Returns the tokens of `agent`, or else of `tenant`, that are older than `after`, the newest
@@ -143,25 +181,6 @@ impl TokenLists {
     fn of_agent(&self, agent: AgentId) -> impl Iterator<Item = &LiveIds> {
         let lists = self.keys.values().filter_map(move |of_key| of_key.agents.get(&agent));
         lists.map(|list| &list.tokens)
-    }
-
-    /// Returns lists with all tokens of the agents.
-    pub(super) fn restored(agents: impl Iterator<Item = AgentTokens>) -> Self {
-        let mut keys: BTreeMap<u32, KeyLists> = BTreeMap::new();
-        let mut of_tenants: BTreeMap<(u32, Tenant), Vec<TokenId>> = BTreeMap::new();
-        for AgentTokens { signing_key, tenant, agent, ids, bytes } in agents {
-            let of_key = keys.entry(signing_key).or_default();
-            of_key.tokens.add(tenant, ids.len() as u64);
-            of_key.bytes.add(tenant, bytes);
-            of_tenants.entry((signing_key, tenant)).or_default().extend(&ids);
-            of_key.agents.insert(agent, List { tokens: ids.into_iter().collect(), bytes });
-        }
-        for ((signing_key, tenant), mut ids) in of_tenants {
-            ids.sort_unstable();
-            let of_key = keys.entry(signing_key).or_default();
-            of_key.tenants.insert(tenant, ids.into_iter().collect());
-        }
-        Self { keys: keys.into_iter().map(|(number, lists)| (number, Arc::new(lists))).collect() }
     }
 
     /// Adds a token, which counts `bytes` towards the quota.

@@ -90,9 +90,9 @@ impl LiveIds {
     }
 }
 
-impl FromIterator<TokenId> for LiveIds {
-    fn from_iter<I: IntoIterator<Item = TokenId>>(ids: I) -> Self {
-        Self { ids: ids.into_iter().map(|id| (id, ())).collect(), ended: Vec::new() }
+impl From<Tree<TokenId>> for LiveIds {
+    fn from(ids: Tree<TokenId>) -> Self {
+        Self { ids, ended: Vec::new() }
     }
 }
 

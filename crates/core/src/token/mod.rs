@@ -7,6 +7,7 @@
 //! know the token itself, signatures or clocks.
 
 mod asked;
+mod blocks;
 #[cfg(test)]
 mod chain_tests;
 mod checked;
@@ -33,6 +34,7 @@ mod source;
 mod tests;
 
 pub use asked::Asked;
+pub(crate) use blocks::TokenBlock;
 pub use commands::{DenyToken, IssueToken, RevokeToken, TokenRef, UseAssertion};
 pub use consume::ConsumeToken;
 pub use denials::{DenialReason, Denials, RequestId};

@@ -48,7 +48,7 @@ pub struct LiveToken {
 }
 
 /// The access that a token gives. Tokens with equal access share one value.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TokenAccess {
     /// The service at which the token is valid; `any` stands for every service.
     pub target_service: Arc<str>,

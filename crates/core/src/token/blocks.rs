@@ -1,0 +1,227 @@
+//! The stored form of the tokens in a snapshot: blocks of consecutive tokens, in the order of their ids.
+//!
+//! A node with a million tokens must write and read them within a second. So a token names its agent and its
+//! access by a number, which takes neither space nor a search, and its random bytes are copied in one piece. A token
+//! takes about 65 bytes, of which 42 are random. This module must not know the framing of a snapshot.
+
+use std::{collections::BTreeMap, iter, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use super::{TokenAccess, TokenFingerprint, TokenRecord};
+use crate::{
+    State,
+    id::{AgentId, TokenId},
+    limits::SNAPSHOT_BLOCK_TOKENS,
+};
+
+/// The length of an id and a hash.
+const FINGERPRINT_BYTES: usize = 16 + 32;
+
+/// Up to [`SNAPSHOT_BLOCK_TOKENS`] tokens. Only the last block of a snapshot has fewer.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TokenBlock {
+    /// The id and the hash of each token.
+    #[serde(with = "authrai_codec::bytes")]
+    fingerprints: Vec<u8>,
+    pub(super) tokens: Vec<StoredToken>,
+    /// The accesses that no earlier block has. All blocks together number them in the order of their first use.
+    pub(super) accesses: Vec<Arc<TokenAccess>>,
+}
+
+/// The rest of a [`super::LiveToken`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredToken {
+    /// The position of the agent among all agents, in the order of their ids.
+    pub(super) agent: u32,
+    pub(super) signing_key: u32,
+    pub(super) token_epoch: u32,
+    pub(super) expires_at: u32,
+    pub(super) revoked: bool,
+    /// `None` for a token that is in no list, and so will never be valid again.
+    pub(super) listed: Option<Listed>,
+}
+
+/// The rest of a [`TokenRecord`], except for its origin.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Listed {
+    pub(super) issued_at: u32,
+    /// The number of the access.
+    pub(super) access: u32,
+    pub(super) intent: Option<Arc<str>>,
+}
+
+impl TokenBlock {
+    /// Returns the id and the hash of each token.
+    pub(crate) fn fingerprints(&self) -> impl Iterator<Item = TokenFingerprint> {
+        self.fingerprints.as_chunks::<FINGERPRINT_BYTES>().0.iter().filter_map(|bytes| {
+            Some(TokenFingerprint {
+                id: TokenId(*bytes.first_chunk()?),
+                hash: *bytes.last_chunk()?,
+            })
+        })
+    }
+
+    /// Returns whether the block has tokens, and `state` has their agents and the keys of the listed ones.
+    pub(crate) fn fits(&self, state: &State) -> bool {
+        let fits = |token: &StoredToken| {
+            let can_be_listed =
+                || !token.revoked && state.signing_keys.contains(&token.signing_key);
+            (token.agent as usize) < state.agents.len()
+                && (token.listed.is_none() || can_be_listed())
+        };
+        (1..=SNAPSHOT_BLOCK_TOKENS).contains(&self.tokens.len())
+            && self.fingerprints.len() == self.tokens.len() * FINGERPRINT_BYTES
+            && self.tokens.iter().all(fits)
+    }
+}
+
+/// The numbers by which the blocks of one snapshot name agents and accesses.
+struct Numbers {
+    agents: Vec<AgentId>,
+    /// The number of each access so far, by its address: tokens with equal access share one value.
+    accesses: BTreeMap<usize, u32>,
+}
+
+impl Numbers {
+    fn push(&mut self, block: &mut TokenBlock, record: &TokenRecord, is_listed: bool) {
+        let live = &record.live;
+        let listed = record.access.as_ref().filter(|_| is_listed).map(|access| {
+            let next = self.accesses.len() as u32;
+            let number = self.accesses.entry(Arc::as_ptr(access).addr()).or_insert_with(|| {
+                block.accesses.push(Arc::clone(access));
+                next
+            });
+            Listed { issued_at: record.issued_at, access: *number, intent: record.intent.clone() }
+        });
+        block.fingerprints.extend_from_slice(&live.id.0);
+        block.fingerprints.extend_from_slice(&record.hash);
+        block.tokens.push(StoredToken {
+            // A snapshot with a token of an unknown agent is refused when it is checked.
+            agent: self.agents.binary_search(&live.agent).map_or(u32::MAX, |place| place as u32),
+            signing_key: live.signing_key,
+            token_epoch: live.token_epoch,
+            expires_at: live.expires_at,
+            revoked: live.revoked,
+            listed,
+        });
+    }
+}
+
+impl State {
+    /// Returns all tokens in their stored form.
+    pub(crate) fn token_blocks(&self) -> impl Iterator<Item = TokenBlock> {
+        let agents = self.agents.values().map(|agent| agent.id).collect();
+        let mut numbers = Numbers { agents, accesses: BTreeMap::new() };
+        let (mut records, mut listed) = (self.tokens.iter(), self.tokens.lists.iter().peekable());
+        iter::from_fn(move || {
+            let mut block = TokenBlock::default();
+            for record in records.by_ref().take(SNAPSHOT_BLOCK_TOKENS) {
+                let is_listed = listed.next_if_eq(&record.live.id).is_some()
+                    && self.signing_keys.contains(&record.live.signing_key);
+                numbers.push(&mut block, record, is_listed);
+            }
+            (!block.tokens.is_empty()).then_some(block)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        snapshot,
+        testing::world::World,
+        token::{LiveToken, RestoredTokens, TokenDetails},
+    };
+
+    /// Returns a state with more than two blocks of tokens, which differ in everything that a block stores.
+    fn many_tokens() -> State {
+        let mut state = World::new().state;
+        let key = Arc::clone(state.signing_keys.values().next().expect("a key"));
+        let agents: Vec<_> = state.agents.values().cloned().collect();
+        for (n, agent) in (1_000..2_200_u32).zip(agents.iter().cycle()) {
+            let (id, expires_at) = (TokenId::from_ulid(n.into()), u32::MAX - n % 7);
+            let (signing_key, token_epoch) = (key.number, agent.token_epoch);
+            let live = LiveToken {
+                id,
+                agent: agent.id,
+                signing_key,
+                token_epoch,
+                expires_at,
+                revoked: false,
+            };
+            let details = TokenDetails {
+                id,
+                agent: agent.id,
+                hash: [n as u8; 32],
+                signing_key: key.id,
+                scope: Arc::from([format!("s{}", n % 3)]),
+                target_service: format!("t{}", n / 400).into(),
+                intent: n.is_multiple_of(5).then(|| n.to_string().into()),
+                issued_at: n.into(),
+                expires_at: expires_at.into(),
+            };
+            state.tokens.insert(agent.tenant, details.hash, live);
+            state.tokens.list(agent.tenant, &details);
+            if n.is_multiple_of(11) {
+                state.tokens.revoke(agent.tenant, id, n.into());
+            }
+        }
+        state
+    }
+
+    #[test]
+    fn tokens_in_several_blocks_are_restored_with_their_details_and_lists() {
+        let (state, mut bytes) = (many_tokens(), Vec::new());
+        snapshot::write(&state, &mut bytes).expect("written");
+        let restored = snapshot::read(&mut bytes.as_slice()).expect("restored");
+        assert_eq!(restored.tokens, state.tokens);
+        assert_eq!(restored.tokens.by_expiry, state.tokens.by_expiry);
+        assert!(
+            state.tokens.lists.iter().all(|id| restored.tokens.get(&id) == state.tokens.get(&id))
+        );
+        assert!(bytes.len() < 75 * state.tokens.len(), "{} bytes", bytes.len());
+    }
+
+    #[test]
+    fn blocks_that_no_state_has_are_refused() {
+        type Damage = fn(&mut Vec<TokenBlock>);
+        let cases: [(&str, Damage); 8] = [
+            ("a block twice", |blocks| {
+                blocks[1] = TokenBlock { accesses: Vec::new(), ..blocks[0].clone() }
+            }),
+            ("a short block before another", |blocks| {
+                blocks[0].tokens.pop();
+                blocks[0].fingerprints.truncate((SNAPSHOT_BLOCK_TOKENS - 1) * FINGERPRINT_BYTES);
+            }),
+            ("a token without a fingerprint", |blocks| {
+                blocks[2].fingerprints.truncate(FINGERPRINT_BYTES);
+            }),
+            ("an unknown agent", |blocks| blocks[1].tokens[0].agent = 1_000),
+            ("listed tokens that are revoked", |blocks| {
+                blocks[1].tokens.iter_mut().for_each(|it| it.revoked = true);
+            }),
+            ("a missing access", |blocks| drop(blocks[1].accesses.pop())),
+            ("an unused access", |blocks| {
+                blocks[2].accesses = [&*blocks[2].accesses, &blocks[0].accesses].concat();
+            }),
+            ("an access twice", |blocks| {
+                blocks[1].accesses[0] = Arc::clone(&blocks[0].accesses[0]);
+            }),
+        ];
+        let state = many_tokens();
+        let is_restored = |blocks: &[TokenBlock]| {
+            let mut tokens = RestoredTokens::new(&state);
+            blocks.iter().all(|block| block.fits(&state) && tokens.add(block).is_ok())
+                && tokens.restore(&mut state.clone()).is_ok()
+        };
+        let whole: Vec<_> = state.token_blocks().collect();
+        assert!(is_restored(&whole));
+        for (case, damage) in cases {
+            let mut blocks = whole.clone();
+            damage(&mut blocks);
+            assert!(!is_restored(&blocks), "{case}");
+        }
+    }
+}
