@@ -252,8 +252,14 @@ fn resident_bytes() -> f64 {
     kib.expect("Linux states VmRSS in kB") * 1_024.0
 }
 
-/// Verifies `token` with every optional check, `later_s` seconds from now.
-fn verify(views: &Views, token: &str, required_scope: &[String], later_s: u64) -> Verdict {
+/// Verifies `token` with every optional check, `later_s` seconds from now. Returns the reason why it is not
+/// valid, which is `None` for an unseen token, or else the number of tokens from which it derives.
+fn verify(
+    views: &Views,
+    token: &str,
+    required_scope: &[String],
+    later_s: u64,
+) -> Result<usize, Option<Reason>> {
     let view = views.load();
     let request = VerifyRequest {
         required_scope,
@@ -261,7 +267,11 @@ fn verify(views: &Views, token: &str, required_scope: &[String], later_s: u64) -
         environment: Some(Environment::Live),
         ..VerifyRequest::of(token)
     };
-    decide(&view, ISSUER, clock::now_ms() + later_s * 1_000, &request)
+    match decide(&view, ISSUER, clock::now_ms() + later_s * 1_000, &request) {
+        Verdict::Valid(valid) => Ok(valid.lineage.map_or(0, |it| it.ancestors.len())),
+        Verdict::Invalid(reason) => Err(Some(reason)),
+        Verdict::Unseen => Err(None),
+    }
 }
 
 /// The median time of each operation, in nanoseconds.
@@ -283,7 +293,7 @@ fn measure(criterion: &mut Criterion, fixture: &Fixture) -> Figures {
     let signed: Vec<(&str, Signature)> =
         fixture.tokens.iter().take(SAMPLE).map(|token| signed_part(token)).collect();
     let scope = ["db.write".to_owned()];
-    let is_invalid = |verdict: Verdict, reason| verdict == Verdict::Invalid(reason);
+    let is_invalid = |verdict, reason| verdict == Err(Some(reason));
     let all = fixture.tokens.as_slice();
     let some = &all[..REVOKED.min(all.len())];
     let ends: Vec<&String> =
@@ -298,14 +308,13 @@ fn measure(criterion: &mut Criterion, fixture: &Fixture) -> Figures {
             key.verify_strict(message.as_bytes(), signature).is_ok()
         }),
         first: run_once_each(criterion, "live token, first check", all, |token| {
-            matches!(verify(&fixture.live, token, &scope, 0), Verdict::Valid(_))
+            verify(&fixture.live, token, &scope, 0).is_ok()
         }),
         again: run(criterion, "live token, later check", all, |token| {
-            matches!(verify(&fixture.live, token, &scope, 0), Verdict::Valid(_))
+            verify(&fixture.live, token, &scope, 0).is_ok()
         }),
         chain: run(criterion, "end of a chain of 8", &ends, |token| {
-            matches!(verify(&fixture.with_chains, token, &scope, 0), Verdict::Valid(valid)
-                if valid.lineage.as_ref().is_some_and(|it| it.ancestors.len() == CHAIN - 1))
+            verify(&fixture.with_chains, token, &scope, 0) == Ok(CHAIN - 1)
         }),
         revoked: run(criterion, "revoked token", some, |token| {
             is_invalid(verify(&fixture.with_revocations, token, &scope, 0), Reason::Revoked)
@@ -314,7 +323,7 @@ fn measure(criterion: &mut Criterion, fixture: &Fixture) -> Figures {
             is_invalid(verify(&fixture.live, token, &scope, TTL_S), Reason::Expired)
         }),
         unseen: run(criterion, "signed well, not issued", &fixture.not_issued, |token| {
-            verify(&fixture.live, token, &scope, 0) == Verdict::Unseen
+            verify(&fixture.live, token, &scope, 0) == Err(None)
         }),
         bad_signature: run(criterion, "bad signature", &forged, |token| {
             is_invalid(verify(&fixture.live, token, &scope, 0), Reason::BadSignature)

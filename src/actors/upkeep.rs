@@ -5,13 +5,11 @@
 //! - Each node applies its configured plans once after its start.
 //! - Each node reports once a minute when its API keys were last used.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use arc_swap::ArcSwap;
 use authrai_core::{Millis, Tick, api_key::TouchApiKeys, billing::SetPlans, id::ApiKeyId, limits};
+use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tracing::warn;
 
@@ -24,21 +22,23 @@ const ROUNDS_PER_REPORT: u32 = 60;
 
 /// Collects the last use of each API key on this node until the next report. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub struct KeyUse(Arc<Mutex<BTreeMap<ApiKeyId, Millis>>>);
+pub struct KeyUse(Arc<ArcSwap<OrdMap<ApiKeyId, Millis>>>);
 
 impl KeyUse {
-    /// Records the use of a key. Ignores it if [`limits::KEY_USES_REMEMBERED_MAX`] other keys wait
-    /// for the next report.
+    /// Records the first use of a key in each second, so that the others write to no shared memory. Ignores the use
+    /// if [`limits::KEY_USES_REMEMBERED_MAX`] other keys wait for the next report.
     pub fn note(&self, key: ApiKeyId, at: Millis) {
-        let mut uses = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if uses.len() < limits::KEY_USES_REMEMBERED_MAX || uses.contains_key(&key) {
-            uses.insert(key, at);
+        let is_news = |uses: &OrdMap<ApiKeyId, Millis>| match uses.get(&key) {
+            Some(last) => last / 1000 != at / 1000,
+            None => uses.len() < limits::KEY_USES_REMEMBERED_MAX,
+        };
+        if is_news(&self.0.load()) {
+            self.0.rcu(|uses| uses.update(key, at));
         }
     }
 
     fn drain(&self) -> Vec<(ApiKeyId, Millis)> {
-        let mut uses = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        std::mem::take(&mut *uses).into_iter().collect()
+        self.0.swap(Arc::default()).iter().map(|(key, at)| (*key, *at)).collect()
     }
 }
 

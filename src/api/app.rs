@@ -1,6 +1,6 @@
 //! The parts of a node that the handlers use.
 
-use std::sync::Arc;
+use std::{ops::Deref, sync::Arc};
 
 use authrai_cluster::Handle;
 use authrai_core::RootOrganization;
@@ -30,7 +30,32 @@ use crate::{
 };
 
 /// The parts of a node that the handlers use. Clones share them.
-pub type App = Arc<Parts>;
+#[derive(Clone)]
+#[expect(clippy::redundant_allocation, reason = "see `with_own_count`")]
+pub struct App(Arc<Arc<Parts>>);
+
+impl App {
+    /// Returns a clone whose own clones have a reference count apart. Each request clones its `App`, so
+    /// with one count for all connections, the processors would wait for each other.
+    #[must_use]
+    pub fn with_own_count(&self) -> Self {
+        Self(Arc::new(Arc::clone(&self.0)))
+    }
+}
+
+impl From<Parts> for App {
+    fn from(parts: Parts) -> Self {
+        Self(Arc::new(Arc::new(parts)))
+    }
+}
+
+impl Deref for App {
+    type Target = Parts;
+
+    fn deref(&self) -> &Parts {
+        &self.0
+    }
+}
 
 /// See [`App`].
 #[derive(Clone)]

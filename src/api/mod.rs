@@ -28,7 +28,7 @@ mod wire;
 
 use std::sync::Arc;
 
-use axum::{Router, middleware};
+use axum::middleware;
 use utoipa_axum::router::OpenApiRouter;
 
 use extract::{body_limits::BodyLimits, unknown_parameters::Parameterless};
@@ -45,21 +45,21 @@ pub use checkpoints::CheckpointRequests;
 pub use extract::client::network;
 pub use freshness::rounds::ReadRounds;
 pub use freshness::views::PublishedViews;
+pub use layers::direct::Api;
 pub use layers::forwarding::{ForwardedRequests, other_voters_stop};
 pub use layers::malformed::AmbiguousLength;
-pub use layers::quick::Api;
 pub use metrics::{ShedReason, connection_shed, install as install_metrics, metrics_router};
 pub use openapi::route::{Access, Route};
 pub use problem::Code;
 pub use problem::before_routing::{starting, too_many_fields, too_many_requests};
 
-/// Returns the router of the whole API.
-pub fn router(app: App) -> Router {
+/// Returns the whole API.
+pub fn of(app: &App) -> Api {
     let (routes, description) = routes(app.address_rates.as_ref()).split_for_parts();
     let table = openapi::route_table(&description);
-    metrics::series::register(&table);
-    let state =
-        (app.clone(), Parameterless::of(table), BodyLimits::of(&openapi::complete(&description)));
+    metrics::register(&table);
+    let body_limits = BodyLimits::of(&openapi::complete(&description));
+    let state = (app.clone(), Parameterless::of(table), body_limits.clone());
     let router = routes
         .merge(openapi::router(&description, &app.public_url))
         .merge(dashboard::router())
@@ -75,7 +75,7 @@ pub fn router(app: App) -> Router {
             router.layer(middleware::from_fn_with_state(state, layers::forwarding::forward_writes))
         }
     };
-    router.with_state(app)
+    Api::with_tokens(router.with_state(app.clone()), app.clone(), &body_limits)
 }
 
 /// Returns the OpenAPI document without the servers, which differ between clusters.

@@ -1,6 +1,6 @@
 //! Limits on connections and on their memory.
 
-/// Longest time for receiving the headers of a request.
+/// Longest time from the end of a response in HTTP/1.1 until the headers of the next request have arrived.
 pub const HEADER_READ_TIMEOUT_S: u64 = 10;
 /// Longest time until the first request of a connection has begun: its first byte, the preface of
 /// HTTP/2 and the headers.

@@ -101,9 +101,9 @@ impl ConnectionHandler {
     /// node is starting.
     pub fn new(transport: Transport) -> Self {
         let mut http = Builder::new(TokioExecutor::new());
+        // `ConnectionState::liveness` limits the time for the headers, without a timer for each request.
         http.http1()
-            .timer(TokioTimer::new())
-            .header_read_timeout(Duration::from_secs(limits::connections::HEADER_READ_TIMEOUT_S))
+            .header_read_timeout(None)
             .max_buf_size(limits::connections::HTTP1_BUFFER_MAX_BYTES);
         let probe = Duration::from_secs(limits::connections::HTTP2_PROBE_S);
         http.http2()
@@ -146,9 +146,8 @@ impl ConnectionHandler {
             },
         };
         let (handler, state) = (Arc::clone(&self), Arc::clone(&permit.state));
-        let service = service_fn(move |request| {
-            Arc::clone(&handler).handle(request, peer, Arc::clone(&state))
-        });
+        let requests = Arc::new(Connection { handler, state, peer, api: OnceLock::new() });
+        let service = service_fn(move |request| Arc::clone(&requests).handle(request));
         let io = TokioIo::new(Socket::new(stream, Arc::clone(&permit.state)));
         let connection = self.http.serve_connection(io, service);
         let mut connection = pin!(connection);
@@ -263,38 +262,50 @@ impl ConnectionHandler {
             },
         }
     }
+}
 
+/// What the requests of one connection share. They write to nothing that other connections use.
+struct Connection {
+    handler: Arc<ConnectionHandler>,
+    state: Arc<ConnectionState>,
+    peer: SocketAddr,
+    /// Set by the first request after the node has started.
+    api: OnceLock<Api>,
+}
+
+impl Connection {
     /// Handles a request. An error resets the stream, or closes an HTTP/1.1 connection.
     async fn handle(
         self: Arc<Self>,
         request: Request<Incoming>,
-        peer: SocketAddr,
-        state: Arc<ConnectionState>,
     ) -> Result<Response<ResponseBody>, Full> {
+        let Self { handler, state, peer, .. } = &*self;
         let is_http2 = request.version() == Version::HTTP_2;
-        let active = ActiveRequest::new(&state, is_http2, &self.limiter)?;
-        let mut request = request.map(|body| RequestBody::new(body, &state));
-        let client = self.transport.proxies.client(peer, request.headers());
+        let active = ActiveRequest::new(state, is_http2, &handler.limiter)?;
+        let mut request = request.map(|body| Body::new(RequestBody::new(body, state)));
+        let client = handler.transport.proxies.client(*peer, request.headers());
         request.extensions_mut().insert(ConnectInfo(client));
         if !is_http2 && state.is_ambiguous() {
             request.extensions_mut().insert(api::AmbiguousLength);
         }
         let mut response = self.answer(request, active.refused()).await;
-        if !is_http2 && (state.must_close() || self.is_draining.load(Ordering::Relaxed)) {
+        if !is_http2 && (state.must_close() || handler.is_draining.load(Ordering::Relaxed)) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         Ok(response.map(|body| active.respond(body)))
     }
 
     /// Consumes the request, so that its body records whether it was read completely.
-    async fn answer(&self, request: Request<RequestBody>, refused: Option<Full>) -> Response<Body> {
-        match (refused, self.api.get()) {
+    async fn answer(&self, request: Request<Body>, refused: Option<Full>) -> Response<Body> {
+        match (refused, self.handler.api.get()) {
             (Some(full), _) => api::too_many_requests(&request, full),
             _ if request.headers().len() > limits::connections::HEADER_FIELDS_MAX => {
                 api::too_many_fields(&request)
             }
             (None, None) => api::starting(&request),
-            (None, Some(api)) => api.answer(request).await,
+            (None, Some(api)) => {
+                self.api.get_or_init(|| api.for_connection()).answer(request).await
+            }
         }
     }
 }

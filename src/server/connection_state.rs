@@ -20,6 +20,7 @@ use super::response_progress::Progress;
 use crate::limits;
 
 const FIRST_REQUEST: Duration = Duration::from_secs(limits::connections::FIRST_REQUEST_TIMEOUT_S);
+const NEXT_HEADERS: Duration = Duration::from_secs(limits::connections::HEADER_READ_TIMEOUT_S);
 const IDLE: Duration = Duration::from_secs(limits::connections::CONNECTION_IDLE_MAX_S);
 const LOOK: Duration = Duration::from_secs(limits::connections::CONNECTION_LOOK_EVERY_S);
 const PAUSE: Duration = Duration::from_millis(limits::connections::CLIENT_PAUSE_MAX_MS);
@@ -226,7 +227,8 @@ impl ConnectionState {
         }
         let (most, over) = match self.is_new() {
             true => (FIRST_REQUEST, Liveness::Silent),
-            false => (IDLE, Liveness::Idle),
+            false if self.is_http2() => (IDLE, Liveness::Idle),
+            false => (NEXT_HEADERS, Liveness::Idle),
         };
         match most.checked_sub(now.saturating_duration_since(self.at(&self.changed_ms))) {
             Some(left) if !left.is_zero() => Liveness::Open(left),
@@ -254,9 +256,13 @@ mod tests {
         assert_eq!(used.liveness(), Liveness::Open(LOOK), "while its request is in progress");
         assert_eq!(used.waiting_since(), None);
         used.end();
-        assert_eq!(used.liveness(), Liveness::Open(IDLE));
-        tokio::time::advance(IDLE).await;
+        assert_eq!(used.liveness(), Liveness::Open(NEXT_HEADERS));
+        tokio::time::advance(NEXT_HEADERS).await;
         assert_eq!(used.liveness(), Liveness::Idle);
+        let multiplexed = state();
+        multiplexed.begin(true);
+        multiplexed.end();
+        assert_eq!(multiplexed.liveness(), Liveness::Open(IDLE));
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,6 +8,8 @@
 //! bare LF, also makes the request ambiguous, because it can hide the next request. This module
 //! must not know the meaning of requests.
 
+use std::io::BufRead;
+
 /// The part of a line that is kept. No valid header that matters is longer.
 const LINE_KEPT_BYTES: usize = 256;
 
@@ -74,11 +76,11 @@ impl Framing {
                     };
                 }
                 _ => {
-                    let end = bytes.iter().position(|byte| *byte == b'\n');
-                    let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
+                    // This search is fast, and cannot fail in memory.
+                    let (all, length) = (bytes, bytes.skip_until(b'\n').unwrap_or_default());
+                    let line = &all[..length];
                     self.keep(line);
-                    bytes = rest;
-                    if end.is_some() && self.line_ends() {
+                    if line.ends_with(b"\n") && self.line_ends() {
                         return Some(self.heads);
                     }
                 }
@@ -153,15 +155,15 @@ impl Head {
     fn read(&mut self, line: &[u8], is_cut: bool) {
         let Some(colon) = line.iter().position(|byte| *byte == b':') else { return };
         let (name, value) = (&line[..colon], line[colon + 1..].trim_ascii());
-        let text = std::str::from_utf8(value).unwrap_or_default();
+        let text = || str::from_utf8(value).unwrap_or_default();
         if name.eq_ignore_ascii_case(b"content-length") {
             self.has_length = true;
-            self.length = text.parse().ok();
+            self.length = text().parse().ok();
             // A number that does not fit into the buffer is not valid.
             self.has_coding |= is_cut;
         } else if name.eq_ignore_ascii_case(b"transfer-encoding") {
             self.has_coding = true;
-            let last = text.rsplit(',').next().unwrap_or_default();
+            let last = text().rsplit(',').next().unwrap_or_default();
             self.is_chunked = last.trim().eq_ignore_ascii_case("chunked");
             self.has_length |= is_cut;
         }

@@ -255,9 +255,9 @@ impl Server {
 
     /// Sets up the API, and `/metrics` on the same address or on its own.
     fn route(&mut self, config: &Config, listener: Listener) -> Result<(), StartError> {
-        let router = api::router(self.app.clone());
+        let api = api::of(&self.app);
         if self.app.voter {
-            let requests = api::ForwardedRequests::new(router.clone(), self.app.stopping.clone());
+            let requests = api::ForwardedRequests::new(api.router(), self.app.stopping.clone());
             let keys = Arc::new(self.keys());
             let checkpoints = Arc::new(api::CheckpointRequests(self.app.clone()));
             let archive = Arc::new(self.app.archive.clone());
@@ -271,10 +271,10 @@ impl Server {
         match config.metrics.listen {
             Some(address) if address == config.listen => {
                 let metrics = api::metrics_router(&self.app, self.app.budgets.clone());
-                self.prepared.push((listener, Api::new(&self.app, router.merge(metrics))));
+                self.prepared.push((listener, api.merge(metrics)));
             }
             Some(address) => {
-                self.prepared.push((listener, Api::new(&self.app, router)));
+                self.prepared.push((listener, api));
                 let total = limits::connections::METRICS_CONNECTIONS_MAX;
                 let limiter = ConnectionLimiter::new(total, total);
                 let transport =
@@ -284,7 +284,7 @@ impl Server {
                 let metrics = api::metrics_router(&self.app, api::Budgets::default());
                 self.prepared.push((own, Api::without_tokens(metrics)));
             }
-            None => self.prepared.push((listener, Api::new(&self.app, router))),
+            None => self.prepared.push((listener, api)),
         }
         Ok(())
     }

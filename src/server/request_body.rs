@@ -67,9 +67,9 @@ impl HttpBody for RequestBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        self.state.note_body_data();
-        if matches!(frame, None | Some(Err(_))) || self.body.is_end_stream() {
-            self.settle();
+        match matches!(frame, None | Some(Err(_))) || self.body.is_end_stream() {
+            true => self.settle(),
+            false => self.state.note_body_data(),
         }
         // The bytes that make the end ambiguous can arrive after the request has begun.
         if !self.state.is_http2() && self.state.is_ambiguous() {

@@ -456,7 +456,7 @@ pub async fn caller_of(node: &TestNode, parts: Parts) -> Caller {
     let app = App::from(parts);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address: SocketAddr = listener.local_addr().expect("an address");
-    tokio::spawn(axum::serve(listener, api::router(app)).into_future());
+    tokio::spawn(axum::serve(listener, api::of(&app).router()).into_future());
     Caller { url: format!("http://{address}"), ..node.api.clone() }
 }
 

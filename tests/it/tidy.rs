@@ -121,7 +121,7 @@ const MODULES: &[(&str, &[&str])] = &[
 const CLUSTER_LAYERS: &[&str] = &["base", "lease", "store", "peer", "node"];
 
 /// The modules of the core on which the state is built, and those that are built on the state.
-const BELOW_STATE: &[&str] = &["codec", "limits", "rfc3339"];
+const BELOW_STATE: &[&str] = &["codec", "limits", "rfc3339", "short_text"];
 const ABOVE_STATE: &[&str] = &["snapshot", "verify"];
 
 /// The layers of the state, lowest first, by file name. Its other files have no such layer.

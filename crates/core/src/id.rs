@@ -8,7 +8,7 @@ use std::{cmp::Ordering, fmt, str::FromStr};
 use serde::{Deserialize, Serialize};
 use ulid::{ULID_LEN, Ulid};
 
-use crate::codec::stored_tags;
+use crate::{ShortText, codec::stored_tags};
 
 /// A text that is not an id of the expected kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -20,17 +20,14 @@ const SYSTEM_TEXT: &str = "org_system";
 
 const PREFIX_MAX_BYTES: usize = 5;
 
-fn write_id(prefix: &str, id: [u8; 16], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+#[inline]
+fn write_id(prefix: &str, id: [u8; 16]) -> ShortText {
     if prefix == "org" && id == OrgId::SYSTEM.0 {
-        return f.write_str(SYSTEM_TEXT);
+        return ShortText::of([SYSTEM_TEXT.as_bytes()]);
     }
-    // One write, because a string would grow for each part.
-    let mut buffer = [b'_'; PREFIX_MAX_BYTES + 1 + ULID_LEN];
-    let text = &mut buffer[PREFIX_MAX_BYTES - prefix.len()..];
-    let (start, ulid) = text.split_last_chunk_mut().ok_or(fmt::Error)?;
-    start[..prefix.len()].copy_from_slice(prefix.as_bytes());
-    Ulid::from_bytes(id).array_to_str(ulid).make_ascii_lowercase();
-    f.write_str(str::from_utf8(text).map_err(|_| fmt::Error)?)
+    let mut ulid = [0; ULID_LEN];
+    Ulid::from_bytes(id).array_to_str(&mut ulid).make_ascii_lowercase();
+    ShortText::of([prefix.as_bytes(), b"_", &ulid])
 }
 
 fn read_id(prefix: &str, text: &str) -> Option<[u8; 16]> {
@@ -59,6 +56,11 @@ macro_rules! ids {
                     Self(value.to_be_bytes())
                 }
 
+                /// Returns the prefix, an underscore, and the ULID in lower case.
+                pub fn text(self) -> ShortText {
+                    write_id($prefix, self.0)
+                }
+
                 /// Returns the ULID's time, in milliseconds since the Unix epoch.
                 pub fn minted_at_ms(self) -> u64 {
                     Ulid::from_bytes(self.0).timestamp_ms()
@@ -80,7 +82,7 @@ macro_rules! ids {
 
             impl fmt::Display for $name {
                 fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                    write_id($prefix, self.0, f)
+                    f.write_str(&self.text())
                 }
             }
 
@@ -193,7 +195,8 @@ impl Tenant {
     /// Returns the issuer of the tenant's tokens, for a cluster with the issuer `base`. Each tenant
     /// has its own, so that a service that checks tokens offline accepts those of no other tenant.
     pub fn issuer(self, base: &str) -> String {
-        format!("{}/o/{}/{}", base.trim_end_matches('/'), self.org, self.environment.as_str())
+        [base.trim_end_matches('/'), "/o/", &self.org.text(), "/", self.environment.as_str()]
+            .concat()
     }
 
     /// Returns the key of the tenant's audit chain in the journal: 16 bytes for the organisation, 1

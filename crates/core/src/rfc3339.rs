@@ -2,6 +2,8 @@
 
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
+use crate::ShortText;
+
 /// The last millisecond that RFC 3339 can represent, 9999-12-31T23:59:59.999Z.
 pub const LAST_MS: u64 = 253_402_300_799_999;
 
@@ -13,41 +15,39 @@ fn text(ms: u64) -> [u8; 23] {
         .expect("a time from 1970 to the year 9999");
     let (date, time) = (at.date(), at.time());
     let mut text = *b"0000-00-00T00:00:00.000";
-    for (end, number) in [
-        (4, date.year().unsigned_abs()),
-        (7, u8::from(date.month()).into()),
-        (10, date.day().into()),
-        (13, time.hour().into()),
-        (16, time.minute().into()),
-        (19, time.second().into()),
-        (23, (ms % 1000) as u32),
+    let (year, ms) = (date.year().unsigned_abs(), (ms % 1000) as u32);
+    for (start, number) in [
+        (0, year / 100),
+        (2, year % 100),
+        (5, u8::from(date.month()).into()),
+        (8, date.day().into()),
+        (11, time.hour().into()),
+        (14, time.minute().into()),
+        (17, time.second().into()),
+        (20, ms / 10),
     ] {
-        let mut rest = number;
-        for digit in text[..end].iter_mut().rev().take_while(|digit| digit.is_ascii_digit()) {
-            *digit = b'0' + (rest % 10) as u8;
-            rest /= 10;
-        }
+        text[start] += (number / 10) as u8;
+        text[start + 1] += (number % 10) as u8;
     }
+    text[22] += (ms % 10) as u8;
     text
-}
-
-fn ended(text: &[u8]) -> String {
-    let mut ended = String::with_capacity(text.len() + 1);
-    ended.push_str(&String::from_utf8_lossy(text));
-    ended.push('Z');
-    ended
 }
 
 /// Formats milliseconds since the Unix epoch as `2026-07-01T14:00:00.123Z`. Later times become the
 /// last millisecond of the year 9999.
 pub fn millis(ms: u64) -> String {
-    ended(&text(ms))
+    String::from(&*ShortText::of([&text(ms), b"Z"]))
 }
 
 /// Formats seconds since the Unix epoch as `2026-07-01T14:00:00Z`. Later times become the last
 /// second of the year 9999.
 pub fn seconds(s: u64) -> String {
-    ended(&text(s.saturating_mul(1000))[..19])
+    String::from(&*short_seconds(s))
+}
+
+/// Does the same without an allocation.
+pub fn short_seconds(s: u64) -> ShortText {
+    ShortText::of([&text(s.saturating_mul(1000))[..19], b"Z"])
 }
 
 /// Parses an RFC 3339 time with any offset to milliseconds since the Unix epoch. Drops smaller

@@ -12,7 +12,7 @@ use serde::{
     Deserialize, Deserializer,
     de::{DeserializeSeed, Error, MapAccess, SeqAccess, Visitor},
 };
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, map::Entry};
 use serde_path_to_error::{Path, Segment, Track};
 
 /// Largest whole number that every JSON parser reads exactly (RFC 7493, section 2.2). The hash of an
@@ -205,14 +205,14 @@ impl<'de> Visitor<'de> for Reader<'_> {
         self.count::<A::Error>(OBJECT_VALUES - 1)?;
         let mut object = Map::new();
         while let Some(name) = members.next_key::<String>()? {
-            if object.contains_key(&name) {
-                return Err(A::Error::custom("a name occurs twice in one object"));
-            }
             // Where serde_json reads the text again, it takes such an object for another value.
             if name.starts_with("$serde_json::private::") {
                 return Err(A::Error::custom("a name starts with $serde_json::private::"));
             }
-            object.insert(name, members.next_value_seed(inside)?);
+            let Entry::Vacant(member) = object.entry(name) else {
+                return Err(A::Error::custom("a name occurs twice in one object"));
+            };
+            member.insert(members.next_value_seed(inside)?);
         }
         Ok(object.into())
     }

@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use arc_swap::ArcSwap;
 use axum::http::HeaderName;
 
 use crate::{
@@ -39,12 +40,18 @@ pub struct AuthFailures {
     /// The failures in a window after which an address is refused; 0 for no limit.
     most: u64,
     addresses: Arc<Mutex<HashMap<Payer, Failures>>>,
+    /// A time from which no address is over the limit, so that an attempt needs no lock.
+    refusing_until: Arc<ArcSwap<Instant>>,
 }
 
 impl AuthFailures {
     /// Creates an empty table with this limit on failures in a second; 0 means no limit.
     pub fn new(most: u64) -> Self {
-        Self { most, addresses: Arc::default() }
+        Self {
+            most,
+            addresses: Arc::default(),
+            refusing_until: Arc::new(ArcSwap::from_pointee(Instant::now())),
+        }
     }
 
     /// Admits an attempt to authenticate.
@@ -68,6 +75,9 @@ impl AuthFailures {
     }
 
     fn check(&self, payer: Payer) -> Result<(), Problem> {
+        if Instant::now() >= **self.refusing_until.load() {
+            return Ok(());
+        }
         let addresses = self.addresses();
         let known = addresses.get(&payer).filter(|known| known.since.elapsed() < WINDOW);
         if known.is_none_or(|known| known.number < self.most) {
@@ -100,6 +110,9 @@ impl AuthFailures {
             *known = new();
         }
         known.number += 1;
+        if known.number == self.most {
+            self.refusing_until.store(Arc::new(Instant::now() + WINDOW));
+        }
     }
 
     fn addresses(&self) -> MutexGuard<'_, HashMap<Payer, Failures>> {

@@ -128,6 +128,16 @@ pub struct Reserved(pub Arc<Charge>);
 #[derive(Debug, Clone, Copy)]
 pub struct ChangesNothing;
 
+impl ChangesNothing {
+    /// Marks an answer, unless it is too small to be refused: the mark costs allocations.
+    pub fn mark(mut response: Response) -> Response {
+        if held_by(&response).is_some() {
+            response.extensions_mut().insert(Self);
+        }
+        response
+    }
+}
+
 /// Marks an answer whose bytes are in memory anyway, so that they do not count.
 #[derive(Debug, Clone, Copy)]
 pub struct Shared;

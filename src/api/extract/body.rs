@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use authrai_token::json::{self, JsonError, Limits};
 use axum::{
-    body::Body,
+    body::{Body, HttpBody},
     extract::{FromRequest, Request},
     http::{Extensions, HeaderMap, HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
@@ -41,15 +41,24 @@ pub struct Json<T>(pub T);
 
 impl<T: Serialize> IntoResponse for Json<T> {
     fn into_response(self) -> Response {
-        // A token and most other answers fit, so the memory is allocated once.
-        let mut text = Vec::with_capacity(1_280);
+        let mut text = Vec::with_capacity(ANSWER_USUAL_BYTES);
         if let Err(error) = serde_json::to_writer(&mut text, &self.0) {
             tracing::error!(%error, "cannot write an answer as JSON: this is an error in AuthRAI");
             return internal_error().into_response();
         }
-        let kind = (header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        ([kind], Body::from(text)).into_response()
+        json_answer(text)
     }
+}
+
+/// A size that most answers do not exceed, so that their memory is allocated once.
+pub const ANSWER_USUAL_BYTES: usize = 1_280;
+
+/// Returns an answer with this JSON as its body.
+pub fn json_answer(text: Vec<u8>) -> Response {
+    let mut response = Response::new(Body::from(text));
+    let kind = const { HeaderValue::from_static("application/json") };
+    response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    response
 }
 
 impl<S: Send + Sync, T: FromFields> FromRequest<S> for Json<T> {
@@ -153,10 +162,11 @@ fn parse(bytes: &[u8], most: Limits) -> Result<Value, Problem> {
 /// Checks that the body is declared as JSON: `application/json`, or `application/…+json` as of a
 /// merge patch.
 pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
-    let declared = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    if declared == Some("application/json") {
+    let declared = headers.get(header::CONTENT_TYPE);
+    if declared.is_some_and(|value| value == "application/json") {
         return Ok(());
     }
+    let declared = declared.and_then(|value| value.to_str().ok());
     let mut parts = declared.unwrap_or_default().split(';').map(str::trim);
     let essence = parts.next().unwrap_or_default().to_ascii_lowercase();
     let is_json = essence == "application/json"
@@ -174,11 +184,7 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
 
 /// Receives the whole body.
 pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
-    let declared = parts
-        .headers
-        .get(header::CONTENT_LENGTH)
-        .and_then(|value| value.to_str().ok()?.parse::<usize>().ok())
-        .unwrap_or(0);
+    let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     if declared > limits::BODY_DRAIN_MAX_BYTES {
         return Err(too_large());
     }
@@ -198,7 +204,9 @@ async fn collect(
     // Content-Length alone allocates no more than this.
     let mut whole = Vec::with_capacity(declared.min(limits::connections::UNCOUNTED_MAX_BYTES));
     let (mut received, mut counted) = (0, limits::connections::UNCOUNTED_MAX_BYTES);
-    while let Some(frame) = body.frame().await {
+    while !body.is_end_stream()
+        && let Some(frame) = body.frame().await
+    {
         let Ok(data) = frame.map_err(|error| incomplete(&error))?.into_data() else { continue };
         received += data.len();
         while received > paid

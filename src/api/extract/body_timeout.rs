@@ -1,6 +1,8 @@
 //! The time within which the body of a request must arrive.
 
-use std::time::Duration;
+use std::{pin::pin, task::Poll, time::Duration};
+
+use futures_util::poll;
 
 use crate::{
     api::problem::{Code, Problem},
@@ -9,6 +11,11 @@ use crate::{
 
 /// Returns the result of `receiving`, if it takes no longer than a body can.
 pub async fn in_time<T>(receiving: impl Future<Output = T>) -> Result<T, Problem> {
+    let mut receiving = pin!(receiving);
+    // Most bodies arrive with their headers, and all threads share the timers.
+    if let Poll::Ready(received) = poll!(receiving.as_mut()) {
+        return Ok(received);
+    }
     let limit = Duration::from_secs(limits::BODY_TIMEOUT_S);
     tokio::time::timeout(limit, receiving).await.map_err(|_| {
         Code::REQUEST_TOO_SLOW.problem(format!(

@@ -8,7 +8,7 @@
 //! This module must not know HTTP.
 
 use authrai_core::limits;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::{api::problem::FieldError, config::spelling::nearest};
 
@@ -111,7 +111,8 @@ pub type Checked<T> = Result<T, Faults>;
 /// The fields of an object that were not read yet, and the errors so far.
 #[derive(Debug, Default)]
 pub struct Fields {
-    unread: Map<String, Value>,
+    /// In the order of their names. A request has few, so a list is faster than a map.
+    unread: Vec<(String, Value)>,
     faults: Faults,
     /// The names that were read, while [`names_of`] collects them.
     names: Option<Vec<String>>,
@@ -147,7 +148,7 @@ fn read_inner<T: FromFields>(value: Value) -> Checked<T> {
     let Value::Object(unread) = value else {
         return Err(format!("must be a JSON object; got {}", a_kind(&value)).into());
     };
-    let mut fields = Fields { unread, ..Fields::default() };
+    let mut fields = Fields { unread: unread.into_iter().collect(), ..Fields::default() };
     let read = T::read(&mut fields);
     if !fields.unread.is_empty() {
         fields.report_unread(&names_of::<T>());
@@ -193,14 +194,15 @@ impl Fields {
         if let Some(names) = &mut self.names {
             names.push(name.to_owned());
         }
-        self.unread.remove(name)
+        let place = self.unread.iter().position(|(given, _)| given == name)?;
+        Some(self.unread.remove(place).1)
     }
 
     /// Records an error for each unknown field. If it suggests a missing field, this is the only
     /// error for both.
     fn report_unread(&mut self, known: &[String]) {
         let named = limits::FAULTS_NAMED_MAX.saturating_sub(self.faults.0.len());
-        for (place, name) in self.unread.keys().take(named).enumerate() {
+        for (place, (name, _)) in self.unread.iter().take(named).enumerate() {
             let mut message = "is not a field of this request".to_owned();
             let known = known.iter().map(String::as_str).filter(|_| place < SUGGESTIONS_MAX);
             if let Some(nearest) = nearest(name, known) {
@@ -347,7 +349,7 @@ mod tests {
 
     #[test]
     fn the_number_of_errors_in_an_answer_is_bounded() {
-        let unknown: Map<String, Value> =
+        let unknown: serde_json::Map<String, Value> =
             (0..5_000).map(|n| (format!("x{n}"), Value::Null)).collect();
         let nested: Vec<_> = (0..2).map(|_| Value::Object(unknown.clone())).collect();
         for body in [Value::Object(unknown.clone()), json!({ "name": "a", "inner": nested })] {

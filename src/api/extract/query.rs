@@ -4,12 +4,9 @@
 //! Malformed percent-encoding and malformed numbers are a 400. Unknown words, unknown or repeated
 //! parameters and numbers out of range are a 422. This module must not know any route.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
 
-use axum::{
-    extract::FromRequestParts,
-    http::{Uri, request::Parts},
-};
+use axum::{extract::FromRequestParts, http::request::Parts};
 use percent_encoding::percent_decode_str;
 
 use super::{fields::shortened, rules};
@@ -43,27 +40,27 @@ impl<S: Send + Sync, T: FromQuery> FromRequestParts<S> for Query<T> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        read(&parts.uri).map(Self)
+        read(parts.uri.query().unwrap_or_default()).map(Self)
     }
 }
 
 /// The parameters that were not read yet, and the errors so far.
 #[derive(Debug, Default)]
-pub struct Parameters {
-    unread: BTreeMap<String, Vec<String>>,
+pub struct Parameters<'a> {
+    unread: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     unreadable: Vec<FieldError>,
     invalid: Vec<FieldError>,
 }
 
-/// Reads the query string of `uri`.
+/// Reads a query string.
 ///
 /// # Errors
 ///
 /// A 400 or a 422 that names each invalid parameter.
-pub fn read<T: FromQuery>(uri: &Uri) -> Result<T, Problem> {
+pub fn read<T: FromQuery>(query: &str) -> Result<T, Problem> {
     let mut parameters = Parameters::default();
-    let pairs = uri.query().unwrap_or_default().split('&');
-    if pairs.clone().nth(PARAMETERS_MAX).is_some() {
+    let pairs = query.split('&');
+    if query.len() >= PARAMETERS_MAX && pairs.clone().nth(PARAMETERS_MAX).is_some() {
         let detail = format!("The query string has more than {PARAMETERS_MAX} parameters.");
         return Err(Code::INVALID_QUERY.problem(detail));
     }
@@ -73,10 +70,10 @@ pub fn read<T: FromQuery>(uri: &Uri) -> Result<T, Problem> {
             let detail = "The query string is not percent-encoded UTF-8.";
             return Err(Code::INVALID_QUERY.problem(detail));
         };
-        parameters.unread.entry(name).or_default().push(value);
+        parameters.unread.push((name, value));
     }
     let read = T::read(&mut parameters);
-    for name in std::mem::take(&mut parameters.unread).into_keys() {
+    for name in parameters.names_after("") {
         parameters.refuse(&name, "is not a parameter of this route");
     }
     if !parameters.unreadable.is_empty() {
@@ -91,35 +88,38 @@ pub fn read<T: FromQuery>(uri: &Uri) -> Result<T, Problem> {
 
 /// Decodes a name or a value, in which `+` is a space. `None` if an escape is incomplete, which the
 /// crate would let pass, or if the result is not UTF-8.
-fn decode(text: &str) -> Option<String> {
+fn decode(text: &str) -> Option<Cow<'_, str>> {
+    if !text.bytes().any(|byte| matches!(byte, b'%' | b'+')) {
+        return Some(text.into());
+    }
     let is_escape = |rest: &str| {
         rest.as_bytes().get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
     };
     let text = text.replace('+', " ");
     let decoded = percent_decode_str(&text).decode_utf8().ok()?;
-    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned())
+    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned().into())
 }
 
-impl Parameters {
+impl<'a> Parameters<'a> {
     /// Takes the text of a parameter that can be given once.
-    fn take(&mut self, name: &str) -> Option<String> {
-        let mut texts = self.unread.remove(name)?;
-        if texts.len() > 1 {
+    fn take(&mut self, name: &str) -> Option<Cow<'a, str>> {
+        let (earlier, text) = self.repeated(name).enumerate().last()?;
+        if earlier > 0 {
             self.refuse(name, "is given more than once");
         }
-        texts.pop()
+        Some(text)
     }
 
     /// Records an error if the parameter is absent.
     pub fn require(&mut self, name: &str) {
-        if !self.unread.contains_key(name) {
+        if self.unread.iter().all(|(given, _)| given != name) {
             self.refuse(name, "is required");
         }
     }
 
     /// Takes all texts of a parameter that can be repeated.
-    pub fn repeated(&mut self, name: &str) -> Vec<String> {
-        self.unread.remove(name).unwrap_or_default()
+    pub fn repeated(&mut self, name: &str) -> impl Iterator<Item = Cow<'a, str>> {
+        self.unread.extract_if(.., move |(given, _)| given == name).map(|(_, text)| text)
     }
 
     /// Reads a whole number in this range.
@@ -165,8 +165,8 @@ impl Parameters {
 
     /// Returns the rest of each unread name that begins with `prefix`.
     pub fn names_after(&self, prefix: &str) -> Vec<String> {
-        let names = self.unread.keys().filter_map(|name| name.strip_prefix(prefix));
-        names.map(str::to_owned).collect()
+        let names = self.unread.iter().filter_map(|(name, _)| name.strip_prefix(prefix));
+        names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
     }
 
     /// Reads text with `read`, whose error names the allowed values.
@@ -200,7 +200,7 @@ mod tests {
     }
 
     fn outcome(query: &str) -> Result<Sample, (u16, Vec<String>)> {
-        read(&format!("/x?{query}").parse().unwrap()).map_err(|problem: Problem| {
+        read(query).map_err(|problem: Problem| {
             let names = problem.errors.iter().map(|error| error.field.clone()).collect();
             (problem.code.status, names)
         })

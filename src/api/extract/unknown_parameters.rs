@@ -83,11 +83,9 @@ impl Parameterless {
     ///
     /// A 422 that names each parameter, if the route has none.
     pub fn check(&self, request: &Request) -> Result<(), Problem> {
-        if request.uri().query().is_none_or(str::is_empty) {
-            return Ok(());
-        }
+        let Some(given) = request.uri().query().filter(|it| !it.is_empty()) else { return Ok(()) };
         match self.route(request).is_some_and(|route| !route.has_query) {
-            true => query::read::<()>(request.uri()),
+            true => query::read::<()>(given),
             false => Ok(()),
         }
     }

@@ -44,7 +44,7 @@ pub async fn find<T>(
         return Ok(Some(found));
     }
     serve(app)?;
-    catch_up(app, client).await?;
+    Box::pin(catch_up(app, client)).await?;
     search()
 }
 

@@ -5,4 +5,5 @@ pub mod catch_up;
 pub mod last_known;
 pub mod rounds;
 pub mod serving;
+pub mod verdicts;
 pub mod views;

@@ -53,8 +53,8 @@ impl PublishedViews {
     /// acknowledged. Never use it to verify a token or, outside `last_known`, to authenticate a caller. It is safe after the
     /// caller was authenticated: views only advance, so this view is no older than the one that the
     /// authentication used.
-    pub fn without_lease(&self) -> Arc<View> {
-        self.0.load_full()
+    pub fn without_lease(&self) -> Guard<Arc<View>> {
+        self.0.load()
     }
 }
 

@@ -268,7 +268,7 @@ async fn forward(
         }
         false => Either::Right(forwarding.enter(client)?),
     };
-    id.write_to(&mut parts.headers);
+    id.clone().write_to(&mut parts.headers);
     if let Client::Anonymous(network) = payer.client
         && let Ok(network) = HeaderValue::try_from(network.to_string())
     {

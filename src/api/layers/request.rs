@@ -1,23 +1,25 @@
 //! The layer around all routes: it gives a request its id, limits its time, catches a panic, writes
 //! the body of every error, sets the headers that every answer has, and counts the request.
 //!
-//! This module must not know any route.
+//! The router has it as [`layer`], and the direct way calls [`around`]. This module must not know any route.
 
 use std::{
     panic::AssertUnwindSafe,
+    pin::{Pin, pin},
     sync::Arc,
+    task::Poll,
     time::{Duration, Instant},
 };
 
 use axum::{
     body::HttpBody,
     extract::{MatchedPath, Request, State},
-    http::{HeaderValue, header},
+    http::{HeaderValue, Method, StatusCode, header},
     middleware::Next,
-    response::Response,
+    response::{IntoResponse, Response},
 };
-use futures_util::FutureExt;
-use tracing::{Instrument, Span};
+use futures_util::{FutureExt, poll};
+use tracing::{Instrument, Level, Span};
 
 use super::{malformed, request_id::RequestId, trace};
 use crate::{
@@ -39,85 +41,117 @@ use crate::{
     limits,
 };
 
+/// The layer of the router. It adds to [`around`] what only some requests need.
 pub async fn layer(
     State((app, parameterless, body_limits)): State<(App, Parameterless, BodyLimits)>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let started = Instant::now();
-    let method = request.method().clone();
-    let format = ErrorFormat::of(&request);
     let session = session::authorize(&app, &mut request);
     let id = RequestId::from_headers(request.headers());
     request.extensions_mut().insert(id.clone());
     let route = request.extensions().get::<MatchedPath>().cloned();
     let route = route.as_ref().map_or("unmatched", MatchedPath::as_str);
-    let trace = trace::of_request(&method, route, request.headers(), id.as_str());
+    if let Some(limits) = body_limits.get(request.method(), route) {
+        request.extensions_mut().insert(limits);
+    }
+    let trace = trace::of_request(request.method(), route, request.headers(), id.as_str());
+    let spans = (trace.clone(), span(&id));
+    let handle = |request| {
+        let work = async {
+            session?;
+            parameterless.check(&request)?;
+            let request = purpose::mark(parameterless.check_body(request).await?).await?;
+            Ok::<_, Problem>(next.run(request).await)
+        };
+        work.map(IntoResponse::into_response).instrument(spans.0).instrument(spans.1)
+    };
+    let response = around(&app, route, id, request, handle).await;
+    trace::answered(&trace, response.status());
+    response
+}
+
+/// Does what every request needs, before and after `handle`. `route` is the pattern of its path.
+pub async fn around<F: Future<Output = Response>>(
+    app: &App,
+    route: &str,
+    id: RequestId,
+    mut request: Request,
+    handle: impl FnOnce(Request) -> F,
+) -> Response {
+    let started = Instant::now();
+    let method = request.method().clone();
+    let format = ErrorFormat::of(&request);
     let path = request.uri().path();
     // The metadata of OAuth is public, and says itself how long caches keep it.
     let is_secret =
         path.starts_with("/v1/") || path.starts_with("/scim/") || path.contains("/oauth/");
-    let can_have_caller = request.headers().contains_key(header::AUTHORIZATION)
-        || request.headers().contains_key(header::COOKIE)
-        || matches!(format, ErrorFormat::OAuth { .. });
-    let notes = can_have_caller.then(Arc::<Notes>::default);
-    if let Some(notes) = &notes {
-        request.extensions_mut().insert(notes.clone());
-    }
-
+    let notes = attach_notes(&mut request, format);
     let anonymous = Client::anonymous(request.extensions());
     // Held until the handler returns.
-    let body_charge = charge_body(&app, &mut request);
-    if let Some(limits) = body_limits.get(&method, route) {
-        request.extensions_mut().insert(limits);
-    }
-    let work = async {
-        session?;
-        malformed::check(&request)?;
-        parameterless.check(&request)?;
-        let request = parameterless.check_body(request).await?;
-        within_time(&app, request, next).await
+    let body_charge = charge_body(app, &mut request);
+    let response = match malformed::check(&request) {
+        Ok(()) => {
+            let work = pin!(AssertUnwindSafe(handle(request)).catch_unwind());
+            within_time(app, method.is_safe(), work)
+                .await
+                .and_then(|done| done.map_err(|_| panicked(&id)))
+        }
+        Err(problem) => Err(problem),
     };
-    let span = span(&id);
-    let work = AssertUnwindSafe(work).catch_unwind().instrument(trace.clone());
-    let response = work.instrument(span.clone()).await.unwrap_or_else(|_| {
-        span.in_scope(|| tracing::error!("a handler panicked"));
-        Err(internal_error())
-    });
     let response = format.finish(response, id.as_str());
     let client = notes.as_ref().and_then(|notes| notes.client.get().copied());
-    let client = client.unwrap_or(anonymous);
-    let response = budget::charged(&app.budgets, client, &method, response);
+    let response = budget::charged(&app.budgets, client.unwrap_or(anonymous), &method, response);
     let mut response = response.unwrap_or_else(|problem| format.finish(problem, id.as_str()));
     drop(body_charge);
 
-    id.write_to(response.headers_mut());
+    record(&method, route, &id, response.status(), started.elapsed());
+    let headers = response.headers_mut();
+    id.write_to(headers);
     if is_secret {
         // Answers contain verdicts and secrets, which no cache must keep, unless a route says otherwise.
-        let no_store = HeaderValue::from_static("no-store");
-        response.headers_mut().entry(header::CACHE_CONTROL).or_insert(no_store);
+        headers
+            .entry(header::CACHE_CONTROL)
+            .or_insert(const { HeaderValue::from_static("no-store") });
     }
     if let Some(rate) = notes.as_ref().and_then(|notes| notes.rate.get()) {
-        rate.write_to(response.headers_mut());
+        rate.write_to(headers);
     }
     if anonymous.is_node() && notes.is_some_and(|notes| notes.failure.get().is_some()) {
-        response.headers_mut().insert(FAILED.clone(), HeaderValue::from_static("1"));
+        headers.insert(FAILED.clone(), HeaderValue::from_static("1"));
     }
-    let (status, took) = (response.status(), started.elapsed());
-    metrics::request(&method, route, status, took);
-    trace::answered(&trace, status);
-    // A node logs once why it is not ready, and a load balancer asks all the time.
-    let is_news = status.is_server_error() && !route.starts_with("/readyz");
-    span.in_scope(|| match is_news {
-        true => tracing::warn!(%method, route, %status, ?took, "request"),
-        false => tracing::debug!(%method, route, %status, ?took, "request"),
-    });
     response
+}
+
+/// Gives a request its notes, if it can have a caller.
+fn attach_notes(request: &mut Request, format: ErrorFormat) -> Option<Arc<Notes>> {
+    let can_have_caller = request.headers().contains_key(header::AUTHORIZATION)
+        || request.headers().contains_key(header::COOKIE)
+        || matches!(format, ErrorFormat::OAuth { .. });
+    let notes = can_have_caller.then(Arc::<Notes>::default)?;
+    request.extensions_mut().insert(notes.clone());
+    Some(notes)
+}
+
+fn panicked(id: &RequestId) -> Problem {
+    span(id).in_scope(|| tracing::error!("a handler panicked"));
+    internal_error()
+}
+
+/// Counts and logs an answered request.
+fn record(method: &Method, route: &str, id: &RequestId, status: StatusCode, took: Duration) {
+    metrics::request(method, route, status, took);
+    // A node logs once why it is not ready, and a load balancer asks all the time.
+    if status.is_server_error() && !route.starts_with("/readyz") {
+        span(id).in_scope(|| tracing::warn!(%method, route, %status, ?took, "request"));
+    } else if tracing::event_enabled!(Level::DEBUG) {
+        span(id).in_scope(|| tracing::debug!(%method, route, %status, ?took, "request"));
+    }
 }
 
 /// Returns the span whose fields every log line about a request has. Its level is `ERROR`, so that
 /// it exists whatever the node logs.
-fn span(id: &RequestId) -> Span {
+pub fn span(id: &RequestId) -> Span {
     tracing::error_span!("request", request_id = id.as_str())
 }
 
@@ -135,18 +169,23 @@ pub fn charge_body(app: &App, request: &mut Request) -> Option<BodyCharge> {
     Some(charge)
 }
 
-async fn within_time(app: &App, request: Request, next: Next) -> Result<Response, Problem> {
-    let is_safe = request.method().is_safe();
-    let limit = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
-    let answer = async { Ok(next.run(purpose::mark(request).await?).await) };
-    let answered = tokio::time::timeout(limit, answer);
-    unless_aborted(app, is_safe, answered).await?.map_err(|_| {
+async fn within_time<F: Future>(
+    app: &App,
+    is_safe: bool,
+    mut work: Pin<&mut F>,
+) -> Result<F::Output, Problem> {
+    // A question about a token seldom waits, and all threads share the timers.
+    if let Poll::Ready(done) = poll!(work.as_mut()) {
+        return Ok(done);
+    }
+    let answered = tokio::time::timeout(Duration::from_secs(limits::REQUEST_TIMEOUT_S), work);
+    Box::pin(unless_aborted(app, is_safe, answered)).await?.map_err(|_| {
         Code::TIMED_OUT.problem(format!(
             "The request did not finish within {} seconds, and this node no longer waits for it. A \
              write can still take effect: read the resource before you try again.",
             limits::REQUEST_TIMEOUT_S
         ))
-    })?
+    })
 }
 
 /// Returns the result of `work`, unless a stopping node no longer waits for it.

@@ -1,9 +1,6 @@
 //! The id of a request, which the answer, the log and the audit log contain.
 
-use std::sync::{
-    Arc, LazyLock,
-    atomic::{AtomicU64, Ordering},
-};
+use std::cell::Cell;
 
 use authrai_core::limits;
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue};
@@ -13,49 +10,48 @@ use crate::sys::mint;
 static X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 #[derive(Debug, Clone)]
-pub struct RequestId(Arc<str>);
+pub struct RequestId(HeaderValue);
 
 impl RequestId {
     /// Returns the id of the request with these extensions.
     pub fn of(extensions: &Extensions) -> String {
-        extensions.get::<Self>().map(|id| id.0.to_string()).unwrap_or_default()
+        extensions.get::<Self>().map(|id| id.as_str().to_owned()).unwrap_or_default()
     }
 
     /// Returns the client's `X-Request-Id` if that is short visible ASCII, and otherwise a new id.
     pub fn from_headers(headers: &HeaderMap) -> Self {
-        let is_valid = |text: &&str| {
-            (1..=limits::REQUEST_ID_MAX_BYTES).contains(&text.len())
-                && text.bytes().all(|byte| byte.is_ascii_graphic())
+        let is_valid = |given: &&HeaderValue| {
+            (1..=limits::REQUEST_ID_MAX_BYTES).contains(&given.len())
+                && given.as_bytes().iter().all(u8::is_ascii_graphic)
         };
-        let given = headers.get(&X_REQUEST_ID).and_then(|value| value.to_str().ok());
-        Self(given.filter(is_valid).map_or_else(generate, Arc::from))
+        // A clone would keep the whole buffer of the connection.
+        let copy =
+            |bytes: &[u8]| HeaderValue::from_bytes(bytes).expect("visible ASCII is a valid value");
+        match headers.get(&X_REQUEST_ID).filter(is_valid) {
+            Some(given) => Self(copy(given.as_bytes())),
+            None => Self(copy(&generate())),
+        }
     }
 
     /// Returns the id as text.
     pub fn as_str(&self) -> &str {
-        &self.0
+        str::from_utf8(self.0.as_bytes()).unwrap_or_default()
     }
 
     /// Sets the `X-Request-Id` header.
-    pub fn write_to(&self, headers: &mut HeaderMap) {
-        if let Ok(value) = HeaderValue::from_str(&self.0) {
-            headers.insert(X_REQUEST_ID.clone(), value);
-        }
+    pub fn write_to(self, headers: &mut HeaderMap) {
+        headers.insert(X_REQUEST_ID.clone(), self.0);
     }
 }
 
-/// Returns a random number of this process and a counter. Takes no lock, since every verification
-/// needs an id.
-fn generate() -> Arc<str> {
-    static PROCESS: LazyLock<u64> = LazyLock::new(|| mint::ulid() as u64);
-    static NEXT: AtomicU64 = AtomicU64::new(0);
-    let number = NEXT.fetch_add(1, Ordering::Relaxed);
+/// Returns the next of 2^96 numbers. Each thread begins at a random one, so that threads share no counter.
+fn generate() -> [u8; 28] {
+    thread_local!(static NEXT: Cell<u128> = Cell::new(u128::from_be_bytes(mint::salt())));
+    let number = NEXT.replace(NEXT.get().wrapping_add(1));
     let mut id = *b"req-000000000000000000000000";
-    let (process, request) = id[4..].split_at_mut(16);
-    // The parts have the length of their numbers in hexadecimal.
-    let _ = hex::encode_to_slice(PROCESS.to_be_bytes(), process);
-    let _ = hex::encode_to_slice((number as u32).to_be_bytes(), request);
-    id.iter().copied().map(char::from).collect::<String>().into()
+    // The digits have the length of these bytes in hexadecimal.
+    let _ = hex::encode_to_slice(&number.to_be_bytes()[4..], &mut id[4..]);
+    id
 }
 
 #[cfg(test)]
@@ -76,12 +72,12 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             headers.insert(X_REQUEST_ID.clone(), given.parse().unwrap());
-            let id = RequestId::from_headers(&headers).0;
-            assert_eq!(&*id == given, taken, "{given:?} became {id:?}");
+            let id = RequestId::from_headers(&headers).as_str().to_owned();
+            assert_eq!(id == given, taken, "{given:?} became {id:?}");
             assert!(!id.is_empty());
         }
         let latin = HeaderValue::from_bytes(b"\xe9").unwrap();
         let id = RequestId::from_headers(&HeaderMap::from_iter([(X_REQUEST_ID.clone(), latin)]));
-        assert!(id.0.starts_with("req-"));
+        assert!(id.as_str().starts_with("req-"));
     }
 }

@@ -13,7 +13,12 @@ use tracing_opentelemetry::OpenTelemetrySpanExt;
 /// Returns whether the node records traces and the request is a part of one. A verification that is
 /// not a part of a trace is too short to be worth a span.
 pub fn continues_trace(headers: &HeaderMap) -> bool {
-    tracing::span_enabled!(Level::DEBUG) && headers.contains_key("traceparent")
+    is_recording() && headers.contains_key("traceparent")
+}
+
+/// Returns whether the node records traces.
+pub fn is_recording() -> bool {
+    tracing::span_enabled!(Level::DEBUG)
 }
 
 /// Opens the span of a request.

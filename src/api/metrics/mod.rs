@@ -5,32 +5,24 @@
 //! must not know any route.
 
 mod archive;
-pub mod series;
+mod per_thread;
+mod requests;
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, HashMap},
-    sync::LazyLock,
-    time::Duration,
-};
+use std::{sync::LazyLock, time::Duration};
 
 use authrai_cluster::{
     Handle, LEASE_REFUSALS_METRIC, NotReady, REVOKE_WAIT_SECONDS_METRIC, Role,
     SNAPSHOTS_REFUSED_METRIC,
 };
-use authrai_core::verify::Reason;
 use axum::{
     Router,
     extract::{Request, State},
-    http::{Method, StatusCode, header},
+    http::header,
     middleware::{self, Next},
     response::{IntoResponse, Response},
     routing::get,
 };
-use metrics::{
-    Counter, Histogram, counter, describe_counter, describe_gauge, describe_histogram, gauge,
-    histogram,
-};
+use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 
 use super::{
@@ -38,6 +30,7 @@ use super::{
     app::App,
     extract::Client,
     layers::{malformed, request_id::RequestId},
+    openapi::route::Route,
     problem::with_problem_body,
 };
 use crate::{
@@ -47,11 +40,9 @@ use crate::{
     sys::host::HostStatus,
 };
 
-const REQUESTS: &str = "authrai_http_requests_total";
-const REQUEST_SECONDS: &str = "authrai_http_request_seconds";
+pub use requests::{request, verdict};
+
 const CONNECTIONS_SHED: &str = "authrai_connections_shed_total";
-const VERDICTS: &str = "authrai_verdicts_total";
-const SHORT_WAY: &str = "authrai_quick_verifications_total";
 const UNAVAILABLE: &str = "authrai_verification_unavailable_total";
 const MAY_SERVE: &str = "authrai_may_serve";
 const LEASE_LEFT: &str = "authrai_lease_left_seconds";
@@ -97,12 +88,6 @@ impl ShedReason {
     }
 }
 
-/// Buckets of request latencies, in seconds.
-const LATENCY_BUCKETS_S: &[f64] = &[
-    0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0,
-    5.0,
-];
-
 /// Buckets of the time that revokes wait, in seconds: for a message, a failed round, or a lease.
 const REVOKE_WAIT_BUCKETS_S: &[f64] =
     &[0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0, 2.1, 5.0, 30.0];
@@ -117,7 +102,6 @@ static RECORDER: LazyLock<Option<PrometheusHandle>> = LazyLock::new(install_reco
 
 fn install_recorder() -> Option<PrometheusHandle> {
     let histograms = [
-        (REQUEST_SECONDS, LATENCY_BUCKETS_S),
         (ATTEMPT_SECONDS_METRIC, DELIVERY_BUCKETS_S),
         (REVOKE_WAIT_SECONDS_METRIC, REVOKE_WAIT_BUCKETS_S),
     ];
@@ -129,11 +113,7 @@ fn install_recorder() -> Option<PrometheusHandle> {
         .and_then(PrometheusBuilder::install_recorder)
         .inspect_err(|error| tracing::warn!(%error, "no metrics: another recorder is installed"))
         .ok()?;
-    describe_counter!(REQUESTS, "Requests answered, by route and status.");
-    describe_histogram!(REQUEST_SECONDS, "Time from request to answer, seconds.");
     describe_counter!(CONNECTIONS_SHED, "Connections refused or closed by the node, by reason.");
-    describe_counter!(VERDICTS, "Tokens verified, by verdict: valid, or the reason.");
-    describe_counter!(SHORT_WAY, "Verifications that were answered before the router.");
     describe_counter!(
         ATTEMPTS_METRIC,
         "Attempts to deliver webhooks, by outcome: delivered, or the failure."
@@ -257,66 +237,19 @@ async fn render(State(app): State<App>) -> impl IntoResponse {
     measure(&app.handle);
     archive::measure(&app);
     measure_host(&app.host.status());
-    let text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();
+    let mut text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();
+    // Writing to a string cannot fail.
+    let _ = requests::render(&mut text);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
 }
 
-/// The metrics that a thread has found for a route, by method and status.
-type KnownAnswers = HashMap<String, BTreeMap<(&'static str, StatusCode), Answers>>;
-
-/// Counts an answered request. Each thread looks the metrics of an answer up once.
-pub fn request(method: &Method, route: &str, status: StatusCode, took: Duration) {
-    thread_local!(static KNOWN: RefCell<KnownAnswers> = RefCell::default());
-    KNOWN.with_borrow_mut(|routes| {
-        let of_route = match routes.get_mut(route) {
-            Some(of_route) => of_route,
-            None => routes.entry(route.to_owned()).or_default(),
-        };
-        let answers = of_route.entry((known(method), status));
-        answers.or_insert_with(|| Answers::of(method, route, status)).count(took);
-    });
-}
-
-/// The metrics of the answers of one route with one status. A caller that answers very often keeps
-/// them, because finding them costs more than counting.
-pub struct Answers {
-    count: Counter,
-    seconds: Histogram,
-}
-
-impl Answers {
-    /// Finds the metrics, or registers them.
-    pub fn of(method: &Method, route: &str, status: StatusCode) -> Self {
-        let method = known(method);
-        let status = status.as_u16().to_string();
-        let route = route.to_owned();
-        let seconds = histogram!(REQUEST_SECONDS, "method" => method, "route" => route.clone());
-        let count = counter!(REQUESTS, "method" => method, "route" => route, "status" => status);
-        Self { count, seconds }
-    }
-
-    /// Counts an answered request.
-    pub fn count(&self, took: Duration) {
-        self.count.increment(1);
-        self.seconds.record(took);
-    }
-}
-
-/// Registers the series that do not depend on a route.
-pub fn register() {
+/// Registers every series whose labels are known, see [`requests::register`].
+pub(super) fn register(routes: &[Route]) {
+    requests::register(routes);
     for reason in ShedReason::ALL {
         counter!(CONNECTIONS_SHED, "reason" => reason.as_str()).increment(0);
     }
     counter!(UNAVAILABLE).increment(0);
-    LazyLock::force(&VERDICT_COUNTERS);
-    LazyLock::force(&SHORT_WAY_COUNTER);
-}
-
-static SHORT_WAY_COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(SHORT_WAY));
-
-/// Counts a verification that took the short way.
-pub fn short_way() {
-    SHORT_WAY_COUNTER.increment(1);
 }
 
 /// Counts a connection that the node refused or closed.
@@ -329,41 +262,13 @@ pub fn unavailable() {
     counter!(UNAVAILABLE).increment(1);
 }
 
-/// Returns the label for a method. A client can send any word as a method.
-fn known(method: &Method) -> &'static str {
-    match *method {
-        Method::GET => "GET",
-        Method::POST => "POST",
-        Method::PUT => "PUT",
-        Method::PATCH => "PATCH",
-        Method::DELETE => "DELETE",
-        Method::HEAD => "HEAD",
-        Method::OPTIONS => "OPTIONS",
-        _ => "other",
-    }
-}
-
-/// One counter for each verdict: valid first, then each reason in order. They are registered once,
-/// so that to count a verdict is one atomic addition.
-static VERDICT_COUNTERS: LazyLock<Vec<Counter>> = LazyLock::new(|| {
-    let reasons = Reason::ALL.iter().map(|reason| reason.as_str());
-    std::iter::once("valid")
-        .chain(reasons)
-        .map(|verdict| counter!(VERDICTS, "verdict" => verdict))
-        .collect()
-});
-
-/// Counts a verdict; `None` is valid.
-pub fn verdict(reason: Option<Reason>) {
-    let place = reason.map_or(0, |reason| reason as usize + 1);
-    if let Some(counter) = VERDICT_COUNTERS.get(place) {
-        counter.increment(1);
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
+    use authrai_core::verify::Reason;
+    use axum::{
+        body::Body,
+        http::{Method, StatusCode},
+    };
     use tower::ServiceExt;
 
     use super::*;
@@ -375,12 +280,11 @@ mod tests {
         let named: std::collections::BTreeSet<_> =
             page.split('`').filter(|word| word.starts_with("authrai_")).collect();
         let counted = [
-            REQUESTS,
-            REQUEST_SECONDS,
+            requests::REQUESTS,
+            requests::REQUEST_SECONDS,
             CONNECTIONS_SHED,
-            VERDICTS,
+            requests::VERDICTS,
             UNAVAILABLE,
-            SHORT_WAY,
             REVOKE_WAIT_SECONDS_METRIC,
             LEASE_REFUSALS_METRIC,
             SNAPSHOTS_REFUSED_METRIC,
@@ -419,9 +323,9 @@ mod tests {
         assert_eq!(statuses, [200, 200, 429]);
     }
 
-    #[tokio::test]
-    async fn counted_values_are_rendered() {
-        install();
+    #[test]
+    fn counted_values_are_rendered() {
+        register(&[]);
         request(&Method::GET, "/v1/agents/{id}", StatusCode::OK, Duration::from_millis(1));
         request(
             &Method::from_bytes(b"BREW").unwrap(),
@@ -431,7 +335,8 @@ mod tests {
         );
         verdict(None);
         verdict(Some(Reason::InsufficientScope));
-        let text = RECORDER.as_ref().unwrap().render();
+        let mut text = String::new();
+        requests::render(&mut text).unwrap();
         for line in [
             r#"authrai_http_requests_total{method="GET",route="/v1/agents/{id}",status="200"} "#,
             r#"authrai_http_requests_total{method="other",route="unmatched",status="404"} "#,

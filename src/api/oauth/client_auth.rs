@@ -19,7 +19,6 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::SigningKey;
 use sha2::{Digest, Sha256};
-use zeroize::Zeroizing;
 
 use super::{
     error::{as_grant, invalid_client, invalid_request},
@@ -39,7 +38,7 @@ use crate::{
         layers::request_id::RequestId,
         problem::{Code, Problem, error::organization_suspended},
     },
-    oauth::{Assertion, CLIENT_ASSERTION, Jws},
+    oauth::{Assertion, CLIENT_ASSERTION, Form, Jws},
     secrets::{self, KeyKind},
 };
 
@@ -68,23 +67,24 @@ impl AgentClient {
 }
 
 /// The user name and the password of HTTP Basic authentication (RFC 6749, section 2.3.1).
-pub fn basic(headers: &HeaderMap) -> Option<(String, Zeroizing<String>)> {
-    let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
-    let (scheme, encoded) = value.split_once(' ')?;
-    let decoded = STANDARD.decode(encoded.trim()).ok()?;
-    let text = Zeroizing::new(String::from_utf8(decoded).ok()?);
-    let (name, secret) = text.split_once(':').filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
-    let decode = |part: &str| {
-        let pairs = Zeroizing::new(format!("x={part}"));
-        url::form_urlencoded::parse(pairs.as_bytes()).next().map(|(_, value)| value.into_owned())
-    };
-    Some((decode(name)?, Zeroizing::new(decode(secret)?)))
+pub fn basic(headers: &HeaderMap) -> Option<(String, String)> {
+    let text = String::from_utf8(STANDARD.decode(encoded_basic(headers)?).ok()?).ok()?;
+    let (name, secret) = text.split_once(':')?;
+    Some((Form::decode(name), Form::decode(secret)))
+}
+
+fn encoded_basic(headers: &HeaderMap) -> Option<&[u8]> {
+    let (scheme, encoded) =
+        headers.get(header::AUTHORIZATION)?.as_bytes().split_first_chunk::<6>()?;
+    scheme.eq_ignore_ascii_case(b"basic ").then(|| encoded.trim_ascii())
 }
 
 /// Returns a header for a request with an API key as HTTP Basic credentials.
 pub fn bearer_of_basic(headers: &HeaderMap) -> Option<HeaderValue> {
+    // This is "key" in Base64, so the credentials of an agent are decoded only once.
+    encoded_basic(headers).filter(|encoded| encoded.starts_with(b"a2V5"))?;
     let (name, key) = basic(headers)?;
-    let mut value = HeaderValue::from_str(&format!("Bearer {}", key.as_str())).ok()?;
+    let mut value = HeaderValue::from_str(&format!("Bearer {key}")).ok()?;
     value.set_sensitive(true);
     name.starts_with("key_").then_some(value)
 }
@@ -174,7 +174,8 @@ impl Request<'_> {
         signed: Option<SignedRequest>,
     ) -> Result<(), Problem> {
         if let Some(signed) = signed {
-            self.app.requests.propose(self.context(agent, None), UseAssertion(signed)).await?;
+            Box::pin(self.app.requests.propose(self.context(agent, None), UseAssertion(signed)))
+                .await?;
         }
         Ok(())
     }
@@ -215,7 +216,7 @@ impl Request<'_> {
         match (&by_header, secret, assertion) {
             (Some((id, secret)), ..) => self.by_secret(id, secret).await,
             (_, Some(secret), _) => self.by_secret(named.unwrap_or_default(), secret).await,
-            (.., Some(text)) => self.by_assertion(text, named).await,
+            (.., Some(text)) => Box::pin(self.by_assertion(text, named)).await,
             _ => Err(invalid_client(
                 "The client must authenticate: with client_assertion, or with the agent's id and its \
                  secret key as client_id and client_secret or as HTTP Basic credentials.",
@@ -229,7 +230,7 @@ impl Request<'_> {
         let is_right = match agent.secret_hash {
             // A hash does not help to find its secret, so the comparison need not take constant time.
             Some(hash) => hash == *Sha256::digest(secret),
-            None => checks.run(self.payer(), || is_private_half(secret, &agent)).await?,
+            None => Box::pin(checks.run(self.payer(), || is_private_half(secret, &agent))).await?,
         };
         if !is_right {
             return Err(unknown_agent());

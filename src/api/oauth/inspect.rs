@@ -6,14 +6,14 @@
 
 use authrai_core::{
     id::AgentId,
-    token::{ANY_TARGET, Lineage, TokenFingerprint},
-    verify::{Reason, Valid, Verdict},
+    token::{ANY_TARGET, Lineage},
+    verify::{Valid, Verdict, VerifyRequest},
 };
+use authrai_token::target::normalised;
 use axum::{
-    Json,
     extract::{Request, State},
+    response::Response,
 };
-use serde_json::{Value, json};
 
 use super::{
     asker::{authenticate, token_in},
@@ -23,28 +23,34 @@ use super::{
 };
 use crate::api::{
     app::App,
-    extract::{Answer, Client, body::receive, perm},
-    problem::{Code, Problem},
-    routes::verify::verdict_on,
-    wire::token::verdict::VerifyToken,
+    extract::{
+        Answer, Client,
+        body::{ANSWER_USUAL_BYTES, json_answer, receive},
+        perm,
+    },
+    freshness::verdicts::{Finding, Question, Verifier},
+    problem::Code,
+    wire::json_object::JsonObject,
 };
 
 /// Returns whether the agent can see the token: its own, one that derives from its own, or one that is
 /// for its service.
-fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid) -> bool {
-    let holders = valid.lineage.iter().flat_map(|lineage| &lineage.holders);
-    let target = &*authrai_token::target::normalised(&valid.access.target_service);
-    let is_for_service = state.is_service_at(valid.agent.tenant, target, agent)
-        || target == ANY_TARGET && state.is_service(valid.agent.tenant, agent);
-    valid.agent.id == agent || holders.into_iter().any(|holder| *holder == agent) || is_for_service
+fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid<'_>) -> bool {
+    let (tenant, target) = (valid.agent.tenant, &*valid.access.target_service);
+    valid.agent.id == agent
+        || valid.lineage.as_ref().is_some_and(|lineage| lineage.holders.contains(&agent))
+        // Most targets are in their normal form, which takes longer to compute than the verdict.
+        || state.is_service_at(tenant, target, agent)
+        || target == ANY_TARGET && state.is_service(tenant, agent)
+        || state.is_service_at(tenant, &normalised(target), agent)
 }
 
-/// `POST …/oauth/introspect`
+/// `POST …/oauth/introspect`. The caller checks `aud`.
 pub async fn introspect(
     State(app): State<App>,
     server: Server,
     request: Request,
-) -> Result<Json<Value>, Problem> {
+) -> Answer<Response> {
     let address = Client::anonymous(request.extensions());
     if let Some(rates) = &app.address_rates {
         rates.check(address)?;
@@ -62,72 +68,57 @@ pub async fn introspect(
     // An agent takes nothing from the shares of the keys.
     let client =
         if asker.agent.is_some() { address } else { Client::Organization(server.tenant.org) };
-    let token = token_in(&form)?;
-    let verdict = match verify_for_own_target(&app, client, &server, token).await? {
-        // Another node issued the token a moment ago, and this one has only now learned its target.
-        Verdict::Invalid(Reason::WrongTarget) => {
-            verify_for_own_target(&app, client, &server, token).await?
-        }
-        verdict => verdict,
-    };
-    let view = app.views.without_lease();
-    let is_visible =
-        |valid: &Valid| asker.agent.is_none_or(|agent| sees(&view.state, agent, valid));
-    Ok(Json(match verdict {
-        Verdict::Valid(valid) if is_visible(&valid) => describe(&view.state, &valid, &server),
-        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => json!({"active": false}),
-    }))
-}
-
-/// Verifies a token as its own service would. Introspection leaves the check of `aud` to the caller.
-async fn verify_for_own_target(
-    app: &App,
-    client: Client,
-    server: &Server,
-    token: &str,
-) -> Answer<Verdict> {
-    let issued = app.views.without_lease().state.tokens.find(&TokenFingerprint::of(token)).cloned();
-    let question = VerifyToken {
-        token: token.to_owned(),
-        target_service: issued.and_then(|it| Some(it.access?.target_service.to_string())),
+    let request = VerifyRequest {
+        is_for_any_target: true,
         environment: Some(server.tenant.environment),
-        organization_id: Some(server.tenant.org),
-        ..VerifyToken::default()
+        organization: Some(server.tenant.org),
+        ..VerifyRequest::of(token_in(&form)?)
     };
-    Ok(verdict_on(app, client, &question).await?.verdict)
+    let show = |Finding { verdict, state, .. }: Finding<'_>| {
+        let mut text = Vec::with_capacity(ANSWER_USUAL_BYTES);
+        JsonObject::write(&mut text, |body| match verdict {
+            Verdict::Valid(valid) if asker.agent.is_none_or(|agent| sees(state, agent, &valid)) => {
+                describe(body, &valid, state, &server);
+            }
+            Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => {
+                body.value("active", &false);
+            }
+        });
+        json_answer(text)
+    };
+    Verifier::new(&app, client).verify(Question { request, max_staleness: None }, show).await
 }
 
-/// Returns the members of RFC 7662, section 2.2, and our own.
-fn describe(state: &authrai_core::State, valid: &Valid, server: &Server) -> Value {
-    let domains = valid.verified_domains.iter().flat_map(|names| names.iter());
-    let agent = valid.agent.id.to_string();
-    let lineage = valid.lineage.as_deref();
-    let mut body = json!({
-        "active": true,
-        "scope": valid.access.scope.join(" "),
-        "client_id": agent,
-        "sub": lineage.map_or_else(|| agent.clone(), Lineage::subject),
-        "aud": valid.access.target_service.as_ref(),
-        "iss": server.issuer,
-        "exp": valid.expires_at,
-        "iat": valid.issued_at,
-        "jti": valid.token_id.to_string(),
-        "token_type": "Bearer",
-        "org": server.tenant.org.to_string(),
-        "env": server.tenant.environment.as_str(),
-        "owner": valid.agent.owner,
-        "verified_domains": domains.map(AsRef::as_ref).collect::<Vec<&str>>(),
-    });
-    if let Some(intent) = valid.intent.as_deref() {
-        body["intent"] = intent.into();
+/// Adds the members of RFC 7662, section 2.2, and our own.
+fn describe(
+    body: &mut JsonObject<'_>,
+    valid: &Valid<'_>,
+    state: &authrai_core::State,
+    server: &Server,
+) {
+    let (tenant, target) = (server.tenant, &*valid.access.target_service);
+    let (agent, lineage) = (valid.agent.id.text(), valid.lineage.as_ref());
+    body.value("active", &true);
+    body.value("scope", &valid.access.scope.join(" "));
+    body.short("client_id", agent);
+    body.short("sub", lineage.and_then(Lineage::subject_text).unwrap_or(agent));
+    body.value("aud", target);
+    body.value("iss", &server.issuer);
+    body.value("exp", &valid.expires_at);
+    body.value("iat", &valid.issued_at);
+    body.short("jti", valid.token_id.text());
+    body.value("token_type", "Bearer");
+    body.short("org", tenant.org.text());
+    body.value("env", tenant.environment.as_str());
+    body.value("owner", &valid.agent.owner);
+    body.value("verified_domains", &Vec::from_iter(state.shown_domains(tenant.org)));
+    if let Some(intent) = valid.intent {
+        body.value("intent", intent);
     }
     // The same members as in the token itself.
-    let origin = lineage.map(|lineage| {
-        let person = state.revealed(server.tenant, &valid.access.target_service, lineage.mandate);
-        serde_json::to_value(lineage.claims(valid.may_act, person))
-    });
-    if let (Some(body), Some(Ok(Value::Object(origin)))) = (body.as_object_mut(), origin) {
-        body.extend(origin);
+    if let Some(lineage) = lineage {
+        body.flatten(
+            &lineage.claims(valid.may_act, state.revealed(tenant, target, lineage.mandate)),
+        );
     }
-    body
 }

@@ -38,18 +38,18 @@ use axum::{
 };
 
 use super::app::App;
+use server::METADATA;
 
 pub(super) use access::is_of_another;
 pub(super) use client_auth::bearer_of_basic;
 pub(super) use description::describe;
 pub(super) use error::{challenge_for, oauth_for};
+pub(super) use inspect::introspect;
 pub(super) use metadata::without_server_error;
 pub(super) use proofs::is_signed_by_named;
 pub(super) use server::tenant_in;
+pub(super) use token::issue;
 pub(super) use try_token::try_token;
-
-/// The well-known path of the metadata (RFC 8414, section 3).
-const METADATA: &str = "/.well-known/oauth-authorization-server";
 
 /// Returns the issuer of a tenant's tokens.
 pub(super) fn issuer_of(app: &App, tenant: Tenant) -> String {
@@ -78,6 +78,15 @@ fn endpoints(base: &str) -> Router<App> {
         .route(&format!("{base}/oauth/introspect"), post(inspect::introspect))
         .route(&format!("{base}/oauth/revoke"), post(revoke::revoke))
         .route(&format!("{base}/oauth/register"), post(register::register))
+}
+
+/// Splits a path into whether it names a tenant, and the name of an endpoint of the authorization server.
+pub(super) fn endpoint_at(path: &str) -> Option<(bool, &str)> {
+    let Some(named) = path.strip_prefix("/o/") else {
+        return Some((false, path.strip_prefix("/oauth/")?));
+    };
+    let (_, rest) = named.split_once('/').filter(|(organization, _)| !organization.is_empty())?;
+    Some((true, rest.strip_prefix("live/oauth/").or_else(|| rest.strip_prefix("test/oauth/"))?))
 }
 
 /// Returns whether the path is that of a token, introspection, revocation or registration endpoint.

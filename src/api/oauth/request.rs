@@ -35,8 +35,9 @@ impl Request<'_> {
 
     /// Returns whether the request has a bearer credential, as an API key is.
     pub fn has_bearer(&self) -> bool {
-        let given = self.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-        given.is_some_and(|value| value.to_ascii_lowercase().starts_with("bearer "))
+        let scheme =
+            self.headers.get(header::AUTHORIZATION).and_then(|it| it.as_bytes().first_chunk::<7>());
+        scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "))
     }
 
     /// Returns the party that is charged for checking the credentials.
@@ -115,7 +116,7 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
         )));
     }
     let most = limits::admission::PARAMETERS_MAX;
-    if body.split(|byte| *byte == b'&').nth(most).is_some() {
+    if str::from_utf8(body).is_ok_and(|text| text.split('&').nth(most).is_some()) {
         return Err(invalid_request(format!("The form has more than {most} parameters.")));
     }
     Form::read(body).map_err(|name| match name.as_str() {

@@ -1,15 +1,10 @@
 //! The authorization server that the path of a request names: one for each tenant.
 
-use std::collections::HashMap;
-
 use authrai_core::{
     State,
     id::{Environment, Tenant},
 };
-use axum::{
-    extract::{FromRequestParts, Path},
-    http::request::Parts,
-};
+use axum::{extract::FromRequestParts, http::request::Parts};
 
 use crate::{
     api::{
@@ -20,6 +15,9 @@ use crate::{
     },
     oauth::can_be_found,
 };
+
+/// The well-known path of the metadata (RFC 8414, section 3).
+pub const METADATA: &str = "/.well-known/oauth-authorization-server";
 
 /// An authorization server.
 pub struct Server {
@@ -40,14 +38,12 @@ impl FromRequestParts<App> for Server {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
-        let path = Path::<HashMap<String, String>>::from_request_parts(parts, app).await;
-        let Path(path) = path.map_err(|_| no_such_route())?;
-        let named = match (path.get("organization"), path.get("environment")) {
-            (Some(org), Some(environment)) => {
-                Some(tenant(org, environment).ok_or_else(no_such_route)?)
-            }
-            _ => None,
-        };
+        let path = parts.uri.path();
+        let path = path.strip_prefix(METADATA).unwrap_or(path);
+        let named = path
+            .starts_with("/o/")
+            .then(|| tenant_in(path).ok_or_else(no_such_route))
+            .transpose()?;
         if !can_be_found(&app.issuer, &app.public_url) {
             return Err(no_such_route());
         }
@@ -65,11 +61,7 @@ impl FromRequestParts<App> for Server {
 /// Returns the tenant that a path names, without checking that it exists.
 pub fn tenant_in(path: &str) -> Option<Tenant> {
     let mut segments = path.strip_prefix("/o/")?.split('/');
-    tenant(segments.next()?, segments.next()?)
-}
-
-/// Returns the tenant with these two segments of a path.
-fn tenant(org: &str, environment: &str) -> Option<Tenant> {
+    let (org, environment) = (segments.next()?, segments.next()?);
     let environment = Environment::ALL.into_iter().find(|it| it.as_str() == environment)?;
     Some(Tenant { org: org.parse().ok()?, environment })
 }

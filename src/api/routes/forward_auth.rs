@@ -5,19 +5,17 @@
 //! (RFC 6750) says which scopes the call needs. The route takes any method and any path below it,
 //! because proxies repeat those of the client. This module must not know a proxy.
 
-use std::sync::Arc;
+use std::ops::Deref;
 
 use authrai_core::{
-    id::{Environment, OrgId, ResourceId, Tenant},
-    limits,
-    protected_resource::ProtectedResource,
-    rfc3339,
-    verify::{Reason, Valid, Verdict},
+    id::{Environment, GrantId, OrgId, ResourceId, Tenant},
+    limits, rfc3339,
+    verify::{Reason, Valid, Verdict, VerifyRequest},
 };
 use authrai_token::PersonClaims;
 use axum::{
-    extract::State,
-    http::{Extensions, HeaderMap, HeaderName, StatusCode, header},
+    extract::{Request, State},
+    http::{HeaderMap, HeaderName, HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
     routing::any,
 };
@@ -26,24 +24,31 @@ use url::Url;
 use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::verify::{Finding, verdict_on};
 use crate::{
     api::{
         app::App,
         extract::{Answer, Client, FromQuery, Parameters, Query, fields::shortened, query},
-        freshness::catch_up::find,
-        problem::{Code, Extension, Problem},
-        wire::token::{check_scope, verdict::VerifyToken},
+        freshness::{
+            catch_up::find,
+            verdicts::{Finding, Question, Verifier},
+        },
+        problem::{Code, Extension, Problem, internal_error},
+        wire::token::check_scope,
     },
     oauth::resource_key,
 };
 
+/// The path of the route.
+pub(crate) const PATH: &str = "/v1/forward-auth";
+/// The pattern of the paths below it.
+pub(crate) const BELOW: &str = "/v1/forward-auth/{*path}";
+
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(forward_auth))
-        .route("/v1/forward-auth", any(forward_auth))
+        .route(PATH, any(forward_auth))
         .route("/v1/forward-auth/", any(forward_auth_below))
-        .route("/v1/forward-auth/{*path}", any(forward_auth_below))
+        .route(BELOW, any(forward_auth_below))
 }
 
 /// The header with the seconds since the last lease of the node ended.
@@ -59,7 +64,7 @@ const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b',').add(b'+').add
 /// The conditions that the service behind the proxy sets.
 #[derive(Debug, Default, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct Conditions {
+pub(crate) struct Conditions {
     /// The id of a registered resource, which implies `target`, `env` and `org`. Its URL works too, with
     /// `org`, and `env` if that is not `live`. `org` is optional for the organisation in
     /// `oauth.root_organization`.
@@ -88,7 +93,7 @@ struct Conditions {
 impl FromQuery for Conditions {
     fn read(parameters: &mut Parameters) -> Self {
         let mut scopes = Vec::new();
-        for text in parameters.repeated("scope") {
+        for text in parameters.repeated("scope").collect::<Vec<_>>() {
             for word in text.split_ascii_whitespace() {
                 match check_scope(word) {
                     Ok(()) => scopes.push(word.to_owned()),
@@ -135,12 +140,12 @@ impl FromQuery for Conditions {
     ),
     security(()),
 )]
-async fn forward_auth(
+pub(crate) async fn forward_auth(
     State(app): State<App>,
     Query(conditions): Query<Conditions>,
-    extensions: Extensions,
-    headers: HeaderMap,
+    request: Request,
 ) -> Answer<Response> {
+    let Parts { headers, extensions, .. } = request.into_parts().0;
     refuse_lookalikes(&headers)?;
     // The other headers are those of the client, for the service, and mean nothing here.
     let client = Client::anonymous(&extensions);
@@ -148,69 +153,49 @@ async fn forward_auth(
         Some(name) => Some(find_resource(&app, client, name, &conditions).await?),
         None => None,
     };
-    let needed = Needed {
-        scope: conditions.scope.join(" "),
-        metadata: resource.as_deref().and_then(|resource| metadata_url(&resource.identifier)),
+    let (tenant, identifier) = resource.as_ref().map(|(tenant, it)| (*tenant, it.as_str())).unzip();
+    let needed = Needed { scopes: &conditions.scope, resource: identifier };
+    let request = VerifyRequest {
+        required_scope: &conditions.scope,
+        target_service: identifier.or(conditions.target.as_deref()),
+        environment: tenant.map(|it| it.environment).or(conditions.env),
+        organization: tenant.map(|it| it.org).or(conditions.org),
+        ..VerifyRequest::of(bearer(&headers).ok_or_else(|| needed.missing())?)
     };
-    let token = bearer(&headers).ok_or_else(|| {
-        let problem = Code::MISSING_TOKEN
-            .problem("The service needs a token. Send it in the header `Authorization: Bearer`.");
-        needed.challenge(problem, None)
-    })?;
-    let (target_service, environment, organization_id) = match resource {
-        None => (conditions.target, conditions.env, conditions.org),
-        Some(resource) => {
-            let Tenant { org, environment } = resource.tenant;
-            (Some(resource.identifier.as_ref().to_owned()), Some(environment), Some(org))
-        }
-    };
-    let request = VerifyToken {
-        token: token.to_owned(),
-        required_scope: Some(conditions.scope),
-        target_service,
-        environment,
-        organization_id,
-        authorization_details: None,
-        max_staleness: conditions.max_staleness,
-    };
-    let Finding { verdict, stale_s } = verdict_on(&app, client, &request).await?;
-    let answer = match verdict {
-        Verdict::Valid(valid) => {
-            Ok((StatusCode::OK, describe(&valid), describe_person(&app, &valid)))
-        }
-        Verdict::Invalid(Reason::InsufficientScope) => {
-            let detail = format!("The request needs a token with the scopes: {}.", needed.scope);
-            let problem = Code::INSUFFICIENT_SCOPE.problem(detail);
-            Err(needed.challenge(problem, Some("insufficient_scope")))
-        }
-        Verdict::Invalid(reason) => Err(needed.invalid(reason)),
-        Verdict::Unseen => Err(needed.invalid(Reason::NotIssued)),
-    };
-    let staleness = stale_s.map(|seconds| [(STALE_SECONDS.clone(), seconds)]);
-    Ok((staleness, answer).into_response())
+    let question = Question { request, max_staleness: conditions.max_staleness };
+    Verifier::new(&app, client).verify(question, |finding| show(finding, &needed)).await
 }
 
 /// Does the same for a proxy that appends the path and the query of the client's request, such as
 /// Envoy. The client chooses that query, so the conditions come from a header that the proxy adds.
-async fn forward_auth_below(
-    State(app): State<App>,
-    extensions: Extensions,
-    headers: HeaderMap,
-) -> Answer<Response> {
-    let given = only(&headers, &CONDITIONS);
-    let uri = given.and_then(|given| format!("/?{given}").parse().ok());
-    let uri = uri.ok_or_else(|| {
+pub(crate) async fn forward_auth_below(app: State<App>, request: Request) -> Answer<Response> {
+    let given = only(request.headers(), &CONDITIONS)
+        .filter(|it| it.bytes().all(|byte| byte.is_ascii_graphic()));
+    let given = given.ok_or_else(|| {
         let message = "must contain the conditions, as in target=reports&scope=db.read";
         Problem::invalid_field(CONDITIONS.as_str(), message)
     })?;
-    forward_auth(State(app), Query(query::read(&uri)?), extensions, headers).await
+    forward_auth(app, Query(query::read(given)?), request).await
+}
+
+fn show(Finding { verdict, state, stale_s }: Finding<'_>, needed: &Needed<'_>) -> Response {
+    let answer = match verdict {
+        Verdict::Valid(valid) => describe(&valid, state).ok_or_else(internal_error),
+        Verdict::Invalid(reason) => Err(needed.refusal(reason)),
+        Verdict::Unseen => Err(needed.refusal(Reason::NotIssued)),
+    };
+    let mut response = answer.into_response();
+    if let Some(seconds) = stale_s {
+        response.headers_mut().insert(&STALE_SECONDS, seconds.into());
+    }
+    response
 }
 
 /// Returns the value of a header that occurs once. A proxy can add its header to one of the client.
 fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     let mut given = headers.get_all(name).iter();
     let first = given.next()?;
-    if given.next().is_some() { None } else { first.to_str().ok() }
+    if given.next().is_some() { None } else { str::from_utf8(first.as_bytes()).ok() }
 }
 
 /// Refuses a request with a header that a service can mistake for one of `X-AuthRAI-*`.
@@ -234,7 +219,7 @@ fn refuse_lookalikes(headers: &HeaderMap) -> Answer<()> {
     )))
 }
 
-/// Returns the resource with this URL or id.
+/// Returns the tenant and the identifier of the resource with this URL or id.
 ///
 /// Every organisation can register every URL, so a URL is only looked up in one of them: otherwise, the
 /// tokens of a stranger could pass.
@@ -243,11 +228,11 @@ async fn find_resource(
     client: Client,
     name: &str,
     conditions: &Conditions,
-) -> Answer<Arc<ProtectedResource>> {
+) -> Answer<(Tenant, String)> {
     let refused = |message| Problem::invalid_field("resource", message);
     let id = name.parse::<ResourceId>().ok();
-    let root = app.root.tenant(&app.views.without_lease().state).map(|tenant| tenant.org);
-    let org = conditions.org.or(root);
+    let root = || app.root.tenant(&app.views.without_lease().state).map(|tenant| tenant.org);
+    let org = id.is_none().then(|| conditions.org.or_else(root)).flatten();
     if id.is_none() && org.is_none() {
         return Err(refused(
             "is a URL, which several organisations can have: use the id, or add org",
@@ -261,12 +246,16 @@ async fn find_resource(
                 conditions.org.is_none_or(|wanted| wanted == org)
                     && conditions.env.is_none_or(|wanted| wanted == environment)
             }),
-            None => org.zip(resource_key(name)).and_then(|(org, key)| {
-                let environment = conditions.env.unwrap_or(Environment::Live);
-                resources.named(Tenant { org, environment }, &key)
+            None => org.and_then(|org| {
+                let tenant =
+                    Tenant { org, environment: conditions.env.unwrap_or(Environment::Live) };
+                // Most proxies have the normal form, which takes longer to compute than the verdict.
+                resources
+                    .named(tenant, name)
+                    .or_else(|| resources.named(tenant, &resource_key(name)?))
             }),
         };
-        Ok(found.cloned())
+        Ok(found.map(|resource| (resource.tenant, resource.identifier.as_ref().to_owned())))
     };
     let found = find(app, client, search).await?;
     found
@@ -290,15 +279,25 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
 }
 
 /// What a client without a sufficient token needs to know.
-struct Needed {
-    /// The scopes for the request, separated by spaces.
-    scope: String,
-    /// The URL of the metadata of the service.
-    metadata: Option<String>,
+struct Needed<'a> {
+    scopes: &'a [String],
+    /// The identifier of the service, if it is a registered resource.
+    resource: Option<&'a str>,
 }
 
-impl Needed {
-    fn invalid(&self, reason: Reason) -> Problem {
+impl Needed<'_> {
+    fn missing(&self) -> Problem {
+        let detail = "The service needs a token. Send it in the header `Authorization: Bearer`.";
+        self.challenge(Code::MISSING_TOKEN.problem(detail), None)
+    }
+
+    fn refusal(&self, reason: Reason) -> Problem {
+        if reason == Reason::InsufficientScope {
+            let detail =
+                format!("The request needs a token with the scopes: {}.", self.scopes.join(" "));
+            return self
+                .challenge(Code::INSUFFICIENT_SCOPE.problem(detail), Some("insufficient_scope"));
+        }
         let detail = format!("The token is not valid for this service: {}.", reason.as_str());
         self.challenge(Code::INVALID_TOKEN.problem(detail), Some("invalid_token"))
     }
@@ -306,12 +305,13 @@ impl Needed {
     /// Adds the challenge of RFC 6750, section 3, and RFC 9728, section 5.1. Neither scopes nor URLs
     /// contain a character that needs an escape.
     fn challenge(&self, problem: Problem, error: Option<&str>) -> Problem {
-        let scope = Some(self.scope.as_str()).filter(|scope| !scope.is_empty());
+        let scope = Some(self.scopes.join(" ")).filter(|scope| !scope.is_empty());
+        let metadata = self.resource.and_then(metadata_url);
         let parts = [
             ("realm", Some("authrai")),
             ("error", error),
-            ("resource_metadata", self.metadata.as_deref()),
-            ("scope", scope),
+            ("resource_metadata", metadata.as_deref()),
+            ("scope", scope.as_deref()),
         ];
         let parts =
             parts.iter().filter_map(|(name, value)| Some(format!("{name}=\"{}\"", (*value)?)));
@@ -320,50 +320,50 @@ impl Needed {
     }
 }
 
-/// Returns the headers that describe a valid token.
-fn describe(valid: &Valid) -> [(HeaderName, String); 8] {
-    let agent = valid.agent.id.to_string();
-    let (subject, holders) = match valid.lineage.as_deref() {
-        Some(lineage) => {
-            let holders: Vec<String> = lineage.holders.iter().map(ToString::to_string).collect();
-            (lineage.subject(), holders.join(","))
-        }
-        None => (agent.clone(), agent.clone()),
+/// Returns the answer for a valid token. Some proxies replace only the headers that the answer has, so those
+/// without a value are there too.
+fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> {
+    let (agent, lineage) = (valid.agent, valid.lineage.as_ref());
+    let mandate = lineage.and_then(|lineage| lineage.mandate);
+    let PersonClaims { email, name, groups, sub_id } =
+        state.revealed(agent.tenant, &valid.access.target_service, mandate);
+    let mut response = Response::default();
+    let headers = response.headers_mut();
+    // The layer adds two more.
+    headers.reserve(16);
+    macro_rules! put {
+        ($name:literal, $text:expr) => {
+            let value = HeaderValue::from_bytes($text.as_bytes()).ok()?;
+            headers.insert(const { HeaderName::from_static(concat!("x-authrai-", $name)) }, value);
+        };
+    }
+    let id = agent.id.text();
+    let (subject, holders) = match lineage {
+        Some(it) => (&*it.subject(), &*list(it.holders.iter().map(|id| id.text()))),
+        None => (&*id, &*id),
     };
-    let name = HeaderName::from_static;
-    [
-        (name("x-authrai-agent"), agent),
-        (name("x-authrai-organization"), valid.agent.tenant.org.to_string()),
-        (name("x-authrai-environment"), valid.agent.tenant.environment.as_str().to_owned()),
-        (name("x-authrai-token"), valid.token_id.to_string()),
-        (name("x-authrai-subject"), subject),
-        (name("x-authrai-scope"), valid.access.scope.join(" ")),
-        (name("x-authrai-delegation"), holders),
-        (name("x-authrai-expires"), rfc3339::seconds(valid.expires_at)),
-    ]
-}
-
-/// Returns the headers that describe the person of a valid token. Some proxies replace only the headers that the
-/// answer has, so those without a value are there too.
-fn describe_person(app: &App, valid: &Valid) -> [(HeaderName, String); 5] {
-    let mandate = valid.lineage.as_deref().and_then(|lineage| lineage.mandate);
-    let (tenant, target) = (valid.agent.tenant, &valid.access.target_service);
-    let revealed =
-        mandate.map(|_| app.views.without_lease().state.revealed(tenant, target, mandate));
-    let PersonClaims { email, name, groups, sub_id } = revealed.unwrap_or_default();
-    let grant = mandate.and_then(|mandate| mandate.grant).map(|id| id.to_string());
-    let header = HeaderName::from_static;
-    [
-        (header("x-authrai-grant"), list(grant)),
-        (header("x-authrai-email"), list(email)),
-        (header("x-authrai-name"), list(name)),
-        (header("x-authrai-groups"), list(groups.unwrap_or_default())),
-        (header("x-authrai-sub-id"), list(sub_id.into_iter().flat_map(|it| [it.iss, it.sub]))),
-    ]
+    put!("agent", id);
+    put!("organization", agent.tenant.org.text());
+    put!("environment", agent.tenant.environment.as_str());
+    put!("token", valid.token_id.text());
+    put!("subject", subject);
+    put!("scope", valid.access.scope.join(" "));
+    put!("delegation", holders);
+    put!("expires", rfc3339::short_seconds(valid.expires_at));
+    put!("grant", list(mandate.and_then(|it| it.grant).map(GrantId::text)));
+    put!("email", list(email));
+    put!("name", list(name));
+    put!("groups", list(groups.unwrap_or_default()));
+    put!("sub-id", list(sub_id.into_iter().flat_map(|it| [it.iss, it.sub])));
+    Some(response)
 }
 
 /// Returns texts as the value of a header, whatever characters they have.
-fn list(texts: impl IntoIterator<Item = String>) -> String {
-    let encoded = texts.into_iter().map(|text| utf8_percent_encode(&text, ESCAPED).to_string());
-    encoded.collect::<Vec<_>>().join(",")
+fn list(texts: impl IntoIterator<Item: Deref<Target = str>>) -> String {
+    let mut value = String::new();
+    for (place, text) in texts.into_iter().enumerate() {
+        value.extend((place > 0).then_some(","));
+        value.extend(utf8_percent_encode(&text, ESCAPED));
+    }
+    value
 }

@@ -47,7 +47,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 
 /// A caller for whose token request this node has room. A node with too many requests refuses the others
 /// before it reads their bodies.
-struct Admitted(Caller<perm::TokensIssue>);
+pub(crate) struct Admitted(Caller<perm::TokensIssue>);
 
 impl FromRequestParts<App> for Admitted {
     type Rejection = Problem;
@@ -101,7 +101,7 @@ impl FromRequestParts<App> for Admitted {
     ),
     security(("api_key" = ["tokens:issue"])),
 )]
-async fn issue(
+pub(crate) async fn issue(
     Admitted(caller): Admitted,
     SignedBody { body, signature }: SignedBody<IssueToken>,
 ) -> Answer<Response> {

@@ -57,7 +57,7 @@ pub async fn answer(
         // An id or a secret can come straight from another node.
         catch_up(&app, Client::Organization(reader.tenant.org)).await?;
     }
-    let view = app.views.without_lease();
+    let view = Arc::clone(&app.views.without_lease());
     let search = Search { at: now_ms(&app, &view.state), app, view, reader };
     search.check_kind(kind)?;
     let limit = limit.unwrap_or(if is_text { PAGE_DEFAULT } else { PAGE_MAX }) as usize;

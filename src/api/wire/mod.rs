@@ -15,6 +15,7 @@ pub mod domain;
 pub mod grant;
 pub mod identity;
 pub mod identity_provider;
+pub mod json_object;
 mod jwks;
 pub mod names;
 pub mod objects;

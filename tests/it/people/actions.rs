@@ -36,14 +36,14 @@ pub async fn consume(node: &Caller, token: &str, attempt: &str, changes: &Value)
     word(&node.with_key(None).post("/v1/tokens/consume", &with(&body, changes)).await.expect(200))
 }
 
-/// Returns the verdict on which the short way, the general way and a batch agree.
+/// Returns the verdict on which a request without a key, one with a key and a batch agree.
 async fn verify(api: &Caller, token: &str, details: &Value) -> String {
     let body = json!({"token": token, "authorization_details": details});
-    let short = api.with_key(None).post("/v1/tokens/verify", &body).await.expect(200);
-    assert_eq!(api.post("/v1/tokens/verify", &body).await.expect(200), short);
+    let alone = api.with_key(None).post("/v1/tokens/verify", &body).await.expect(200);
+    assert_eq!(api.post("/v1/tokens/verify", &body).await.expect(200), alone);
     let batch = api.post("/v1/tokens/verify/batch", &json!({"tokens": [body]})).await.expect(200);
-    assert_eq!(batch["results"][0], short);
-    word(&short)
+    assert_eq!(batch["results"][0], alone);
+    word(&alone)
 }
 
 /// An agent that asks for itself, with its secret.

@@ -78,18 +78,15 @@ impl State {
         resource.agent == Some(agent) && !self.is_suspended(TrustAnchor::Resource(resource.id))
     }
 
-    /// Returns the sorted names of the domains that verdicts show for `org`; `None` if there are none.
-    pub fn shown_domains(&self, org: OrgId) -> Option<Arc<[Arc<str>]>> {
-        let verified = self.domains.verified(org)?;
-        if self.suspended_anchors.is_empty() {
-            return Some(Arc::clone(verified));
-        }
+    /// Returns the sorted names of the domains that verdicts show for `org`.
+    pub fn shown_domains(&self, org: OrgId) -> impl Iterator<Item = &str> {
         let is_shown = |name: &&Arc<str>| {
-            let holder = self.domains.holders.get(*name);
-            holder.is_some_and(|id| !self.is_suspended(TrustAnchor::Domain(*id)))
+            let is_trusted = |id: &_| !self.is_suspended(TrustAnchor::Domain(*id));
+            self.suspended_anchors.is_empty()
+                || self.domains.holders.get(*name).is_some_and(is_trusted)
         };
-        let shown: Arc<[Arc<str>]> = verified.iter().filter(is_shown).cloned().collect();
-        (!shown.is_empty()).then_some(shown)
+        let verified = self.domains.verified(org).into_iter().flat_map(|names| names.iter());
+        verified.filter(is_shown).map(AsRef::as_ref)
     }
 
     /// Returns every anchor that a restore suspends. A webhook that was disabled for another reason

@@ -91,7 +91,7 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
             state.is_service_at(ALICE_TENANT, SERVICE, agent(1))
                 || state.is_service(ALICE_TENANT, agent(1))
         }
-        CredentialKind::Domain => state.shown_domains(org(1)).is_some(),
+        CredentialKind::Domain => state.shown_domains(org(1)).next().is_some(),
         CredentialKind::Webhook => state.webhooks[&wh(1)].disabled.is_none(),
         CredentialKind::Approval => {
             state.approvals.values().any(|it| it.status == ApprovalStatus::Approved)

@@ -11,7 +11,7 @@ use authrai_token::{Actor, OriginClaims, PersonClaims};
 
 use super::{LiveToken, TokenRecord, Tokens};
 use crate::{
-    Seconds, State,
+    Seconds, ShortText, State,
     agent::AgentStatus,
     id::{AgentId, GrantId, TokenId},
     limits,
@@ -58,10 +58,13 @@ impl Lineage {
 
     /// Returns the party on whose behalf the token acts: the `sub` of the token.
     pub fn subject(&self) -> String {
-        match (&self.mandate, self.holders.first()) {
-            (Some(mandate), _) => mandate.person.to_string(),
-            (None, agent) => agent.map_or_else(String::new, ToString::to_string),
-        }
+        self.subject_text().as_deref().unwrap_or_default().to_owned()
+    }
+
+    /// Does the same without an allocation. Returns `None` if the lineage has no party.
+    pub fn subject_text(&self) -> Option<ShortText> {
+        let of_person = self.mandate.map(|mandate| mandate.person.text());
+        of_person.or_else(|| Some(self.holders.first()?.text()))
     }
 
     /// Returns the agents that act on behalf of the subject, the first one first.
@@ -148,16 +151,17 @@ impl State {
 
     /// Returns the parties of a token, and the tokens from which it derives.
     pub fn lineage(&self, token: &TokenRecord) -> Lineage {
-        let mut chain: Vec<&TokenRecord> = self.tokens.ancestors(token).flatten().collect();
-        chain.reverse();
-
-        let mut holders: Vec<AgentId> =
-            chain.iter().copied().chain([token]).map(|token| token.live.agent).collect();
+        let chain = iter::once(token).chain(self.tokens.ancestors(token).flatten());
+        let (mut holders, mut ancestors): (Vec<_>, Vec<_>) =
+            chain.map(|token| (token.live.agent, token.live.id)).unzip();
+        holders.reverse();
         holders.dedup();
+        ancestors.reverse();
+        ancestors.pop();
         Lineage {
             mandate: token.origin.as_ref().and_then(|origin| origin.mandate),
             holders,
-            ancestors: chain.iter().map(|token| token.live.id).collect(),
+            ancestors,
         }
     }
 }

@@ -40,6 +40,8 @@ pub struct VerifyRequest<'a> {
     /// The service that receives the token. `None` skips the check, unless the environment requires
     /// it. The value `any` is not special here: a token for one service does not match it.
     pub target_service: Option<&'a str>,
+    /// Whether the caller compares the target itself, as after an introspection. Then `target_service` has no effect.
+    pub is_for_any_target: bool,
     /// The environment of the token; `None` skips the check.
     pub environment: Option<Environment>,
     /// The organisation of the token; `None` skips the check.
@@ -58,24 +60,22 @@ impl<'a> VerifyRequest<'a> {
     }
 }
 
-/// The data of a valid token.
+/// The data of a valid token. It borrows from the view, because all threads would share the count of a reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Valid {
+pub struct Valid<'a> {
     pub token_id: TokenId,
     /// The current data of the agent that the token was issued to.
-    pub agent: Arc<Agent>,
+    pub agent: &'a Agent,
     /// The scopes, and the service that the token is for.
-    pub access: Arc<TokenAccess>,
+    pub access: &'a TokenAccess,
     /// The purpose of the token, as stated in the request.
-    pub intent: Option<Arc<str>>,
+    pub intent: Option<&'a str>,
     /// Time of issue, in seconds since the Unix epoch.
     pub issued_at: u64,
     /// Expiry, in seconds since the Unix epoch.
     pub expires_at: u64,
-    /// Verified domains of the agent's organisation, sorted; `None` if there are none.
-    pub verified_domains: Option<Arc<[Arc<str>]>>,
     /// The parties of the token, if it has an origin.
-    pub lineage: Option<Box<Lineage>>,
+    pub lineage: Option<Lineage>,
     /// An agent that can exchange the token, although it does not hold it.
     pub may_act: Option<AgentId>,
     /// Whether the token is for single use and nobody has consumed it. It is then valid only if the attempt
@@ -85,9 +85,9 @@ pub struct Valid {
 
 /// The result of verifying a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Verdict<'a> {
     /// The token is valid and meets all conditions.
-    Valid(Valid),
+    Valid(Valid<'a>),
     /// The token is not valid. A newer view does not change that.
     Invalid(Reason),
     /// The token has a valid signature and has not expired, but is not in this view.
@@ -96,7 +96,12 @@ pub enum Verdict {
 
 /// Verifies a token. `now_ms` is a bound of the cluster's time, which leases carry from the leader, in
 /// milliseconds since the Unix epoch. The wall clock of this node has no influence.
-pub fn decide(view: &View, issuer: &str, now_ms: u64, request: &VerifyRequest<'_>) -> Verdict {
+pub fn decide<'a>(
+    view: &'a View,
+    issuer: &str,
+    now_ms: u64,
+    request: &VerifyRequest<'_>,
+) -> Verdict<'a> {
     decide_hit(view, now_ms, request).unwrap_or_else(|| {
         let missed = explain_miss(&view.state, issuer, now_s(view, now_ms), request.token);
         missed.unwrap_or_else(Verdict::Invalid)
@@ -105,7 +110,11 @@ pub fn decide(view: &View, issuer: &str, now_ms: u64, request: &VerifyRequest<'_
 
 /// Verifies an issued token, without a signature check. Returns `None` if the view does not contain
 /// the token.
-pub fn decide_hit(view: &View, now_ms: u64, request: &VerifyRequest<'_>) -> Option<Verdict> {
+pub fn decide_hit<'a>(
+    view: &'a View,
+    now_ms: u64,
+    request: &VerifyRequest<'_>,
+) -> Option<Verdict<'a>> {
     if request.token.len() > TOKEN_MAX_BYTES {
         return Some(Verdict::Invalid(Reason::Malformed));
     }
@@ -121,24 +130,24 @@ fn now_s(view: &View, now_ms: u64) -> u64 {
 
 /// Verifies a token with a view that contains every token issued before the request. A token that
 /// is not in the view was never issued.
-pub fn decide_settled(
-    view: &View,
+pub fn decide_settled<'a>(
+    view: &'a View,
     issuer: &str,
     now_ms: u64,
     request: &VerifyRequest<'_>,
-) -> Verdict {
+) -> Verdict<'a> {
     match decide(view, issuer, now_ms, request) {
         Verdict::Unseen => Verdict::Invalid(Reason::NotIssued),
         verdict => verdict,
     }
 }
 
-fn check_issued(
-    state: &State,
-    issued: &TokenRecord,
+fn check_issued<'a>(
+    state: &'a State,
+    issued: &'a TokenRecord,
     now_s: u64,
     request: &VerifyRequest<'_>,
-) -> Result<Valid, Reason> {
+) -> Result<Valid<'a>, Reason> {
     let live = &issued.live;
     let key = state.signing_keys.get(&live.signing_key).ok_or(Reason::UnknownKey)?;
     let agent = state.agents.get(&live.agent).ok_or(Reason::AgentRevoked)?;
@@ -177,7 +186,7 @@ fn check_issued(
         Some(own) => is_same(target, own),
         None => !state.organizations.settings(agent.tenant).verify_requires_target,
     };
-    if target != ANY_TARGET && !is_target() {
+    if target != ANY_TARGET && !request.is_for_any_target && !is_target() {
         return Err(Reason::WrongTarget);
     }
     let is_granted =
@@ -188,13 +197,12 @@ fn check_issued(
     Ok(Valid {
         is_unconsumed: check_action(state, issued, request)?,
         token_id: live.id,
-        agent: Arc::clone(agent),
-        access: Arc::clone(access),
-        intent: issued.intent.clone(),
+        agent,
+        access,
+        intent: issued.intent.as_deref(),
         issued_at: issued.issued_at.into(),
         expires_at: live.expires_at.into(),
-        verified_domains: state.shown_domains(agent.tenant.org),
-        lineage: issued.origin.is_some().then(|| Box::new(state.lineage(issued))),
+        lineage: issued.origin.is_some().then(|| state.lineage(issued)),
         may_act: issued.origin.as_ref().and_then(|origin| origin.may_act),
     })
 }
@@ -232,7 +240,12 @@ fn check_epoch(live: &LiveToken, agent: &Agent) -> Result<(), Reason> {
     }
 }
 
-fn explain_miss(state: &State, issuer: &str, now_s: u64, token: &str) -> Result<Verdict, Reason> {
+fn explain_miss(
+    state: &State,
+    issuer: &str,
+    now_s: u64,
+    token: &str,
+) -> Result<Verdict<'static>, Reason> {
     if let Some(opaque) = OpaqueToken::parse(token) {
         return explain_opaque_miss(state, now_s, &opaque);
     }
@@ -267,7 +280,7 @@ fn explain_opaque_miss(
     state: &State,
     now_s: u64,
     token: &OpaqueToken<'_>,
-) -> Result<Verdict, Reason> {
+) -> Result<Verdict<'static>, Reason> {
     let key = signing_key(state, token.kid)?;
     if !token.is_signed_by(&key.public_key) {
         return Err(Reason::BadSignature);

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::{
     details::Details,
     scopes, target_service,
-    verdict::{VerifyToken, staleness},
+    verification::{VerifyToken, staleness},
 };
 use crate::{
     api::{

@@ -4,6 +4,7 @@ pub mod consumption;
 pub mod details;
 pub mod revocation;
 pub mod verdict;
+pub mod verification;
 
 use std::borrow::Cow;
 

@@ -74,7 +74,7 @@ fn an_issued_token_is_valid_and_its_data_is_returned() {
     assert_eq!(*valid.agent, *agent_of(&state));
     assert_eq!(*valid.access.scope, ["db.read".to_owned(), "db.write".to_owned()]);
     assert_eq!(&*valid.access.target_service, "billing");
-    assert_eq!(valid.intent.as_deref(), Some("größe"));
+    assert_eq!(valid.intent, Some("größe"));
     assert_eq!((valid.issued_at, valid.expires_at), (ISSUED_AT_S, EXPIRES_AT_S));
 }
 

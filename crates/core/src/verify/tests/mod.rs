@@ -153,15 +153,20 @@ fn plain(token: &str) -> VerifyRequest<'_> {
     VerifyRequest::of(token)
 }
 
-fn verdict(state: &State, request: &VerifyRequest<'_>) -> Verdict {
-    decide(&View { index: 1, state: state.clone() }, ISSUER, NOW_MS, request)
+/// Returns a view that lives as long as any verdict that borrows from it.
+fn view_of(state: &State) -> &'static View {
+    Box::leak(Box::new(View { index: 1, state: state.clone() }))
 }
 
-fn settled(state: &State, request: &VerifyRequest<'_>) -> Verdict {
-    decide_settled(&View { index: 1, state: state.clone() }, ISSUER, NOW_MS, request)
+fn verdict(state: &State, request: &VerifyRequest<'_>) -> Verdict<'static> {
+    decide(view_of(state), ISSUER, NOW_MS, request)
 }
 
-fn valid(verdict: Verdict) -> Valid {
+fn settled(state: &State, request: &VerifyRequest<'_>) -> Verdict<'static> {
+    decide_settled(view_of(state), ISSUER, NOW_MS, request)
+}
+
+fn valid(verdict: Verdict<'_>) -> Valid<'_> {
     match verdict {
         Verdict::Valid(valid) => valid,
         other => panic!("not valid: {other:?}"),
@@ -170,7 +175,7 @@ fn valid(verdict: Verdict) -> Valid {
 
 /// Asserts that of any two reasons that apply, the first is returned. `verify` gets the indexes of
 /// the causes to apply.
-fn assert_first_reason_wins(reasons: &[Reason], verify: impl Fn(&[usize]) -> Verdict) {
+fn assert_first_reason_wins(reasons: &[Reason], verify: impl Fn(&[usize]) -> Verdict<'static>) {
     assert!(reasons.is_sorted(), "the causes have the order of their reasons");
     for (first, reason) in reasons.iter().enumerate() {
         assert_eq!(verify(&[first]), Verdict::Invalid(*reason), "{reason:?} alone");

@@ -1,0 +1,40 @@
+//! The text of an id or of a time, without an allocation. Each answer to a verification has several of them.
+
+use std::ops::Deref;
+
+/// ASCII text of at most 32 bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ShortText {
+    bytes: [u8; 32],
+    len: usize,
+}
+
+impl ShortText {
+    /// Joins parts of ASCII text.
+    ///
+    /// # Panics
+    ///
+    /// If they are too long together.
+    #[inline]
+    pub(crate) fn of<const N: usize>(parts: [&[u8]; N]) -> Self {
+        let (mut bytes, mut len) = ([0; 32], 0);
+        for part in parts {
+            bytes[len..len + part.len()].copy_from_slice(part);
+            len += part.len();
+        }
+        Self { bytes, len }
+    }
+
+    /// Returns the bytes of the text, which is faster than to return it as a string.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
+}
+
+impl Deref for ShortText {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        str::from_utf8(self.as_bytes()).unwrap_or_default()
+    }
+}

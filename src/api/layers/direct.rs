@@ -1,0 +1,199 @@
+//! The entrance of the API, which takes the frequent requests directly to their handlers.
+//!
+//! Almost all requests to a node ask for a token or about one. The router, and the layers that such a request does
+//! not need, would cost as much as a verification itself. So it gets only [`around`] and its handler, which are the
+//! same as behind the router. On this way, a verification takes no lock, and writes to no memory that other threads
+//! use. This module must not know the work of a handler.
+
+use authrai_token::json::Limits;
+use axum::{
+    Router,
+    extract::Request,
+    handler::Handler,
+    http::{Method, header},
+    response::Response,
+};
+use tower::ServiceExt;
+use tracing::{Instrument, Span};
+
+use super::{
+    request::{around, span},
+    request_id::RequestId,
+    trace,
+};
+use crate::api::{
+    admission::{purpose::Purpose, refusals},
+    app::App,
+    extract::{Client, body_limits::BodyLimits},
+    oauth,
+    routes::{forward_auth, session, tokens, verify},
+};
+
+/// A frequent route.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direct {
+    Verify,
+    VerifyBatch,
+    Issue,
+    ForwardAuth,
+    ForwardAuthBelow,
+    Introspect,
+    Grant,
+}
+
+/// The routes that take JSON, with their paths.
+const WITH_JSON: [(Direct, &str); 3] = [
+    (Direct::Verify, "/v1/tokens/verify"),
+    (Direct::VerifyBatch, "/v1/tokens/verify/batch"),
+    (Direct::Issue, "/v1/tokens"),
+];
+
+impl Direct {
+    /// Returns the route of a request, with its pattern in the router.
+    fn of(request: &Request) -> Option<(Self, &'static str)> {
+        let (method, path) = (request.method(), request.uri().path());
+        if let Some(rest) = path.strip_prefix(forward_auth::PATH) {
+            return match rest {
+                // The router removes the body of the answer.
+                _ if method == Method::HEAD => None,
+                "" => Some((Self::ForwardAuth, forward_auth::PATH)),
+                "/" => None,
+                rest => {
+                    rest.starts_with('/').then_some((Self::ForwardAuthBelow, forward_auth::BELOW))
+                }
+            };
+        }
+        if method != Method::POST || request.uri().query().is_some() {
+            return None;
+        }
+        WITH_JSON.into_iter().find(|(_, known)| *known == path).or_else(|| {
+            Some(match oauth::endpoint_at(path)? {
+                (false, "token") => (Self::Grant, "/oauth/token"),
+                (true, "token") => (Self::Grant, "/o/{organization}/{environment}/oauth/token"),
+                (false, "introspect") => (Self::Introspect, "/oauth/introspect"),
+                (true, "introspect") => {
+                    (Self::Introspect, "/o/{organization}/{environment}/oauth/introspect")
+                }
+                _ => return None,
+            })
+        })
+    }
+
+    const fn issues(self) -> bool {
+        matches!(self, Self::Issue | Self::Grant)
+    }
+
+    /// Returns whether a layer of the router has work with the request.
+    fn needs_layers(self, app: &App, request: &Request) -> bool {
+        let headers = request.headers();
+        let (can_write, is_traced) = match self {
+            Self::Issue | Self::Grant => (true, trace::is_recording()),
+            // An assertion is in the body, and only a write uses it up.
+            Self::Introspect => {
+                (!headers.contains_key(header::AUTHORIZATION), trace::continues_trace(headers))
+            }
+            Self::Verify | Self::VerifyBatch | Self::ForwardAuth | Self::ForwardAuthBelow => {
+                (false, trace::continues_trace(headers))
+            }
+        };
+        (can_write && !app.voter)
+            || is_traced
+            || (app.address_rates.is_some() && !self.issues())
+            || session::has_key_cookie(app, request)
+    }
+
+    /// Adds the extensions that the handler reads.
+    fn prepare(self, request: &mut Request, id: &RequestId, limits: &JsonLimits) {
+        let extensions = request.extensions_mut();
+        if let Some((_, Some(limits))) = limits.iter().find(|(route, _)| *route == self) {
+            extensions.insert(*limits);
+        }
+        if self == Self::Introspect {
+            extensions.insert(Purpose::Introspection);
+        }
+        if self == Self::Introspect || self.issues() {
+            extensions.insert(id.clone());
+        }
+    }
+
+    fn handle(self, app: App, request: Request) -> impl Future<Output = Response> {
+        match self {
+            Self::Verify => Handler::call(verify::verify, request, app),
+            Self::VerifyBatch => Handler::call(verify::verify_batch, request, app),
+            Self::Issue => Handler::call(tokens::issue, request, app),
+            Self::ForwardAuth => Handler::call(forward_auth::forward_auth, request, app),
+            Self::ForwardAuthBelow => Handler::call(forward_auth::forward_auth_below, request, app),
+            Self::Introspect => Handler::call(oauth::introspect, request, app),
+            Self::Grant => Handler::call(oauth::issue, request, app),
+        }
+    }
+}
+
+/// The limits on the body of each route in [`WITH_JSON`].
+type JsonLimits = [(Direct, Option<Limits>); WITH_JSON.len()];
+
+/// The API of a running node.
+#[derive(Clone)]
+pub struct Api {
+    router: Router,
+    /// `None` if the API has no tokens.
+    direct: Option<(App, JsonLimits)>,
+}
+
+impl Api {
+    /// Returns the API whose other requests go to `router`.
+    pub(crate) fn with_tokens(router: Router, app: App, limits: &BodyLimits) -> Self {
+        let limits = WITH_JSON.map(|(route, path)| (route, limits.get(&Method::POST, path)));
+        Self { router, direct: Some((app, limits)) }
+    }
+
+    /// Returns an API in which every request goes to `router`.
+    pub fn without_tokens(router: Router) -> Self {
+        Self { router, direct: None }
+    }
+
+    /// Returns the router, which answers every request as [`Self::answer`] does.
+    pub fn router(&self) -> Router {
+        self.router.clone()
+    }
+
+    /// Adds routes.
+    #[must_use]
+    pub fn merge(self, other: Router) -> Self {
+        Self { router: self.router.merge(other), ..self }
+    }
+
+    /// Returns a copy for one connection, see [`App::with_own_count`].
+    #[must_use]
+    pub fn for_connection(&self) -> Self {
+        let direct = self.direct.as_ref().map(|(app, limits)| (app.with_own_count(), *limits));
+        Self { router: self.router(), direct }
+    }
+
+    /// Answers a request.
+    pub async fn answer(&self, mut request: Request) -> Response {
+        let Some((app, limits)) = &self.direct else { return self.route(request).await };
+        let client = Client::anonymous(request.extensions());
+        let direct = Direct::of(&request).filter(|(route, _)| !route.needs_layers(app, &request));
+        let response = match direct {
+            None => self.route(request).await,
+            Some((route, pattern)) => {
+                let id = RequestId::from_headers(request.headers());
+                route.prepare(&mut request, &id, limits);
+                // The other handlers log nothing, and all threads share the registry of spans.
+                let span = if route.issues() { span(&id) } else { Span::none() };
+                let handle = |request| route.handle(app.clone(), request).instrument(span);
+                around(app, pattern, id, request, handle).await
+            }
+        };
+        if refusals::counts(response.status()) {
+            Box::pin(app.refusals.delay(client)).await;
+        }
+        response
+    }
+
+    fn route(&self, request: Request) -> impl Future<Output = Response> + use<> {
+        let response = Box::pin(self.router().oneshot(request));
+        async { response.await.unwrap_or_else(|never| match never {}) }
+    }
+}
