@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NoReturn
 
 import account
+import chart
 import instructions
 import programs
 import report
@@ -51,7 +52,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--peer-tools", metavar="PATH", type=Path, help="with --peers: use this authrai-peers")
     parser.add_argument("--full", action="store_true", help="5 M events; long runs of overload and retention")
     parser.add_argument("--json", metavar="FILE", type=Path, help="also write the table as JSON")
-    parser.add_argument("--publish", action="store_true", help="also write docs/performance.md")
+    parser.add_argument("--publish", action="store_true", help="also write docs/performance.md and its chart")
     parser.add_argument(
         "--quick",
         action="store_true",
@@ -131,6 +132,8 @@ def _run(session: Session, arguments: argparse.Namespace) -> bool:
         return True
     rows = _measure(session, arguments.only)
     _show("results", report.markdown(rows), arguments.publish)
+    if arguments.publish:
+        chart.publish(rows)
     if arguments.json:
         table = {"rows": [row.json() for row in rows]}
         arguments.json.write_text(json.dumps(table, indent=2, ensure_ascii=False) + "\n")

@@ -95,9 +95,9 @@ def _one_node(session: Session) -> list[Row]:
             lone_ceiling, lone, lone_theirs = _in_turn([least, by_key, member], 1, LONE_SECONDS)
     many = f"one node, {CLIENTS} clients"
     return [
-        *_compare(f"Issue, {many}", "the ceiling", (ours, ceiling), 0.7),
+        *_compare(f"Issue, {many}", "the ceiling", (ours, ceiling), 0.75),
         *_compare(f"`client_credentials`, {many}", "`POST /v1/tokens`", (oauth, ours), 0.9),
-        beside("Issue, one node, one client, p50; beside: the ceiling", (lone.p50, lone_ceiling.p50), None),
+        beside("Issue, one node, one client, p50; beside: the ceiling", (lone.p50, lone_ceiling.p50), ("≤", 1.3)),
         *_beside_etcd("one node", (ours, theirs), (lone, lone_theirs)),
     ]
 
@@ -169,7 +169,7 @@ def _beside_etcd(place: str, many: Sequence[_Runs], lone: Sequence[_Runs]) -> li
     """Returns the rows for our results and those of etcd, with many clients and with one."""
     what = f"Issue, {place}, {CLIENTS} clients"
     return [
-        *_compare(what, "etcd", many, 1),
+        *_compare(what, "etcd", many, 1.1),
         beside(f"{what}, p50; beside: etcd", (many[0].p50, many[1].p50), None),
         beside(f"Issue, {place}, one client, p50; beside: etcd", (lone[0].p50, lone[1].p50), ("≤", 1)),
     ]

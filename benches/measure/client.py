@@ -65,6 +65,7 @@ class Client:
         rate: float | None = None,
         count: int | None = None,
         save: Path | None = None,
+        times: Path | None = None,
         source: str | None = None,
         idle: bool = False,
     ) -> subprocess.Popen[str]:
@@ -81,6 +82,7 @@ class Client:
             "rate": rate,
             "count": count,
             "save": save,
+            "times": times,
             "source": source,
         }
         given = [f"--{name}={value}" for name, value in options.items() if value is not None]

@@ -16,6 +16,7 @@ class Unit(Enum):
     SECONDS = " s"
     BYTES = " B"
     MEGABYTES = " MB"
+    MEBIBYTES = " MiB"
     PERCENT = " %"
     MICROSECONDS = " µs"
     TIMES = "×"

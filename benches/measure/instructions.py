@@ -1,9 +1,10 @@
 """Counts the instructions that a node executes for a verification and for a token.
 
-A real node runs under callgrind with one thread for requests, and one client sends the same
-requests one after the other. Everything in the process counts: HTTP, routing, the decision, and for
-a token also the policies, the signature, the log, the audit chain and the new view. The count does
-not depend on the speed of the machine or on other programs, so a small growth is visible.
+A real node runs under callgrind with one thread for requests, and gets the same requests each
+time: from one client, or from many, whose tokens share batches. Everything in the process counts:
+HTTP, routing, the decision, and for a token also the policies, the signature, the log, the audit
+chain and the new view. The count does not depend on the speed of the machine or on other programs,
+so a small growth is visible.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ from wrk import RequestFile
 ACCEPTED = ROOT / "benches/instructions.json"
 #: The largest growth that is not an error.
 GROWTH_MAX = 1.05
-REQUESTS = {"verify": 2_000, "issue": 1_000}
+#: The number of requests of each kind, and of their connections.
+REQUESTS = {"verify": (2_000, 1), "issue": (1_000, 1), "issue_concurrently": (4_000, 32)}
 IDLE_S = 3
 
 
@@ -65,28 +67,33 @@ def count(session: Session, node: Node) -> dict[str, int]:
     assert node.process
     tenant = Tenant(node, session.client, agents=100)
     tenant.fill(1_000)
-    files = {"verify": tenant.verifications(1_000), "issue": tenant.issue}
+    files = {"verify": tenant.verifications(1_000), "issue": tenant.issue, "issue_concurrently": tenant.issue}
     callgrind = _Callgrind(node.process.pid, node.directory)
     callgrind.control("--instr=on")
     for requests in files.values():
-        _send(session, node, requests, 50)
+        _send(session, node, requests, 50, 1)
     callgrind.take()
     begin = time.monotonic()
     time.sleep(IDLE_S)
     idle_per_s = callgrind.take() / (time.monotonic() - begin)
     counts = {}
     for name, requests in files.items():
-        say(f"counting the instructions of {REQUESTS[name]:,} requests: {name}")
+        number, connections = REQUESTS[name]
+        say(f"counting the instructions of {number:,} requests: {name}")
         begin = time.monotonic()
-        _send(session, node, requests, REQUESTS[name])
+        sent = _send(session, node, requests, number, connections)
         used = callgrind.take() - idle_per_s * (time.monotonic() - begin)
-        counts[name] = round(used / REQUESTS[name])
+        counts[name] = round(used / sent)
     node.stop(signal.SIGKILL)
     return counts
 
 
-def _send(session: Session, node: Node, requests: RequestFile, number: int) -> None:
-    result(session.client.start(node.port, requests, connections=1, seconds=300, count=number))
+def _send(session: Session, node: Node, requests: RequestFile, number: int, connections: int) -> int:
+    """Sends at least `number` requests, and returns how many they were."""
+    report = result(session.client.start(node.port, requests, connections=connections, seconds=300, count=number))
+    if set(report.statuses) - {200, 201}:
+        raise RuntimeError(f"requests were refused: {report.statuses}")
+    return report.accepted_count
 
 
 def check(counts: dict[str, int], accept: bool) -> bool:

@@ -20,8 +20,10 @@ import retention
 import revoke
 import services
 import sizes
+import snapshots
 import stats
 import store
+import vault
 import verify
 from figures import Row
 from session import Session
@@ -54,15 +56,19 @@ GROUPS = {
     "baseline": Group("tokens issued, beside an older program (needs --baseline)", baseline.issue, "baseline"),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),
     "verify": Group("verifications, 100,000 live tokens", verify.against_noop),
+    "ways": Group("forward auth and introspection, beside a verification", verify.other_ways),
+    "delegated": Group("verifications of a person's token at depth 3", verify.delegated),
     "services": Group("FastAPI and Hono with the verifier of an SDK", services.with_verifier),
     "overload": Group("four times as many requests as a node can take", overload.issue),
     "forged": Group("a flood of forged tokens", overload.forged),
     "flood": Group("revocations and another tenant while an agent and a stranger flood", flood.measure),
     "oidc": Group("oidc-provider (needs --peers)", providers.against_oidc, "peers"),
+    "vault": Group("Vault (needs --peers)", vault.compare, "peers"),
     "retention": Group("disk and memory at a constant rate with a retention; a join", retention.constant_rate),
     "sizes": Group("an event and a token in the journal, the archive and a backup", sizes.per_token),
-    "memory": Group("memory for each live token", store.memory),
+    "memory": Group("memory of an empty node, and for each live token", store.memory),
     "million": Group("verifications, 1,000,000 live tokens", verify.million),
+    "snapshot": Group("the slowest answers during a snapshot of a million tokens", snapshots.latency),
     "disk": Group("disk for each audit event", store.disk),
     "offset": Group("a page from the end of a long list", store.offset),
     "growth": Group("tokens issued with 1.2 M events in the store", issue.with_many_events),

@@ -27,10 +27,10 @@ def cpu_times(pid: int) -> tuple[float, float]:
     return int(fields[11]) / ticks, int(fields[12]) / ticks
 
 
-def resident_bytes(pid: int) -> int:
-    """Returns the memory that any process occupies."""
+def resident_bytes(pid: int, field: str = "VmRSS") -> int:
+    """Returns the memory that any process occupies, or another field of its status."""
     status = Path(f"/proc/{pid}/status").read_text()
-    line = next(line for line in status.splitlines() if line.startswith("VmRSS:"))
+    line = next(line for line in status.splitlines() if line.startswith(f"{field}:"))
     return int(line.split()[1]) * 1024
 
 
@@ -58,6 +58,10 @@ class Process:
     def resident_bytes(self) -> int:
         """Returns the memory that the process occupies."""
         return resident_bytes(self.pid)
+
+    def peak_bytes(self) -> int:
+        """Returns the most memory that the process has occupied."""
+        return resident_bytes(self.pid, "VmHWM")
 
     def cpu_seconds(self) -> float:
         """Returns the processor time that the process has used."""

@@ -24,23 +24,23 @@ class Programs:
 
 
 def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peers: bool) -> Programs:
-    """Builds the node and the programs that measure it, except those that are given."""
+    """Builds the node and the programs that measure it, except those that are given. `dist` is what users run."""
     metadata = ["cargo", "metadata", "--locked", "--no-deps", "--format-version", "1"]
     shown = subprocess.run(metadata, cwd=ROOT, check=True, capture_output=True, text=True)
     target = Path(json.loads(shown.stdout)["target_directory"])
     if binary is None:
-        _cargo("--bin", "authrai")
-        binary = target / "release" / "authrai"
+        _cargo("dist", "--bin", "authrai")
+        binary = target / "dist" / "authrai"
     if tools is None:
-        _cargo("--package", "authrai-bench")
-        tools = target / "release" / "authrai-bench"
+        _cargo("dist", "--package", "authrai-bench")
+        tools = target / "dist" / "authrai-bench"
     if with_peers and peers is None:
         manifest = ROOT / "benches/peers/Cargo.toml"
-        _cargo("--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
+        _cargo("release", "--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
         peers = target / "peers" / "release" / "authrai-peers"
     return Programs(target, binary.resolve(), tools.resolve(), peers and peers.resolve())
 
 
-def _cargo(*what: str) -> None:
+def _cargo(profile: str, *what: str) -> None:
     say(f"building {' '.join(what)}")
-    subprocess.run(["cargo", "build", "--locked", "--release", "--quiet", *what], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--locked", "--profile", profile, "--quiet", *what], cwd=ROOT, check=True)

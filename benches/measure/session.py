@@ -31,6 +31,7 @@ class Session:
     """One run of the measurements, with its programs and its directory."""
 
     def __init__(self, programs: Programs, baseline: Path | None, directory: Path, full: bool) -> None:
+        self.target = programs.target
         self.binary = programs.authrai
         self.tools = programs.tools
         #: The program of `benches/peers`, if other products take part.

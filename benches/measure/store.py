@@ -19,6 +19,8 @@ FULL = 1_200_000
 #: Seconds until a node has returned the memory that it needed only for the load.
 CALM_S = 5
 STARTS = 3
+#: Seconds of load before a kill.
+LOAD_S = 4
 #: Seconds for which a node keeps the record of an expired token.
 RECORD_KEPT_S = 60
 #: The memory of a node under full load while its log was in files: 398 MB with a small cache, and
@@ -27,21 +29,23 @@ MEMORY_MOST_MB = 398 + 201
 
 
 def memory(session: Session) -> list[Row]:
-    """Measures the memory of the whole process for each live token."""
+    """Measures the memory of the whole process: without data, and at its peak while it issues a million tokens."""
     large = session.large
     if large.tenant.count > MILLION:
         raise RuntimeError("the store already has more tokens; measure `memory` before other rows")
     large.tenant.fill(MILLION)
-    time.sleep(CALM_S)
     process = large.node.running_on(None)
-    used = process.resident_bytes() - large.empty_resident_bytes
-    per_token = Spread([used / large.tenant.count], Unit.BYTES)
+    peak, empty, tokens = process.peak_bytes(), large.empty_resident_bytes, large.tenant.count
+    time.sleep(CALM_S)
     notes = [
-        f"Growth of the resident memory from {large.empty_resident_bytes / 1e6:,.0f} MB, in the "
-        "process that issued the tokens. It includes the indexes for lists and expiry, the cache "
-        "of the store, the newest log entries and the free memory of the allocator."
+        f"The growth of the process that issued the tokens, from {empty / 1e6:,.0f} MB to its peak of "
+        f"{peak / 1e6:,.0f} MB, with the agents, the indexes, the caches and the free memory of the allocator. "
+        f"{CALM_S} s later: {(process.resident_bytes() - empty) / tokens:,.0f} B."
     ]
-    return [limited("Memory for each of 1,000,000 live tokens", per_token, 400, notes)]
+    return [
+        limited("Memory of an empty node", Spread([large.empty_resident_bytes / 2**20], Unit.MEBIBYTES), 64),
+        limited("Memory for each of 1,000,000 live tokens", Spread([(peak - empty) / tokens], Unit.BYTES), 350, notes),
+    ]
 
 
 def disk(session: Session) -> list[Row]:
@@ -96,7 +100,19 @@ def start(session: Session) -> list[Row]:
     return [
         *starts(empty, "no data", 0.3),
         *starts(large.node, "1.2 M events and live tokens", 1.5),
+        _starts_after_load(large.node, large.tenant),
     ]
+
+
+def _starts_after_load(node: Node, tenant: Tenant) -> Row:
+    """Measures starts that replay the log, because the node had no quiet time to write a snapshot."""
+    say("starting a node that was killed under load")
+    seconds = []
+    for _ in range(STARTS):
+        wrk.load(node.port, tenant.issue, connections=256, seconds=LOAD_S)
+        node.stop(signal.SIGKILL)
+        seconds.append(node.start())
+    return limited("Start to ready after SIGKILL under full load: the same", Spread(seconds, Unit.SECONDS), 1.5)
 
 
 def starts(node: Node, what: str, most: float) -> list[Row]:

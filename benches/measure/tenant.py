@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import itertools
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from client import Client
 from cluster import Cluster
 from node import Node
 from progress import say
-from wrk import RequestFile, post, post_form
+from wrk import RequestFile, get, post, post_form
 
 #: The usual number of agents.
 AGENTS = 10_000
@@ -23,6 +23,8 @@ SHORT_TTL_S = 60
 STEP = 100_000
 
 SCOPE = ["db.read", "files.read"]
+#: The service that receives the tokens.
+TARGET = "https://reports.example/mcp"
 GRANT = {"grant_type": "client_credentials", "scope": " ".join(SCOPE)}
 POLICY = {
     "name": "bench",
@@ -49,6 +51,9 @@ class Tenant:
         answers = client.answers(node.port, create, agents, self._file("answers"))
         #: The secret of each agent, by its id.
         self.agents = {agent["id"]: agent["secret_key"] for agent in map(json.loads, answers[:agents])}
+        #: The id and the secret of the agent that runs the service.
+        self._service = next(iter(self.agents.items()))
+        self._resource = self.register(TARGET, self._service[0])
         #: Requests that issue tokens with a short life.
         self.issue = self.issue_requests(SHORT_TTL_S)
         self._fill = self.issue_requests(LONG_TTL_S)
@@ -56,6 +61,12 @@ class Tenant:
         self._tokens.touch()
         #: The number of live tokens that this object knows.
         self.count = 0
+
+    def register(self, url: str, agent: str) -> str:
+        """Registers a service that `agent` runs, and returns its id."""
+        scopes = [{"name": scope} for scope in SCOPE]
+        body = {"identifier": url, "name": url, "agent_id": agent, "scopes": scopes, "token_ttl": LONG_TTL_S}
+        return str(self.api.call("POST", "/v1/resources", body)["id"])
 
     def fill(self, count: int) -> None:
         """Issues tokens with a long life until there are `count`.
@@ -87,8 +98,30 @@ class Tenant:
 
     def verifications(self, count: int) -> RequestFile:
         """Returns one verification for each of `count` tokens."""
-        requests = (post("/v1/tokens/verify", {"token": token}) for token in self.tokens(count))
-        return RequestFile.write(self._file("verify"), requests)
+        return self.verifications_of(self.tokens(count), "verify")
+
+    def verifications_of(self, tokens: Iterable[str], name: str) -> RequestFile:
+        """Returns a verification of each token, with all conditions that the documentation recommends."""
+        conditions = {
+            "target_service": TARGET,
+            "required_scope": SCOPE[:1],
+            "environment": "live",
+            "organization_id": self.id,
+        }
+        requests = (post("/v1/tokens/verify", {"token": token, **conditions}) for token in tokens)
+        return RequestFile.write(self._file(name), requests)
+
+    def forward_auths(self, count: int) -> RequestFile:
+        """Returns the same questions as a reverse proxy asks them."""
+        path = f"/v1/forward-auth?resource={self._resource}&scope={SCOPE[0]}"
+        return RequestFile.write(self._file("forward"), (get(path, token) for token in self.tokens(count)))
+
+    def introspections(self, count: int, *, with_key: bool) -> RequestFile:
+        """Returns the same questions as an MCP server asks them, with its agent's secret or with an API key."""
+        credentials = self.api.key if with_key else self._service
+        path = f"{self.server}/oauth/introspect"
+        requests = (post_form(path, {"token": token}, credentials) for token in self.tokens(count))
+        return RequestFile.write(self._file(f"introspect-{with_key}"), requests)
 
     def plain_requests(self) -> RequestFile:
         """Returns a `POST /v1/tokens` for each agent, with the fields that docs/http-api.md sends."""
@@ -108,7 +141,7 @@ class Tenant:
         """Returns a request for a token with this lifetime for each agent."""
 
         def request(agent: str) -> bytes:
-            body = {"agent_id": agent, "scope": SCOPE, "ttl": ttl_s}
+            body = {"agent_id": agent, "scope": SCOPE, "target_service": TARGET, "ttl": ttl_s}
             return post("/v1/tokens", body, self.api.key)
 
         return RequestFile.write(self._file(f"issue-{ttl_s}"), map(request, self.agents))

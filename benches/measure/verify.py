@@ -1,4 +1,4 @@
-"""The speed of verifications over HTTP.
+"""The speed of every way to ask about a token over HTTP.
 
 The server has one processor and the load another. Every answer must say that the token is valid:
 the others are shorter, which the mean length of the answers shows.
@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import http.client
 import json
+import socket
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
+import people
 from figures import Row, Spread, Unit, beside
 from process import Process, free_port, running, wait_for_port
 from progress import say
@@ -21,12 +23,14 @@ from wrk import Load, RequestFile, load
 
 SERVER_CORE, LOAD_CORE = "0", "1"
 CONNECTIONS = 64
-SECONDS = 4
-TIMES = 5
+SECONDS = 1
+TIMES = 9
 #: The share of its processor that a server uses in a valid run. With less, the load or another
 #: program was the limit.
 BUSY_MIN = 0.85
 TOKENS = 100_000
+#: The number of delegated tokens, each at the end of a chain of its own.
+CHAINS = 20_000
 #: The headers that every server writes itself.
 OWN_HEADERS = {"date", "content-length"}
 
@@ -39,57 +43,97 @@ class _Server:
     port: int
     requests: RequestFile
 
+    def answer(self) -> tuple[list[tuple[str, str]], str]:
+        """Returns the headers and the body of the answer to the first request, whose token must be valid."""
+        with socket.create_connection(("127.0.0.1", self.port), timeout=10) as connection:
+            connection.sendall(next(self.requests.read()))
+            response = http.client.HTTPResponse(connection)
+            response.begin()
+            text = response.read().decode()
+        if response.status != 200 or (text and not text.startswith(('{"valid":true', '{"active":true'))):
+            raise RuntimeError(f"a live token is not valid: {response.status} {text}")
+        return response.getheaders(), text
+
     def run(self) -> tuple[Load, float]:
         """Measures the server once. Also returns the share of its processor that it used."""
+        headers, text = self.answer()
+        lines = ["HTTP/1.1 200 OK", *(f"{name}: {value}" for name, value in headers), "", text]
+        length = len("\r\n".join(lines).encode())
         begin, used = time.monotonic(), self.process.cpu_seconds()
         measured = load(self.port, self.requests, connections=CONNECTIONS, seconds=SECONDS, cores=LOAD_CORE)
+        if abs(measured.bytes_per_answer - length) > length / 100:
+            raise RuntimeError("some answers have another length than that for a valid token")
         return measured, (self.process.cpu_seconds() - used) / (time.monotonic() - begin)
 
 
-def _in_turn(length: int, ours: _Server, theirs: _Server) -> tuple[list[Load], list[Load]]:
-    """Measures both servers until there are enough valid runs."""
-    loads: tuple[list[Load], list[Load]] = [], []
+def _in_turn(*servers: _Server) -> list[list[Load]]:
+    """Measures the servers until there are enough valid runs."""
+    rounds = []
     for _ in range(2 * TIMES):
-        runs = ours.run(), theirs.run()
-        if any(abs(run.bytes_per_answer - length) > length / 100 for run, _ in runs):
-            raise RuntimeError("some answers have another length than that for a valid token")
+        runs = [server.run() for server in servers]
         if all(busy >= BUSY_MIN for _, busy in runs):
-            for side, (run, _) in zip(loads, runs, strict=True):
-                side.append(run)
-        if len(loads[0]) == TIMES:
-            return loads
+            rounds.append([run for run, _ in runs])
+        if len(rounds) == TIMES:
+            return [list(side) for side in zip(*rounds, strict=True)]
     raise RuntimeError("the servers had no processor for themselves; close other programs")
 
 
-def _rates(loads: tuple[list[Load], list[Load]]) -> tuple[Spread, Spread]:
-    ours, theirs = ([run.rate for run in side] for side in loads)
-    return Spread(ours, Unit.PER_SECOND), Spread(theirs, Unit.PER_SECOND)
+def _rates(ours: list[Load], theirs: list[Load]) -> tuple[Spread, Spread]:
+    return Spread([run.rate for run in ours], Unit.PER_SECOND), Spread([run.rate for run in theirs], Unit.PER_SECOND)
+
+
+def _p99(loads: list[Load]) -> Spread:
+    return Spread([run.p99_ms for run in loads], Unit.MILLISECONDS)
 
 
 def against_noop(session: Session) -> list[Row]:
     """Measures 100,000 tokens, and the same requests at a server that only parses them."""
     node, tenant = session.small
     tenant.fill(TOKENS)
-    requests = tenant.verifications(TOKENS)
-    ours = _Server(node.running_on(SERVER_CORE), node.port, requests)
-    answer = session.directory / "answer.json"
-    length = _record_answer(node.port, requests, answer)
-    port = free_port()
-    options: list[str | Path] = ["--listen", f"127.0.0.1:{port}", "--answer", answer]
-    command = [session.tools, "noop", *options]
+    server = _Server(node.running_on(SERVER_CORE), node.port, tenant.verifications(TOKENS))
+    headers, text = server.answer()
+    own = [(name, value) for name, value in headers if name.lower() not in OWN_HEADERS]
+    answer, port = session.directory / "answer.json", free_port()
+    answer.write_text(json.dumps({"headers": own, "body": text}))
+    command: list[str | Path] = [session.tools, "noop", "--listen", f"127.0.0.1:{port}", "--answer", answer]
     say(f"verifying {TOKENS:,} tokens, and the same requests at a no-op server")
     with running(Process(command, session.directory / "noop.log", SERVER_CORE)) as noop:
         wait_for_port(noop, port)
-        loads = _in_turn(length, ours, _Server(noop, port, requests))
-    p99 = (
-        Spread([run.p99_ms for run in loads[0]], Unit.MILLISECONDS),
-        Spread([run.p99_ms for run in loads[1]], Unit.MILLISECONDS),
-    )
+        ours, theirs = _in_turn(server, _Server(noop, port, server.requests))
     what = f"Verify, {TOKENS:,} live tokens; beside: a no-op handler"
     return [
-        beside(what, _rates(loads), ("≥", 0.85)),
-        beside(f"{what}, p99", p99, ("≤", 2)),
+        beside(what, _rates(ours, theirs), ("≥", 0.85)),
+        beside(f"{what}, p99", (_p99(ours), _p99(theirs)), ("≤", 2)),
     ]
+
+
+def other_ways(session: Session) -> list[Row]:
+    """Measures forward authentication and introspection next to verification, with the same tokens."""
+    node, tenant = session.small
+    tenant.fill(TOKENS)
+    ways = {
+        "Forward auth": (tenant.forward_auths(TOKENS), 0.9),
+        "Introspection with an agent's secret": (tenant.introspections(TOKENS, with_key=False), 0.85),
+        "Introspection with an API key": (tenant.introspections(TOKENS, with_key=True), 0.85),
+    }
+    files = [tenant.verifications(TOKENS), *(requests for requests, _ in ways.values())]
+    say("asking about the same tokens in other ways")
+    verify, *others = _in_turn(*(_Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
+    return [
+        beside(f"{what}; beside: verify", _rates(loads, verify), ("≥", least))
+        for (what, (_, least)), loads in zip(ways.items(), others, strict=True)
+    ]
+
+
+def delegated(session: Session) -> list[Row]:
+    """Measures tokens of a person at depth 3 next to as many plain ones."""
+    node, tenant = session.small
+    tenant.fill(CHAINS)
+    node.running_on(None)
+    deep = tenant.verifications_of(people.delegated_tokens(node, tenant, session.client, CHAINS), "delegated")
+    files = deep, tenant.verifications(CHAINS)
+    loads = _in_turn(*(_Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
+    return [beside("Verify a token of a person at depth 3; beside: a plain one", _rates(*loads), ("≥", 0.9))]
 
 
 def million(session: Session) -> list[Row]:
@@ -103,24 +147,5 @@ def million(session: Session) -> list[Row]:
     for node, tenant, count in ((large.node, large.tenant, MILLION), (small, few, TOKENS)):
         requests = tenant.verifications(count)
         servers.append(_Server(node.running_on(SERVER_CORE), node.port, requests))
-    length = _record_answer(small.port, servers[1].requests, session.directory / "answer.json")
-    rates = _rates(_in_turn(length, *servers))
+    rates = _rates(*_in_turn(*servers))
     return [beside(f"Verify, {MILLION:,} live tokens; beside: {TOKENS:,}", rates, ("≥", 0.9))]
-
-
-def _record_answer(port: int, requests: RequestFile, file: Path) -> int:
-    """Stores a valid answer for the no-op server, and returns its length with all headers."""
-    with requests.path.open("rb") as first:
-        body = first.read(requests.length).partition(b"\r\n\r\n")[2]
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
-    connection.request("POST", "/v1/tokens/verify", body, {"Content-Type": "application/json"})
-    response = connection.getresponse()
-    text = response.read().decode()
-    connection.close()
-    if not json.loads(text)["valid"]:
-        raise RuntimeError(f"a live token is not valid: {text}")
-    headers = response.getheaders()
-    own = [(name, value) for name, value in headers if name.lower() not in OWN_HEADERS]
-    file.write_text(json.dumps({"headers": own, "body": text}))
-    lines = ["HTTP/1.1 200 OK", *(f"{name}: {value}" for name, value in headers), "", text]
-    return len("\r\n".join(lines).encode())

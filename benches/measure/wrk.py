@@ -54,9 +54,12 @@ def post(path: str, body: object, key: str | None = None) -> bytes:
     return _post(path, "application/json", content, key and f"Bearer {key}")
 
 
-def post_form(path: str, form: dict[str, str], client: tuple[str, str] | None = None) -> bytes:
-    """Returns the bytes of a POST with a form. `client` is the id and the secret of an OAuth client."""
-    credentials = client and "Basic " + base64.b64encode(":".join(client).encode()).decode()
+def post_form(path: str, form: dict[str, str], client: tuple[str, str] | str | None = None) -> bytes:
+    """Returns the bytes of a POST with a form. `client` is the id and the secret of an OAuth client, or an API key."""
+    if isinstance(client, tuple):
+        credentials = "Basic " + base64.b64encode(":".join(client).encode()).decode()
+    else:
+        credentials = client and f"Bearer {client}"
     return _post(path, "application/x-www-form-urlencoded", urlencode(form).encode(), credentials)
 
 

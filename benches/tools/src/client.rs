@@ -6,12 +6,12 @@ use std::{
     fs::File,
     io::{self, BufWriter, Write},
     net::{IpAddr, SocketAddr},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use clap::Args;
@@ -55,6 +55,9 @@ pub struct Load {
     /// Write the body of each accepted response to this file, one a line
     #[arg(long)]
     save: Option<PathBuf>,
+    /// Write a line for each accepted request to this file: its Unix time and its response time, in microseconds
+    #[arg(long)]
+    times: Option<PathBuf>,
 }
 
 /// The result of a run.
@@ -81,7 +84,23 @@ struct Shared {
     next: AtomicUsize,
     accepted: AtomicUsize,
     start: Instant,
-    saved: Option<Mutex<BufWriter<File>>>,
+    saved: Lines,
+    times: Lines,
+}
+
+/// A file to which all connections write, if the run has one.
+struct Lines(Option<Mutex<BufWriter<File>>>);
+
+impl Lines {
+    fn create(path: Option<&Path>) -> io::Result<Self> {
+        let file = path.map(File::create).transpose()?;
+        Ok(Self(file.map(|file| Mutex::new(BufWriter::with_capacity(1 << 20, file)))))
+    }
+
+    fn write(&self, write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) -> io::Result<()> {
+        let file = self.0.as_ref().map(|file| file.lock().unwrap_or_else(PoisonError::into_inner));
+        file.map_or(Ok(()), |mut file| write(&mut file))
+    }
 }
 
 /// Runs the load and prints the report.
@@ -90,7 +109,8 @@ pub async fn run(load: Load) -> io::Result<()> {
     if load.length == 0 || requests.is_empty() || requests.len() % load.length != 0 {
         return Err(io::Error::other("the file is not a sequence of requests of this length"));
     }
-    let saved = load.save.as_ref().map(File::create).transpose()?;
+    let (saved, times) =
+        (Lines::create(load.save.as_deref())?, Lines::create(load.times.as_deref())?);
     let connections = load.connections;
     let shared = Arc::new(Shared {
         load,
@@ -98,7 +118,8 @@ pub async fn run(load: Load) -> io::Result<()> {
         next: AtomicUsize::new(0),
         accepted: AtomicUsize::new(0),
         start: Instant::now(),
-        saved: saved.map(|file| Mutex::new(BufWriter::with_capacity(1 << 20, file))),
+        saved,
+        times,
     });
     let clients = (0..connections).map(|_| client(Arc::clone(&shared)));
     let mut clients: JoinSet<_> = clients.collect();
@@ -110,9 +131,8 @@ pub async fn run(load: Load) -> io::Result<()> {
     }
     report.seconds = shared.start.elapsed().as_secs_f64();
     [report.p50_us, report.p99_us, report.max_us] = latencies.percentiles([50.0, 99.0, 100.0]);
-    if let Some(saved) = &shared.saved {
-        saved.lock().unwrap_or_else(PoisonError::into_inner).flush()?;
-    }
+    shared.saved.write(Write::flush)?;
+    shared.times.write(Write::flush)?;
     println!("{}", serde_json::to_string(&report)?);
     Ok(())
 }
@@ -140,7 +160,7 @@ async fn client(shared: Arc<Shared>) -> io::Result<(Report, Latencies)> {
             200..=299 => {
                 latencies.add(begin.elapsed());
                 report.count_accepted(shared.start.elapsed());
-                shared.accept(response.body)?;
+                shared.accept(response.body, begin.elapsed())?;
             }
             429 | 503 if !response.has_retry_after => report.without_retry_after += 1,
             _ => {}
@@ -172,12 +192,13 @@ impl Shared {
         &self.requests[start..start + self.load.length]
     }
 
-    fn accept(&self, body: &[u8]) -> io::Result<()> {
+    fn accept(&self, body: &[u8], took: Duration) -> io::Result<()> {
         self.accepted.fetch_add(1, Ordering::Relaxed);
-        let Some(saved) = &self.saved else { return Ok(()) };
-        let mut file = saved.lock().unwrap_or_else(PoisonError::into_inner);
-        file.write_all(body)?;
-        file.write_all(b"\n")
+        self.times.write(|file| {
+            let now = SystemTime::now().duration_since(UNIX_EPOCH).map_err(io::Error::other)?;
+            writeln!(file, "{} {}", (now - took).as_micros(), took.as_micros())
+        })?;
+        self.saved.write(|file| file.write_all(body).and_then(|()| file.write_all(b"\n")))
     }
 }
 

@@ -38,6 +38,7 @@ struct Verification {
     required_scope: Option<Vec<String>>,
     target_service: Option<String>,
     environment: Option<String>,
+    organization_id: Option<String>,
 }
 
 type Fixed = Arc<(HeaderMap, String)>;
@@ -64,6 +65,7 @@ async fn answer_always(
         request.required_scope,
         request.target_service,
         request.environment,
+        request.organization_id,
     ));
     (fixed.0.clone(), fixed.1.clone())
 }
