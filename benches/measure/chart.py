@@ -37,4 +37,4 @@ def publish(rows: Sequence[Row]) -> None:
 def _bar(label: str, rate: float, most: float) -> str:
     width, kind = round(BAR_MAX * rate / most), ' class="own"' if label == "AuthRAI" else ""
     bar = f'<rect{kind} x="{LABELS}" y="-13" width="{width}" height="17" rx="2"/>'
-    return f'<text>{label}</text>{bar}<text x="{LABELS + width + 8}">{round(rate, -2):,.0f}</text>'
+    return f'<text>{label}</text>{bar}<text x="{LABELS + width + 8}">{rate:,.0f}</text>'

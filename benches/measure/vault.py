@@ -46,7 +46,7 @@ def compare(session: Session) -> list[Row]:
                 rates = repeat(TIMES, partial(_rate, node.port, own), partial(_rate, vault.port, theirs))
                 sides = Spread(rates[0], Unit.PER_SECOND), Spread(rates[1], Unit.PER_SECOND)
                 rows.append(beside(f"{action}; beside: Vault, {kind} tokens", sides, None))
-    rows[0].notes.append(f"Vault {version}, without an audit device.")
+    rows[0].notes.append(f"Vault {version.rstrip(',')}, without an audit device.")
     return rows
 
 
