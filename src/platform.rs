@@ -32,6 +32,20 @@ pub fn lower_thread_priority(nice: i32) -> io::Result<()> {
     Ok(())
 }
 
+/// Turns transparent huge pages off for this process. Each thread has memory for every size of object, most of it
+/// unused, so with huge pages a node takes about 50 MiB more, and is hardly faster.
+///
+/// # Errors
+///
+/// If the operating system refuses.
+pub fn refuse_huge_pages() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if is_linux() {
+        rustix::thread::disable_transparent_huge_pages(true)?;
+    }
+    Ok(())
+}
+
 /// Makes the operating system drop the first packet of new connections, so that no client connects
 /// to a listener that is about to close. When the client tries again, the port is closed or belongs
 /// to the next process. Other systems have no such filter, and reset a connection that comes too late.

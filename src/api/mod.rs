@@ -56,12 +56,13 @@ pub use problem::before_routing::{starting, too_many_fields, too_many_requests};
 /// Returns the whole API.
 pub fn of(app: &App) -> Api {
     let (routes, description) = routes(app.address_rates.as_ref()).split_for_parts();
-    let table = openapi::route_table(&description);
+    let document = openapi::complete(description);
+    let table = openapi::route::all(&document);
     metrics::register(&table);
-    let body_limits = BodyLimits::of(&openapi::complete(&description));
+    let body_limits = BodyLimits::of(&document);
     let state = (app.clone(), Parameterless::of(table), body_limits.clone());
     let router = routes
-        .merge(openapi::router(&description, &app.public_url))
+        .merge(openapi::router(document, &app.public_url))
         .merge(dashboard::router())
         .merge(oauth::router())
         .merge(scim::router())
@@ -80,12 +81,12 @@ pub fn of(app: &App) -> Api {
 
 /// Returns the OpenAPI document without the servers, which differ between clusters.
 pub fn document() -> serde_json::Value {
-    openapi::with_oauth(&routes(None).into_openapi())
+    openapi::with_oauth(openapi::complete(routes(None).into_openapi()))
 }
 
 /// Returns every route in the OpenAPI document.
 pub fn route_table() -> Vec<Route> {
-    openapi::route_table(&routes(None).into_openapi())
+    openapi::route::all(&openapi::complete(routes(None).into_openapi()))
 }
 
 /// Returns the router with all routes of the OpenAPI document. A verification passes the layer that

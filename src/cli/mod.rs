@@ -212,6 +212,8 @@ fn report(result: Result<(), Failure>) -> ExitCode {
 
 fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     crate::server::install_crypto_provider();
+    // Before there are threads. A refusal only costs memory.
+    let _ = crate::platform::refuse_huge_pages();
     let runtime = tokio::runtime::Runtime::new().map_err(|error| {
         Failure::new(Exit::Internal, format!("cannot start the runtime: {error}"))
     })?;

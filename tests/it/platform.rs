@@ -89,3 +89,15 @@ fn a_script_that_needs_linux_says_so_at_once() {
         assert!(said.contains("Linux") || said.contains("Debian"), "{line}: {said}");
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_node_takes_no_huge_pages() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut command = authrai(&["dev", "--data-dir"]);
+    command.arg(folder.path());
+    let mut node = Node::spawn(command).ready().await;
+    let status = std::fs::read_to_string(format!("/proc/{}/status", node.id())).expect("a status");
+    assert!(status.contains("THP_enabled:\t0"), "{status}");
+    node.stop();
+}

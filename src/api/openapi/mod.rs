@@ -34,7 +34,7 @@ use super::{
     problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetAnswer},
 };
 
-use route::{Access, Route, access, has_query};
+use route::{Access, access, has_query};
 
 const INTRODUCTION: &str = "\
 Manage agents, issue and verify tokens. All endpoints use JSON for request and response bodies, \
@@ -120,9 +120,9 @@ pub fn described() -> OpenApiRouter<App> {
     OpenApiRouter::with_openapi(description)
 }
 
-/// Returns the router for `/openapi.json` and for Swagger UI at `/docs`.
-pub fn router(description: &utoipa::openapi::OpenApi, public_url: &str) -> Router<App> {
-    let mut document = with_oauth(description);
+/// Returns the router for `/openapi.json` and for Swagger UI at `/docs`. `document` is [`complete`].
+pub fn router(document: Value, public_url: &str) -> Router<App> {
+    let mut document = with_oauth(document);
     // Swagger UI sends its requests to the first server. A browser blocks those to another origin.
     document["servers"] = json!([
         {"url": "/", "description": "The node that serves this page."},
@@ -145,20 +145,14 @@ pub fn router(description: &utoipa::openapi::OpenApi, public_url: &str) -> Route
         }))
 }
 
-/// Returns every route in the OpenAPI document.
-pub fn route_table(description: &utoipa::openapi::OpenApi) -> Vec<Route> {
-    route::all(&complete(description))
-}
-
-/// Returns the complete document with the OAuth endpoints.
-pub fn with_oauth(description: &utoipa::openapi::OpenApi) -> Value {
-    let mut document = complete(description);
+/// Adds the OAuth endpoints to a [`complete`] document.
+pub fn with_oauth(mut document: Value) -> Value {
     oauth::describe(&mut document);
     document
 }
 
 /// Returns the document of the API below `/v1`, with the parts that many routes share.
-pub fn complete(description: &utoipa::openapi::OpenApi) -> Value {
+pub fn complete(description: utoipa::openapi::OpenApi) -> Value {
     let mut document = serde_json::to_value(description).unwrap_or_default();
     lists::refer_to_items(&mut document);
     events::describe(&mut document);
