@@ -11,8 +11,7 @@ pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 pub const TOKEN_WAIT_BEHIND_FEW_MAX_MS: u64 = 3_000;
 /// Token requests in one batch, which is one entry of the log.
 pub const TOKEN_BATCH_MAX_REQUESTS: usize = 128;
-/// Encoded bytes of requests and evaluations from which on a batch takes no further request. The entry
-/// of a usual batch then fits one row of the log.
+/// Encoded bytes of requests and evaluations from which on a batch takes no further request.
 pub const TOKEN_BATCH_MAX_BYTES: usize = 24 * 1024;
 /// Batches in flight from which on further requests wait, and form a larger one.
 pub const TOKEN_BATCHES_IN_FLIGHT: usize = 3;

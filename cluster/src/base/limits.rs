@@ -39,12 +39,13 @@ pub(crate) const CODEC_COUNTED_MAX_BYTES: usize = 16 * CODEC_MAX_BYTES;
 pub(crate) const SNAPSHOT_META_MAX_BYTES: usize = 1024 * 1024;
 
 /// The segment size of the store. The store would write a page larger than a quarter of this to a
-/// separate file, which it does not sync; see [`ROW_PART_MAX_BYTES`].
-pub(crate) const STORE_SEGMENT_BYTES: usize = 8 * 1024 * 1024;
+/// separate file, which it does not sync; see [`ROW_PART_MAX_BYTES`]. Each write buffer of sled has
+/// this size, and under load a dozen of them wait to be freed.
+pub(crate) const STORE_SEGMENT_BYTES: usize = 2 * 1024 * 1024;
 /// The largest value in the store. Between a merge and the next split, a leaf page has about 20
-/// values at most. It therefore stays below 1.3 MiB, and below the 2 MiB from which it would be a
+/// values at most. It therefore stays near 300 KiB, and below the 512 KiB from which it would be a
 /// separate file.
-pub(crate) const ROW_PART_MAX_BYTES: usize = 60 * 1024;
+pub(crate) const ROW_PART_MAX_BYTES: usize = 15 * 1024;
 /// How long a closed store can take to release its file.
 pub(crate) const STORE_RELEASE_MAX: Duration = Duration::from_secs(10);
 
@@ -57,12 +58,12 @@ pub(crate) const DESCRIPTORS_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Entries in one row of the log.
 pub(crate) const LOG_ROW_MAX_ENTRIES: usize = 256;
 /// Bytes of entries in one row of the log, unless a single entry is larger.
-pub(crate) const LOG_ROW_MAX_BYTES: usize = 56 * 1024;
+pub(crate) const LOG_ROW_MAX_BYTES: usize = 14 * 1024;
 /// Parts of purged rows that the writer removes between two writes, in addition to as many as it has
 /// just written. A larger number delays the next write.
 pub(crate) const LOG_PURGE_STEP_PARTS: usize = 16;
 /// Bytes of the newest entries that stay in memory for replication and application.
-pub(crate) const LOG_CACHE_MAX_BYTES: usize = 8 * 1024 * 1024;
+pub(crate) const LOG_CACHE_MAX_BYTES: usize = 4 * 1024 * 1024;
 /// Entries that one limited read of the log returns. A follower gets one such read in each round
 /// trip, so this number bounds the rate of writes between distant nodes.
 pub(crate) const LOG_READ_MAX_ENTRIES: u64 = 4_096;

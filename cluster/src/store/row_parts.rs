@@ -28,7 +28,7 @@ fn part_key(key: &[u8], part: u16) -> Vec<u8> {
 /// Adds `value` to `batch` under `key`.
 pub(crate) fn put(batch: &mut Batch, key: &[u8], value: &[u8]) {
     let mut chunks = value.chunks(ROW_PART_MAX_BYTES);
-    // The codec limits values to fewer than 300 parts. An empty value has one.
+    // The codec limits values to about a thousand parts. An empty value has one.
     let parts = chunks.len().max(1) as u16;
     for part in 0..parts {
         let bytes = [parts.to_le_bytes().as_slice(), chunks.next().unwrap_or_default()].concat();

@@ -75,10 +75,11 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) 
     let now_ms = node.proposals.now_ms();
     let mut proposals = Vec::with_capacity(batch.len());
     let mut handlers = Vec::with_capacity(batch.len());
+    // Ids that no other batch comes between fill the leaves of the state, instead of splitting them.
+    let ids: Vec<_> = batch.iter().map(|_| ApprovalId::from_ulid(mint::ulid())).collect();
     // Yielding in between would cost the batch a turn of all ready tasks each time. The pace limits its size.
-    for waiting in batch {
+    for (waiting, id) in batch.into_iter().zip(ids) {
         let Waiting { permit, context, request, evaluation, parties, reply, .. } = waiting;
-        let id = ApprovalId::from_ulid(mint::ulid());
         let single_use = request.is_single_use(&view.state, parties.agent.tenant, &evaluation);
         let public_url = Arc::clone(&node.public_url);
         let denial =

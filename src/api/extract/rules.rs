@@ -156,7 +156,7 @@ pub fn array<T>(
 }
 
 /// A rule: an [`array()`] without duplicates.
-pub fn set<T: Ord + Clone>(
+pub fn set<T: Ord>(
     count: RangeInclusive<usize>,
     item: impl Fn(Value) -> Checked<T>,
 ) -> impl Fn(Value) -> Checked<Vec<T>> {
@@ -164,7 +164,7 @@ pub fn set<T: Ord + Clone>(
     move |value| {
         let items = items(value)?;
         let mut seen = BTreeSet::new();
-        let repeated = items.iter().enumerate().filter(|(_, item)| !seen.insert((*item).clone()));
+        let repeated = items.iter().enumerate().filter(|(_, item)| !seen.insert(*item));
         let faults: Vec<_> = repeated
             .map(|(place, _)| (format!("[{place}]"), "repeats an earlier item".to_owned()))
             .collect();

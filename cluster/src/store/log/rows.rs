@@ -1,7 +1,7 @@
 //! The rows of the log: encoding, decoding and checking consecutive entries.
 //!
 //! ```text
-//! row = fingerprint u32 of the entry before it, and a row as in `frame`
+//! row = fingerprint u32 of the entry before it, and a row as in `frame`, which can be compressed
 //! ```
 //!
 //! The fingerprint links each row to the one before. After damage, sled can lose the writes of one
@@ -70,8 +70,10 @@ pub(crate) fn encode(fingerprint: u32, entries: &[&Entry]) -> Result<Vec<(u64, V
         }
         link = Position::after(Some(&entry.log_id)).fingerprint.to_le_bytes();
     }
-    let rows = rows.into_iter();
-    Ok(rows.map(|(link, row)| (row.first, [link.as_slice(), &row.finish()].concat())).collect())
+    let finish = |(link, row): ([u8; FINGERPRINT_BYTES], RowBuilder)| {
+        (row.first, [link.as_slice(), &frame::compress(row.finish())].concat())
+    };
+    Ok(rows.into_iter().map(finish).collect())
 }
 
 /// Returns the number of entries in the row that begins with `bytes`, if its header is valid.
@@ -82,8 +84,9 @@ pub(crate) fn count(bytes: &[u8]) -> Option<u64> {
 /// Decodes and checks the row that begins with entry `first`.
 pub(crate) fn decode(first: u64, row: &[u8]) -> Result<Row, Fatal> {
     let (link, frames) = row.split_first_chunk().ok_or_else(|| damaged(first, "a short row"))?;
+    let frames = frame::expand(frames).map_err(|e| entry_error(first, e))?;
     let mut entries = Vec::new();
-    for record in frame::records(link, first, frames) {
+    for record in frame::records(link, first, &frames) {
         let (index, payload) = record.map_err(|(index, e)| entry_error(index, e))?;
         let entry = stored::decode_entry(payload).map_err(|e| entry_error(index, e))?;
         if entry.log_id.index() != index {

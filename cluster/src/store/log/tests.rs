@@ -27,8 +27,11 @@ fn id(term: u64, index: u64) -> LogId {
     LogId::new(RaftLeaderId::new(term, 1), index)
 }
 
+/// Returns an entry with a command of so many bytes, which no compression makes smaller.
 fn entry(term: u64, index: u64, bytes: usize) -> Entry {
-    let bytes = vec![index as u8; bytes].into();
+    let next = |it: &u64| Some(it.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
+    let numbers = std::iter::successors(next(&index), next).take(bytes);
+    let bytes = numbers.map(|it| (it >> 56) as u8).collect::<Vec<_>>().into();
     let command = Proposed::Command(Command::new(index, false, bytes));
     Entry { log_id: id(term, index), payload: EntryPayload::Normal(command) }
 }
@@ -162,6 +165,20 @@ async fn a_large_entry_is_stored_in_small_parts_and_reads_are_limited() {
     open.log.truncate_after(Some(id(1, 0))).await.expect("truncates");
     assert_eq!(open.parts().len(), COMMAND_MAX_BYTES.div_ceil(ROW_PART_MAX_BYTES));
     assert_eq!(open.terms().await, (0, vec![1]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_entry_that_repeats_itself_is_stored_in_few_bytes_and_read_back_whole() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut open = open(dir.path());
+    let bytes = b"db.read ".repeat(ROW_PART_MAX_BYTES);
+    let command = Proposed::Command(Command::new(0, false, bytes.clone().into()));
+    let entry = Entry { log_id: id(1, 0), payload: EntryPayload::Normal(command) };
+    open.log.blocking_append([entry]).await.expect("appends");
+    assert_eq!(open.parts().len(), 1);
+    open.forget_cache();
+    let read = open.log.try_get_log_entries(0..).await.expect("reads").remove(0).payload;
+    assert!(matches!(read, EntryPayload::Normal(Proposed::Command(it)) if it.bytes[..] == bytes));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -47,7 +47,7 @@ impl LogTree<'_> {
         let mut parts = 0;
         for (first, row) in rows::encode(fingerprint, entries)? {
             let (start, rest) = row.split_at(row.len().min(ROW_PART_MAX_BYTES - COUNT_BYTES));
-            // The codec limits a row to fewer than 300 parts.
+            // The codec limits a row to about a thousand parts.
             let mut others = 0_u16;
             for part in rest.chunks(ROW_PART_MAX_BYTES) {
                 self.insert(first, others, part)?;
