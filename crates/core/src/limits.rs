@@ -15,6 +15,8 @@ pub use authrai_token::{
 pub const STORED_ITEM_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// Tokens in one record of a snapshot. With the longest scopes and intents, they take two thirds of such an item.
 pub const SNAPSHOT_BLOCK_TOKENS: usize = 512;
+/// Blocks of a snapshot that are read, and wait to be indexed.
+pub(crate) const RESTORED_BLOCKS_WAITING_MAX: usize = 16;
 /// Largest command that can be proposed, as the decoder counts it: 8 bytes for a length, and the
 /// bytes of its type for a number. So many small parts count for more than their encoded size.
 pub const PROPOSED_MAX_BYTES: usize = 1024 * 1024;

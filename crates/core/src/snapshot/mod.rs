@@ -84,7 +84,10 @@ pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
         }
         check_order(&mut last, record.place(&state)).map_err(invalid)?;
         if let Record::Tokens(block) = &record {
-            let tokens = tokens.get_or_insert_with(|| RestoredTokens::new(&state));
+            let tokens = match &mut tokens {
+                Some(tokens) => tokens,
+                None => tokens.insert(RestoredTokens::new(&state)?),
+            };
             tokens.add(block).map_err(invalid)?;
         }
         record.restore(&mut state).map_err(invalid)?;

@@ -212,7 +212,7 @@ mod tests {
         ];
         let state = many_tokens();
         let is_restored = |blocks: &[TokenBlock]| {
-            let mut tokens = RestoredTokens::new(&state);
+            let mut tokens = RestoredTokens::new(&state).expect("a thread");
             blocks.iter().all(|block| block.fits(&state) && tokens.add(block).is_ok())
                 && tokens.restore(&mut state.clone()).is_ok()
         };
