@@ -28,9 +28,6 @@ use crate::limits;
 const PROGRESS: Duration = Duration::from_secs(limits::connections::READ_PROGRESS_TIMEOUT_S);
 const LINGER: Duration = Duration::from_millis(limits::connections::LINGER_MS);
 
-/// The longest answer whose head and body are copied into one piece. The kernel sends that faster than two.
-const JOINED_MAX_BYTES: usize = 1_536;
-
 /// The stream of a client, encrypted or not.
 pub type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
@@ -110,12 +107,6 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let mut joined = [0; JOINED_MAX_BYTES];
-        let length = slices.iter().map(|slice| slice.len()).sum();
-        if let Some(joined) = joined.get_mut(..length) {
-            io::Write::write_vectored(&mut &mut *joined, slices).map(drop)?;
-            return self.poll_write(cx, joined);
-        }
         let written = Pin::new(&mut self.stream).poll_write_vectored(cx, slices);
         self.bounded(cx, written)
     }
