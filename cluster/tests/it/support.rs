@@ -121,7 +121,7 @@ pub async fn hold(gate: std::sync::Arc<std::sync::Mutex<()>>) -> std::sync::mpsc
 
 /// Changes a tree of the store in `dir` while the node is stopped.
 pub fn tamper(dir: &Path, tree: &str, change: impl FnOnce(&sled::Tree)) {
-    let config = sled::Config::new().path(dir.join("store")).segment_size(8 << 20);
+    let config = sled::Config::new().path(dir.join("store")).segment_size(2 << 20);
     let db = config.open().expect("opens");
     change(&db.open_tree(tree).expect("opens"));
     db.flush().expect("flushes");
