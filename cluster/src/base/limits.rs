@@ -41,7 +41,7 @@ pub(crate) const SNAPSHOT_META_MAX_BYTES: usize = 1024 * 1024;
 /// The segment size of the store. The store would write a page larger than a quarter of this to a
 /// separate file, which it does not sync; see [`ROW_PART_MAX_BYTES`]. Each write buffer of sled has
 /// this size, and under load a dozen of them wait to be freed.
-pub(crate) const STORE_SEGMENT_BYTES: usize = 2 * 1024 * 1024;
+pub const STORE_SEGMENT_BYTES: usize = 2 * 1024 * 1024;
 /// The largest value in the store. Between a merge and the next split, a leaf page has about 20
 /// values at most. It therefore stays near 300 KiB, and below the 512 KiB from which it would be a
 /// separate file.

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use authrai_cluster::backup::Backup;
+use authrai_cluster::limits::STORE_SEGMENT_BYTES;
 use authrai_cluster::{Admission, Config, Handle, Journal, Node, StartError, WaitingNode};
 
 use crate::toy::{Counter, add};
@@ -121,7 +122,7 @@ pub async fn hold(gate: std::sync::Arc<std::sync::Mutex<()>>) -> std::sync::mpsc
 
 /// Changes a tree of the store in `dir` while the node is stopped.
 pub fn tamper(dir: &Path, tree: &str, change: impl FnOnce(&sled::Tree)) {
-    let config = sled::Config::new().path(dir.join("store")).segment_size(2 << 20);
+    let config = sled::Config::new().path(dir.join("store")).segment_size(STORE_SEGMENT_BYTES);
     let db = config.open().expect("opens");
     change(&db.open_tree(tree).expect("opens"));
     db.flush().expect("flushes");
