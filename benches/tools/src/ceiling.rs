@@ -21,6 +21,7 @@ use axum::{Json, Router, extract::State, http::StatusCode, routing::post};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::{Args, ValueEnum};
 use ed25519_dalek::{Signer, SigningKey};
+use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -106,7 +107,9 @@ async fn issue(
     let record = claims(&request, &id, expires_at);
     let token = sign(&issuer.key, &record);
     let (done, stored) = oneshot::channel();
-    let job = Job { hash: Sha256::digest(token.as_bytes()).into(), record, done };
+    let mut hash = [0; 32];
+    hash.copy_from_slice(digest(&SHA256, token.as_bytes()).as_ref());
+    let job = Job { hash, record, done };
     issuer.jobs.send(job).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     stored.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     let answer = json!({

@@ -28,7 +28,7 @@ pub use opaque::OpaqueToken;
 pub use parse::{ParsedToken, parse, peek_id, read_claims};
 pub use sign::{Signer, signed_len};
 
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 
 /// Longest token, including the prefix.
 pub const TOKEN_MAX_BYTES: usize = 8 * 1024;
@@ -64,7 +64,10 @@ impl Prefix {
 
 /// Returns the SHA-256 of the whole token, including the prefix, as the record of an issued token has it.
 pub fn hash(token: &str) -> [u8; 32] {
-    Sha256::digest(token).into()
+    // On a processor without instructions for SHA, `sha2` would take a fifth of a verification.
+    let mut hash = [0; 32];
+    hash.copy_from_slice(digest(&SHA256, token.as_bytes()).as_ref());
+    hash
 }
 
 #[cfg(test)]
