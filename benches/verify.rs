@@ -153,9 +153,9 @@ impl Fixture {
 fn linked(mut state: State, tokens: &[String]) -> State {
     for chain in tokens.chunks_exact(CHAIN).take(SAMPLE) {
         let ids: Vec<TokenId> = chain.iter().map(|token| TokenFingerprint::of(token).id).collect();
-        let root = Some(ids[0]);
         for pair in ids.windows(2) {
-            let origin = Origin { parent: Some(pair[0]), root, ..Origin::default() };
+            let ancestors = state.tokens.get(&pair[0]).expect("a record").chain().collect();
+            let origin = Origin { ancestors, ..Origin::default() };
             state.restore_origin(pair[1], Arc::new(origin));
         }
     }

@@ -132,7 +132,7 @@ fn find_own(request: &Request<'_>, text: &str) -> Answer<Found> {
     if state.token(tenant, token.live.id).is_none_or(|it| it.expires_at <= now_s(app, state)) {
         return Ok(Found::Ended);
     }
-    match state.lineage(token).grant() {
+    match token.lineage().grant() {
         Some(grant) => Ok(of_grant(Revoked::Token(TokenRef::Text(fingerprint)), grant)),
         None => Err(invalid_grant("The token belongs to another client, and stays valid.")),
     }

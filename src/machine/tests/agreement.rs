@@ -126,7 +126,7 @@ fn is_live(state: &State, id: &TokenId) -> bool {
     has_not_expired
         && !is_person_revoked
         && is_live_apart(state, id)
-        && origin.parent.is_none_or(|parent| is_live(state, &parent))
+        && origin.parent().is_none_or(|parent| is_live(state, &parent))
 }
 
 /// Returns whether the token is live, apart from its expiry and its origin.
@@ -153,7 +153,7 @@ fn assert_standing(state: &State) {
 /// Returns these tokens, and all that derive from them.
 fn with_descendants(state: &State, tokens: &[TokenId]) -> BTreeSet<TokenId> {
     let derives = |id: &TokenId| {
-        let parent = |id: &TokenId| state.tokens.get(id)?.origin.as_ref()?.parent;
+        let parent = |id: &TokenId| state.tokens.get(id)?.origin.as_ref()?.parent();
         std::iter::successors(Some(*id), parent).any(|ancestor| tokens.contains(&ancestor))
     };
     state.tokens.iter().map(|token| token.live.id).filter(derives).collect()

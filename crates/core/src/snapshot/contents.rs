@@ -372,8 +372,10 @@ impl Record {
     }
 }
 
-/// Checks that the plan of every organisation exists.
-pub(super) fn check_plans(state: &State) -> Result<(), &'static str> {
+/// Checks what no single record shows. `revoked` is the number of tokens that their blocks mark as revoked.
+pub(super) fn check_whole(state: &State, revoked: usize) -> Result<(), &'static str> {
+    // The descendants of such a token would be valid again.
+    ensure(state.tokens.revoked_at.len() == revoked, "a revoked token without its time")?;
     let has_plan = |org: &Arc<Organization>| state.plans.get(&org.plan).is_some();
     ensure(state.organizations.values().all(has_plan), "an organisation with an unknown plan")
 }

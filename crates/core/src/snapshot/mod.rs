@@ -12,7 +12,7 @@ use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
 
 use crate::{State, codec, limits::STORED_ITEM_MAX_BYTES, token::RestoredTokens};
 
-use contents::{Place, Record, check_plans, records};
+use contents::{Place, Record, check_whole, records};
 
 /// The start of every snapshot. The last byte is the version of the framing.
 pub const MAGIC: &[u8; 16] = b"AuthRAI-snapsho\x01";
@@ -64,7 +64,7 @@ pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
     let mut state = State::default();
     // There can be millions of tokens, so they are collected, and restored together.
     let mut tokens: Option<RestoredTokens> = None;
-    let mut last: Option<Place> = None;
+    let (mut last, mut revoked) = (None, 0);
     for number in 0.. {
         let invalid = |why: &str| Damaged::Record(number, why.to_owned());
         let record = read_record(&mut from, number)?;
@@ -75,7 +75,7 @@ pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
             if last.is_none() || !is_end(&mut from, count, number)? {
                 return Err(unexpected_end(number));
             }
-            check_plans(&state).map_err(invalid)?;
+            check_whole(&state, revoked).map_err(invalid)?;
             state.count_revoked_agents();
             return Ok(state);
         }
@@ -89,6 +89,7 @@ pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
                 None => tokens.insert(RestoredTokens::new(&state)?),
             };
             tokens.add(block).map_err(invalid)?;
+            revoked += block.count_revoked();
         }
         record.restore(&mut state).map_err(invalid)?;
     }
@@ -98,8 +99,7 @@ pub fn read(from: &mut dyn Read) -> Result<State, Damaged> {
 /// Checks that [`read`] would return `state`.
 pub fn check(state: &State, from: &mut dyn Read) -> Result<(), Damaged> {
     let mut from = open(from)?;
-    let mut last = None;
-    let mut number = 0;
+    let (mut last, mut number, mut revoked) = (None, 0, 0);
     for expected in records(state) {
         let invalid = |why: &str| Damaged::Record(number, why.to_owned());
         let record = read_record(&mut from, number)?;
@@ -108,13 +108,16 @@ pub fn check(state: &State, from: &mut dyn Read) -> Result<(), Damaged> {
         }
         check_order(&mut last, record.place(state)).map_err(invalid)?;
         record.check(state).map_err(invalid)?;
+        if let Record::Tokens(block) = &record {
+            revoked += block.count_revoked();
+        }
         number += 1;
     }
     match read_record(&mut from, number)? {
         Record::End(count) if is_end(&mut from, count, number)? => {}
         _ => return Err(unexpected_end(number)),
     }
-    check_plans(state).map_err(|why| Damaged::Record(number, why.to_owned()))
+    check_whole(state, revoked).map_err(|why| Damaged::Record(number, why.to_owned()))
 }
 
 /// Checks the magic number, and returns a reader of the records.

@@ -95,8 +95,8 @@ pub(crate) fn an_identity() -> Identity {
 
 pub(crate) fn an_origin() -> Origin {
     Origin {
-        parent: Some(tok(1)),
-        root: Some(tok(2)),
+        ancestors: [Ancestor { id: tok(1), agent: agent(2), signing_key: 3, token_epoch: 4 }]
+            .into(),
         may_act: Some(agent(3)),
         mandate: Some(a_mandate()),
         details: details("[]", 4),

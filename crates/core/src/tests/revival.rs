@@ -109,9 +109,8 @@ fn has_standing(world: &World) -> bool {
 
 /// Returns the sessions, grants and tokens of the person that work.
 fn rights(world: &World, last: u128) -> BTreeSet<(&'static str, u128)> {
-    let is_of_person = |n| {
-        world.state.tokens.get(&tok(n)).is_some_and(|it| world.state.lineage(it).mandate.is_some())
-    };
+    let is_of_person =
+        |n| world.state.tokens.get(&tok(n)).is_some_and(|it| it.lineage().mandate.is_some());
     let of = |n| {
         let all = [
             ("session", world.has_session(n)),

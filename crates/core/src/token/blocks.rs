@@ -62,6 +62,11 @@ impl TokenBlock {
         })
     }
 
+    /// Returns the number of tokens that were revoked on their own.
+    pub(crate) fn count_revoked(&self) -> usize {
+        self.tokens.iter().filter(|token| token.revoked).count()
+    }
+
     /// Returns whether the block has tokens, and `state` has their agents and the keys of the listed ones.
     pub(crate) fn fits(&self, state: &State) -> bool {
         let fits = |token: &StoredToken| {

@@ -47,7 +47,7 @@ fn world_with_chain() -> World {
 fn a_chain_has_eight_tokens_at_most() {
     let world = world_with_chain();
     let last = world.state.tokens.get(&tok(11)).expect("a record");
-    let lineage = world.state.lineage(last);
+    let lineage = last.lineage();
     assert_eq!(lineage.ancestors, (4..11).map(tok).collect::<Vec<_>>());
     assert_eq!(lineage.holders, (4..12).map(agent).collect::<Vec<_>>());
     assert_eq!(lineage.ancestors.len() + 1, limits::CHAIN_TOKENS_MAX);
@@ -77,6 +77,24 @@ fn revoking_anything_in_a_chain_ends_all_that_derives_from_it() {
     let mut world = world_with_chain();
     world.events(OPERATOR, RevokeSigningKey(sig(1)).into());
     assert!((4..12).all(|n| standing(&world, n) == OriginStatus::Ended));
+}
+
+#[test]
+fn no_snapshot_revives_the_descendants_of_a_revoked_token() {
+    let mut world = world_with_chain();
+    world.events(ALICE, RevokeToken(TokenRef::Id(tok(6))).into());
+    let read_back = |state: &State| {
+        let mut bytes = Vec::new();
+        snapshot::write(state, &mut bytes).expect("writes");
+        let read = snapshot::read(&mut bytes.as_slice());
+        assert_eq!(snapshot::check(state, &mut bytes.as_slice()).is_ok(), read.is_ok());
+        read
+    };
+    world.state = read_back(&world.state).expect("reads");
+    assert!((4..12).all(|n| (standing(&world, n) == OriginStatus::Valid) == (n < 6)));
+    world.state.tokens.revoked_at.clear();
+    let refusal = read_back(&world.state).map(drop).expect_err("a revocation is missing");
+    assert!(refusal.to_string().contains("a revoked token without its time"), "{refusal}");
 }
 
 #[test]

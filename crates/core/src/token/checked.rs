@@ -220,8 +220,7 @@ impl Checked<'_> {
     pub(super) fn origin(&self) -> Option<Origin> {
         let Provenance { lineage, may_act, .. } = &*self.provenance;
         let origin = Origin {
-            parent: lineage.ancestors.last().copied(),
-            root: lineage.ancestors.first().copied(),
+            ancestors: self.exchange.iter().flat_map(|it| it.token.chain()).collect(),
             may_act: *may_act,
             mandate: lineage.mandate,
             details: self.details.clone(),

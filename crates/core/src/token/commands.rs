@@ -324,7 +324,7 @@ impl Decide for RevokeToken {
             if state.has_ended(token, at / 1000) {
                 return unchanged();
             }
-            if !state.tokens.ancestors(token).flatten().any(|it| it.live.agent == agent) {
+            if !token.ancestors().iter().any(|it| it.agent == agent) {
                 caller.check_acts_for(record.agent)?;
             }
         }

@@ -62,7 +62,7 @@ impl State {
                 "is of another agent: it must name this agent in may_act, or be for its service",
             ));
         }
-        let lineage = self.lineage(token);
+        let lineage = token.lineage();
         self.check_depth(token, client)?;
         let grant = lineage.grant().filter(|_| lineage.ancestors.is_empty());
         let on_approval =
@@ -73,12 +73,11 @@ impl State {
     /// Checks the length of the chain, and the number of times that the token of each agent in it can
     /// change hands.
     fn check_depth(&self, token: &TokenRecord, client: &Agent) -> Result<(), Refusal> {
-        let chain = [token].into_iter().chain(self.tokens.ancestors(token).flatten());
         let (mut holder, mut changes, mut tokens) = (client.id, 0, 1);
-        for one in chain {
+        for one in token.chain().rev() {
             tokens += 1;
-            changes += u8::from(one.live.agent != holder);
-            holder = one.live.agent;
+            changes += u8::from(one.agent != holder);
+            holder = one.agent;
             let most = self.agents.get(&holder).map_or(0, |it| it.client.max_delegation_depth);
             if changes > most {
                 let message = format!("can change hands {most} times below {holder}");

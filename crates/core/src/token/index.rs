@@ -30,7 +30,7 @@ pub struct Tokens {
     pub(super) records: Tree<TokenId, TokenRecord>,
     /// The accesses of all records, each with the number of its records.
     pub(super) accesses: OrdMap<Arc<TokenAccess>, u64>,
-    /// The time of revocation of each token that was revoked on its own.
+    /// The time of revocation of each token that was revoked on its own. Its descendants look it up here.
     pub(crate) revoked_at: OrdMap<TokenId, Millis>,
     /// The attempt that has consumed each token for single use.
     pub(crate) consumed: OrdMap<TokenId, Hash>,

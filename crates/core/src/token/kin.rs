@@ -30,7 +30,7 @@ pub(super) struct KinIndex(Tree<(Kin, TokenId)>);
 fn relations(tenant: Tenant, origin: &Origin) -> impl Iterator<Item = Kin> {
     let person = origin.mandate.map(|it| Kin::Person(tenant, it.person));
     let grant = origin.mandate.and_then(|it| it.grant).map(Kin::Grant);
-    let relations = [origin.parent.map(Kin::Parent), origin.root.map(Kin::Root), person, grant];
+    let relations = [origin.parent().map(Kin::Parent), origin.root().map(Kin::Root), person, grant];
     relations.into_iter().flatten()
 }
 

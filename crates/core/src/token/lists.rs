@@ -42,7 +42,7 @@ pub(super) struct Dependency {
 
 impl Dependency {
     fn of(origin: Option<&Origin>) -> Option<Self> {
-        let Origin { parent, mandate, .. } = *origin?;
+        let (parent, mandate) = (origin?.parent(), origin?.mandate);
         (parent.is_some() || mandate.is_some()).then_some(Self { parent, mandate })
     }
 }

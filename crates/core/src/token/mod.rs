@@ -46,7 +46,8 @@ pub use lists::TokenLists;
 pub use nonces::{Nonces, SignedRequest};
 pub use origin::{Lineage, OriginStatus};
 pub use records::{
-    ANY_TARGET, LiveToken, Origin, TokenAccess, TokenDetails, TokenFingerprint, TokenRecord,
+    ANY_TARGET, Ancestor, LiveToken, Origin, TokenAccess, TokenDetails, TokenFingerprint,
+    TokenRecord,
 };
 pub use request::{Parties, TokenRequest};
 pub(crate) use restored::RestoredTokens;

@@ -1,20 +1,17 @@
 //! The origin of a token: the token from which it derives, and the person on whose behalf it acts.
 //!
-//! A token that derives from another one names it, and a check walks from token to token up to the
-//! root. So a revocation invalidates all descendants at once, although it changes one record. A token
-//! never outlives the one from which it derives, so every record on the way is present. This module
-//! must not know the rules by which a token can derive from another.
-
-use std::iter;
+//! A token names all its ancestors, and a check asks the current state about each of them. So a revocation
+//! invalidates all descendants at once, although it changes one record. A token never outlives an ancestor,
+//! so the state still knows each revocation that matters. A check reads no record of an ancestor, which would
+//! seldom be in the processor's cache. This module must not know the rules by which a token can derive from another.
 
 use authrai_token::{Actor, OriginClaims, PersonClaims};
 
-use super::{LiveToken, TokenRecord, Tokens};
+use super::{Ancestor, LiveToken, TokenRecord};
 use crate::{
     Seconds, ShortText, State,
     agent::AgentStatus,
     id::{AgentId, GrantId, TokenId},
-    limits,
     person::Mandate,
 };
 
@@ -91,21 +88,16 @@ impl Lineage {
     }
 }
 
-impl Tokens {
-    /// Returns the tokens from which `token` derives, the nearest first. `None` stands for a missing
-    /// record, and ends the chain.
-    pub fn ancestors<'a>(
-        &'a self,
-        token: &'a TokenRecord,
-    ) -> impl Iterator<Item = Option<&'a TokenRecord>> {
-        let parent = |token: &TokenRecord| token.origin.as_ref()?.parent;
-        let mut next = parent(token);
-        let chain = iter::from_fn(move || {
-            let found = self.get(&next?);
-            next = found.and_then(parent);
-            Some(found)
-        });
-        chain.take(limits::CHAIN_TOKENS_MAX)
+impl TokenRecord {
+    /// Returns the parties of the token, and the tokens from which it derives.
+    pub fn lineage(&self) -> Lineage {
+        let mut holders: Vec<_> = self.chain().map(|token| token.agent).collect();
+        holders.dedup();
+        Lineage {
+            mandate: self.origin.as_ref().and_then(|origin| origin.mandate),
+            holders,
+            ancestors: self.ancestors().iter().map(|token| token.id).collect(),
+        }
     }
 }
 
@@ -116,17 +108,21 @@ impl State {
         if origin.mandate.is_some_and(|mandate| !self.holds(&mandate)) {
             return OriginStatus::Ended;
         }
-        let status = |ancestor: Option<&TokenRecord>| {
-            ancestor.map_or(OriginStatus::Ended, |ancestor| self.status_apart(&ancestor.live))
-        };
-        self.tokens.ancestors(token).map(status).max().unwrap_or(OriginStatus::Valid)
+        let status =
+            |it: &Ancestor| self.status_of(it, self.tokens.revoked_at.contains_key(&it.id));
+        origin.ancestors.iter().map(status).max().unwrap_or(OriginStatus::Valid)
     }
 
     /// Returns whether a token is valid, apart from its expiry and its origin.
     pub(super) fn status_apart(&self, token: &LiveToken) -> OriginStatus {
+        self.status_of(&token.into(), token.revoked)
+    }
+
+    /// Does the same for a token of which the caller knows whether it was revoked on its own.
+    fn status_of(&self, token: &Ancestor, is_revoked: bool) -> OriginStatus {
         let key = self.signing_keys.get(&token.signing_key);
         let Some(agent) = self.agents.get(&token.agent) else { return OriginStatus::Ended };
-        let is_revoked = token.revoked
+        let is_revoked = is_revoked
             || token.token_epoch != agent.token_epoch
             || key.is_none_or(|key| key.revoked_at.is_some());
         match agent.status {
@@ -147,21 +143,5 @@ impl State {
     /// listed tokens. So a decision must rule this case out before it reads either.
     pub(super) fn has_ended(&self, token: &TokenRecord, now: Seconds) -> bool {
         u64::from(token.live.expires_at) <= now || self.standing(token) == OriginStatus::Ended
-    }
-
-    /// Returns the parties of a token, and the tokens from which it derives.
-    pub fn lineage(&self, token: &TokenRecord) -> Lineage {
-        let chain = iter::once(token).chain(self.tokens.ancestors(token).flatten());
-        let (mut holders, mut ancestors): (Vec<_>, Vec<_>) =
-            chain.map(|token| (token.live.agent, token.live.id)).unzip();
-        holders.reverse();
-        holders.dedup();
-        ancestors.reverse();
-        ancestors.pop();
-        Lineage {
-            mandate: token.origin.as_ref().and_then(|origin| origin.mandate),
-            holders,
-            ancestors,
-        }
     }
 }

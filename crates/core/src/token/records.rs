@@ -77,10 +77,8 @@ pub struct TokenRecord {
 /// The origin of a token that is more than a token of its agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The token from which this one derives.
-    pub parent: Option<TokenId>,
-    /// The first token of the chain; `None` if this is the first.
-    pub root: Option<TokenId>,
+    /// The tokens from which this one derives, the root first.
+    pub ancestors: Box<[Ancestor]>,
     /// An agent that can exchange the token, although it does not hold it.
     pub may_act: Option<AgentId>,
     /// The right to act on behalf of a person.
@@ -89,6 +87,37 @@ pub struct Origin {
     pub details: Option<Arc<AuthorizationDetails>>,
     /// Whether only one consumption accepts the token.
     pub single_use: bool,
+}
+
+impl Origin {
+    /// Returns the token from which this one derives directly.
+    pub fn parent(&self) -> Option<TokenId> {
+        self.ancestors.last().map(|parent| parent.id)
+    }
+
+    /// Returns the first token of the chain; `None` if this is the first.
+    pub fn root(&self) -> Option<TokenId> {
+        self.ancestors.first().map(|root| root.id)
+    }
+}
+
+/// A token from which another one derives: the fields of its [`LiveToken`] that a verification needs and that
+/// never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ancestor {
+    pub id: TokenId,
+    /// The agent to which the token was issued.
+    pub agent: AgentId,
+    /// The number of the signing key.
+    pub signing_key: u32,
+    /// The agent's token epoch at the time of issue.
+    pub token_epoch: u32,
+}
+
+impl From<&LiveToken> for Ancestor {
+    fn from(&LiveToken { id, agent, signing_key, token_epoch, .. }: &LiveToken) -> Self {
+        Self { id, agent, signing_key, token_epoch }
+    }
 }
 
 /// The data that the API shows of a live token.
@@ -117,6 +146,16 @@ impl TokenRecord {
     /// Returns the record of a token without its details.
     pub(super) fn new(hash: Hash, live: LiveToken) -> Self {
         Self { live, hash, issued_at: 0, access: None, intent: None, origin: None }
+    }
+
+    /// Returns the tokens from which this one derives, the root first.
+    pub fn ancestors(&self) -> &[Ancestor] {
+        self.origin.as_ref().map_or(&[], |origin| &origin.ancestors)
+    }
+
+    /// Returns the ancestors and then this token: the ancestors of a token that derives from it.
+    pub fn chain(&self) -> impl DoubleEndedIterator<Item = Ancestor> {
+        self.ancestors().iter().copied().chain([Ancestor::from(&self.live)])
     }
 
     /// Returns the authorization details to which the token is bound.

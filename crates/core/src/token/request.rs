@@ -125,7 +125,7 @@ impl TokenRequest {
             None => {}
         }
         if let Some(parent) = self.source.parent.and_then(|id| state.tokens.get(&id)) {
-            parties.lineage = state.lineage(parent).extended(parent.live.id, self.agent);
+            parties.lineage = parent.lineage().extended(parent.live.id, self.agent);
             parties.parent_agent = Some(parent.live.agent);
             let held = parent.access.as_ref().map_or(&[][..], |access| &access.scope);
             let is_held = |one: &&String| held.iter().any(|own| scope::covers(own, one));

@@ -144,7 +144,7 @@ impl State {
 
     fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
         let Some(record) = self.tokens.get(&token.id) else { return false };
-        let lineage = self.lineage(record);
+        let lineage = record.lineage();
         let is = |wanted: Option<TokenId>, found: Option<&TokenId>| {
             wanted.is_none_or(|wanted| found == Some(&wanted))
         };

@@ -202,7 +202,7 @@ fn check_issued<'a>(
         intent: issued.intent.as_deref(),
         issued_at: issued.issued_at.into(),
         expires_at: live.expires_at.into(),
-        lineage: issued.origin.is_some().then(|| state.lineage(issued)),
+        lineage: issued.origin.is_some().then(|| issued.lineage()),
         may_act: issued.origin.as_ref().and_then(|origin| origin.may_act),
     })
 }

@@ -176,7 +176,7 @@ impl Token {
     /// Returns the description of a token that `state` knows.
     pub fn of(details: &TokenDetails, state: &State, issuer: &str) -> Self {
         let token = state.tokens.get(&details.id);
-        let lineage = token.map(|token| state.lineage(token)).unwrap_or_default();
+        let lineage = token.map(TokenRecord::lineage).unwrap_or_default();
         Self {
             authorization_details: token.and_then(|it| it.details_bound()).map(|it| shown(it)),
             single_use: token.is_some_and(TokenRecord::is_single_use),

@@ -27,11 +27,8 @@ pub(super) fn fill(state: &mut State) {
     let resource = Arc::clone(&state.resources[&res(1)]);
     let issuer = Arc::clone(&state.trusted_issuers[&tis(1)]);
     let identity = Arc::clone(&state.identities[&idn(1)]);
-    let origin = Arc::new(Origin {
-        parent: Some(tok(*CHAIN.end())),
-        root: Some(tok(*CHAIN.start())),
-        ..Origin::default()
-    });
+    let ancestors = state.tokens.get(&tok(*CHAIN.end())).expect("a record").chain().collect();
+    let origin = Arc::new(Origin { ancestors, ..Origin::default() });
     for n in 1_000..1_000 + MANY {
         let of = agent(n);
         state.restore_origin(tok(n), Arc::clone(&origin));

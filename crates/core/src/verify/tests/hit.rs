@@ -35,17 +35,11 @@ const PARENT: TokenId = TokenId::from_ulid(9);
 fn add_parent(state: &mut State, token: &str) {
     let agent = parent_agent();
     let live = state.tokens.find(&TokenFingerprint::of(token)).expect("the token").live;
-    let (id, holder) = (PARENT, agent.id);
+    let parent = LiveToken { id: PARENT, agent: agent.id, ..live };
     state.agents.insert(Arc::new(agent));
-    state.insert_token([9; 32], LiveToken { id, agent: holder, ..live });
-    let origin = Origin { parent: Some(PARENT), root: Some(id), ..Origin::default() };
+    state.insert_token([9; 32], parent);
+    let origin = Origin { ancestors: [(&parent).into()].into(), ..Origin::default() };
     state.restore_origin(live.id, Arc::new(origin));
-}
-
-fn change_parent(state: &mut State, change: impl FnOnce(&mut LiveToken)) {
-    let mut record = state.tokens.get(&PARENT).expect("the parent").live;
-    change(&mut record);
-    state.insert_token([9; 32], record);
 }
 
 #[test]
@@ -100,7 +94,7 @@ fn the_first_reason_that_applies_is_returned() {
             restrict(state, OrganizationStatus::Suspended, false);
         }),
         (Reason::OriginRevoked, |state, _| {
-            change_parent(state, |live| live.revoked = true);
+            state.tokens.revoke(parent_agent().tenant, PARENT, NOW_MS);
         }),
         (Reason::Expired, |state, _| state.clock = EXPIRES_AT_S * 1_000),
         (Reason::AgentPaused, |state, _| {
