@@ -11,7 +11,7 @@ use reqwest::{
 use serde_json::{Value, json};
 
 use crate::{
-    harness::{Answer, Caller, assert_fields, client, text, until, until_true},
+    harness::{Answer, Caller, SINGLE_PORTS, assert_fields, client, text, until, until_true},
     process::operate,
     receiver::{Receiver, register},
 };
@@ -105,7 +105,7 @@ pub struct Ports {
 impl Ports {
     pub fn claim() -> Self {
         let listen = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
-        (20_000..31_000)
+        (SINGLE_PORTS.end..31_000)
             .step_by(200)
             .find_map(|base: u16| {
                 let claim = listen(base + 199)?;

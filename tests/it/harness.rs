@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
+    ops::Range,
     path::Path,
     time::{Duration, Instant},
 };
@@ -383,6 +384,9 @@ pub async fn open(folder: &Path, settings: &[(&str, &str)]) -> (Server, Config) 
     (Box::pin(Server::start(&config, Founding::Allowed)).await.expect("a node"), config)
 }
 
+/// The ports of [`free_address`]. Those of whole clusters follow.
+pub const SINGLE_PORTS: Range<u16> = 10_000..20_000;
+
 /// Returns a loopback address on which nothing listens, and which no other test gets. The port is below
 /// those that the system gives to connections. A UDP socket on another address reserves it until this
 /// process ends.
@@ -395,6 +399,6 @@ pub fn free_address() -> SocketAddr {
         std::mem::forget(reserved);
         Some(address)
     };
-    let first = 10_000 + (std::process::id() % 1_000) as u16 * 20;
-    (first..32_768).find_map(reserve).expect("a free port")
+    let first = SINGLE_PORTS.start + (std::process::id() % 500) as u16 * 20;
+    (first..SINGLE_PORTS.end).chain(SINGLE_PORTS).find_map(reserve).expect("a free port")
 }
