@@ -1,12 +1,15 @@
 //! A frequent request gets the same answer on its direct way as behind the router.
 
-use authrai::api::Parts;
+use authrai::api::{self, Parts};
+use axum::{body::Body, http::Request};
+use futures_util::FutureExt;
 use reqwest::{Method, header};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
 };
+use tower::ServiceExt;
 
 use crate::{
     audit::caller_of,
@@ -138,6 +141,21 @@ async fn both_ways_of_an_introspection_give_the_same_answer() {
             assert_eq!(ways.compare(Method::POST, &path, &headers, &body).await, status, "{base}");
         }
     }
+    ways.node.stop().await;
+}
+
+/// Otherwise a forged token gets as many turns of a thread as a valid one, and each takes much longer.
+#[tokio::test]
+async fn only_a_token_that_needs_a_signature_check_lets_other_requests_go_first() {
+    let ways = Ways::start().await;
+    let router = api::of(ways.node.server().app()).router();
+    let is_answered_at_once = |token: &str| {
+        let request = Request::post("/v1/tokens/verify").header(JSON.0, JSON.1);
+        let request = request.body(Body::from(json!({ "token": token }).to_string()));
+        router.clone().oneshot(request.expect("a request")).now_or_never().is_some()
+    };
+    assert!(is_answered_at_once(&ways.live));
+    assert!(!is_answered_at_once(&format!("{}x", ways.live)));
     ways.node.stop().await;
 }
 

@@ -18,7 +18,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use futures_util::{FutureExt, poll};
+use futures_util::{FutureExt, pending, poll};
 use tracing::{Instrument, Level, Span};
 
 use super::{malformed, request_id::RequestId, trace};
@@ -178,7 +178,12 @@ async fn within_time<F: Future>(
     if let Poll::Ready(done) = poll!(work.as_mut()) {
         return Ok(done);
     }
-    let answered = tokio::time::timeout(Duration::from_secs(limits::REQUEST_TIMEOUT_S), work);
+    // A second poll before the task is woken would end a yield, with which the handler lets others go first.
+    let rest = async {
+        pending!();
+        work.await
+    };
+    let answered = tokio::time::timeout(Duration::from_secs(limits::REQUEST_TIMEOUT_S), rest);
     Box::pin(unless_aborted(app, is_safe, answered)).await?.map_err(|_| {
         Code::TIMED_OUT.problem(format!(
             "The request did not finish within {} seconds, and this node no longer waits for it. A \
