@@ -451,12 +451,17 @@ async fn caller_of_damaged(node: &TestNode, seq: u64) -> Caller {
     caller_of(node, Parts { audit, ..Parts::clone(node.server().app()) }).await
 }
 
+/// Builds a router on another thread. That takes so long that a node on this one could lose its lease.
+pub async fn router_of(app: App) -> axum::Router {
+    tokio::task::spawn_blocking(move || api::of(&app).router()).await.expect("a router")
+}
+
 /// Serves the API of `node` with other parts.
 pub async fn caller_of(node: &TestNode, parts: Parts) -> Caller {
-    let app = App::from(parts);
+    let router = router_of(App::from(parts)).await;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address: SocketAddr = listener.local_addr().expect("an address");
-    tokio::spawn(axum::serve(listener, api::of(&app).router()).into_future());
+    tokio::spawn(axum::serve(listener, router).into_future());
     Caller { url: format!("http://{address}"), ..node.api.clone() }
 }
 

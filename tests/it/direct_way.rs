@@ -1,6 +1,6 @@
 //! A frequent request gets the same answer on its direct way as behind the router.
 
-use authrai::api::{self, Parts};
+use authrai::api::Parts;
 use axum::{body::Body, http::Request};
 use futures_util::FutureExt;
 use reqwest::{Method, header};
@@ -12,7 +12,7 @@ use tokio::{
 use tower::ServiceExt;
 
 use crate::{
-    audit::caller_of,
+    audit::{caller_of, router_of},
     harness::{Caller, TestNode, text},
 };
 
@@ -148,7 +148,7 @@ async fn both_ways_of_an_introspection_give_the_same_answer() {
 #[tokio::test]
 async fn only_a_token_that_needs_a_signature_check_lets_other_requests_go_first() {
     let ways = Ways::start().await;
-    let router = api::of(ways.node.server().app()).router();
+    let router = router_of(ways.node.server().app().clone()).await;
     let is_answered_at_once = |token: &str| {
         let request = Request::post("/v1/tokens/verify").header(JSON.0, JSON.1);
         let request = request.body(Body::from(json!({ "token": token }).to_string()));
