@@ -1,16 +1,14 @@
 //! The audit log over HTTP: every change has an event, and all ways of reading the log agree.
 
 use std::{
-    future::IntoFuture,
     io::Write,
-    net::SocketAddr,
     process::{Command, Stdio},
     sync::Arc,
     time::Duration,
 };
 
 use authrai::{
-    api::{self, App, Parts},
+    api::Parts,
     audit::{
         AuditLog, Records,
         offline::{self, Expected, Intact},
@@ -22,7 +20,7 @@ use futures_util::{StreamExt, stream::BoxStream};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::harness::{Caller, TIMEOUT, TestNode, assert_fields, text};
+use crate::harness::{Caller, TIMEOUT, TestNode, assert_fields, caller_of, text};
 
 /// Returns all events that match `filters`, page by page.
 async fn all_events(caller: &Caller, filters: &str) -> Vec<Value> {
@@ -449,20 +447,6 @@ async fn caller_of_damaged(node: &TestNode, seq: u64) -> Caller {
     views.publish(View { index: view.index, state: view.state.clone() });
     let audit = AuditLog::new(Arc::new(Damaged { journal, seq }), views, [0; 16], node.folder());
     caller_of(node, Parts { audit, ..Parts::clone(node.server().app()) }).await
-}
-
-/// Builds a router on another thread. That takes so long that a node on this one could lose its lease.
-pub async fn router_of(app: App) -> axum::Router {
-    tokio::task::spawn_blocking(move || api::of(&app).router()).await.expect("a router")
-}
-
-/// Serves the API of `node` with other parts.
-pub async fn caller_of(node: &TestNode, parts: Parts) -> Caller {
-    let router = router_of(App::from(parts)).await;
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let address: SocketAddr = listener.local_addr().expect("an address");
-    tokio::spawn(axum::serve(listener, router).into_future());
-    Caller { url: format!("http://{address}"), ..node.api.clone() }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11,10 +11,7 @@ use tokio::{
 };
 use tower::ServiceExt;
 
-use crate::{
-    audit::{caller_of, router_of},
-    harness::{Caller, TestNode, text},
-};
+use crate::harness::{Caller, TestNode, caller_of, router_of, text};
 
 const JSON: (&str, &str) = ("content-type", "application/json");
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");

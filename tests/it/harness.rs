@@ -9,6 +9,7 @@ use std::{
 };
 
 use authrai::{
+    api::{self, App, Parts},
     config::{Config, Flag, Profile, Sources},
     requests::setup::{self, DevSetup},
     server::{Founding, Server},
@@ -382,6 +383,20 @@ pub async fn open(folder: &Path, settings: &[(&str, &str)]) -> (Server, Config) 
     let sources = Sources { profile: Profile::Dev, file: None, env: Vec::new(), flags };
     let config = sources.resolve().expect("a configuration").config;
     (Box::pin(Server::start(&config, Founding::Allowed)).await.expect("a node"), config)
+}
+
+/// Builds a router on another thread. That takes so long that a node on this one could lose its lease.
+pub async fn router_of(app: App) -> axum::Router {
+    tokio::task::spawn_blocking(move || api::of(&app).router()).await.expect("a router")
+}
+
+/// Serves the API of `node` with other parts.
+pub async fn caller_of(node: &TestNode, parts: Parts) -> Caller {
+    let router = router_of(App::from(parts)).await;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address: SocketAddr = listener.local_addr().expect("an address");
+    tokio::spawn(axum::serve(listener, router).into_future());
+    Caller { url: format!("http://{address}"), ..node.api.clone() }
 }
 
 /// The ports of [`free_address`]. Those of whole clusters follow.

@@ -9,8 +9,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::{
-    audit::caller_of,
-    harness::{Caller, TestNode, assert_fields, text},
+    harness::{Caller, TestNode, assert_fields, caller_of, text},
     people::{grants::Scene, host::RESOURCE},
 };
 
