@@ -39,7 +39,7 @@ pub(crate) const CODEC_COUNTED_MAX_BYTES: usize = 16 * CODEC_MAX_BYTES;
 pub(crate) const SNAPSHOT_META_MAX_BYTES: usize = 1024 * 1024;
 
 /// The segment size of the store. The store would write a page larger than a quarter of this to a
-/// separate file, which it does not sync; see [`ROW_PART_MAX_BYTES`]. Each write buffer of sled has
+/// separate file, which it does not sync; see `ROW_PART_MAX_BYTES`. Each write buffer of sled has
 /// this size, and under load a dozen of them wait to be freed.
 pub const STORE_SEGMENT_BYTES: usize = 2 * 1024 * 1024;
 /// The largest value in the store. Between a merge and the next split, a leaf page has about 20
