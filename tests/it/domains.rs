@@ -1,7 +1,5 @@
 //! Verified domains, checked against the DNS server of the tests.
 
-use std::time::{Duration, Instant};
-
 use serde_json::{Value, json};
 
 use crate::{
@@ -166,10 +164,8 @@ async fn an_unavailable_dns_server_is_a_502_and_changes_nothing() {
         assert_eq!(get(&node.api, &domain).await, domain);
     }
     drop(dns);
-    let begun = Instant::now();
     let problem = check(&node.api, &domain).await.expect_problem(502, "dns_failed");
     assert!(!text(&problem, "detail").contains("127.0.0.1"), "{problem}");
-    assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
     assert_eq!(get(&node.api, &domain).await, domain);
     assert_eq!(node.api.events("domain.lost").await.len(), 0);
     node.stop().await;

@@ -6,7 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use authrai::limits;
@@ -23,7 +23,7 @@ use crate::{
     cluster::{Script, caller, has_ended, leader, retry_after, signal},
     harness::{TIMEOUT, text, until, until_true},
     http2,
-    process::Node,
+    process::{Node, authrai},
 };
 
 /// A client that sends one request after another on one connection, and opens a new connection when
@@ -189,11 +189,16 @@ async fn a_stopping_node_answers_a_request_whose_body_is_still_arriving() {
     assert!(node.ended().success());
 }
 
+/// A grace period that outlasts the test, which therefore times out if a node waits for it.
+const LONG_GRACE: (&str, &str) = ("AUTHRAI_SERVER__SHUTDOWN_GRACE_S", "600");
+
 /// A shutdown waits for the work of the node, but not for stalled clients.
 #[tokio::test]
 async fn stalled_clients_do_not_delay_a_shutdown() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut node = Node::dev(folder.path(), &[]).ready().await;
+    let mut command = authrai(&["dev", "--data-dir"]);
+    command.arg(folder.path()).envs([LONG_GRACE]);
+    let mut node = Node::spawn(command).ready().await;
     let half = b"POST /v1/tokens/verify HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\
                  Content-Type: application/json\r\n\r\n{";
     let mut held = Vec::new();
@@ -210,11 +215,8 @@ async fn stalled_clients_do_not_delay_a_shutdown() {
     // The response to another request shows that these requests have arrived.
     let api = node.api();
     api.get("/healthz").await.expect(200);
-    let signalled = Instant::now();
     node.signal(Signal::TERM);
     assert!(node.ended().success(), "{}", node.log());
-    let took = signalled.elapsed();
-    assert!(took < Duration::from_secs(5), "the shutdown took {took:?}");
 }
 
 /// A follower forwards writes to the leader, which transfers its leadership before it stops. A
@@ -269,9 +271,9 @@ async fn a_stopping_leader_leaves_no_forwarded_write_with_an_unknown_outcome() {
 
 /// Three nodes stop at the same time, with concurrent writes and unfinished uploads.
 #[tokio::test]
-async fn a_whole_cluster_stops_within_five_seconds() {
+async fn a_whole_cluster_stops_without_waiting_for_the_grace_period() {
     let folder = tempfile::tempdir().expect("a folder");
-    let script = Script::new(folder.path());
+    let script = Script::new(folder.path()).with(&[LONG_GRACE]);
     let info = script.start();
     let running = Arc::new(AtomicBool::new(true));
     let mut writers = tokio::task::JoinSet::new();
@@ -293,14 +295,12 @@ async fn a_whole_cluster_stops_within_five_seconds() {
             });
         }
     }
-    tokio::time::sleep(Duration::from_millis(500)).await;
-    let signalled = Instant::now();
+    let api = caller(&info, 0, "api_key");
+    until_true("writes in progress", async || api.count("agent.created").await >= 24).await;
     for node in 0..3 {
         signal(&info, node, "-TERM");
     }
     until_true("the end of all nodes", async || (0..3).all(|node| has_ended(&info, node))).await;
-    let took = signalled.elapsed();
     running.store(false, Ordering::Relaxed);
     while writers.join_next().await.is_some() {}
-    assert!(took < Duration::from_secs(5), "the shutdown took {took:?}");
 }

@@ -1,13 +1,11 @@
 //! What a node without a quorum still answers, before and after a crash of its own.
 
-use std::time::{Duration, Instant};
-
 use authrai::limits::MIN_INDEX_WAIT_MS;
 use serde_json::json;
 
 use crate::{
     cluster::{Script, caller, has_ended, signal},
-    harness::{Caller, text, until_true},
+    harness::{Caller, TIMEOUT, text, until_true},
     people::{grants::assert_error, host::Host, support::Person},
     process::authrai,
 };
@@ -62,9 +60,14 @@ async fn without_a_quorum_only_keys_metadata_and_the_status_are_answered() {
         }
         let unknown =
             format!("/.well-known/oauth-authorization-server/o/org_{}/live", "0".repeat(26));
-        let (asked, wait) = (Instant::now(), Duration::from_millis(MIN_INDEX_WAIT_MS));
-        nobody.get(&unknown).await.expect(404);
-        assert!(asked.elapsed() < wait / 2, "the node has waited for a leader");
+        // This many requests would time out if each waited for a leader.
+        let mut left = 2 * TIMEOUT.as_millis() / u128::from(MIN_INDEX_WAIT_MS);
+        until_true("responses that need no leader", async || {
+            nobody.get(&unknown).await.expect(404);
+            left -= 1;
+            left == 0
+        })
+        .await;
         assert_eq!(operator.get("/v1/cluster").await.expect(200)["node"]["may_serve"], false);
         nobody.get("/v1/cluster").await.expect(401);
         assert_error(&host.refresh(&refresh_token).await, 503, "temporarily_unavailable");

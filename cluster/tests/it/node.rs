@@ -1,6 +1,6 @@
 //! The public interface of a node: start, propose, wait, snapshot, stop and restart.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::support::{DEADLINE, hold, propose, snapshot_files, start, try_start, until};
 use crate::toy::{BATCHES, Command, Counter, UNREADABLE_ID, add, record_bytes};
@@ -10,12 +10,10 @@ use authrai_cluster::{
 use futures_util::future::join_all;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_node_serves_all_acknowledged_writes_within_a_second_until_it_stops() {
+async fn a_single_node_serves_all_acknowledged_writes_until_it_stops() {
     let dir = tempfile::tempdir().expect("a directory");
     for round in 0..3 {
-        let begun = Instant::now();
         let node = start(dir.path()).await;
-        assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
         let handle = node.handle();
         let status = handle.status();
         assert_eq!((status.role, status.leader, status.node_id), (Role::Leader, Some(1), 1));

@@ -26,6 +26,7 @@ mod executor;
 mod faults;
 mod files;
 mod history;
+mod latency;
 mod network;
 mod pruning;
 mod rows;

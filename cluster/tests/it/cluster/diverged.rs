@@ -42,7 +42,7 @@ async fn a_diverged_node_gets_no_lease_and_the_others_continue() {
     })
     .await;
     for n in 0..20 {
-        let (index, _) = revoke(&cluster.handle(n % 2 + 1), n).await;
+        let index = revoke(&cluster.handle(n % 2 + 1), n).await;
         assert!(cluster.verify(1).is_some_and(|view| view >= index));
         assert!(cluster.verify(2).is_some());
         assert_eq!(cluster.verify(3), None, "a diverged node must not serve");

@@ -20,8 +20,6 @@ pub use crate::support::{DEADLINE, admission, admit, until, waiting};
 use crate::toy::{Counter, add};
 
 pub const CLUSTER: ClusterId = [0xc1; 16];
-/// The default duration of a lease.
-pub const LEASE: Duration = Duration::from_secs(2);
 
 /// The place of one node, whether the node runs or not.
 pub struct Place {
@@ -274,9 +272,7 @@ pub async fn propose_retrying(handle: &Handle<Counter>, id: u64) -> u64 {
     }
 }
 
-/// Proposes a command that every node must see. Returns its log index and the duration.
-pub async fn revoke(handle: &Handle<Counter>, id: u64) -> (u64, Duration) {
-    let begun = Instant::now();
-    let committed = handle.propose_everywhere(add(1, id), DEADLINE).await.expect("commits");
-    (committed.index, begun.elapsed())
+/// Proposes a command that every node must see, and returns its log index.
+pub async fn revoke(handle: &Handle<Counter>, id: u64) -> u64 {
+    handle.propose_everywhere(add(1, id), DEADLINE).await.expect("commits").index
 }

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use authrai_cluster::{Answerer, Answering, AskError, Handle, MemberError, Role};
 
-use crate::cluster::harness::{Cluster, DEADLINE, LEASE, propose, propose_retrying, revoke, until};
+use crate::cluster::harness::{Cluster, DEADLINE, propose, propose_retrying, revoke, until};
 use crate::toy::{Counter, add};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_learner_serves_verifications_and_never_from_a_view_before_a_revoke() {
     let mut cluster = Cluster::with_learners(1).await;
     for n in 0..60 {
-        let (index, _) = revoke(&cluster.handle(n % 3 + 1), n).await;
+        let index = revoke(&cluster.handle(n % 3 + 1), n).await;
         assert!(
             cluster.verify(4).is_none_or(|view| view >= index),
             "the learner serves a stale view"
@@ -25,7 +25,7 @@ async fn a_learner_serves_verifications_and_never_from_a_view_before_a_revoke() 
     let old = cluster.leader().await;
     cluster.links.isolate(old, [1, 2, 3, 4]);
     let others = [1, 2, 3].into_iter().filter(|id| *id != old).collect::<Vec<_>>();
-    let (index, _) = revoke(&cluster.handle(others[0]), 100).await;
+    let index = revoke(&cluster.handle(others[0]), 100).await;
     assert!(cluster.verify(4).is_none_or(|view| view >= index), "a stale view is served");
     until("a lease of the new leader", || cluster.verify(4).is_some()).await;
     cluster.links.heal();
@@ -145,7 +145,9 @@ async fn cost(cluster: &Cluster, count: u64) -> (Duration, Duration, f64, f64) {
     let before = messages(cluster);
     let begun = Instant::now();
     for n in 0..count {
-        revokes.push(revoke(&leader, 20_000 + n).await.1);
+        let sent = Instant::now();
+        revoke(&leader, 20_000 + n).await;
+        revokes.push(sent.elapsed());
     }
     let took = begun.elapsed();
     let after = messages(cluster);
@@ -182,9 +184,8 @@ async fn a_revoke_with_many_learners_costs_a_message_to_and_from_each() {
     revoke(&cluster.handle(cluster.leader().await), 9_999).await;
     let costs = cost(&cluster, count).await;
     line(learners, costs);
-    let (write, revoke, _, reports) = costs;
+    let (.., reports) = costs;
     let others = (2 + learners) as f64;
     assert!(reports > 0.0 && reports <= others + 0.5, "{reports}");
-    assert!(revoke < write + LEASE / 4, "{revoke:?} against {write:?}");
     cluster.stop_all().await;
 }

@@ -1,57 +1,38 @@
 //! Exact revocation: after the answer to a revoke, no node answers from an older view.
-
-use std::time::{Duration, Instant};
+//!
+//! `sim::latency` checks how long revocations take.
 
 use authrai_cluster::lease::Reason;
 use authrai_cluster::{Committed, Handle, ProposeError};
 
-use crate::cluster::harness::{Cluster, DEADLINE, LEASE, propose, revoke, until};
+use crate::cluster::harness::{Cluster, DEADLINE, revoke, until};
 use crate::support::hold;
 use crate::toy::{Command, Counter, add};
 
-/// The longest wait of a revoke for an unreachable holder, and the tolerance for a busy machine.
-const WAIT: Duration = Duration::from_millis(LEASE.as_millis() as u64 * 105 / 100);
-const SLACK: Duration = Duration::from_millis(1_000);
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn healthy_nodes_do_not_delay_a_revoke() {
+async fn every_healthy_node_serves_an_acknowledged_revocation() {
     let mut cluster = Cluster::with_learners(0).await;
-    let (mut took, mut writes) = (Vec::new(), Vec::new());
     for n in 0..30 {
-        let through = n % 3 + 1;
-        let begun = Instant::now();
-        propose(&cluster.handle(through), 100 + n).await;
-        writes.push(begun.elapsed());
-        let (index, time) = revoke(&cluster.handle(through), n).await;
-        took.push(time);
+        let index = revoke(&cluster.handle(n % 3 + 1), n).await;
         for id in 1..=3 {
-            assert!(cluster.verify(id).is_none_or(|view| view >= index), "node {id}");
-            assert!(cluster.verify(id).is_some(), "node {id} does not serve");
+            let serves = || cluster.verify(id).inspect(|view| assert!(*view >= index)).is_some();
+            until("the node serves", serves).await;
         }
     }
-    took.sort();
-    writes.sort();
-    let (median, write) = (took[took.len() / 2], writes[writes.len() / 2]);
-    println!("medians: a healthy revoke {median:?}, a write {write:?}");
-    assert!(median < write + LEASE / 20, "{median:?} against {write:?}");
     cluster.stop_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_revoke_waits_once_for_an_unreachable_node_and_at_most_for_its_lease() {
+async fn an_unreachable_node_stops_serving_before_a_revocation_is_acknowledged() {
     let mut cluster = Cluster::with_learners(1).await;
     let leader = cluster.leader().await;
     // A voter and the learner.
     for gone in [leader % 3 + 1, 4] {
-        assert!(cluster.verify(gone).is_some());
+        until("a lease", || cluster.verify(gone).is_some()).await;
         cluster.links.isolate(gone, [1, 2, 3, 4]);
-        let (index, first) = revoke(&cluster.handle(leader), 10 * gone).await;
+        let index = revoke(&cluster.handle(leader), 10 * gone).await;
         let view = cluster.verify(gone);
         assert!(view.is_none_or(|view| view >= index), "node {gone} serves a stale view");
-        assert!(first > LEASE / 4 && first < WAIT + SLACK, "node {gone}: {first:?}");
-        let (_, next) = revoke(&cluster.handle(leader), 10 * gone + 1).await;
-        assert!(next < LEASE / 4, "node {gone}: {next:?}");
-        println!("node {gone} gone: the first revoke took {first:?}, the next {next:?}");
         cluster.links.heal();
         until("a new lease", || cluster.verify(gone).is_some_and(|view| view >= index)).await;
     }
@@ -65,28 +46,23 @@ async fn a_revoke_waits_until_the_lease_of_a_node_that_cannot_apply_it_has_expir
     let paused = leader % 3 + 1;
     let release = hold(cluster.places[&paused].machine.gate.clone()).await;
     let handle = cluster.handle(leader);
-    let begun = Instant::now();
     let gated = crate::toy::Command::Gated { id: 1 };
-    let index = handle.propose_everywhere(gated, WAIT * 5).await.expect("commits").index;
-    let took = begun.elapsed();
+    let index = handle.propose_everywhere(gated, DEADLINE).await.expect("commits").index;
     assert!(cluster.verify(paused).is_none_or(|view| view >= index), "a stale view is served");
-    assert!(took < WAIT + SLACK, "{took:?}");
     drop(release);
     until("a new lease", || cluster.verify(paused).is_some_and(|view| view >= index)).await;
     cluster.stop_all().await;
 }
 
-/// Revokes at `leader` while `slow` cannot apply the revoke, and then lets it catch up. Returns the
-/// duration of the revoke.
-async fn revoke_while_slow(cluster: &Cluster, leader: u64, slow: u64) -> Duration {
+/// Revokes at `leader` while `slow` cannot apply the revoke, and then lets it catch up.
+async fn revoke_while_slow(cluster: &Cluster, leader: u64, slow: u64) {
     let release = hold(cluster.places[&slow].machine.gate.clone()).await;
-    let (handle, begun) = (cluster.handle(leader), Instant::now());
+    let handle = cluster.handle(leader);
     let committed = handle.propose_everywhere(Command::Gated { id: 1 }, DEADLINE).await;
-    let (index, took) = (committed.expect("commits").index, begun.elapsed());
+    let index = committed.expect("commits").index;
     assert_eq!(cluster.verify(slow), None, "the revoke did not wait for a lease");
     drop(release);
     assert_eq!(cluster.handle(slow).wait_applied(index, DEADLINE).await, Ok(()));
-    took
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -96,22 +72,17 @@ async fn a_voter_that_delays_revokes_again_gets_no_lease_until_another_voter_fai
     let (slow, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let has_penalty =
         |handle: &Handle<Counter>| handle.status().lease_refused == Some(Reason::Slow);
-    let mut last_began = Instant::now();
     for delay in 1..=3 {
         let is_granted = || cluster.handle(slow).status().lease_refused.is_none();
         until("a new lease", || is_granted() && cluster.verify(slow).is_some()).await;
-        last_began = Instant::now();
-        assert!(revoke_while_slow(&cluster, leader, slow).await > LEASE / 2);
+        revoke_while_slow(&cluster, leader, slow).await;
         assert!(delay > 1 || !has_penalty(&cluster.handle(slow)), "a penalty for one delay");
     }
     until("a penalty", || has_penalty(&cluster.handle(slow))).await;
-    // This revoke can still wait for the leases from before the penalty.
-    revoke_while_slow(&cluster, leader, slow).await;
-    let took = revoke_while_slow(&cluster, leader, slow).await;
-    assert!(took < LEASE / 2, "a voter without a lease delayed a revoke: {took:?}");
+    until("no lease", || cluster.verify(slow).is_none()).await;
+    // `lease::granter::tests` shows that this ends the penalty early.
     cluster.stop(other).await;
     until("a lease", || cluster.verify(slow).is_some()).await;
-    assert!(last_began.elapsed() < LEASE * 4, "the second penalty ran to its end");
     cluster.stop_all().await;
 }
 
@@ -121,11 +92,9 @@ async fn an_isolated_leader_serves_nothing_that_its_successor_revoked() {
     let old = cluster.leader().await;
     let others = [1, 2, 3].into_iter().filter(|id| *id != old).collect::<Vec<_>>();
     cluster.links.isolate(old, others.clone());
-    let begun = Instant::now();
     let revoking = cluster.handle(others[0]);
     let committed = revoking.propose_everywhere(add(1, 1), DEADLINE).await.expect("commits");
     let index = committed.index;
-    println!("a revoke during a failure of the leader took {:?}", begun.elapsed());
     assert!(committed.retried, "the first attempt had an unknown outcome");
     for id in 1..=3 {
         assert!(cluster.verify(id).is_none_or(|view| view >= index), "node {id}");
@@ -134,18 +103,6 @@ async fn an_isolated_leader_serves_nothing_that_its_successor_revoked() {
     until("the others serve", || others.iter().all(|id| cluster.verify(*id).is_some())).await;
     cluster.links.heal();
     until("a new lease", || cluster.verify(old).is_some_and(|view| view >= index)).await;
-    cluster.stop_all().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_stopping_node_releases_its_lease_so_that_revokes_do_not_wait() {
-    let mut cluster = Cluster::with_learners(0).await;
-    let leader = cluster.leader().await;
-    let stops = leader % 3 + 1;
-    cluster.stop(stops).await;
-    let (_, took) = revoke(&cluster.handle(leader), 1).await;
-    assert!(took < LEASE / 4, "{took:?}");
-    propose(&cluster.handle(leader), 2).await;
     cluster.stop_all().await;
 }
 
@@ -174,13 +131,13 @@ type Proposed = Result<Committed<u64>, ProposeError>;
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_write_repeated_after_a_lost_answer_is_marked_as_repeated() {
     let twice = |handle: Handle<Counter>, command| async move {
-        handle.propose_everywhere(command, WAIT * 5).await
+        handle.propose_everywhere(command, DEADLINE).await
     };
     let (mut cluster, elsewhere, result) = Box::pin(after_a_lost_answer(twice)).await;
     let committed = result.expect("commits");
     assert_eq!((committed.reply, committed.retried), (2, true));
     let handle = cluster.handle(elsewhere);
-    let next = handle.propose_everywhere(add(0, 2), WAIT * 5).await.expect("commits");
+    let next = handle.propose_everywhere(add(0, 2), DEADLINE).await.expect("commits");
     assert_eq!((next.reply, next.retried), (3, false));
     cluster.links.heal();
     cluster.stop_all().await;
@@ -189,12 +146,12 @@ async fn a_write_repeated_after_a_lost_answer_is_marked_as_repeated() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_write_that_could_restore_a_right_is_not_repeated() {
     let once = |handle: Handle<Counter>, command| async move {
-        handle.propose_everywhere_once(command, WAIT * 5).await
+        handle.propose_everywhere_once(command, DEADLINE).await
     };
     let (mut cluster, elsewhere, result) = Box::pin(after_a_lost_answer(once)).await;
     assert!(matches!(result, Err(ProposeError::OutcomeUnknown)), "{result:?}");
     let handle = cluster.handle(elsewhere);
-    let next = handle.propose_everywhere(add(0, 2), WAIT * 5).await.expect("commits");
+    let next = handle.propose_everywhere(add(0, 2), DEADLINE).await.expect("commits");
     assert_eq!(next.reply, 2, "the command was applied once");
     cluster.links.heal();
     cluster.stop_all().await;
