@@ -271,7 +271,7 @@ impl Server {
         match config.metrics.listen {
             Some(address) if address == config.listen => {
                 let metrics = api::metrics_router(&self.app, self.app.budgets.clone());
-                self.prepared.push((listener, api.merge(metrics)));
+                self.prepared.push((listener, api.map_router(|router| router.merge(metrics))));
             }
             Some(address) => {
                 self.prepared.push((listener, api));

@@ -1,7 +1,11 @@
 //! A frequent request gets the same answer on its direct way as behind the router.
 
-use authrai::api::Parts;
-use axum::{body::Body, http::Request};
+use authrai::api::{self, Parts};
+use axum::{
+    Router,
+    body::Body,
+    http::{Request, StatusCode},
+};
 use futures_util::FutureExt;
 use reqwest::{Method, header};
 use serde_json::{Value, json};
@@ -56,6 +60,31 @@ impl Ways {
         assert_eq!(answers[0], answers[1], "{method} {path} {headers:?} {body}");
         answers[0].0
     }
+}
+
+/// Without this, the comparisons below could be comparing the router with itself.
+#[tokio::test]
+async fn frequent_requests_take_the_fast_path() {
+    let node = TestNode::start().await;
+    let app = node.server().app().clone();
+    let api = tokio::task::spawn_blocking(move || api::of(&app)).await.expect("an API");
+    let api = api.map_router(|_| Router::new().fallback(StatusCode::IM_A_TEAPOT));
+    for (path, is_fast) in [
+        ("/v1/tokens/verify", true),
+        ("/v1/tokens/verify/batch", true),
+        ("/v1/forward-auth", true),
+        ("/v1/forward-auth/a/b", true),
+        ("/oauth/introspect", true),
+        ("/o/x/live/oauth/introspect", true),
+        ("/v1/tokens", true),
+        ("/oauth/token", true),
+        ("/v1/agents", false),
+    ] {
+        let request = Request::post(path).body(Body::empty()).expect("a request");
+        let status = api.answer(request).await.status();
+        assert_eq!(status != StatusCode::IM_A_TEAPOT, is_fast, "{path}");
+    }
+    node.stop().await;
 }
 
 #[tokio::test]

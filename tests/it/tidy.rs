@@ -9,8 +9,10 @@ mod portable;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use imports::{Crate, Imports, cycles, names_from};
+use regex::Regex;
 
 /// The largest number of lines in a source file.
 const LINES_MAX: usize = 500;
@@ -25,6 +27,10 @@ const CRATES: &[&str] = &[
     "crates/token/src",
     "sdk/rust/src",
 ];
+
+/// Every folder that contains Rust code.
+const ALL_RUST: &[&str] =
+    &["src", "cluster", "crates", "tests", "benches", "sdk/rust", "examples/rust-service"];
 
 /// The crates that `src/` imports. In [`MODULES`], `core` stands for `authrai_core`, and so on.
 const IMPORTED_CRATES: &[&str] = &["cluster", "core", "policy", "token"];
@@ -172,7 +178,7 @@ struct Source {
     path: PathBuf,
     module: String,
     text: String,
-    /// `text` without comments and without the unit tests at its end.
+    /// `text` without comments and unit tests.
     code: String,
 }
 
@@ -181,8 +187,7 @@ fn root() -> &'static Path {
 }
 
 fn rust_files(dir: &Path, found: &mut Vec<PathBuf>) {
-    let Ok(entries) = fs::read_dir(dir) else { return };
-    for entry in entries {
+    for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             rust_files(&path, found);
@@ -212,10 +217,18 @@ fn source(path: &Path) -> Source {
     Source { module: module_of(&path), path, text, code }
 }
 
+/// Strips comments and inline test modules. rustfmt puts a module's closing brace in column 0.
 fn production_code(text: &str) -> String {
-    let end = text.find("#[cfg(test)]\nmod ").unwrap_or(text.len());
-    let lines = text[..end].lines().map(|line| line.split("//").next().unwrap_or_default());
-    lines.collect::<Vec<_>>().join("\n")
+    static SKIPPED: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?m)^#\[cfg\(test\)\]\nmod [a-z_]+ \{\n(?s:.*?)^\}|//.*").unwrap()
+    });
+    SKIPPED.replace_all(text, "").into_owned()
+}
+
+#[test]
+fn code_after_a_test_module_is_checked() {
+    let text = "#[cfg(test)]\nmod a;\nfirst // no\n#[cfg(test)]\nmod b {\n    no\n}\nsecond";
+    assert_eq!(production_code(text), "#[cfg(test)]\nmod a;\nfirst \n\nsecond");
 }
 
 /// Returns the top module of a file in `src/`. For other files, returns the name of the crate.
@@ -419,15 +432,7 @@ fn every_file_has_a_module_doc_a_limited_length_and_no_unfinished_code() {
         concat!("db", "g!("),
     ];
     let mut violations = Vec::new();
-    for file in sources(&[
-        "src",
-        "cluster",
-        "crates",
-        "tests",
-        "benches",
-        "sdk/rust",
-        "examples/rust-service",
-    ]) {
+    for file in sources(ALL_RUST) {
         let (path, lines) = (file.path.display(), file.text.lines().count());
         if !file.text.starts_with("//!") {
             violations.push(format!("{path}: must start with a `//!` module doc"));
@@ -447,15 +452,7 @@ fn every_file_has_a_module_doc_a_limited_length_and_no_unfinished_code() {
 #[test]
 fn every_lint_exemption_has_a_reason() {
     let mut violations = Vec::new();
-    for file in sources(&[
-        "src",
-        "cluster",
-        "crates",
-        "tests",
-        "benches",
-        "sdk/rust",
-        "examples/rust-service",
-    ]) {
+    for file in sources(ALL_RUST) {
         let lines: Vec<&str> = file.text.lines().collect();
         for (at, line) in lines.iter().enumerate() {
             let attribute = line.trim_start();

@@ -10,7 +10,6 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::support::{DEADLINE, propose, snapshot_files, try_start};
 
-const IS_CHILD: &str = "AUTHRAI_FEW_DESCRIPTORS";
 const DESCRIPTORS: u64 = 128;
 
 /// Opens files until no descriptor is left.
@@ -22,15 +21,14 @@ fn take_all() -> Vec<File> {
 #[test]
 fn a_node_without_free_descriptors_takes_snapshots_and_starts_once_some_are_free() {
     let mut child = Command::new(std::env::current_exe().expect("known"));
-    child.args(["--exact", "descriptors::child_with_few_descriptors", "--nocapture"]);
-    assert!(child.env(IS_CHILD, "1").status().expect("starts").success());
+    child.args(["--exact", "descriptors::child_with_few_descriptors", "--ignored", "--nocapture"]);
+    let output = child.output().expect("starts");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "the child process of another test"]
 async fn child_with_few_descriptors() {
-    if std::env::var(IS_CHILD).is_err() {
-        return;
-    }
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: Some(DESCRIPTORS), maximum }).expect("lowered");
     let dir = tempfile::tempdir().expect("a directory");

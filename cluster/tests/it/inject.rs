@@ -127,6 +127,7 @@ async fn a_rebuild_completes_after_a_failure_at_any_call() {
 
 /// The entry point of the child process.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "the child process of another test"]
 async fn child_under_a_fault() {
     Box::pin(scenario::child()).await;
 }

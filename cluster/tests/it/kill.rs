@@ -36,8 +36,9 @@ async fn prune(handle: &Handle<Counter>) {
 
 /// The child process: writes until it is killed.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "the child process of another test"]
 async fn child_that_is_killed() {
-    let Ok(dir) = std::env::var(DIR) else { return };
+    let dir = std::env::var(DIR).expect("set");
     let first = std::env::var(FIRST).expect("set").parse::<u64>().expect("a number");
     let node = Node::start(config(&dir), Counter::default(), true).await.expect("starts");
     let handle = node.handle();
@@ -77,7 +78,7 @@ async fn child_that_is_killed() {
 /// Returns the acknowledged writes.
 fn run_and_kill(dir: &str, first: u64, after: usize, then: Duration) -> Vec<u64> {
     let mut child = Command::new(std::env::current_exe().expect("known"))
-        .args(["--exact", "kill::child_that_is_killed", "--nocapture"])
+        .args(["--exact", "kill::child_that_is_killed", "--ignored", "--nocapture"])
         .env(DIR, dir)
         .env(FIRST, first.to_string())
         .stdout(Stdio::piped())

@@ -9,7 +9,7 @@
 //! a violation.
 //!
 //! A failure prints its seed. `AUTHRAI_MODEL_SEED=<seed> [AUTHRAI_MODEL_WITHOUT=<rule>] cargo test
-//! -p authrai-cluster --lib lease_model::replay -- --nocapture` prints that run step by step.
+//! -p authrai-cluster --lib lease_model::replay -- --ignored --nocapture` prints that run step by step.
 //! `AUTHRAI_MODEL_RUNS` and `AUTHRAI_MODEL_FIRST_SEED` set the number of runs and the first seed.
 
 mod chains;
@@ -50,7 +50,7 @@ fn replay_command(seed: u64, mutant: Mutant) -> String {
         broken => format!("AUTHRAI_MODEL_WITHOUT={} ", broken.name()),
     };
     format!(
-        "AUTHRAI_MODEL_SEED={seed} {without}cargo test -p authrai-cluster --lib lease_model::replay -- --nocapture"
+        "AUTHRAI_MODEL_SEED={seed} {without}cargo test -p authrai-cluster --lib lease_model::replay -- --ignored --nocapture"
     )
 }
 
@@ -169,8 +169,9 @@ fn the_same_seed_produces_the_same_run() {
 }
 
 #[test]
+#[ignore = "a debugging tool: replays AUTHRAI_MODEL_SEED"]
 fn replay() {
-    let Some(seed) = setting("AUTHRAI_MODEL_SEED") else { return };
+    let seed = setting("AUTHRAI_MODEL_SEED").expect("set AUTHRAI_MODEL_SEED");
     let without = env::var("AUTHRAI_MODEL_WITHOUT").ok();
     let mutant = match &without {
         None => Mutant::None,

@@ -166,10 +166,10 @@ impl Api {
         self.router.clone()
     }
 
-    /// Adds routes.
+    /// Transforms the router, for example to add routes. The fast path is unaffected.
     #[must_use]
-    pub fn merge(self, other: Router) -> Self {
-        Self { router: self.router.merge(other), ..self }
+    pub fn map_router(self, change: impl FnOnce(Router) -> Router) -> Self {
+        Self { router: change(self.router), ..self }
     }
 
     /// Returns a copy for one connection, see [`App::with_own_count`].

@@ -64,7 +64,7 @@ fn blocking(scenario: Scenario, dir: &Path, fault: Option<(Failure, u64)>) -> At
     count.as_file().set_len(8).expect("grows");
     let (kind, at) = fault.unwrap_or((Failure::Kill, 0));
     let mut child = Command::new(std::env::current_exe().expect("known"))
-        .args(["--exact", "inject::child_under_a_fault", "--nocapture"])
+        .args(["--exact", "inject::child_under_a_fault", "--ignored", "--nocapture"])
         .env("INJECT_SCENARIO", format!("{scenario:?}"))
         .env("INJECT_DIR", dir)
         .env("INJECT_COUNT", count.path())

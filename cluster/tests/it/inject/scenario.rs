@@ -97,10 +97,9 @@ fn restored(dir: &Path) -> bool {
     }
 }
 
-/// Runs the scenario in a child process of [`crate::inject::run`]. Returns immediately in any other
-/// process.
+/// Runs the scenario in a child process of [`crate::inject::run`].
 pub async fn child() {
-    let Ok(wanted) = std::env::var("INJECT_SCENARIO") else { return };
+    let wanted = std::env::var("INJECT_SCENARIO").expect("set");
     let scenario = SCENARIOS.into_iter().find(|scenario| format!("{scenario:?}") == wanted);
     let scenario = scenario.expect("known");
     let dir = PathBuf::from(std::env::var_os("INJECT_DIR").expect("set"));
