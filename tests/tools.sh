@@ -146,21 +146,6 @@ install_cargo_deny() {
   fi
 }
 
-# Copies the committed advisories to where cargo-deny keeps a database that it has fetched.
-lay_out_advisories() {
-  local laid_out="target/advisories/advisory-db-3157b0e258782691"
-  rm -rf target/advisories
-  git init --quiet "$laid_out"
-  cp -R tests/advisories/crates "$laid_out/crates"
-  touch "$laid_out/.git/FETCH_HEAD"
-  local unknown
-  unknown="$(sed -n 's/^name = "\(.*\)"/\1/p' Cargo.lock | LC_ALL=C sort -u |
-    LC_ALL=C comm -23 - tests/advisories/crates.txt | tr '\n' ' ')"
-  if [[ -n "$unknown" ]]; then
-    fail "add the advisories for these crates, as described in tests/advisories/README.md: $unknown" 1
-  fi
-}
-
 # Installs Ruff, Biome, and with micromamba also ShellCheck and actionlint, as $linters/bin/NAME.
 install_linters() {
   local ruff=0.16.9 biome=2.6.11 shellcheck=0.11.0 actionlint=1.7.12

@@ -1,4 +1,4 @@
-"""Verifying and signing in memory, without HTTP: the results of `cargo bench --bench verify`."""
+"""Verifying and signing in memory, without HTTP: the results of `benches/micro/verify.rs`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TIME = re.compile(r"^(.+?) {2,}(\d+) {3}[\d.]+$", re.M)
 def in_process(session: Session) -> list[Row]:
     """Runs the benchmark, and other libraries next to it."""
     say("measuring in process; the first build takes minutes")
-    command = ["cargo", "bench", "--locked", "--quiet", "--bench", "verify"]
+    command = ["cargo", "bench", "--locked", "--quiet", "-p", "authrai-microbench", "--bench", "verify"]
     bench = subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True)
     rows = [
         Row(

@@ -2,8 +2,7 @@
 //! proofs, and refuse each with one bit changed.
 
 mod cases;
-mod crates;
-mod go;
+mod verifier;
 
 use std::{collections::BTreeMap, convert::Infallible};
 
@@ -33,8 +32,8 @@ fn judge(mut cases: Vec<Case>, random: &mut TestRng) {
     let genuine = cases.len();
     let forgeries: Vec<_> = cases.iter().flat_map(|case| case.forgeries(random)).collect();
     cases.extend(forgeries);
-    let of_crates = cases.iter().map(|case| crates::check(case).map_err(|error| error.to_string()));
-    for (name, verdicts) in [("Go", go::check(&cases)), ("Rust", of_crates.collect())] {
+    for name in ["GO_VERIFIER", "RUST_VERIFIER"] {
+        let verdicts = verifier::check(name, &cases);
         assert_eq!(verdicts.len(), cases.len(), "{name}");
         for (place, (case, verdict)) in cases.iter().zip(verdicts).enumerate() {
             assert_eq!(verdict.is_ok(), place < genuine, "{name} says {verdict:?} to {case}");

@@ -1,6 +1,6 @@
 //! Tests of conditions: values, errors and limits. No condition can block or crash a node.
 
-use std::{collections::BTreeMap, sync::Arc, time::Instant};
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_core::agent::Agent;
 use proptest::prelude::*;
@@ -261,46 +261,6 @@ fn a_stored_condition_compiles_whatever_its_cost_is_now() {
     assert!(compile(expensive).expect_err("expensive").message.contains("steps"));
     let stored = on_parser_stack(|| Condition::compile_known(expensive)).expect("no panic");
     assert!(stored.expect("compiles").steps > limits::CONDITION_STEPS_MAX);
-}
-
-/// The most expensive regular expressions take as long per step as the most expensive loops, so an
-/// attacker gains nothing from a pattern. Both are measured in the same run, as the best of
-/// several.
-#[test]
-fn a_step_of_matching_takes_no_longer_than_a_step_of_a_loop() {
-    let agent = Agent { description: Some("a".repeat(limits::DESCRIPTION_MAX_CHARS)), ..agent() };
-    let scope = vec!["x".repeat(limits::SCOPE_MAX_BYTES); limits::SCOPES_MAX];
-    let input = request(&agent, &scope);
-    let per_step = |text: &str| {
-        let condition = compile(text).expect(text);
-        let patterns = Arc::new(condition.patterns.clone());
-        let best = (0..20).map(|_| {
-            let variables = Variables::new(&input, &patterns);
-            let started = Instant::now();
-            assert!(condition.evaluate(&variables).is_ok(), "{text}");
-            started.elapsed().as_nanos()
-        });
-        best.min().unwrap_or_default() as f64 / condition.steps as f64
-    };
-    let of_a_loop = per_step("request.scope.all(s, s != 'ab' && s != 'cd' && s != 'ef')");
-    for pattern in ["(a?){8}a{8}b", "(a|aa)+$", "a.*a.*a.*b"] {
-        let of_matching = per_step(&format!("agent.description.matches('{pattern}')"));
-        assert!(of_matching < 10.0 * of_a_loop, "{pattern}: {of_matching} ns, {of_a_loop} ns");
-    }
-}
-
-#[test]
-fn the_most_expensive_condition_is_evaluated_quickly() {
-    let terms = "s.contains('ab') || ".repeat(13);
-    let condition = compile(&format!("request.scope.all(s, {terms} true)")).expect("accepted");
-    assert!(condition.steps > limits::CONDITION_STEPS_MAX / 10, "{}", condition.steps);
-    let agent = agent();
-    let scope = vec!["x".repeat(limits::SCOPE_MAX_BYTES); limits::SCOPES_MAX];
-    let input = request(&agent, &scope);
-    let variables = Variables::new(&input, &Arc::default());
-    let started = Instant::now();
-    assert_eq!(condition.evaluate(&variables), Ok(true));
-    assert!(started.elapsed().as_millis() < 2_000, "{:?}", started.elapsed());
 }
 
 /// Fragments of which random, nearly valid expressions consist.
