@@ -107,3 +107,22 @@ async fn no_other_host_can_plant_a_session_and_signing_out_always_works() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn the_cookie_of_a_key_works_only_for_the_tenant_that_a_request_names() {
+    let node = TestNode::start().await;
+    let (own, api) = node.tenant("own", "test").await;
+    let (other, _) = node.tenant("other", "test").await;
+    let cookie = cookie(&send(&api, Method::POST, "/v1/session", &[]).await);
+    for (org, environment, status) in
+        [(&own, "test", 200), (&own, "live", 401), (&other, "test", 401)]
+    {
+        let headers = [
+            ("cookie", cookie.as_str()),
+            ("authrai-organization", org),
+            ("authrai-environment", environment),
+        ];
+        send(&api.with_key(None), Method::GET, "/v1/agents", &headers).await.expect(status);
+    }
+    node.stop().await;
+}

@@ -77,6 +77,24 @@ def test_a_person_consents_and_denies_without_a_script(name, node, plain_page):
     assert page.url.startswith(node.url)
 
 
+def test_a_redirect_to_another_port_carries_no_session_cookie(node, plain_page):
+    page, listener = plain_page, serve(response(b"done")).replace("localhost", "127.0.0.1")
+
+    def consent_url(redirect):
+        client = requests.post(f"{node.url}/oauth/register", json={"redirect_uris": [redirect]}, timeout=TIMEOUT_S)
+        query = {"response_type": "code", "client_id": client.json()["client_id"], "redirect_uri": redirect}
+        query |= {"code_challenge": "A" * 43, "code_challenge_method": "S256", "scope": "files.read"}
+        return f"{node.url}/oauth/authorize?{urlencode(query)}"
+
+    open_as(node, page, consent_url(f"{listener}/oauth/callback"), "admin")
+    with page.expect_request(lambda request: request.url.startswith(listener)) as callback:
+        press(page, "Allow")
+    assert "cookie" not in callback.value.all_headers()
+    for path in ("/v1/callback", "/sign-in", "/o/callback"):
+        page.goto(consent_url(listener + path))
+        look_at(page, "consent-cookie", "would send your session cookie")
+
+
 @pytest.mark.parametrize("name", NAMES)
 def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
     page, word = plain_page, NAMES[name]

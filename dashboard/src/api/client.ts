@@ -36,6 +36,25 @@ export const headers = { "AuthRAI-Session": "1", "AuthRAI-Environment": environm
 const options = { baseUrl: location.origin, headers };
 const api = createClient<paths>(options);
 
+let pinned: Schema<"Identity"> | undefined;
+
+/**
+ * Binds this tab to the caller's tenant. Tabs share their cookies, so a sign-in in another tab would
+ * otherwise redirect this tab's requests.
+ */
+export function pinTenant(identity: Schema<"Identity">) {
+  pinned = identity;
+}
+
+api.use({
+  onRequest({ request, schemaPath }) {
+    // Signing out covers every organization in the browser.
+    if (!pinned || (request.method === "DELETE" && schemaPath === "/v1/session")) return;
+    request.headers.set("AuthRAI-Organization", pinned.organization_id ?? "org_system");
+    request.headers.set("AuthRAI-Environment", pinned.environment ?? "live");
+  },
+});
+
 /** Sends a request, and returns the body of a successful response. */
 export async function send<Result>(action: Action<Result>): Promise<Result> {
   const { data, error, response } = await action(api).catch(() => {

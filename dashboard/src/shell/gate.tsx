@@ -4,7 +4,7 @@ import { Button, Divider, Paper, PasswordInput, Stack, Text, Title } from "@mant
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { cache } from "../api/cache";
-import { ApiError, hasStatus, send } from "../api/client";
+import { ApiError, hasStatus, pinTenant, send } from "../api/client";
 import { get } from "../api/hooks";
 import { Session } from "../api/session";
 import { Failure } from "../ui/loaded";
@@ -14,7 +14,11 @@ import { Logo } from "./logo";
 export function SessionGate({ children }: { children: ReactNode }) {
   const { data, error, refetch } = useQuery({
     queryKey: ["session"],
-    queryFn: () => get("/v1/session"),
+    queryFn: async () => {
+const identity = await get("/v1/session");
+pinTenant(identity);
+return identity;
+},
     refetchInterval: 60_000,
   });
   if (error instanceof ApiError && error.problem.code === "organization_ambiguous") {
@@ -25,7 +29,7 @@ export function SessionGate({ children }: { children: ReactNode }) {
       </Door>
     );
   }
-  if (hasStatus(error, 401) || hasStatus(error, 403)) return <SignIn />;
+  if (hasStatus(error, 401) || hasStatus(error, 403)) return <SignIn wasSignedIn={data !== undefined} />;
   if (data) return <Session value={data}>{children}</Session>;
   if (!error) return null;
   return (
@@ -49,13 +53,16 @@ function Door({ title, children }: { title: string; children: ReactNode }) {
   );
 }
 
-function SignIn() {
+function SignIn({ wasSignedIn }: { wasSignedIn: boolean }) {
   const [key, setKey] = useState("");
   const headers = { Authorization: `Bearer ${key.trim().replace(/^Bearer\s+/i, "")}` };
   const start = useMutation({
     mutationFn: () => send((api) => api.POST("/v1/session", { headers })),
-    // The cache can hold what an earlier session was permitted to see.
-    onSuccess: () => cache.resetQueries(),
+onSuccess(identity) {
+pinTenant(identity);
+// The cache can hold what an earlier session was permitted to see.
+return cache.resetQueries();
+},
   });
   const onSubmit = (event: FormEvent) => {
     event.preventDefault();
@@ -63,6 +70,7 @@ function SignIn() {
   };
   return (
     <Door title="Sign in to AuthRAI">
+{wasSignedIn && <Text>Your session has ended, or a sign-in in another tab has replaced it.</Text>}
       <Button
         component="a"
         href={`/sign-in?${new URLSearchParams({ return_to: location.pathname + location.search })}`}

@@ -7,9 +7,13 @@
 //! from this very host (RFC 6265bis, section 4.1.3.2), and no other name counts. Plain http has no such
 //! protection, but a request with two cookies of one name is refused. This module must not know whether a
 //! session is valid.
+//!
+//! Cookies ignore ports (RFC 6265, section 8.5), and MCP hosts receive their codes on other loopback ports. So on
+//! loopback and on plain http, a cookie is set only for the paths that read it.
 
 use authrai_core::{id::OrgId, limits::SESSION_TTL_S};
 use axum::http::{HeaderMap, HeaderValue, Method, header};
+use url::{Host, Url};
 
 use crate::{
     api::{
@@ -25,6 +29,9 @@ const PROOF: &str = "authrai-session";
 const OF_KEY: &str = "authrai_session";
 /// The name of the cookie of a person, before the id of the organisation.
 const OF_PERSON: &str = "authrai_person_";
+
+/// The paths that read a person's cookie.
+const PERSON_PATHS: [&str; 5] = ["/v1", "/sign-in", "/approvals", "/oauth/authorize", "/o"];
 
 /// The one whom a cookie signs in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,7 +90,7 @@ pub fn all<'a>(
     app: &App,
     headers: &'a HeaderMap,
 ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-    let prefix = prefix(app);
+    let prefix = if headers.contains_key(header::COOKIE) { prefix(app) } else { "" };
     let read = move |pair: &'a [u8]| {
         let (name, value) = str::from_utf8(pair).ok()?.split_once('=')?;
         Some((name.trim_ascii().strip_prefix(prefix)?, value.trim_ascii()))
@@ -96,32 +103,69 @@ fn is_https(app: &App) -> bool {
     app.public_url.starts_with("https://")
 }
 
-fn prefix(app: &App) -> &'static str {
-    if is_https(app) { "__Host-" } else { "" }
+fn is_loopback(url: &Url) -> bool {
+    url.host().is_some_and(|host| match host {
+        Host::Domain(name) => name == "localhost" || name.ends_with(".localhost"),
+        Host::Ipv4(address) => address.is_loopback(),
+        Host::Ipv6(address) => address.is_loopback(),
+    })
 }
 
-/// Returns the `Set-Cookie` header that signs `holder` in, or out if `value` is empty. The cookie of a person
+/// Returns whether cookies are limited to paths. `__Host-` cookies cannot be.
+fn uses_paths(app: &App) -> bool {
+    !is_https(app) || Url::parse(&app.public_url).is_ok_and(|url| is_loopback(&url))
+}
+
+fn prefix(app: &App) -> &'static str {
+    match (is_https(app), uses_paths(app)) {
+        (true, false) => "__Host-",
+        (true, true) => "__Secure-",
+        (false, _) => "",
+    }
+}
+
+/// Returns whether a browser sent to `target` would hand its session cookies to another server.
+pub fn would_leak_to(app: &App, target: &str) -> bool {
+    let (Ok(own), Ok(target)) = (Url::parse(&app.public_url), Url::parse(target)) else {
+        return true;
+    };
+    let is_same_host = own.host() == target.host() || is_loopback(&own) && is_loopback(&target);
+    let covers = |path: &&str| {
+        target
+            .path()
+            .strip_prefix(path)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    matches!(target.scheme(), "http" | "https")
+        && is_same_host
+        && own.origin() != target.origin()
+        && (!uses_paths(app) || PERSON_PATHS.iter().any(covers))
+}
+
+/// Returns the `Set-Cookie` headers that sign `holder` in, or out if `value` is empty. The cookie of a person
 /// is `Lax`, because other sites send people to the consent page.
 ///
 /// # Panics
 ///
 /// If `value` is not visible ASCII.
-pub fn set(app: &App, holder: Holder, value: &str) -> HeaderValue {
+pub fn set(app: &App, holder: Holder, value: &str) -> Vec<HeaderValue> {
     match holder {
-        Holder::Key => write(app, OF_KEY, value, SESSION_MAX_S, "/v1", "Strict"),
+        Holder::Key => vec![write(app, OF_KEY, value, SESSION_MAX_S, "/v1", "Strict")],
         Holder::Person(org) => {
-            set_for_pages(app, &format!("{OF_PERSON}{org}"), value, SESSION_TTL_S)
+            let name = format!("{OF_PERSON}{org}");
+            let paths: &[&str] = if uses_paths(app) { &PERSON_PATHS } else { &["/"] };
+            paths.iter().map(|path| write(app, &name, value, SESSION_TTL_S, path, "Lax")).collect()
         }
     }
 }
 
-/// Does the same for any cookie that the pages need when another site sends a person to them.
+/// Returns the `Set-Cookie` header for a sign-in in progress.
 ///
 /// # Panics
 ///
 /// As [`set`].
-pub fn set_for_pages(app: &App, name: &str, value: &str, life_s: u64) -> HeaderValue {
-    write(app, name, value, life_s, "/", "Lax")
+pub fn set_for_sign_in(app: &App, name: &str, value: &str, life_s: u64) -> HeaderValue {
+    write(app, name, value, life_s, "/sign-in", "Lax")
 }
 
 fn write(
@@ -132,10 +176,11 @@ fn write(
     path: &str,
     same_site: &str,
 ) -> HeaderValue {
-    let (prefix, path) = (prefix(app), if is_https(app) { "/; Secure" } else { path });
+    let (prefix, path) = (prefix(app), if uses_paths(app) { path } else { "/" });
+    let secure = if is_https(app) { "; Secure" } else { "" };
     let life_s = if value.is_empty() { 0 } else { life_s };
     let text = format!(
-        "{prefix}{name}={value}; Path={path}; Max-Age={life_s}; HttpOnly; SameSite={same_site}"
+        "{prefix}{name}={value}; Path={path}{secure}; Max-Age={life_s}; HttpOnly; SameSite={same_site}"
     );
     let mut header = HeaderValue::try_from(text).expect("a cookie is visible ASCII");
     header.set_sensitive(true);

@@ -56,10 +56,7 @@ impl<'a> Credential<'a> {
         let cookies = Cookies::of(app, headers);
         let org = chosen(&cookies, headers)?;
         let text = cookies.value(Holder::Person(org))?.ok_or_else(session_ended)?;
-        let environment = single(headers, &ENVIRONMENT, "live or test", |text| {
-            Environment::ALL.into_iter().find(|known| known.as_str() == text)
-        })?;
-        let environment = environment.unwrap_or(Environment::Live);
+        let environment = named_environment(headers)?.unwrap_or(Environment::Live);
         Ok(Self::of_session(Tenant { org, environment }, text))
     }
 
@@ -118,6 +115,17 @@ pub fn presented(headers: &HeaderMap) -> HeaderMap {
 /// [`Code::INVALID_HEADER`].
 pub fn named_organization(headers: &HeaderMap) -> Result<Option<OrgId>, Problem> {
     single(headers, &ORGANIZATION, "the id of an organisation", |text| text.parse().ok())
+}
+
+/// Returns the environment that the header `AuthRAI-Environment` names.
+///
+/// # Errors
+///
+/// [`Code::INVALID_HEADER`].
+pub fn named_environment(headers: &HeaderMap) -> Result<Option<Environment>, Problem> {
+    single(headers, &ENVIRONMENT, "live or test", |text| {
+        Environment::ALL.into_iter().find(|known| known.as_str() == text)
+    })
 }
 
 /// Returns the organisation whose session counts. A session that has ended counts too, so that the requests

@@ -52,8 +52,8 @@ fn secret_from(app: &App, org: OrgId, random: &[u8]) -> Secret {
     Secret::from_bytes(KeyKind::Session, &bytes)
 }
 
-/// Returns the `Set-Cookie` header that gives a browser the session with this secret.
-pub fn set_cookie(app: &App, org: OrgId, secret: &Secret) -> HeaderValue {
+/// Returns the `Set-Cookie` headers that give a browser the session with this secret.
+pub fn set_cookie(app: &App, org: OrgId, secret: &Secret) -> Vec<HeaderValue> {
     cookies::set(app, Holder::Person(org), secret.expose())
 }
 

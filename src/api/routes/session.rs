@@ -9,7 +9,7 @@
 
 use authrai_core::{
     Refusal,
-    id::{Environment, OrgId},
+    id::{Environment, OrgId, Tenant},
     session::EndSession,
 };
 use axum::{
@@ -27,7 +27,7 @@ use crate::{
         extract::{
             Answer, Anyone, Json, auth,
             cookies::{self, Cookies, Holder},
-            credential::{Credential, named_organization},
+            credential::{Credential, named_environment, named_organization},
             principal::Principal,
             session::{SignedIn, was_minted},
         },
@@ -68,8 +68,9 @@ async fn create(State(app): State<App>, parts: Parts) -> Answer<(HeaderMap, Json
     let expires_at_ms = clock::now_ms() + 1_000 * limits::connections::SESSION_MAX_S;
     let own = cookies::set(&app, Holder::Key, &seal(&app.key_file, key, expires_at_ms));
     let known = Cookies::of(&app, &parts.headers);
-    let replaced = known.of_people().map(|(org, _)| cookies::set(&app, Holder::Person(org), ""));
-    Ok((setting(std::iter::once(own).chain(replaced)), Json(identity)))
+    let replaced =
+        known.of_people().flat_map(|(org, _)| cookies::set(&app, Holder::Person(org), ""));
+    Ok((setting(own.into_iter().chain(replaced)), Json(identity)))
 }
 
 /// Get the current caller
@@ -102,11 +103,11 @@ async fn delete(
     parts: Parts,
 ) -> Answer<(HeaderMap, Json<Deleted>)> {
     let (known, named) = (Cookies::of(&app, &parts.headers), named_organization(&parts.headers)?);
-    let mut deleted = vec![cookies::set(&app, Holder::Key, "")];
+    let mut deleted = cookies::set(&app, Holder::Key, "");
     for (org, secret) in known.of_people().filter(|(org, _)| named.is_none_or(|it| it == *org)) {
         cookies::check_proof(&parts.method, &parts.headers)?;
         sign_out(&app, &parts, org, secret).await?;
-        deleted.push(cookies::set(&app, Holder::Person(org), ""));
+        deleted.extend(cookies::set(&app, Holder::Person(org), ""));
     }
     Ok((setting(deleted), Json(Deleted { id: "session".into(), deleted: true })))
 }
@@ -201,8 +202,23 @@ pub fn authorize(app: &App, request: &mut Request) -> Answer<()> {
     if let Some(authorization) = key.and_then(|key| bearer(&key)) {
         cookies::check_proof(request.method(), request.headers())?;
         request.headers_mut().insert(header::AUTHORIZATION, authorization);
+        check_tenant(app, request.headers())?;
     }
     Ok(())
+}
+
+/// Rejects a key of another tenant than the request names: another tab has replaced the cookie.
+fn check_tenant(app: &App, headers: &HeaderMap) -> Answer<()> {
+    let Some(org) = named_organization(headers)? else { return Ok(()) };
+    let (view, hash) = (app.views.without_lease(), Credential::of_key(headers)?.hash);
+    let tenant = view.state.api_keys.by_secret(&hash).map_or(Tenant::SYSTEM, |key| key.tenant);
+    if tenant.org == org && named_environment(headers)?.is_none_or(|it| it == tenant.environment) {
+        return Ok(());
+    }
+    Err(Code::INVALID_SESSION.problem(
+        "This browser is no longer signed in to the organization and environment that the request \
+         names. Nothing was done. Sign in again.",
+    ))
 }
 
 #[cfg(test)]

@@ -71,6 +71,18 @@ fn target(parts: &Parts) -> &str {
     parts.uri.path_and_query().map_or("/", PathAndQuery::as_str)
 }
 
+/// Rejects a redirect that would hand the person's session to the client.
+fn check_cookies_stay(app: &App, redirect_uri: &str) -> Result<(), Stop> {
+    if !extract::cookies::would_leak_to(app, redirect_uri) {
+        return Ok(());
+    }
+    let cause = html! {
+        "Your browser would send your session cookie to the application's redirect URI, which shares this \
+         server's host name. The application needs another host name or, on loopback, a path such as /callback."
+    };
+    Err(Stop::invalid("invalid_request", cause))
+}
+
 /// The request of a person who has signed in.
 struct Visit<'a> {
     app: &'a App,
@@ -92,6 +104,7 @@ impl Visit<'_> {
         }
         let person = &signed_in.person;
         let client = Lookup { app, state, server, person: person.id, request }.identify().await?;
+        check_cookies_stay(app, &request.redirect_uri)?;
         match posted.map(|form| form.get(page::DECISION)) {
             None | Some(Some(page::ALLOW)) => {}
             Some(Some(page::DENY)) => {

@@ -74,12 +74,12 @@ impl Attempt {
         let (time, path) = (self.started_at_ms.to_be_bytes(), self.return_to.as_str().as_bytes());
         let plain = Zeroizing::new([&self.provider.0[..], &*self.seed, &time, path].concat());
         let sealed = URL_SAFE_NO_PAD.encode(app.key_file.seal(PURPOSE, &plain));
-        cookies::set_for_pages(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S)
+        cookies::set_for_sign_in(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S)
     }
 
     /// Returns the `Set-Cookie` with which it forgets the sign-in.
     pub(super) fn forget(&self, app: &App) -> HeaderValue {
-        cookies::set_for_pages(app, &cookie_name(self.slot), "", 0)
+        cookies::set_for_sign_in(app, &cookie_name(self.slot), "", 0)
     }
 
     fn read(app: &App, headers: &HeaderMap, slot: usize) -> Option<Self> {

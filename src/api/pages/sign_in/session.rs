@@ -42,6 +42,8 @@ pub(super) async fn open<C: Decide<Reply = SignedIn> + Into<Action> + Clone>(
         return Err(CommandError::Refused(Refusal::PersonRefused(PersonRefusal::NoRole)));
     }
     let mut response = see_other(return_to.as_str());
-    response.headers_mut().append(header::SET_COOKIE, set_cookie(app, org, &secret));
+    for cookie in set_cookie(app, org, &secret) {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
+    }
     Ok(response)
 }
