@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use crate::base::environment::network::CallError;
@@ -33,6 +34,24 @@ impl<M: Machine> Handle<M> {
     /// Answers the questions of other nodes with `answerer`, until the node shuts down.
     pub fn answer_with(&self, answerer: Arc<dyn Answerer>) {
         self.core.answer_with(Some(answerer));
+    }
+
+    /// Sends `question` to all other voters at once. Returns one item per voter: its answer, or `None` if
+    /// none arrived in time.
+    pub async fn ask_other_voters(
+        &self,
+        question: Vec<u8>,
+        deadline: Duration,
+    ) -> Vec<Option<Vec<u8>>> {
+        let until = Instant::now() + deadline;
+        let question = &Question { wait_ms: wait_ms(until), bytes: question };
+        let asked = self.core.voters().into_iter().map(|target| async move {
+            match self.core.ask(&target, Rpc::Question, question, until).await {
+                Ok(QuestionAnswer::Answered(answer)) => Some(answer),
+                Ok(QuestionAnswer::NotAccepted) | Err(_) => None,
+            }
+        });
+        join_all(asked).await
     }
 
     /// Sends `question` to the leader, or to another voter if no leader is known, and returns the

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
 import { EXAMPLE, hosts, python, typescript } from "../src/mcp/snippets";
-import { type Api, expect, find, region, test } from "./node";
+import { type Api, expect, find, region, signIn, test } from "./node";
 
 const VERIFIER = "v".repeat(43);
 
@@ -134,16 +134,34 @@ test("Which hosts and agents act for this person? End them.", async ({ page, api
   await page.goBack();
   const before = clicks();
   await page.getByRole("link", { name: "People", exact: true }).click();
-  await page.getByRole("button", { name: "Review what acts for Leaver" }).click();
+  await page.getByRole("button", { name: "Offboard Leaver" }).click();
   const dialog = page.getByRole("dialog");
   await expect(dialog).toContainText(/host-of-Leaver at minutes.*1 live token.*held by host-of-Leaver/);
-  await dialog.getByRole("button", { name: "End them" }).click();
+  await dialog.getByRole("button", { name: "Offboard" }).click();
   await expect(dialog.getByRole("status")).toContainText("This holds on every node since");
   expect(clicks() - before).toBe(3);
   expect(await api.post("/tokens/verify", { token })).toMatchObject({ valid: false });
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Leaver", exact: true }).click();
   await expect(connected).toContainText("No host is connected");
+});
+
+test("an open tab never follows a sign-in to another organization", async ({ page, api, node, visit }) => {
+  await visit("/api-keys", { key: await api.newOrganisation("First tenant") });
+  await page.getByRole("button", { name: "New API key" }).click();
+  const name = page.getByRole("dialog").getByRole("textbox", { name: "Name" });
+  await name.fill("Misdirected");
+  await page.getByRole("checkbox", { name: "Tokens: issue" }).check();
+  // Holds the write back until the browser has the other organization's cookie.
+  await page.route("**/v1/api-keys", async (route) => {
+    await signIn(page, node, "admin");
+    const { cookie: _, ...headers } = route.request().headers();
+    await route.fulfill({ response: await page.request.fetch(route.request(), { headers }) });
+  });
+  const response = page.waitForResponse("**/v1/api-keys");
+  await name.press("Enter");
+  expect((await response).status()).toBe(401);
+  await expect(page.getByText("a sign-in in another tab has replaced it")).toBeVisible();
 });
 
 test("a member lands on their connections, and ends one", async ({ page, api, node }) => {

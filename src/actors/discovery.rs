@@ -74,9 +74,13 @@ const fn is_permanent(fault: Fault) -> bool {
     }
 }
 
-/// Returns the discovery document of `issuer`, if it names that issuer.
-pub(super) async fn document(fetcher: &Fetcher, issuer: &str) -> Result<Fetched, FetchFailure> {
-    let fetched = fetcher.get(&format!("{}{PATH}", issuer.trim_end_matches('/'))).await;
+/// Returns the discovery document of `issuer`, if it names that issuer. `query` is empty or starts with `?`.
+pub(super) async fn document(
+    fetcher: &Fetcher,
+    issuer: &str,
+    query: &str,
+) -> Result<Fetched, FetchFailure> {
+    let fetched = fetcher.get(&format!("{}{PATH}{query}", issuer.trim_end_matches('/'))).await;
     let fetched = fetched
         .map_err(|error| FetchFailure::of(&format!("the discovery document {PATH}"), &error))?;
     match text(&fetched.document, "issuer")? {

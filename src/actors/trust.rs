@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use authrai_core::{id::OrgId, identity_provider::IdentityProvider, trust::TrustedIssuer};
 use authrai_token::{KeySet, NamedKey, SkippedKey};
+use url::form_urlencoded::byte_serialize;
 
 use super::{
     discovery::{self, FetchFailure},
@@ -168,6 +169,24 @@ impl TrustedKeys {
         self.providers.refresh(provider.org, &provider.issuer, fetch).await
     }
 
+    /// Fetches the keys that an issuer lists only for one application, as Entra does for a custom signing key.
+    /// They stay out of the issuer's cache, which other applications share. The caller limits the rate.
+    ///
+    /// # Errors
+    ///
+    /// If the fetch fails.
+    pub async fn application_keys(
+        &self,
+        issuer: &str,
+        client_id: &str,
+    ) -> Result<Arc<KeySet>, FetchFailure> {
+        let query = format!("?appid={}", String::from_iter(byte_serialize(client_id.as_bytes())));
+        let fetched = discovery::document(&self.fetcher, issuer, &query).await?;
+        let url = discovery::text(&fetched.document, "jwks_uri")?;
+        let url = if url.contains('?') { url.to_owned() } else { format!("{url}{query}") };
+        Ok(Arc::new(keys_at(self.fetcher.clone(), url).await?.0))
+    }
+
     /// Fetches the keys that a provider publishes now. The caller limits the rate.
     ///
     /// # Errors
@@ -190,11 +209,11 @@ async fn keys_at(fetcher: Fetcher, url: String) -> FetchResult<KeySet> {
 }
 
 async fn keys_of(fetcher: Fetcher, issuer: String) -> FetchResult<KeySet> {
-    let fetched = discovery::document(&fetcher, &issuer).await?;
+    let fetched = discovery::document(&fetcher, &issuer, "").await?;
     keys_at(fetcher, discovery::text(&fetched.document, "jwks_uri")?.to_owned()).await
 }
 
 async fn metadata_of(fetcher: Fetcher, issuer: String) -> FetchResult<ProviderMetadata> {
-    let fetched = discovery::document(&fetcher, &issuer).await?;
+    let fetched = discovery::document(&fetcher, &issuer, "").await?;
     Ok((ProviderMetadata::read(&fetched.document), fetched.max_age_s))
 }

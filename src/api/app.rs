@@ -18,6 +18,7 @@ use super::{
         signature_checks::SignatureChecks,
     },
     freshness::{rounds::ReadRounds, views::PublishedViews},
+    providers::failure_log::FailureLog,
 };
 use crate::{
     actors::{ArchiveReports, FetchCache, KeyUse, Keys, Policies, TrustedKeys},
@@ -86,6 +87,8 @@ pub struct Parts {
     pub root: RootOrganization,
     /// The keys of trusted issuers.
     pub trusted_keys: TrustedKeys,
+    /// Recent sign-in and SCIM failures on this node.
+    pub provider_failures: FailureLog,
     /// The metadata documents of clients.
     pub client_documents: FetchCache<ClientDocument>,
     /// Whether a tenant allows every such document unless it has a list of its own.

@@ -22,6 +22,8 @@ const KEY_FILE: u8 = 2;
 pub const CHECKPOINT: u8 = 3;
 /// The type of a request for the report about the archive. Nothing follows.
 pub const ARCHIVE_REPORT: u8 = 4;
+/// The type of a request for an identity provider's recent failures. Its id follows.
+pub const PROVIDER_FAILURES: u8 = 8;
 
 /// How often a joining node logs that it is not a voter yet.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
@@ -59,6 +61,8 @@ pub struct Handover<R> {
     pub checkpoints: Arc<dyn Answerer>,
     /// Reports how the archive fares.
     pub archive: Arc<dyn Answerer>,
+    /// Reports recent sign-in and SCIM failures.
+    pub provider_failures: Arc<dyn Answerer>,
     /// Sends the key file.
     pub keys: Arc<Keys>,
 }
@@ -93,6 +97,7 @@ impl<R: Answerer> Answerer for Handover<R> {
                 self.requests.answer(from, question)
             }
             Some(&CHECKPOINT) => self.checkpoints.answer(from, question.split_off(1)),
+            Some(&PROVIDER_FAILURES) => self.provider_failures.answer(from, question.split_off(1)),
             Some(&ARCHIVE_REPORT) => self.archive.answer(from, question),
             Some(&KEY_FILE) if question.len() == 1 => {
                 let keys = Arc::clone(&self.keys);
@@ -197,6 +202,7 @@ mod tests {
             requests: Arc::new(Echo),
             checkpoints: Arc::new(Echo),
             archive: Arc::new(Echo),
+            provider_failures: Arc::new(Echo),
             keys: Arc::new(keys),
         };
         assert_eq!(handover.answer(2, vec![FORWARDED_REQUEST, 7, 8]).await, Some(vec![7, 8]));

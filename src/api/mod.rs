@@ -52,6 +52,7 @@ pub use metrics::{ShedReason, connection_shed, install as install_metrics, metri
 pub use openapi::route::{Access, Route};
 pub use problem::Code;
 pub use problem::before_routing::{starting, too_many_fields, too_many_requests};
+pub use providers::failure_log::FailureLog;
 
 /// Returns the whole API.
 pub fn of(app: &App) -> Api {

@@ -33,3 +33,14 @@ pub const ADMINISTRATORS_SEARCHED_MAX: usize = 1_000;
 pub const UNLINKED_PEOPLE_NAMED_MAX: usize = 100;
 /// Most approvals of each status, the newest first, among which the page of an approval counts earlier answers.
 pub const ANSWERS_SEARCHED_MAX: usize = 250;
+
+/// How long a provider's check lists a failed sign-in or SCIM request.
+pub const FAILURE_MEMORY_S: u64 = 24 * 3_600;
+/// Most distinct causes that a node remembers per provider and topic.
+pub const FAILURES_PER_TOPIC_MAX: usize = 4;
+/// Most providers whose failures a node remembers.
+pub const FAILING_PROVIDERS_MAX: usize = 1_000;
+/// Most characters of a remembered cause.
+pub const FAILURE_MAX_CHARS: usize = 500;
+/// How long a check waits for the other voters' failures.
+pub const FAILURES_WAIT_MS: u64 = 2_000;

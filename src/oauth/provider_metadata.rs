@@ -68,7 +68,10 @@ impl ProviderMetadata {
     /// usual one first. Many providers that accept public clients do not say so.
     pub fn client_methods(&self, has_secret: bool) -> Vec<ClientMethod> {
         let Some(offered) = self.authentication_methods.as_ref().filter(|_| has_secret) else {
-            return vec![if has_secret { ClientMethod::Basic } else { ClientMethod::Public }];
+            return match has_secret {
+                true => vec![ClientMethod::Basic, ClientMethod::Post],
+                false => vec![ClientMethod::Public],
+            };
         };
         let known = [
             ("client_secret_basic", ClientMethod::Basic),

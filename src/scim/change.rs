@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::{
     error::ScimError,
-    path::{Path, unqualified},
-    schema::ACTIVE,
+    path::Path,
+    schema::{ACTIVE, EXTERNAL_ID, member, unqualified},
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,11 +50,14 @@ impl Changes {
 
     /// Reads the body of a PATCH.
     pub fn of_patch(body: &Value) -> Self {
-        let list = match member(body, "Operations").and_then(Value::as_array) {
-            Some(operations) if !operations.is_empty() => {
-                operations.iter().flat_map(of_operation).collect()
-            }
-            _ => vec![Err(malformed("The body must have Operations, a list of at least one."))],
+        let list = match member(body, "Operations") {
+            Some(Value::Array(operations)) => operations.iter().flat_map(of_operation).collect(),
+            Some(operation) => of_operation(operation),
+            // SCIM 1.1 sends the changed attributes themselves.
+            None => match at_path(Operation::Replace, "", body) {
+                changes if body.is_object() && !changes.is_empty() => changes,
+                _ => vec![Err(malformed("The body must have a list named Operations."))],
+            },
         };
         Self { is_whole: false, list }
     }
@@ -62,6 +65,13 @@ impl Changes {
     /// Returns whether any change sets `active` to false, whatever is wrong with the others.
     pub fn deactivates(&self) -> bool {
         self.list.iter().any(deactivates)
+    }
+
+    /// Returns the `externalId` that the request sets, whatever is wrong with the other changes.
+    pub fn external_id(&self) -> Option<String> {
+        let change =
+            self.list.iter().flatten().rfind(|it| it.path.attribute.name == EXTERNAL_ID)?;
+        text(&change.value).filter(|id| !id.is_empty())
     }
 }
 
@@ -83,6 +93,12 @@ fn of_operation(operation: &Value) -> Vec<Read> {
         ("replace", Some(value)) => return at_path(Operation::Replace, path, value),
         ("remove", _) if !path.is_empty() => {
             return at_path(Operation::Replace, path, &Value::Null);
+        }
+        // Serializers that omit nulls clear an attribute this way.
+        ("add" | "replace", None)
+            if !path.is_empty() && !unqualified(path).eq_ignore_ascii_case(ACTIVE) =>
+        {
+            return at_path(Operation::Add, path, &Value::Null);
         }
         ("remove", _) => ScimError::new("noTarget", "The operation remove needs a path."),
         ("add" | "replace", None) => ScimError::invalid_value("value", "given for add and replace"),
@@ -112,13 +128,25 @@ fn malformed(detail: &'static str) -> ScimError {
     ScimError::new("invalidSyntax", detail)
 }
 
-/// Returns the member of an object with this name, in any case.
-pub(super) fn member<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
-    let mut members = object.as_object()?.iter();
-    members.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+/// Unwraps `[{"value": …}]`, in which Entra's older provisioning jobs send single values.
+fn unwrapped(value: &Value) -> &Value {
+    match value.as_array().map(Vec::as_slice) {
+        Some([only]) => member(only, "value").unwrap_or(only),
+        _ => value,
+    }
 }
 
-/// Reads a boolean, also if it is written as a text.
+/// Reads a string. Some providers send ids as numbers.
+pub(super) fn text(value: &Value) -> Option<String> {
+    let value = unwrapped(value);
+    value.as_str().map(str::to_owned).or_else(|| value.as_number().map(ToString::to_string))
+}
+
+/// Reads a boolean, which can also be a string, 0 or 1.
 pub(super) fn flag(value: &Value) -> Option<bool> {
-    value.as_bool().or_else(|| value.as_str()?.to_ascii_lowercase().parse().ok())
+    unwrapped(value).as_bool().or_else(|| match text(value)?.trim().to_ascii_lowercase().as_str() {
+        "true" | "1" => Some(true),
+        "false" | "0" => Some(false),
+        _ => None,
+    })
 }

@@ -4,26 +4,16 @@
 use super::{
     error::ScimError,
     filter::Filter,
-    schema::{self, ATTRIBUTES, Attribute, Kind},
+    schema::{self, ATTRIBUTES, Attribute, Kind, unqualified},
 };
 
 /// The place in a user that a path names.
 #[derive(Debug, Clone)]
 pub(super) struct Path {
     pub attribute: &'static Attribute,
-    /// For a list, the part by which its objects are selected, and the wanted value.
-    pub filter: Option<(&'static Attribute, Filter)>,
+    /// For a list, the condition that selects its objects.
+    pub filter: Option<Filter>,
     pub part: Option<&'static Attribute>,
-}
-
-/// Returns a name without the schema of users before it.
-pub(super) fn unqualified(name: &str) -> &str {
-    match name.split_at_checked(schema::USER.len()) {
-        Some((start, rest)) if start.eq_ignore_ascii_case(schema::USER) => {
-            rest.strip_prefix(':').unwrap_or(if rest.is_empty() { rest } else { name })
-        }
-        _ => name,
-    }
 }
 
 impl Path {
@@ -33,11 +23,10 @@ impl Path {
         let (name, rest) = text.split_at(text.find(['[', '.']).unwrap_or(text.len()));
         let Some(attribute) = schema::find(ATTRIBUTES, name) else { return Ok(None) };
         let (filter, rest) = match (rest.strip_prefix('['), attribute.kind) {
-            (Some(inner), Kind::List(parts)) => {
+            (Some(inner), Kind::List(_)) => {
                 let (filter, rest) = inner.rsplit_once(']').ok_or_else(malformed)?;
                 let filter = Filter::read(filter).ok_or_else(unsupported_filter)?;
-                let part = schema::find(parts, &filter.attribute).ok_or_else(unsupported_filter)?;
-                (Some((part, filter)), rest)
+                (Some(filter), rest)
             }
             _ => (None, rest),
         };
@@ -62,6 +51,6 @@ fn malformed() -> ScimError {
 fn unsupported_filter() -> ScimError {
     ScimError::new(
         "invalidFilter",
-        "The filter in a path must be one comparison with eq, as in emails[type eq \"work\"].",
+        "The filter in a path cannot be parsed. Write it like emails[type eq \"work\"].",
     )
 }

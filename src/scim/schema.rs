@@ -67,6 +67,22 @@ pub(super) fn find(among: &'static [Attribute], name: &str) -> Option<&'static A
     among.iter().find(|attribute| attribute.name.eq_ignore_ascii_case(name))
 }
 
+/// Returns a name without the schema of users before it.
+pub(super) fn unqualified(name: &str) -> &str {
+    match name.split_at_checked(USER.len()) {
+        Some((start, rest)) if start.eq_ignore_ascii_case(USER) => {
+            rest.strip_prefix(':').unwrap_or(if rest.is_empty() { rest } else { name })
+        }
+        _ => name,
+    }
+}
+
+/// Returns the member of an object with this name, in any case.
+pub(super) fn member<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
+    let mut members = object.as_object()?.iter();
+    members.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+}
+
 impl Attribute {
     /// Returns the parts of an object, or of each object in a list.
     pub fn parts(&self) -> &'static [Self] {

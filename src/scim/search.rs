@@ -7,19 +7,16 @@ use authrai_core::scim_user::ScimKey;
 use serde_json::{Value, json};
 
 use super::{
-    change::member,
     error::ScimError,
     filter::Filter,
-    path::unqualified,
-    schema::{EXTERNAL_ID, USER_NAME},
+    schema::{self, ATTRIBUTES, EXTERNAL_ID, USER_NAME, member, unqualified},
 };
 use crate::limits::{admission::PARAMETERS_MAX, scim::PAGE_USERS_MAX};
 
 /// A request for a page of users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Search {
-    /// The key of the one wanted user; `None` for all users.
-    pub key: Option<ScimKey>,
+    filter: Option<Filter>,
     /// The number of users before the page.
     pub offset: usize,
     /// Most users on the page.
@@ -34,14 +31,60 @@ impl Search {
     ///
     /// If the filter is not supported, or a number is none.
     pub fn read(parameters: &Value) -> Result<Self, ScimError> {
-        let given = |name| member(parameters, name).filter(|value| !value.is_null());
+        let given =
+            |name| member(parameters, name).filter(|value| !value.is_null() && *value != "");
         let number = |name| given(name).map(|value| whole_number(name, value)).transpose();
-        Ok(Self {
-            key: given("filter").map(key_of).transpose()?,
+        Self {
+            filter: given("filter").map(read_filter).transpose()?,
             offset: number("startIndex")?.unwrap_or(1).saturating_sub(1),
             count: number("count")?.unwrap_or(PAGE_USERS_MAX).min(PAGE_USERS_MAX),
             selection: Selection::read(parameters),
-        })
+        }
+        .checked()
+    }
+
+    /// Rejects a search by an attribute that is not stored. An empty result would tell the provider that
+    /// there is nobody to deactivate. Entra's `id eq "…" and manager eq "…"` only probes for a change.
+    fn checked(self) -> Result<Self, ScimError> {
+        let is_stored = |name: &str| {
+            schema::find(ATTRIBUTES, name).is_some()
+                || ["id", "meta"].iter().any(|it| it.eq_ignore_ascii_case(name))
+        };
+        if self.id().is_some() || self.filter.iter().flat_map(Filter::attributes).all(is_stored) {
+            return Ok(self);
+        }
+        Err(ScimError::new(
+            "invalidFilter",
+            "The filter uses an attribute that is not stored. Have the provider match users by \
+             externalId, userName or emails.",
+        ))
+    }
+
+    /// Returns the `id` that the filter requires.
+    pub fn id(&self) -> Option<&str> {
+        self.required("id")
+    }
+
+    /// Returns the indexed attribute that the filter requires.
+    pub fn key(&self) -> Option<ScimKey> {
+        let external_id = self.required(EXTERNAL_ID).map(|id| ScimKey::ExternalId(id.into()));
+        external_id.or_else(|| self.required(USER_NAME).map(ScimKey::user_name))
+    }
+
+    /// Returns whether there is a filter.
+    pub const fn is_filtered(&self) -> bool {
+        self.filter.is_some()
+    }
+
+    /// Returns whether a user matches the filter.
+    pub fn accepts(&self, user: &Value) -> bool {
+        self.filter.iter().all(|filter| filter.accepts(user))
+    }
+
+    fn required(&self, attribute: &str) -> Option<&str> {
+        let mut equalities =
+            self.filter.iter().flat_map(Filter::conjuncts).filter_map(Filter::equality);
+        equalities.find(|(name, _)| name.eq_ignore_ascii_case(attribute)).map(|(_, value)| value)
     }
 }
 
@@ -51,18 +94,13 @@ fn whole_number(name: &str, value: &Value) -> Result<usize, ScimError> {
     Ok(usize::try_from(number).unwrap_or(0))
 }
 
-fn key_of(filter: &Value) -> Result<ScimKey, ScimError> {
-    let is_about =
-        |filter: &Filter, name| unqualified(&filter.attribute).eq_ignore_ascii_case(name);
-    match filter.as_str().and_then(Filter::read) {
-        Some(filter) if is_about(&filter, USER_NAME) => Ok(ScimKey::user_name(&filter.value)),
-        Some(filter) if is_about(&filter, EXTERNAL_ID) => Ok(ScimKey::ExternalId(filter.value)),
-        _ => Err(ScimError::new(
+fn read_filter(filter: &Value) -> Result<Filter, ScimError> {
+    filter.as_str().and_then(Filter::read).ok_or_else(|| {
+        ScimError::new(
             "invalidFilter",
-            "The only filters are userName eq \"…\" and externalId eq \"…\". Let the provider match \
-             users by one of these attributes.",
-        )),
-    }
+            "The filter is malformed or too long. Write it like userName eq \"…\".",
+        )
+    })
 }
 
 /// Returns the answer with one page of `total` resources.

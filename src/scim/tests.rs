@@ -17,6 +17,7 @@ fn record(stored: Stored) -> ScimUser {
         user_name: stored.user_name,
         external_id: stored.external_id,
         link: None,
+        has_reactivated: false,
         status: if stored.active { ScimStatus::Active } else { ScimStatus::Inactive },
         attributes: stored.attributes,
         version: 1,
@@ -53,6 +54,8 @@ fn every_dialect_deactivates_even_beside_a_wrong_operation() {
         json!({"OP": "Add", "Path": "ACTIVE", "Value": "false"}),
         json!({"op": "replace", "path": format!("{USER}:active"), "value": false}),
         json!({"op": "replace", "value": {"active": false}}),
+        json!({"op": "replace", "path": "active", "value": 0}),
+        json!({"op": "Replace", "path": "active", "value": [{"$ref": null, "value": "False"}]}),
         json!({"op": "replace", "path": null, "value": {"Active": false, "active": true}}),
         json!({"op": "replace", "value": {USER: {"active": false}}}),
         json!({"op": "replace", "value": {format!("{USER}:active"): "False"}}),
@@ -105,6 +108,7 @@ fn a_patch_changes_the_place_that_its_path_names() {
     let first = json!({"value": "p", "primary": true});
     let second = json!({"type": "work", "value": "ada@acme.example", "primary": false});
     let null = || Value::Null;
+    let many: Vec<_> = (0..=EMAILS_MAX).map(|n| json!({"value": n.to_string()})).collect();
     for (op, path, value, attribute, expected) in [
         ("Replace", "name.familyName", json!("King"), "name", king.clone()),
         ("replace", "name", family, "name", king.clone()),
@@ -123,6 +127,7 @@ fn a_patch_changes_the_place_that_its_path_names() {
         ("replace", "emails", json!([home]), "emails", json!([home])),
         ("remove", "emails[type eq \"home\"].value", null(), "emails", json!([work()])),
         ("remove", "emails[type eq \"work\"]", null(), "emails", null()),
+        ("replace", "emails", json!(many), "emails", json!(many[..EMAILS_MAX])),
         ("remove", "emails", null(), "emails", null()),
     ] {
         let user = after(&ada(true), &patch(json!([{"op": op, "path": path, "value": value}])));
@@ -132,27 +137,26 @@ fn a_patch_changes_the_place_that_its_path_names() {
 
 #[test]
 fn a_wrong_write_has_the_type_of_its_error() {
-    let many: Vec<_> = (0..=EMAILS_MAX).map(|n| json!({"value": n.to_string()})).collect();
     for (operation, expected) in [
         (json!({"op": "copy", "path": "active", "value": true}), "invalidSyntax"),
         (json!({"op": "remove"}), "noTarget"),
         (json!({"op": "remove", "path": "userName"}), "mutability"),
         (json!({"op": "add", "path": "active"}), "invalidValue"),
         (json!({"op": "add", "path": "active", "value": "no"}), "invalidValue"),
-        (json!({"op": "add", "path": "name", "value": "Ada"}), "invalidValue"),
-        (json!({"op": "add", "path": "emails", "value": many}), "invalidValue"),
+        (json!({"op": "add", "path": "name", "value": true}), "invalidValue"),
+        (json!({"op": "add", "path": "emails", "value": 7}), "invalidValue"),
         (json!({"op": "add", "value": false}), "invalidValue"),
         (json!({"op": "add", "path": 7, "value": 7}), "invalidPath"),
         (json!({"op": "add", "path": "active.value", "value": false}), "invalidPath"),
         (json!({"op": "add", "path": "emails[type eq \"work\"", "value": "x"}), "invalidPath"),
         (
-            json!({"op": "add", "path": "emails[type co \"w\"].value", "value": "x"}),
+            json!({"op": "add", "path": "emails[type is \"w\"].value", "value": "x"}),
             "invalidFilter",
         ),
     ] {
         assert_eq!(after(&ada(true), &patch(json!([operation]))), Err(expected), "{operation}");
     }
-    assert_eq!(after(&ada(true), &patch(json!([]))), Err("invalidSyntax"));
+    assert_eq!(after(&ada(true), &Changes::of_patch(&json!({}))), Err("invalidSyntax"));
     assert_eq!(after(&ada(true), &Changes::of_user(&json!([]))), Err("invalidSyntax"));
     assert_eq!(after(&ada(true), &Changes::of_user(&json!({}))), Err("invalidValue"));
 }
@@ -167,14 +171,15 @@ fn a_filter_compares_the_user_name_in_any_case_or_the_exact_external_id() {
         (&format!("{USER}:userName eq \"ada\""), name("ada")),
         ("externalId eq \"A1\"", external("A1")),
         ("externalid eq A1", external("A1")),
-        ("userName eq \"a\" or userName eq \"b\"", Err("invalidFilter")),
-        ("userName sw \"a\"", Err("invalidFilter")),
-        ("displayName eq \"a\"", Err("invalidFilter")),
+        ("userName eq \"a\" or userName eq \"b\"", Ok(None)),
+        ("userName sw \"a\"", Ok(None)),
+        ("title eq \"a\"", Err("invalidFilter")),
         ("userName eq", Err("invalidFilter")),
-        ("", Err("invalidFilter")),
+        ("", Ok(None)),
+        (&"(".repeat(4_000), Err("invalidFilter")),
     ] {
         let search = Search::read(&json!({ "filter": filter }));
-        assert_eq!(search.map(|it| it.key).map_err(|error| error.kind), expected, "{filter}");
+        assert_eq!(search.map(|it| it.key()).map_err(|error| error.kind), expected, "{filter}");
     }
 }
 

@@ -7,8 +7,9 @@ use authrai_core::{
 use serde_json::{Map, Value, json};
 
 use super::{
-    change::{Change, Changes, Operation, flag},
+    change::{Change, Changes, Operation, flag, text},
     error::ScimError,
+    filter::Filter,
     path::Path,
     schema::{self, ACTIVE, Attribute, EXTERNAL_ID, Kind, PRIMARY, USER_NAME},
 };
@@ -117,7 +118,7 @@ fn apply(values: &mut Object, change: &Change) -> Result<(), ScimError> {
         _ => with_selected_changed(&old, change, &value)?,
     };
     list.retain(|item| !is_empty(item));
-    check_length(&list, attribute)?;
+    list.truncate(EMAILS_MAX);
     keep_one_primary(&mut list, &old);
     put(values, attribute, list.into());
     Ok(())
@@ -128,7 +129,9 @@ fn set(values: &mut Object, attribute: &Attribute, value: &Value) -> Result<(), 
     let wrong = |must_be| ScimError::invalid_value(attribute.name, must_be);
     let new = match attribute.kind {
         _ if value.is_null() => Value::Null,
-        Kind::Text => value.as_str().ok_or_else(|| wrong("a text"))?.into(),
+        // Templates render a missing value as an empty string.
+        Kind::Flag if value == "" && attribute.name != ACTIVE => Value::Null,
+        Kind::Text => text(value).ok_or_else(|| wrong("a string"))?.into(),
         Kind::Flag => flag(value).ok_or_else(|| wrong("true or false"))?.into(),
         Kind::Object(_) | Kind::List(_) => merged(values.get(attribute.name), attribute, value)?,
     };
@@ -140,6 +143,10 @@ fn set(values: &mut Object, attribute: &Attribute, value: &Value) -> Result<(), 
 fn merged(old: Option<&Value>, attribute: &Attribute, value: &Value) -> Result<Value, ScimError> {
     if value.is_null() {
         return Ok(Value::Null);
+    }
+    // A bare string stands for the main part: the whole name, or the address.
+    if let (Value::String(_), Some(main)) = (value, attribute.parts().first()) {
+        return merged(old, attribute, &json!({ main.name: value }));
     }
     let wrong = || ScimError::invalid_value(attribute.name, "given as an object with its parts");
     let mut object = old.and_then(Value::as_object).cloned().unwrap_or_default();
@@ -158,10 +165,9 @@ fn extended(
 ) -> Result<Vec<Value>, ScimError> {
     for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
         let item = merged(None, attribute, item)?;
-        if !list.contains(&item) {
+        if list.len() < EMAILS_MAX && !list.contains(&item) {
             list.push(item);
         }
-        check_length(&list, attribute)?;
     }
     Ok(list)
 }
@@ -174,23 +180,17 @@ fn with_selected_changed(
     value: &Value,
 ) -> Result<Vec<Value>, ScimError> {
     let Path { attribute, filter, .. } = &change.path;
-    let is_selected = |item: &Value| filter.iter().all(|(part, it)| it.accepts(&item[part.name]));
+    let is_selected = |item: &Value| filter.iter().all(|it| it.accepts(item));
     let mut list = old.to_vec();
     if !list.iter().any(is_selected) && !is_empty(&change.value) {
-        let selected = filter.iter().map(|(part, it)| (part.name, it.value.as_str())).collect();
+        let selected =
+            filter.iter().flat_map(Filter::conjuncts).filter_map(Filter::equality).collect();
         list.push(merged(None, attribute, &selected)?);
     }
     for item in list.iter_mut().filter(|item| is_selected(item)) {
         *item = merged(Some(item), attribute, value)?;
     }
     Ok(list)
-}
-
-fn check_length(list: &[Value], attribute: &Attribute) -> Result<(), ScimError> {
-    match list.len() {
-        0..=EMAILS_MAX => Ok(()),
-        _ => Err(ScimError::invalid_value(attribute.name, &format!("at most {EMAILS_MAX}"))),
-    }
 }
 
 /// Lets a new primary object take that mark from all others (RFC 7644, section 3.5.2).

@@ -218,6 +218,7 @@ impl Server {
             issuer,
             root: config.oauth.root_organization,
             trusted_keys: TrustedKeys::new(fetcher),
+            provider_failures: api::FailureLog::default(),
             client_documents: FetchCache::new(OnFailure::Retry),
             any_client_document: config.oauth.any_client_document,
             grant_ttl_days: config.oauth.grant_ttl_days,
@@ -265,6 +266,7 @@ impl Server {
                 requests,
                 checkpoints,
                 archive,
+                provider_failures: Arc::new(self.app.provider_failures.clone()),
                 keys,
             }));
         }

@@ -193,6 +193,7 @@ async fn people_requests(api: &Caller) -> Vec<Prepared> {
         ("CreateSignInLink", api.request(Method::POST, &path("/sign-in-link").await)),
         ("UpdatePerson", api.request(Method::PATCH, &path("").await).json(&suspend)),
         ("RevokePersonTokens", api.request(Method::POST, &path("/revoke-tokens").await)),
+        ("OffboardPerson", api.request(Method::POST, &path("/offboard").await)),
         ("ErasePerson", api.request(Method::DELETE, &path("").await)),
         ("AdoptApiKey", api.request(Method::POST, &adopt)),
         ("SignInWithLink", Browser::new(&api.url).link_form(&link)),
@@ -242,7 +243,7 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     signal(&cluster, paused, "-CONT");
     for (command, answer, waited) in answers {
         let is_reported = command == "ReportReuse" && answer.text.contains("invalid_grant");
-        let is_repeated = command == "EndScimUser" && answer.status == 404;
+        let is_repeated = command.starts_with("EndScim") && answer.status == 404;
         assert!(
             answer.status.is_success() || answer.status == 303 || is_reported || is_repeated,
             "{command}: {}",

@@ -257,6 +257,7 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
         act("RevokePersonTokens", &person, "revoke-tokens"),
         patch("UpdatePerson", &person, json!({"roles": ["member"]})),
         patch("UpdatePerson", &person, json!({"status": "suspended"})),
+        act("OffboardPerson", &person, "offboard"),
         delete("UnblockPerson", format!("{person}/block")),
         delete("ErasePerson", person),
         (

@@ -12,12 +12,20 @@ from conftest import TIMEOUT_S, Node, run_shell, running_node, wait_until_ready
 from test_grants import ASSERTION, World
 
 
+def scim(world, method, path, body=None):
+    headers = {"Authorization": f"Bearer {world.scim['secret']}"}
+    return requests.request(method, world.scim["scim_url"] + path, headers=headers, json=body, timeout=TIMEOUT_S)
+
+
 @pytest.fixture(scope="module")
 def restored(tmp_path_factory):
     """A restored node whose agents are suspended, and an assertion that was used after the backup."""
     folder = tmp_path_factory.mktemp("restored")
     with running_node(folder) as old:
         world = World(old)
+        provider = old.post("/v1/identity-providers", {"name": "Acme", "issuer": "https://login.acme.example"}, 201)
+        world.scim = old.post(f"/v1/identity-providers/{provider['id']}/scim-secret", None, 201)
+        assert scim(world, "POST", "/Users", {"userName": "ada", "externalId": "ada"}).status_code == 201
         organization = old.post("/v1/tokens/verify", {"token": world.token}, 200)["organization_id"]
         assert (
             run_shell(old, "authrai backup create backup", folder, AUTHRAI_OPERATOR_KEY=old.operator_key).returncode
@@ -67,6 +75,18 @@ def test_a_session_from_before_the_restore_is_refused(restored):
     world, _ = restored
     answer = requests.get(f"{world.node.url}/v1/agents", cookies=world.cookies, timeout=TIMEOUT_S)
     assert (answer.status_code, answer.json()["code"]) == (403, "api_key_suspended")
+
+
+def test_a_suspended_provider_can_deactivate_users_but_not_activate_them(restored):
+    world, _ = restored
+    found = scim(world, "GET", '/Users?filter=userName eq "ada"')
+    assert found.status_code == 200, found.text
+    path = f"/Users/{found.json()['Resources'][0]['id']}"
+    for active, status in ((False, 200), (True, 403)):
+        patch = {"Operations": [{"op": "replace", "value": {"active": active}}]}
+        assert scim(world, "PATCH", path, patch).status_code == status
+        assert scim(world, "GET", path).json()["active"] is False
+    assert scim(world, "DELETE", path).status_code == 204
 
 
 def test_a_workload_gets_no_token_until_its_issuer_and_its_identity_are_lifted(restored, tmp_path):

@@ -33,13 +33,13 @@ use super::{
     operator_key::{CreateOperatorKey, DeleteOperatorKey, ReplaceOperatorKey},
     organization::{CreateOrganization, DeleteOrganization, UpdateOrganization, UpdateSettings},
     person::{
-        AdmitPerson, CreatePerson, CreateSignInLink, ErasePerson, PersonStatus, RevokePersonTokens,
-        UnblockPerson, UpdatePerson,
+        AdmitPerson, CreatePerson, CreateSignInLink, ErasePerson, OffboardPerson, PersonStatus,
+        RevokePersonTokens, UnblockPerson, UpdatePerson,
     },
     policy::{ApplyPolicies, CreatePolicy, DeletePolicy, UpdatePolicy},
     protected_resource::{CreateResource, DeleteResource, UpdateResource},
     reply::Outcome,
-    scim_user::{EndScimUser, PutScimUser},
+    scim_user::{EndScimSubject, EndScimUser, PutScimUser},
     session::{EndSession, SignIn, SignInWithLink},
     signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey},
     token::{ConsumeToken, DenyToken, IssueToken, RevokeToken, UseAssertion},
@@ -345,6 +345,7 @@ commands! { command;
     194 ErasePerson: &[Key(PeopleWrite)], Everywhere, Deletes(Resource::Person(command.0)), Never;
     195 UnblockPerson: &[KeyWithAll], Committed, Deletes(Resource::ErasedPerson(command.0)), Never;
     196 AdmitPerson: &[Agent], Committed, Harmless, AtQuota;
+    197 OffboardPerson: &[Key(PeopleWrite)], Everywhere, Harmless, Never;
     // A sign-in can take groups away, and an administrator needs one in an emergency.
     200 SignIn: &[SigningIn], Everywhere, RestoresRight, AtDouble;
     201 SignInWithLink: &[SigningIn], Everywhere, RestoresRight, AtDouble;
@@ -352,6 +353,7 @@ commands! { command;
     205 PutScimUser: &[Provider], Everywhere, RestoresRight, AtQuota;
     206 EndScimUser: &[Provider], Everywhere,
         if command.deletes { Deletes(Resource::ScimUser(command.id)) } else { Harmless }, Never;
+    207 EndScimSubject: &[Provider], Everywhere, Harmless, Never;
 
     // A consent can end the least recently used grant.
     210 Consent: &[Person], Everywhere, RestoresRight, AtQuota;

@@ -242,7 +242,7 @@ shapes! {
 
     /// A person. Events name people only by their id, so that they can be erased.
     Person for "person.link_created" "person.suspended" "person.reactivated" "person.tokens_revoked" "person.erased"
-        "person.unblocked" { person_id: Text }
+        "person.offboarded" "person.unblocked" { person_id: Text }
     /// The roles of a person: all, and those that were assigned by hand.
     PersonRoles for "person.created" extends Person {
         identity_provider_id: TEXT_OR_NULL, roles: TEXTS, assigned_roles: TEXTS,

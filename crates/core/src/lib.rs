@@ -61,7 +61,7 @@ mod version;
 pub mod webhook;
 
 pub use crate::audit::Head;
-pub use crate::authority::backers::{Backers, Party};
+pub use crate::authority::backers::{Backers, Party, Sponsor};
 pub use crate::authority::caller::Actor;
 pub use crate::authority::credential::Credential;
 pub use crate::authority::permission::{Permission, Permissions};

@@ -14,7 +14,7 @@ import { Row, Rows } from "../ui/page";
 import { Rotation } from "../ui/rotation";
 import { Time } from "../ui/time";
 import { showKey } from "./form";
-import { type ApiKey, isExpired } from "./standing";
+import { type ApiKey, hasEnded } from "./standing";
 
 const at = ({ id }: ApiKey) => ({ params: { path: { id } } });
 const patch =
@@ -155,7 +155,7 @@ export function KeyMenu({
   onDeleted?: () => void;
 }) {
   const mayChange = useMayChange(key);
-  const mayRevive = mayChange && !isExpired(key);
+  const mayRevive = mayChange && !hasEnded(key);
   // A key that another key has created can depend on a person too, which only the node knows.
   const mayHavePerson = key.created_by !== null && (key.created_by.startsWith("usr_") || !inRow);
   const mayAdopt = useCan()("everything") && !key.adopted && mayHavePerson;

@@ -13,7 +13,7 @@ import { Status } from "../ui/status";
 import { Time } from "../ui/time";
 import { Dependents, KeyMenu, rotateKey, useMayChange } from "./actions";
 import { PermissionFacts } from "./permissions";
-import { type ApiKey, Environment, isExpired, useStanding } from "./standing";
+import { type ApiKey, Environment, hasEnded } from "./standing";
 
 const PARENT = { title: "API keys", to: "/api-keys" } as const;
 
@@ -36,11 +36,10 @@ function Key({ apiKey: key }: { apiKey: ApiKey }) {
   const { key_id } = useIdentity();
   const can = useCan();
   const navigate = useNavigate();
-  const { stateOf, failure } = useStanding([key]);
-  const state = stateOf(key);
+  const state = key.status;
   const actions = (
     <>
-      {useMayChange(key) && !isExpired(key) && (
+      {useMayChange(key) && !hasEnded(key) && (
         <Button variant="default" onClick={() => rotateKey(key)}>
           Rotate…
         </Button>
@@ -70,12 +69,12 @@ function Key({ apiKey: key }: { apiKey: ApiKey }) {
       description={key_id === key.id && "You are signed in with this key."}
       actions={actions}
     >
-      {failure}
+{state === "revoked" && (<Alert color="red" role="note" title="This key will never work again">A person it depends on was offboarded or erased.</Alert>)}
       {state === "blocked" && key.created_by && (
         <Alert color="red" role="note" title="This key does not work">
           It depends on <Name id={key.created_by} />,{" "}
           {key.created_by.startsWith("usr_")
-            ? "who is no longer active, or no longer holds its permissions"
+            ? "and on anyone who issued their sign-in link. One of them is no longer active, or lacks its permissions"
             : "which does not work any more"}
           .
         </Alert>
@@ -152,7 +151,7 @@ function About({ apiKey: key }: { apiKey: ApiKey }) {
             </>
           ),
           "Last used": <Time at={key.last_used_at} />,
-          [isExpired(key) ? "Expired" : "Expires"]: <Time at={key.expires_at} />,
+          [key.status === "expired" ? "Expired" : "Expires"]: <Time at={key.expires_at} />,
           Created: (
             <>
               <Time at={key.created_at} /> by {creator}

@@ -5,25 +5,39 @@ import { type Need, useCan } from "../api/session";
 import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
 import { Ending } from "./ending";
 import { changeRoles, nameOf, type Person, showLink } from "./forms";
+import { OffboardingPreview } from "./offboarding";
 import { SecretsSeen, showSecretsSeen } from "./secrets";
 
 const at = ({ id }: Person) => ({ params: { path: { id } } });
 
-/** It ends both environments, so only the live one permits it. */
-export const mayEndAccess = (can: (need: Need) => boolean, { status }: Person) =>
-  can("tokens:revoke") && can("live") && status === "active";
+export const mayOffboard = (can: (need: Need) => boolean, { status }: Person) =>
+  can("people:write") && status !== "erased";
 
-export const endAccess = (person: Person) =>
+export const offboard = (person: Person) =>
   confirm({
-    title: titled("End everything that acts for", nameOf(person)),
+    title: titled("Offboard", nameOf(person)),
+    body: <OffboardingPreview id={person.id} />,
+    label: "Offboard",
+    action: (api) => api.POST("/v1/people/{id}/offboard", at(person)),
+    report: ({ secrets_seen }) => (
+      <Stack gap="md">
+        <Guarantee>Their sessions, connections, tokens and API keys are revoked.</Guarantee>
+        <SecretsSeen seen={secrets_seen} />
+      </Stack>
+    ),
+  });
+
+const signOut = (person: Person) =>
+  confirm({
+    title: titled("Sign out", nameOf(person)),
     body: (
       <Stack gap="sm">
-        All their connections to hosts, every token on their behalf, their sessions and an unused sign-in link end, in
-        both environments. They keep their roles and API keys, and can sign in and connect again.
+        Use this after a lost laptop. It revokes their sessions, connections and tokens in both environments, and those
+        from sign-in links they issued. Their API keys keep working, and they can sign in again.
         <Ending id={person.id} />
       </Stack>
     ),
-    label: "End them",
+    label: "Sign out everywhere",
     action: (api) => api.POST("/v1/people/{id}/revoke-tokens", at(person)),
     report: () => <Guarantee>Their connections, tokens and sessions have ended.</Guarantee>,
   });
@@ -31,7 +45,7 @@ export const endAccess = (person: Person) =>
 const suspend = (person: Person) =>
   confirm({
     title: titled("Suspend", nameOf(person)),
-    body: "Their sessions, their connections and every token on their behalf end for good. Until you reactivate them, they cannot sign in, and the API keys that they created stop, unless these were adopted.",
+    body: "Their sessions, their connections and every token on their behalf end for good. Until you reactivate them, they cannot sign in, and the API keys that they created stop, unless these were adopted. The same goes for access gained through sign-in links they issued.",
     label: "Suspend",
     action: (api) => api.PATCH("/v1/people/{id}", { ...at(person), body: { status: "suspended" } }),
     report: ({ secrets_seen }) => (
@@ -70,7 +84,7 @@ const unblock = (person: Person) =>
 const reactivate = (person: Person) =>
   perform(
     (api) => api.PATCH("/v1/people/{id}", { ...at(person), body: { status: "active" } }),
-    () => "The person can sign in again, and their API keys work.",
+    () => "The person can sign in again. Their API keys work, unless offboarding revoked them.",
   );
 
 const newLink = (person: Person) =>
@@ -104,8 +118,9 @@ export function PersonMenu({ person, inRow, onErased }: Props) {
         mayChange && { label: "Secrets they have seen", onClick: () => showSecretsSeen(person) },
         mayChange && !isActive && { label: "Reactivate", onClick: () => reactivate(person) },
         hasAll && status === "erased" && { label: "Unblock…", onClick: () => unblock(person) },
-        mayEndAccess(can, person) && { label: "End all access…", danger: true, onClick: () => endAccess(person) },
+        can("tokens:revoke") && can("live") && isActive && { label: "Sign out everywhere…", danger: true, onClick: () => signOut(person) },
         mayChange && isActive && { label: "Suspend…", danger: true, onClick: () => suspend(person) },
+mayChange && { label: "Offboard…", danger: true, onClick: () => offboard(person) },
         mayChange && { label: "Erase…", danger: true, onClick: () => erase(person, onErased) },
       ]}
     />

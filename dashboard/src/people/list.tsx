@@ -13,7 +13,7 @@ import { Page } from "../ui/page";
 import { useParam } from "../ui/params";
 import { Status } from "../ui/status";
 import { Time } from "../ui/time";
-import { endAccess, mayEndAccess, PersonMenu } from "./actions";
+import { mayOffboard, offboard, PersonMenu } from "./actions";
 import { invite, nameOf, type Person } from "./forms";
 import { Lacking } from "./lacking";
 import { ROLES, type Role, Roles } from "./roles";
@@ -21,13 +21,13 @@ import { ROLES, type Role, Roles } from "./roles";
 export const SignsInWith = ({ person }: { person: Person }) =>
   person.identity_provider_id ? <Name id={person.identity_provider_id} /> : "A link";
 
-/** Opens the list of what acts for a person, below which all of it can be ended. */
+/** Opens the offboarding preview. */
 function Access({ person }: { person: Person }) {
-  if (!mayEndAccess(useCan(), person)) return null;
-  const label = `Review what acts for ${visible(nameOf(person))}`;
+  if (!mayOffboard(useCan(), person)) return null;
+  const label = `Offboard ${visible(nameOf(person))}`;
   return (
-    <Button variant="default" size="compact-xs" px="xs" aria-label={label} onClick={() => endAccess(person)}>
-      Review…
+    <Button variant="default" size="compact-xs" px="xs" aria-label={label} onClick={() => offboard(person)}>
+      Offboard…
     </Button>
   );
 }

@@ -13,7 +13,7 @@ import { ObjectPage } from "../ui/object";
 import { Columns, Facts, Page, Panel } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
-import { endAccess, mayEndAccess, PersonMenu } from "./actions";
+import { mayOffboard, offboard, PersonMenu } from "./actions";
 import { changeRoles, nameOf, type Person } from "./forms";
 import { SignsInWith } from "./list";
 import { Roles } from "./roles";
@@ -53,9 +53,9 @@ function Actions({ person }: { person: Person }) {
           Change roles
         </Button>
       )}
-      {mayEndAccess(can, person) && (
-        <Button variant="default" c="var(--bad)" onClick={() => endAccess(person)}>
-          End all access…
+      {mayOffboard(can, person) && (
+        <Button variant="default" c="var(--bad)" onClick={() => offboard(person)}>
+          Offboard…
         </Button>
       )}
       <PersonMenu person={person} onErased={() => navigate({ to: "/people" })} />

@@ -1,8 +1,8 @@
 // The secrets that a person has seen and that work without them, which someone must rotate when the person leaves.
 
 import { Text } from "@mantine/core";
-import { useQuery } from "@tanstack/react-query";
-import { type Schema, send } from "../api/client";
+import type { Schema } from "../api/client";
+import { useGet } from "../api/hooks";
 import { useIdentity } from "../api/session";
 import { Foreign } from "../ui/foreign";
 import { openDialog } from "../ui/form";
@@ -11,19 +11,33 @@ import { Name } from "../ui/name";
 import { Row, Rows } from "../ui/page";
 import { type Person, Who } from "./forms";
 
+const KINDS = [
+  ["api_keys", "API key"],
+  ["agents", "agent"],
+  ["trusted_issuers", "trusted issuer"],
+  ["identity_providers", "identity provider"],
+  ["webhooks", "webhook"],
+  ["sessions", "sign-in link"],
+] as const;
+
+/** Links to an object, unless it belongs to the other environment. */
+export function Affected({ object: { id, name, environment } }: { object: Schema<"AffectedObject"> }) {
+  return useIdentity().environment === environment ? <Name id={id} name={name} /> : <Foreign text={name} most={80} />;
+}
+
 export function SecretsSeen({ seen }: { seen: Schema<"SeenSecrets"> }) {
-  const { environment } = useIdentity();
-  const rows = (kind: string, secrets: Schema<"SeenSecret">[]) =>
-    secrets.map(({ id, name, environment: its }) => (
-      <Row key={id} after={`${kind}, ${its}`}>
-        {its === environment ? <Name id={id} name={name} /> : <Foreign text={name} most={80} />}
+  const all = KINDS.flatMap(([list, kind]) =>
+    seen[list].map((secret) => (
+      <Row key={secret.id + secret.remedy} after={`${kind}, ${secret.environment}`}>
+        <Affected object={secret} />
+        <Text c="dimmed">{secret.remedy}</Text>
       </Row>
-    ));
-  const all = [...rows("API key", seen.api_keys), ...rows("agent", seen.agents)];
-  if (!all.length) return <Text>They have seen no secret of an API key or an agent that works without them.</Text>;
+    )),
+  );
+  if (!all.length) return <Text>They have set up no credential that works without them.</Text>;
   return (
     <div>
-      <Text mb="xs">They have seen these secrets, which work without them. Rotate each if the person leaves.</Text>
+      <Text mb="xs">They may hold these credentials too. Follow up on each when they leave.</Text>
       <Rows>{all}</Rows>
       {seen.has_more && <Text c="dimmed">There are more. Rotate these, and look again.</Text>}
     </div>
@@ -38,13 +52,8 @@ export const showSecretsSeen = (person: Person) =>
     <CurrentSecrets id={person.id} />,
   );
 
-/** The API lists them in the answer to an update, also to one that changes nothing. */
 function CurrentSecrets({ id }: { id: string }) {
-  const query = useQuery({
-    queryKey: ["secrets seen", id],
-    queryFn: () => send((api) => api.PATCH("/v1/people/{id}", { params: { path: { id } }, body: {} })),
-    gcTime: 0,
-  });
+  const query = useGet("/v1/people/{id}/offboard", { path: { id } });
   return (
     <Loaded query={query} what="the secrets">
       {({ secrets_seen }) => <SecretsSeen seen={secrets_seen} />}

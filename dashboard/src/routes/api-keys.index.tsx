@@ -1,13 +1,13 @@
 // The API keys of the organisation.
 
-import { Button, Stack } from "@mantine/core";
+import { Button } from "@mantine/core";
 import { IconKey } from "@tabler/icons-react";
 import { createFileRoute } from "@tanstack/react-router";
 import { useCan, useIdentity } from "../api/session";
 import { KeyMenu } from "../api-keys/actions";
 import { createKey } from "../api-keys/form";
 import { summary } from "../api-keys/permissions";
-import { type ApiKey, Environment, useStanding } from "../api-keys/standing";
+import { type ApiKey, Environment } from "../api-keys/standing";
 import { curl, Empty } from "../ui/empty";
 import { type Column, DataTable, Lead, Pages } from "../ui/list";
 import { Name } from "../ui/name";
@@ -19,7 +19,6 @@ export const Route = createFileRoute("/api-keys/")({ component: Keys });
 
 function KeyTable({ keys }: { keys: ApiKey[] }) {
   const { key_id } = useIdentity();
-  const { stateOf, failure } = useStanding(keys);
   const columns: Column<ApiKey>[] = [
     {
       title: "Key",
@@ -29,7 +28,7 @@ function KeyTable({ keys }: { keys: ApiKey[] }) {
         </Lead>
       ),
     },
-    { title: "Status", cell: (key) => <Status status={stateOf(key)} /> },
+    { title: "Status", cell: (key) => <Status status={key.status} /> },
     { title: "Environment", cell: (key) => <Environment of={key} /> },
     { title: "Permissions", cell: (key) => summary(key.permissions) },
     { title: "Created by", cell: ({ created_by }) => (created_by ? <Name id={created_by} /> : "An operator") },
@@ -38,10 +37,7 @@ function KeyTable({ keys }: { keys: ApiKey[] }) {
     { title: "", cell: (key) => <KeyMenu apiKey={key} inRow /> },
   ];
   return (
-    <Stack gap="md">
-      {failure}
       <DataTable label="API keys" items={keys} columns={columns} keyOf={({ id }) => id} />
-    </Stack>
   );
 }
 

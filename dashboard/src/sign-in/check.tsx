@@ -5,10 +5,12 @@ import { useMutation } from "@tanstack/react-query";
 import { type Schema, send } from "../api/client";
 import { Snippet } from "../ui/copy";
 import { Message } from "../ui/foreign";
+import { count } from "../ui/format";
 import { Failure } from "../ui/loaded";
 import { Name } from "../ui/name";
 import { Panel, Row, Rows } from "../ui/page";
 import { Status, type Tone } from "../ui/status";
+import { Time } from "../ui/time";
 import type { Provider } from "./form";
 
 /** Give it a new `key` when the provider changes, so that the result goes. */
@@ -61,6 +63,12 @@ function Findings({ checked }: { checked: Schema<"CheckedProvider"> }) {
             SCIM does not know <Name id={id} />, so it cannot report that they leave.
           </Row>
         ))}
+{checked.recent_failures.map((failure) => (
+<Row key={failure.kind + failure.cause} before={<Status status="failed" />} after={<Time at={failure.last_at} />}>
+<Message text={failure.cause} />
+<Text c="dimmed">{count(failure.count, failure.kind === "scim" ? "SCIM request" : "sign-in")}</Text>
+</Row>
+))}
       </Rows>
       <Text c="dimmed">
         The check tries the discovery document, the keys and the client secret. Only a sign-in shows whether the

@@ -30,7 +30,8 @@ pub enum Purpose {
 }
 
 /// The last segments of the urgent routes with POST.
-const URGENT_POSTS: [&str; 7] = [
+const URGENT_POSTS: [&str; 8] = [
+    "/offboard",
     "/revoke",
     "/revoke-tokens",
     "/deny",

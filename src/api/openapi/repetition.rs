@@ -13,6 +13,7 @@ const REPEATABLE_POSTS: &[&str] = &[
     "consumeToken",
     "createSession",
     "denyApproval",
+    "offboardPerson",
     "raiseVersion",
     "revokeAgentTokens",
     "revokePersonTokens",

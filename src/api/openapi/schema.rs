@@ -402,6 +402,8 @@ schemas! {
     SearchText = text(crate::limits::pages::SEARCH_MAX_CHARS, "mail");
     /// A text that can contain a secret.
     PastedText = limited(crate::limits::pages::SEARCH_MAX_CHARS, "Bearer rai_live_eyJhbGciOiJFZER…");
+    /// Whether an API key works. Only an `active` one does.
+    ApiKeyStatus(Word) = words(authrai_core::api_key::ApiKeyStatus::ALL.map(authrai_core::api_key::ApiKeyStatus::as_str));
     /// Whether a person can act.
     PersonStatus(Word) = words(authrai_core::person::PersonStatus::ALL.map(authrai_core::person::PersonStatus::as_str));
     /// A status that a client can set. Only an erasure can set the other one.

@@ -63,6 +63,7 @@ sentences! {
     "person.suspended" suspended bad "{actor} suspended {data.person_id}";
     "person.reactivated" resumed good "{actor} reactivated {data.person_id}";
     "person.tokens_revoked" revoked bad "{actor} ended all sessions, connections and tokens of {data.person_id}";
+    "person.offboarded" revoked bad "{actor} offboarded {data.person_id} and revoked their API keys";
     "person.erased" erased bad "{actor} erased the person {data.person_id}";
     "person.unblocked" unblocked neutral "{actor} let the account of the erased person {data.person_id} sign in again";
     "scim_user.created" created neutral "{data.identity_provider_id} added a user with SCIM";

@@ -3,27 +3,37 @@
 //! A person who signs in meets only the first fault. This shows all that can be seen without a person. This
 //! module must not write anything.
 
+use std::time::Duration;
+
 use authrai_core::{
-    State, cluster::TrustAnchor, identity_provider::IdentityProvider, person::PersonStatus,
+    State, cluster::TrustAnchor, codec, identity_provider::IdentityProvider, person::PersonStatus,
 };
 
-use super::client::{NotRedeemed, ProviderClient, too_many_fetches};
+use super::{
+    client::{NotRedeemed, ProviderClient, client_rejection, quote, too_many_fetches},
+    failure_log::FailureKind,
+};
 use crate::{
     actors::{CacheError, FetchFailure},
     api::{
         app::App,
         extract::{Answer, Client},
+        handover::PROVIDER_FAILURES,
         openapi::schema,
-        wire::identity_provider::{CheckedProvider, Finding, UnlinkedPerson},
+        wire::{
+            identity_provider::{CheckedProvider, Finding, RecentFailure, UnlinkedPerson},
+            time,
+        },
     },
     limits,
     oauth::{ProviderMetadata, is_entra},
     secrets,
-    untrusted::shortened,
 };
 
 const REACH: &str = "Correct the provider or the network of the nodes. If `issuer` is wrong, create the \
                      identity provider again with the right one.";
+const SET_CLIENT: &str = "Set `client_id` and `client_secret` as the provider shows them, and allow the \
+                          authorization code flow for that application.";
 
 /// Fetches the documents of a provider, and returns all that is wrong. `shows_names` says whether the caller
 /// can read people.
@@ -54,6 +64,7 @@ pub async fn check(
     if provider.scim_secret_hash.is_some() {
         check_scim(app, provider, shows_names, &mut found).await?;
     }
+    Box::pin(check_history(app, provider, &mut found)).await;
     Ok(CheckedProvider { ok: found.problems.is_empty(), ..found })
 }
 
@@ -153,19 +164,62 @@ async fn check_client(client: &ProviderClient<'_>, found: &mut CheckedProvider) 
     }
     let _permit = client.app.trusted_keys.enter(client.provider.org).map_err(too_many_fetches)?;
     let Err(why) = client.redeem(&invented, &invented).await else { return Ok(()) };
-    match (why.is_about_client(), why) {
-        (_, NotRedeemed::Failed(why)) => found.problem(sentence(&why.detail), REACH),
-        (true, NotRedeemed::Refused(error, description)) => {
-            let description = shortened(&description, limits::oauth::FETCHED_QUOTE_MAX_CHARS);
-            found.problem(
-                format!("The provider refuses this server as its client: {error} {description:?}."),
-                "Set `client_id` and `client_secret` as the provider shows them, and allow the \
-                 authorization code flow for that application.",
-            );
-        }
-        (false, NotRedeemed::Refused(..)) => {}
+    match why {
+        NotRedeemed::Failed(why) => found.problem(sentence(&why.detail), REACH),
+        NotRedeemed::WrongClient(words) => found.problem(
+            format!("The provider refuses this server as its client: {words}. {}", client_rejection(client.provider)),
+            SET_CLIENT,
+        ),
+        NotRedeemed::Refused(error, _) if error == "invalid_grant" => {}
+        NotRedeemed::Refused(error, description) => found.warning(
+            format!(
+                "The client secret could not be confirmed: the provider rejects an invented code with {} \
+                 instead of invalid_grant.",
+                quote(&error, &description)
+            ),
+            "Sign in once, and check again.",
+        ),
     }
     Ok(())
+}
+
+/// Lists the recent failures of all voters.
+async fn check_history(app: &App, provider: &IdentityProvider, found: &mut CheckedProvider) {
+    let mut history = app.provider_failures.history(provider.id);
+    let question = [&[PROVIDER_FAILURES], provider.id.0.as_slice()].concat();
+    let wait = Duration::from_millis(limits::sign_in::FAILURES_WAIT_MS);
+    let responses = app.handle.ask_other_voters(question, wait).await;
+    if responses.contains(&None) {
+        found.warning(
+            "A node did not respond, so its recent failures are missing.",
+            "Check again later.",
+        );
+    }
+    responses
+        .iter()
+        .flatten()
+        .filter_map(|it| codec::decode(it).ok())
+        .for_each(|it| history.merge(it));
+    // Some providers check the code first, so only a real sign-in reveals a wrong secret.
+    let fixed_at = history.client_accepted_at.max(provider.updated_at);
+    let rejection = history
+        .entries
+        .iter()
+        .find(|it| it.kind == FailureKind::ClientRejected && it.last_at > fixed_at);
+    if let Some(rejection) =
+        rejection.filter(|_| found.problems.iter().all(|it| it.remedy != SET_CLIENT))
+    {
+        found.problem(&rejection.cause, SET_CLIENT);
+    }
+    found.recent_failures.extend(history.entries.into_iter().map(|entry| RecentFailure {
+        kind: match entry.kind {
+            FailureKind::SignIn | FailureKind::ClientRejected => "sign_in",
+            FailureKind::Scim => "scim",
+        },
+        cause: entry.cause,
+        count: entry.count,
+        last_at: time(entry.last_at),
+    }));
 }
 
 async fn check_keys(

@@ -15,8 +15,10 @@ use crate::{
     actors::FetchFailure,
     api::{app::App, problem::Problem, wire::identity_provider::redirect_uri},
     fair::Full,
+    limits::oauth::FETCHED_QUOTE_MAX_CHARS,
     oauth::{ClientMethod, ProviderMetadata},
     outbound::{FetchError, check_url},
+    untrusted::shortened,
 };
 
 /// Encrypts the client secret of a provider.
@@ -49,14 +51,45 @@ pub struct Tokens {
 pub enum NotRedeemed {
     /// The provider has refused, with this `error` and this description.
     Refused(String, String),
+    /// The provider has rejected the client credentials, in these quoted words.
+    WrongClient(String),
     /// There was no usable answer.
     Failed(FetchFailure),
 }
 
-impl NotRedeemed {
-    /// Returns whether the provider has refused this server, whatever the code.
-    pub fn is_about_client(&self) -> bool {
-        matches!(self, Self::Refused(error, _) if ["invalid_client", "unauthorized_client"].contains(&&**error))
+/// The errors with which token endpoints reject a client: RFC 6749's, then Slack's and GitHub's.
+const CLIENT_ERRORS: [&str; 5] = [
+    "invalid_client",
+    "unauthorized_client",
+    "invalid_client_id",
+    "bad_client_secret",
+    "incorrect_client_credentials",
+];
+
+/// Returns whether an error is about this server as a client, whatever the code. Auth0 responds with 401
+/// `access_denied`, and Google with an `invalid_request` that mentions the secret.
+fn is_about_client(status: StatusCode, error: &str, description: &str) -> bool {
+    let description = description.to_lowercase().replace('_', " ");
+    CLIENT_ERRORS.contains(&error)
+        || status == StatusCode::UNAUTHORIZED && error != "invalid_grant"
+        || ["client secret", "client credentials", "client authentication"]
+            .iter()
+            .any(|it| description.contains(it))
+}
+
+/// Quotes a provider's error for an administrator. Entra's trace ids would make every quote unique.
+pub fn quote(error: &str, description: &str) -> String {
+    let description = description.split("Trace ID:").next().unwrap_or_default();
+    format!("{:?}", shortened(format!("{error} {description}").trim(), FETCHED_QUOTE_MAX_CHARS))
+}
+
+/// Explains why a provider rejects this server as its client.
+pub fn client_rejection(provider: &IdentityProvider) -> &'static str {
+    match provider.settings.sealed_client_secret {
+        Some(_) => "The client ID or the client secret is wrong, or the secret has expired.",
+        None => {
+            "No client secret is set although the provider requires one, or the client ID is wrong."
+        }
     }
 }
 
@@ -109,7 +142,7 @@ impl ProviderClient<'_> {
             let secret = secret.as_deref().map_or("", String::as_str);
             let fill = |request| self.token_request(request, method, secret, code, verifier);
             result = read_tokens(self.call(Method::POST, &url, fill).await);
-            if !result.as_ref().is_err_and(NotRedeemed::is_about_client) {
+            if !matches!(result, Err(NotRedeemed::WrongClient(_))) {
                 break;
             }
         }
@@ -201,9 +234,12 @@ fn read_tokens(answer: Result<(StatusCode, Value), FetchError>) -> Result<Tokens
     let text = |name: &str| body[name].as_str().map(str::to_owned);
     let description = text("error_description").unwrap_or_default();
     match text("error") {
+        Some(error) if is_about_client(status, &error, &description) => {
+            Err(NotRedeemed::WrongClient(quote(&error, &description)))
+        }
         Some(error) if !status.is_server_error() => Err(NotRedeemed::Refused(error, description)),
         _ if status == StatusCode::UNAUTHORIZED => {
-            Err(NotRedeemed::Refused("invalid_client".into(), description))
+            Err(NotRedeemed::WrongClient(quote("401", &description)))
         }
         _ if status != StatusCode::OK => Err(failed(FetchError::Status(status))),
         _ => Ok(Tokens { id_token: text("id_token"), access_token: text("access_token") }),

@@ -12,6 +12,7 @@ use crate::api::{
     extract::{
         Answer, Caller, Id, Json, List, OptionalBody, Page, PathId, Query, Reply, Written, perm,
     },
+    freshness::serving::now_ms,
     openapi::schema,
     wire::{
         Deleted,
@@ -47,7 +48,8 @@ async fn create(
 ) -> Written<ApiKey> {
     let new = body.into_new(caller.org(), caller.permissions());
     let completed = caller.app.requests.create_api_key(caller.idempotent_context(), new).await?;
-    Ok(Reply::created(completed.map(ApiKey::from)))
+    let state = &caller.app.views.without_lease().state;
+    Ok(Reply::created(completed.map(|new| ApiKey::with_secret(state, &new))))
 }
 
 /// List API keys
@@ -64,9 +66,12 @@ async fn list(
     caller: Caller<perm::ApiKeysRead>,
     Query(span): Query<Span<ApiKeyId>>,
 ) -> Answer<Response> {
-    let tenant = caller.tenant();
+    let (app, tenant) = (caller.app.clone(), caller.tenant());
     caller
-        .page::<ApiKey, _, _>(span, move |state| state.api_keys.page_seen_from(tenant, span))
+        .list(move |state| {
+            let (found, at) = (state.api_keys.page_seen_from(tenant, span), now_ms(&app, state));
+            List::of(&span, found, |key| ApiKey::new(state, &key, at))
+        })
         .await
 }
 
@@ -81,7 +86,13 @@ async fn list(
     security(("api_key" = ["api_keys:read"])),
 )]
 async fn get(caller: Caller<perm::ApiKeysRead>, Id(id): Id<ApiKeyId>) -> Answer<Json<ApiKey>> {
-    Ok(Json(find_key(&caller, id).await?.as_ref().into()))
+    let key = find_key(&caller, id).await?;
+    Ok(Json(describe(&caller.app, &key)))
+}
+
+fn describe(app: &App, key: &api_key::ApiKey) -> ApiKey {
+    let state = &app.views.without_lease().state;
+    ApiKey::new(state, key, now_ms(app, state))
 }
 
 /// Returns the key with this id, if the caller can see it.
@@ -109,7 +120,7 @@ async fn update(
     Json(PatchApiKey { name, enabled }): Json<PatchApiKey>,
 ) -> Written<ApiKey> {
     let completed = caller.propose(api_key::UpdateApiKey { id, name, enabled }).await?;
-    Ok(Reply::ok(completed.map(|key| key.as_ref().into())))
+    Ok(Reply::ok(completed.map(|key| describe(&caller.app, &key))))
 }
 
 /// Delete an API key
@@ -155,7 +166,8 @@ async fn rotate(
     let key = find_key(&caller, id).await?;
     let (context, grace_s) = (caller.idempotent_context(), body.grace_seconds.unwrap_or(0));
     let completed = caller.app.requests.rotate_api_key(context, &key, grace_s).await?;
-    Ok(Reply::ok(completed.map(ApiKey::from)))
+    let state = &caller.app.views.without_lease().state;
+    Ok(Reply::ok(completed.map(|new| ApiKey::with_secret(state, &new))))
 }
 
 /// Adopt an API key
@@ -173,5 +185,5 @@ async fn rotate(
 )]
 async fn adopt(caller: Caller<perm::All>, Id(id): Id<ApiKeyId>) -> Written<ApiKey> {
     let completed = caller.propose(api_key::AdoptApiKey(id)).await?;
-    Ok(Reply::ok(completed.map(|key| key.as_ref().into())))
+    Ok(Reply::ok(completed.map(|key| describe(&caller.app, &key))))
 }

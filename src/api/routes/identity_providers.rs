@@ -192,7 +192,8 @@ async fn delete(caller: Caller<perm::All>, Id(id): Id<ProviderId>) -> Written<De
 /// Check an identity provider
 ///
 /// Fetches the discovery document and the keys, presents an invented code to see whether the provider accepts
-/// the client secret, and lists each problem with its remedy. Stores nothing.
+/// the client secret, and lists each problem with its remedy. Also lists why recent sign-ins and SCIM requests
+/// failed. Stores nothing.
 #[utoipa::path(
     post, path = "/v1/identity-providers/{id}/check", tag = "Identity Providers",
     operation_id = "checkIdentityProvider",

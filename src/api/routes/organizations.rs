@@ -163,5 +163,6 @@ async fn create_api_key(
     let new = body.into_new(id, all_but_plans.collect());
     let context = operator.idempotent_context();
     let completed = operator.app.requests.create_api_key(context, new).await?;
-    Ok(Reply::created(completed.map(ApiKey::from)))
+    let state = &operator.app.views.without_lease().state;
+    Ok(Reply::created(completed.map(|new| ApiKey::with_secret(state, &new))))
 }

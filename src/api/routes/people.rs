@@ -1,6 +1,8 @@
 //! People, who belong to the whole organisation. Both environments read them, and only a live caller changes
 //! them.
 
+use std::sync::Arc;
+
 use authrai_core::{
     collections::Span,
     id::PersonId,
@@ -13,14 +15,19 @@ use crate::{
     actors::Completed,
     api::{
         App,
-        extract::{Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm},
+        extract::{
+            Answer, Caller, Client, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
+        },
+        freshness::{catch_up::catch_up, serving::now_ms},
         openapi::schema,
         wire::{
             Deleted,
+            offboarding::Offboarding,
             person::{
                 CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked,
                 PersonWithLink, UpdatedPerson,
             },
+            seen_secrets::Footprint,
         },
     },
     limits::pages::PEOPLE_SEARCHED_MAX,
@@ -31,6 +38,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(create, list))
         .routes(routes!(get, update, erase))
+        .routes(routes!(preview_offboarding, offboard))
         .routes(routes!(revoke_tokens))
         .routes(routes!(create_link))
         .routes(routes!(unblock))
@@ -126,14 +134,75 @@ async fn update(
     Json(body): Json<PatchPerson>,
 ) -> Written<UpdatedPerson> {
     let completed = caller.propose(body.into_update(id)).await?;
-    let state = &caller.app.views.without_lease().state;
-    Ok(Reply::ok(completed.map(|person| UpdatedPerson::new(state, &person))))
+    let updated = inspect(&caller.app, &completed.value, |it| UpdatedPerson {
+        person: Person::new(it.state, it.person),
+        secrets_seen: it.secrets_seen(),
+    })
+    .await?;
+    Ok(Reply::ok(completed.map(|_| updated)))
+}
+
+/// Preview offboarding
+///
+/// Lists what offboarding the person would revoke, and the secrets that you would still have to rotate. Changes
+/// nothing. After offboarding, it shows what is left to do.
+#[utoipa::path(
+    get, path = "/v1/people/{id}/offboard", tag = "People", operation_id = "previewOffboarding",
+    params(("id" = schema::PersonId, Path, description = "The person's id.")),
+    responses((status = 200, description = "The preview.", body = Offboarding)),
+    security(("api_key" = ["people:write"])),
+)]
+async fn preview_offboarding(
+    caller: Caller<perm::PeopleWrite>,
+    Id(id): Id<PersonId>,
+) -> Answer<Json<Offboarding>> {
+    catch_up(&caller.app, Client::Organization(caller.org())).await?;
+    let person =
+        caller.find(PersonId::KIND, |state| state.people.of(caller.org(), id).cloned()).await?;
+    inspect(&caller.app, &person, |now| Offboarding::new(now, now)).await.map(Json)
+}
+
+/// Offboard a person
+///
+/// Suspends the person and permanently revokes their sessions, grants, tokens and API keys, along with all access
+/// gained through sign-in links that they issued. Once you have the response, no node accepts any of it. SCIM
+/// cannot reactivate the person. An administrator can, but that restores nothing.
+///
+/// Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
+#[utoipa::path(
+    post, path = "/v1/people/{id}/offboard", tag = "People", operation_id = "offboardPerson",
+    params(("id" = schema::PersonId, Path, description = "The person's id.")),
+    responses((status = 200, description = "The person is offboarded.", body = Offboarding)),
+    security(("api_key" = ["people:write"])),
+)]
+async fn offboard(caller: Caller<perm::PeopleWrite>, Id(id): Id<PersonId>) -> Written<Offboarding> {
+    let before = caller.app.views.without_lease();
+    let completed = caller.propose(person::OffboardPerson(id)).await?;
+    let report = inspect(&caller.app, &completed.value, move |after| {
+        Offboarding::new(Footprint { state: &before.state, ..after }, after)
+    })
+    .await?;
+    Ok(Reply::ok(completed.map(|_| report)))
+}
+
+/// Builds a report on the person's current footprint, off the serving threads.
+async fn inspect<T: Send + 'static>(
+    app: &App,
+    person: &Arc<person::Person>,
+    report: impl FnOnce(Footprint<'_>) -> T + Send + 'static,
+) -> Answer<T> {
+    let (view, person) = (app.views.without_lease(), Arc::clone(person));
+    let (payer, at) = (Client::Urgent(person.org).into(), now_ms(app, &view.state));
+    let work = move || report(Footprint { state: &view.state, person: &person, at });
+    app.long_work.run_paid(payer, work).await
 }
 
 /// Revoke the tokens of a person
 ///
 /// Ends all sessions, grants and tokens of a person, in both environments, and an unused sign-in link. Once you
-/// have the response, no node accepts any of them. The person can sign in again, and later tokens work.
+/// have the response, no node accepts any of them. Sessions and grants from links that they issued end too.
+///
+/// The person keeps their API keys and can sign in again. When someone leaves, offboard them instead.
 #[utoipa::path(
     post, path = "/v1/people/{id}/revoke-tokens", tag = "People", operation_id = "revokePersonTokens",
     params(("id" = schema::PersonId, Path, description = "The person's id.")),

@@ -1,43 +1,29 @@
 //! The endpoints that describe a SCIM service (RFC 7644, section 4).
 
-use axum::extract::Path;
 use serde_json::Value;
 
-use super::provider::Provider;
 use crate::{
-    api::{
-        extract::{Answer, Json},
-        problem::Code,
-    },
+    api::{extract::Answer, problem::Code},
     scim::{self, schema},
 };
 
-pub async fn features(provider: Provider) -> Answer<Json<Value>> {
-    describe(&provider, schema::features)
-}
-
-pub async fn resource_types(provider: Provider) -> Answer<Json<Value>> {
-    describe(&provider, |base| scim::list(vec![schema::user_type(base)], 0, 1))
-}
-
-pub async fn resource_type(provider: Provider) -> Answer<Json<Value>> {
-    describe(&provider, schema::user_type)
-}
-
-pub async fn schemas(provider: Provider) -> Answer<Json<Value>> {
-    describe(&provider, |base| scim::list(vec![schema::user_schema(base)], 0, 1))
-}
-
-pub async fn schema(
-    provider: Provider,
-    Path((_, id)): Path<(String, String)>,
-) -> Answer<Json<Value>> {
-    let found = describe(&provider, schema::user_schema)?;
-    let missing = || Code::NOT_FOUND.problem(format!("The only schema is {}.", schema::USER));
-    id.eq_ignore_ascii_case(schema::USER).then_some(found).ok_or_else(missing)
-}
-
-fn describe(provider: &Provider, document: fn(&str) -> Value) -> Answer<Json<Value>> {
-    provider.count(false)?;
-    Ok(Json(document(&provider.url())))
+/// Returns the document at a lowercase `path` below the service URL `base`.
+pub fn document(path: &[&str], base: &str) -> Answer<Value> {
+    match path {
+        // Connection tests fetch the base URL, or SCIM 1.1's plural.
+        [] | ["serviceproviderconfig" | "serviceproviderconfigs"] => Ok(schema::features(base)),
+        ["resourcetypes"] => Ok(scim::list(vec![schema::user_type(base)], 0, 1)),
+        ["resourcetypes", "user"] => Ok(schema::user_type(base)),
+        ["schemas"] => Ok(scim::list(vec![schema::user_schema(base)], 0, 1)),
+        ["schemas", id] if id.replace("%3a", ":").eq_ignore_ascii_case(schema::USER) => {
+            Ok(schema::user_schema(base))
+        }
+        ["schemas" | "resourcetypes", _] => Err(Code::NOT_FOUND
+            .problem(format!("The only resource type is User, with the schema {}.", schema::USER))),
+        ["bulk"] => Err(Code::NO_SUCH_ROUTE
+            .problem("Bulk requests are not supported. Turn them off at the provider.")),
+        _ => Err(Code::NO_SUCH_ROUTE.problem(format!(
+            "This SCIM service has no such path. Set the provider's base URL to exactly {base}."
+        ))),
+    }
 }

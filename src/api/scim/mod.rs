@@ -1,7 +1,7 @@
 //! The SCIM service of each identity provider (RFC 7644), through which it reports that a person has left.
 //!
-//! Its routes are not below `/v1`: they have a credential of their own (`provider`), and answer in the forms
-//! of SCIM. `users` reads users, and `writes` changes them. This module must not know the attributes of a user.
+//! Its routes are not below `/v1`: they have their own credential (`provider`) and error format. Providers differ
+//! in case and slashes, so one handler matches the paths. It also records failures for the provider's check.
 
 mod discovery;
 mod provider;
@@ -10,28 +10,89 @@ mod writes;
 
 use axum::{
     Router,
-    routing::{any, get, post},
+    body::Body,
+    extract::{Request, State},
+    http::{Method, header},
+    response::{IntoResponse, Response},
+    routing::any,
 };
 
-use super::{app::App, problem::Code};
+use self::provider::Provider;
+use super::{
+    app::App,
+    extract::{Answer, Json},
+    problem::{Code, Problem},
+    providers::failure_log::FailureKind,
+};
+use crate::scim::{self, ScimError};
 
 /// Returns the routes of all SCIM services.
 pub(super) fn router() -> Router<App> {
-    let at = |path| format!("/scim/v2/{{provider_id}}{path}");
-    let user = get(users::get).put(writes::replace).patch(writes::patch).delete(writes::delete);
-    let unknown = Code::NO_SUCH_ROUTE.problem(
-        "This SCIM service has only /Users, /ServiceProviderConfig, /ResourceTypes and /Schemas. \
-         Switch off the provisioning of groups: AuthRAI reads them at each sign-in.",
-    );
-    Router::new()
-        .route(&at("/Users"), get(users::list).post(writes::create))
-        .route(&at("/Users/{user_id}"), user)
-        .route(&at("/Users/.search"), post(users::search))
-        .route(&at("/.search"), post(users::search))
-        .route(&at("/ServiceProviderConfig"), get(discovery::features))
-        .route(&at("/ResourceTypes"), get(discovery::resource_types))
-        .route(&at("/ResourceTypes/User"), get(discovery::resource_type))
-        .route(&at("/Schemas"), get(discovery::schemas))
-        .route(&at("/Schemas/{schema_id}"), get(discovery::schema))
-        .route(&at("/{*other}"), any(unknown))
+    Router::new().route("/scim/v2/{*path}", any(serve))
+}
+
+async fn serve(State(app): State<App>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let (method, id) = (parts.method.clone(), provider::id_in(&parts));
+    let response = match Provider::authenticate(&app, parts) {
+        Ok(provider) => Box::pin(route(provider, &method, body)).await,
+        Err(problem) => problem.into_response(),
+    };
+    // Providers routinely look up resources that do not exist.
+    let is_probe = |problem: &Problem| method.is_safe() && problem.code == Code::NOT_FOUND;
+    if let Some(problem) = response.extensions().get::<Problem>().filter(|it| !is_probe(it))
+        && let Some(id) =
+            id.filter(|id| app.views.without_lease().state.identity_providers.contains(id))
+    {
+        let topic = problem.code.status.to_string();
+        app.provider_failures.record(id, FailureKind::Scim, &topic, &problem.detail);
+    }
+    response
+}
+
+async fn route(provider: Provider, method: &Method, body: Body) -> Response {
+    let path = provider.path();
+    let path = Vec::from_iter(path.iter().map(String::as_str));
+    let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+    match (method, path.as_slice()) {
+        ("GET", ["users"]) => users::list(provider).await.into_response(),
+        ("POST", ["users"]) => writes::create(provider, body).await.into_response(),
+        ("POST", ["users", ".search"] | [".search"]) => {
+            users::search(provider, body).await.into_response()
+        }
+        ("GET", ["users", _]) => users::get(&provider).into_response(),
+        ("PUT", ["users", _]) => writes::replace(provider, body).await.into_response(),
+        ("PATCH", ["users", _]) => writes::patch(provider, body).await.into_response(),
+        ("DELETE", ["users", _]) => writes::delete(provider).await.into_response(),
+        (method, path) => without_users(&provider, method, path).into_response(),
+    }
+}
+
+/// Serves the requests that neither read nor change a user.
+fn without_users(provider: &Provider, method: &str, path: &[&str]) -> Answer<Response> {
+    provider.count(false)?;
+    Ok(match (method, path) {
+        (_, ["users"]) => wrong_method("GET, POST"),
+        (_, ["users", _]) => wrong_method("GET, PUT, PATCH, DELETE"),
+        ("GET", ["groups"]) | ("POST", ["groups", ".search"]) => {
+            Json(scim::list(Vec::new(), 0, 0)).into_response()
+        }
+        // Accepting a group would suggest that removing a member revokes their access.
+        (_, ["groups"]) => {
+            return Err(ScimError { kind: "mutability", detail: NO_GROUPS.into() }.into());
+        }
+        (_, ["groups", _]) => return Err(Code::NOT_FOUND.problem(NO_GROUPS)),
+        _ => {
+            let document = discovery::document(path, &provider.url())?;
+            if method == "GET" { Json(document).into_response() } else { wrong_method("GET") }
+        }
+    })
+}
+
+const NO_GROUPS: &str = "This SCIM service stores no groups: AuthRAI reads them at each sign-in. Turn off \
+                         group provisioning at the provider.";
+
+fn wrong_method(allowed: &'static str) -> Response {
+    let problem = Code::METHOD_NOT_ALLOWED.problem(format!("This path accepts only {allowed}."));
+    ([(header::ALLOW, allowed)], problem).into_response()
 }

@@ -7,14 +7,16 @@ use std::sync::Arc;
 
 use authrai_core::{
     Actor, Credential, Hash, State,
-    cluster::TrustAnchor,
     id::{OrgId, ProviderId, ScimUserId},
     identity_provider::IdentityProvider,
     organization::OrganizationStatus,
     scim_user::ScimUser,
 };
 use authrai_token::json;
-use axum::{body::Body, extract::FromRequestParts, http::request::Parts};
+use axum::{
+    body::Body,
+    http::{header::AUTHORIZATION, request::Parts},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -25,18 +27,14 @@ use crate::{
             purpose::Purpose,
         },
         app::App,
-        extract::{
-            Answer, Client, Payer, body,
-            credential::{bearer, invalid_key},
-            notes::Notes,
-        },
+        extract::{Answer, Client, Payer, body, credential::invalid_key, notes::Notes},
         freshness::serving::serve,
         layers::request_id::RequestId,
         problem::{Code, Problem, error::organization_suspended},
     },
     limits::{admission::PARAMETERS_MAX, scim::BODY_JSON, scim::BODY_MAX_BYTES},
     scim::{self, Selection, User},
-    secrets::Secret,
+    secrets::{KeyKind, Secret},
 };
 
 /// An identity provider that has presented its SCIM secret, with the head of its request.
@@ -49,51 +47,50 @@ pub struct Provider {
     parts: Parts,
 }
 
-impl FromRequestParts<App> for Provider {
-    type Rejection = Problem;
+/// Returns the path segments after `/scim/v2`, ignoring extra slashes.
+fn segments(parts: &Parts) -> impl Iterator<Item = &str> {
+    parts.uri.path().split('/').filter(|segment| !segment.is_empty()).skip(2)
+}
 
-    async fn from_request_parts(parts: &mut Parts, app: &App) -> Answer<Self> {
-        let serving = serve(app)?;
-        let (state, notes) = (&serving.view().state, Notes::of(&parts.extensions));
-        let Some((provider, secret_hash)) = authenticate(state, parts) else {
-            // All customers of a provider share its addresses, so a failure never keeps out a right secret.
-            let payer = Payer { is_urgent: true, ..Client::anonymous(&parts.extensions).into() };
-            let _ = notes.failure.set(());
-            app.auth_failures.fail(payer)?;
-            return Err(wrong_secret());
-        };
-        let (id, org) = (provider.id, provider.org);
-        let _ = notes.client.set(Client::Organization(org));
-        match state.organizations.status(org) {
-            OrganizationStatus::Active if state.is_suspended(TrustAnchor::Provider(id)) => {
-                Err(Code::FORBIDDEN.problem(
-                    "The identity provider is suspended because the cluster was restored from a \
-                     backup. Nothing was done. An operator lifts that: docs/runbooks/restore.md.",
-                ))
-            }
-            OrganizationStatus::Active => {
-                Ok(Self { app: app.clone(), id, org, secret_hash, parts: parts.clone() })
-            }
-            OrganizationStatus::Suspended => Err(organization_suspended()),
-            OrganizationStatus::Deleted => Err(wrong_secret()),
-        }
-    }
+/// Returns the provider id in the path.
+pub fn id_in(parts: &Parts) -> Option<ProviderId> {
+    segments(parts).next()?.parse().ok()
 }
 
 /// Returns the provider in the path and the hash of its secret, if the request has that secret. A hash does
 /// not help to find its secret, so the comparison need not take constant time.
-fn authenticate<'a>(state: &'a State, parts: &Parts) -> Option<(&'a IdentityProvider, Hash)> {
-    let id = parts.uri.path().split('/').nth(3)?.parse().ok()?;
-    let hash = Secret::read(bearer(&parts.headers).ok()?).ok()?.hash();
-    let provider = state.identity_providers.get(&id)?;
-    (provider.scim_secret_hash == Some(hash)).then_some((provider, hash))
+fn identify<'a>(state: &'a State, parts: &Parts) -> Answer<(&'a IdentityProvider, Hash)> {
+    let hash = presented_secret(parts)?.hash();
+    let id = id_in(parts).ok_or_else(|| {
+        invalid_key("The URL names no identity provider. Use the whole scim_url: …/scim/v2/idp_….")
+    })?;
+    let provider = state.identity_providers.get(&id).filter(|it| it.scim_secret_hash == Some(hash));
+    Ok((provider.ok_or_else(wrong_secret)?, hash))
+}
+
+/// Reads the secret. Providers disagree on who writes `Bearer`, so it can be missing or doubled.
+fn presented_secret(parts: &Parts) -> Answer<Secret> {
+    let rejected =
+        |cause: &str| invalid_key(format!("{cause}. Send Authorization: Bearer rai_scim_…."));
+    let headers = parts.headers.get_all(AUTHORIZATION).iter();
+    let words = headers.flat_map(|value| value.to_str().unwrap_or_default().split_whitespace());
+    match Vec::from_iter(words.filter(|word| !word.eq_ignore_ascii_case("bearer")))[..] {
+        [] => Err(rejected("The request has no SCIM secret")),
+        [text] if text.starts_with(KeyKind::Scim.prefix()) => {
+            Secret::read(text).map_err(|_| rejected("The SCIM secret is truncated or mistyped"))
+        }
+        [_] => Err(rejected(
+            "The bearer token is not a SCIM secret; API keys and OAuth tokens do not work here",
+        )),
+        _ => Err(rejected("Only a single bearer token is supported, and no Basic authentication")),
+    }
 }
 
 /// Returns the 401, which does not tell a stranger whether the provider exists.
 pub fn wrong_secret() -> Problem {
     invalid_key(
-        "This is not the SCIM secret of the identity provider in the URL. Send Authorization: Bearer \
-         rai_scim_…. POST /v1/identity-providers/{id}/scim-secret returns a new secret and its URL.",
+        "This is not the SCIM secret of the identity provider in the URL: it was replaced, deleted, or \
+         belongs to another provider. POST /v1/identity-providers/{id}/scim-secret returns a new secret and its URL.",
     )
 }
 
@@ -106,6 +103,37 @@ pub fn no_such_user() -> Problem {
 }
 
 impl Provider {
+    /// Checks the request's secret. A disabled or suspended provider can still report who has left.
+    pub fn authenticate(app: &App, parts: Parts) -> Answer<Self> {
+        let serving = serve(app)?;
+        let (state, notes) = (&serving.view().state, Notes::of(&parts.extensions));
+        let (provider, secret_hash) = match identify(state, &parts) {
+            Ok(found) => found,
+            Err(problem) => {
+                // All customers of a provider share its addresses, so a failure never keeps out a right secret.
+                let payer =
+                    Payer { is_urgent: true, ..Client::anonymous(&parts.extensions).into() };
+                let _ = notes.failure.set(());
+                app.auth_failures.fail(payer)?;
+                return Err(problem);
+            }
+        };
+        let (id, org) = (provider.id, provider.org);
+        let _ = notes.client.set(Client::Organization(org));
+        match state.organizations.status(org) {
+            OrganizationStatus::Active => {
+                Ok(Self { app: app.clone(), id, org, secret_hash, parts })
+            }
+            OrganizationStatus::Suspended => Err(organization_suspended()),
+            OrganizationStatus::Deleted => Err(wrong_secret()),
+        }
+    }
+
+    /// Returns the lowercase path segments below the service's URL.
+    pub fn path(&self) -> Vec<String> {
+        segments(&self.parts).skip(1).map(str::to_ascii_lowercase).collect()
+    }
+
     /// Counts the request towards the rate of the provider. Deactivations have a rate of their own.
     pub fn count(&self, deactivates: bool) -> Answer<()> {
         let mut extensions = self.parts.extensions.clone();
@@ -121,7 +149,8 @@ impl Provider {
                 "A SCIM request can have at most {BODY_MAX_BYTES} bytes. Map fewer attributes."
             )));
         }
-        json::parse(&bytes, BODY_JSON).map_err(|error| {
+        let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+        json::parse(text, BODY_JSON).map_err(|error| {
             Code::INVALID_JSON.problem(format!("The body cannot be read as JSON: {error}."))
         })
     }
@@ -135,7 +164,7 @@ impl Provider {
 
     /// Returns the id of the user in the path.
     pub fn user_id(&self) -> Answer<ScimUserId> {
-        let last = self.parts.uri.path().rsplit('/').next();
+        let last = self.path().pop();
         last.and_then(|text| text.parse().ok()).ok_or_else(no_such_user)
     }
 

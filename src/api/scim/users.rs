@@ -1,6 +1,11 @@
 //! Reading the SCIM users of a provider (RFC 7644, section 3.4).
 
-use authrai_core::{State, collections::Span, id::ProviderId, scim_user::ScimStatus};
+use authrai_core::{
+    State,
+    collections::Span,
+    id::ProviderId,
+    scim_user::{ScimStatus, ScimUser},
+};
 use axum::{
     body::Body,
     response::{IntoResponse, Response},
@@ -13,7 +18,7 @@ use crate::{
     scim::{self, Search, User},
 };
 
-pub async fn get(provider: Provider) -> Answer<Json<Value>> {
+pub fn get(provider: &Provider) -> Answer<Json<Value>> {
     provider.count(false)?;
     Ok(Json(provider.show(&*provider.user()?)))
 }
@@ -33,25 +38,40 @@ pub async fn search(provider: Provider, body: Body) -> Answer<Response> {
 async fn answer(provider: &Provider, parameters: &Value) -> Answer<Response> {
     let (search, app) = (Search::read(parameters)?, &provider.app);
     let (view, id, url) = (app.views.without_lease(), provider.id, provider.url());
-    let is_short = search.key.is_some();
-    let work = move || Json(page(&view.state, id, &url, search)).into_response();
-    match is_short {
-        true => Ok(work()),
-        false => app.long_work.run_paid(Client::Organization(provider.org).into(), work).await,
+    let (is_indexed, is_filtered) =
+        (search.id().is_some() || search.key().is_some(), search.is_filtered());
+    let work = move || Json(page(&view.state, id, &url, &search)).into_response();
+    let payer = Client::Organization(provider.org).into();
+    match (is_indexed, is_filtered) {
+        (true, _) => Ok(work()),
+        (false, true) => app.long_work.run(payer, work).await,
+        (false, false) => app.long_work.run_paid(payer, work).await,
     }
 }
 
-fn page(state: &State, provider: ProviderId, url: &str, search: Search) -> Value {
-    let (Search { key, offset, count, selection }, users) = (search, &state.scim_users);
-    let (page, total): (Vec<_>, _) = match key.map(|key| users.with(provider, key)) {
-        Some(user) => {
-            (user.into_iter().skip(offset).take(count).cloned().collect(), user.is_some().into())
+fn page(state: &State, provider: ProviderId, url: &str, search: &Search) -> Value {
+    let (users, offset) = (&state.scim_users, search.offset);
+    let lists = [ScimStatus::Active, ScimStatus::Inactive].map(|status| (provider, status));
+    let show = |user: &ScimUser| search.selection.of(User::show(user, url));
+    let mut found: Vec<_> = match (search.id(), search.key()) {
+        (Some(id), _) => {
+            id.parse().ok().and_then(|id| users.of(provider, id)).into_iter().collect()
         }
-        None => {
-            let lists = [ScimStatus::Active, ScimStatus::Inactive].map(|status| (provider, status));
-            let found = users.page(&lists, Span::new(offset, count));
-            (found.page.into_iter().map(|(_, user)| user).collect(), found.total)
+        (None, Some(key)) => users.with(provider, key).into_iter().collect(),
+        (None, None) if search.is_filtered() => {
+            lists.iter().flat_map(|list| users.list(list)).collect()
+        }
+        (None, None) => {
+            let all = users.page(&lists, Span::new(offset, search.count));
+            return scim::list(
+                all.page.iter().map(|(_, user)| show(user)).collect(),
+                offset,
+                all.total,
+            );
         }
     };
-    scim::list(page.iter().map(|user| selection.of(User::show(user, url))).collect(), offset, total)
+    found.retain(|user| search.accepts(&User::show(user, url)));
+    found.sort_by_key(|user| user.id);
+    let page = found.iter().skip(offset).take(search.count).map(|user| show(user));
+    scim::list(page.collect(), offset, found.len() as u64)
 }

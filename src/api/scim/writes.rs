@@ -9,7 +9,7 @@ use std::sync::Arc;
 use authrai_core::{
     Refusal,
     id::ScimUserId,
-    scim_user::{EndScimUser, PutScimUser, ScimUser},
+    scim_user::{EndScimSubject, EndScimUser, PutScimUser, ScimKey, ScimUser},
 };
 use axum::{
     body::Body,
@@ -33,7 +33,8 @@ use crate::{
 
 pub async fn create(provider: Provider, body: Body) -> Answer<impl IntoResponse> {
     let changes = read(&provider, body, Changes::of_user).await?;
-    let user = store(&provider, &changes, || Ok(None)).await?;
+    let stored = store(&provider, &changes, || Ok(None)).await;
+    let user = or_end_subject(&provider, &changes, stored).await?;
     let location = [(header::LOCATION, format!("{}/Users/{}", provider.url(), user.id))];
     Ok((StatusCode::CREATED, location, Json(provider.show(&user))))
 }
@@ -60,6 +61,23 @@ async fn read(provider: &Provider, body: Body, of: fn(&Value) -> Changes) -> Ans
 }
 
 async fn update(provider: &Provider, changes: &Changes) -> Answer<Json<Value>> {
+    let updated = end_and_store(provider, changes).await;
+    or_end_subject(provider, changes, updated).await
+}
+
+/// If a deactivation has failed, still locks out the subject that it names.
+async fn or_end_subject<T>(provider: &Provider, changes: &Changes, result: Answer<T>) -> Answer<T> {
+    let subject = changes.external_id().filter(|_| changes.deactivates());
+    let (Err(problem), Some(subject)) = (&result, subject) else { return result };
+    let detail =
+        format!("{} The account with this externalId is locked out regardless.", problem.detail);
+    let problem = Problem { detail: detail.into(), ..problem.clone() };
+    let command = EndScimSubject(provider.app.key_file.link_mac(&provider.id.0, &subject));
+    provider.app.requests.propose(provider.context(), command).await.map_err(explain)?;
+    Err(problem)
+}
+
+async fn end_and_store(provider: &Provider, changes: &Changes) -> Answer<Json<Value>> {
     if changes.deactivates() {
         end(provider, false).await?;
     }
@@ -89,7 +107,11 @@ async fn store(
     catch_up(&provider.app, Client::Organization(provider.org)).await?;
     for _ in 0..limits::scim::ATTEMPTS_MAX {
         let command = command_for(provider, old()?.as_deref(), changes)?;
-        match provider.app.requests.propose_if_it_changes(provider.context(), command).await {
+        match provider.app.requests.propose_if_it_changes(provider.context(), command.clone()).await
+        {
+            Err(CommandError::Refused(Refusal::Exists(_))) => {
+                return Err(conflict(provider, &command));
+            }
             Err(CommandError::Refused(Refusal::Stale(()))) => {}
             result => return result.map_err(explain),
         }
@@ -118,14 +140,25 @@ fn command_for(
     })
 }
 
+/// Names the attribute that another user already has.
+fn conflict(provider: &Provider, command: &PutScimUser) -> Problem {
+    let users = &provider.app.views.without_lease().state.scim_users;
+    let namesake = users.with(provider.id, ScimKey::user_name(&command.user_name));
+    let attribute =
+        if namesake.is_some_and(|it| it.id != command.id) { "userName" } else { "externalId" };
+    Code::ALREADY_EXISTS.problem(format!(
+        "Another user, possibly an inactive one, has this {attribute}. Change or delete that user."
+    ))
+}
+
 /// Returns the problem for a failed command, in the terms of SCIM.
 fn explain(error: CommandError) -> Problem {
     match error {
         CommandError::Refused(Refusal::NotFound(_)) => no_such_user(),
         CommandError::Refused(Refusal::CallerUnknown(())) => wrong_secret(),
-        CommandError::Refused(Refusal::Exists(_)) => Code::ALREADY_EXISTS.problem(
-            "Another user has this userName or this externalId, or is linked to the same person. \
-             Change or delete that user.",
+        CommandError::Refused(Refusal::CallerSuspended(())) => Code::FORBIDDEN.problem(
+            "The cluster was restored from a backup, so this provider can only read, deactivate and \
+             delete users. An operator lifts the suspension: docs/runbooks/restore.md.",
         ),
         other => other.into(),
     }

@@ -68,12 +68,7 @@ impl<'a> Sight<'a> {
     }
 
     fn key_status(self, key: &ApiKey) -> &'static str {
-        match self.state.key_works(key, self.at) {
-            true if self.state.api_keys.is_suspended(key.id) => "suspended",
-            true => "active",
-            false if key.expires_at.is_some_and(|end| end <= self.at) => "expired",
-            false => "disabled",
-        }
+        self.state.key_status(key, self.at).as_str()
     }
 
     /// Returns the record of a token of the caller's tenant, which outlives the token by a minute.

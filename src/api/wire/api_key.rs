@@ -1,7 +1,7 @@
 //! DTOs of API keys.
 
 use authrai_core::{
-    Millis, Permission, Permissions,
+    Millis, Permission, Permissions, State,
     id::{Environment, OrgId},
     limits,
 };
@@ -85,8 +85,11 @@ pub struct ApiKey {
     pub environment: schema::Environment,
     /// The permissions of the key, which never change.
     pub permissions: Vec<schema::Permission>,
-    /// Whether the key is enabled. Unless it is adopted, an enabled key works only while the key that
-    /// created it works, or while the person who created it is active and holds its permissions.
+    /// Whether the key works. `blocked`: the key that created it does not work, or a person that it depends on
+    /// is suspended or lacks its permissions. `revoked`: such a person was offboarded or erased. `suspended`: the
+    /// cluster was restored from a backup.
+    pub status: schema::ApiKeyStatus,
+    /// The key's own switch. See `status` for whether it works.
     pub enabled: bool,
     /// The id of the API key or of the person that created this key, or null if an operator created it.
     #[schema(required)]
@@ -107,15 +110,14 @@ pub struct ApiKey {
     pub previous_key_expires_at: Option<schema::Timestamp>,
 }
 
-impl From<WithSecret<authrai_core::api_key::ApiKey>> for ApiKey {
-    fn from(new: WithSecret<authrai_core::api_key::ApiKey>) -> Self {
-        Self { key: new.secret.expose().to_owned(), ..new.value.as_ref().into() }
+impl ApiKey {
+    /// Describes a new or rotated key, including its secret.
+    pub fn with_secret(state: &State, new: &WithSecret<authrai_core::api_key::ApiKey>) -> Self {
+        Self { key: new.secret.expose().to_owned(), ..Self::new(state, &new.value, state.clock) }
     }
-}
 
-/// Masks the secret.
-impl From<&authrai_core::api_key::ApiKey> for ApiKey {
-    fn from(key: &authrai_core::api_key::ApiKey) -> Self {
+    /// Describes a key as of `at`, with its secret masked.
+    pub fn new(state: &State, key: &authrai_core::api_key::ApiKey, at: Millis) -> Self {
         let permissions = key.permissions.iter().map(Permission::as_str);
         Self {
             id: schema::ApiKeyId(key.id.to_string()),
@@ -123,6 +125,7 @@ impl From<&authrai_core::api_key::ApiKey> for ApiKey {
             key: format!("{}…{}", api_key_kind(key.tenant.environment).prefix(), key.last_four),
             environment: schema::Environment(key.tenant.environment.as_str()),
             permissions: permissions.map(schema::Permission).collect(),
+            status: schema::ApiKeyStatus(state.key_status(key, at).as_str()),
             enabled: key.enabled,
             created_by: key.created_by.map(|id| schema::PartyId(id.to_string())),
             adopted: key.is_adopted,
@@ -184,14 +187,19 @@ mod tests {
             created_by: None,
             is_adopted: false,
             creators: Backers::default(),
-            rotated_by: Backers::default(),
+            secret_set_by: Backers::default(),
+            sponsors: Vec::new(),
         };
-        let masked = serde_json::to_string(&ApiKey::from(&key)).unwrap();
+        let state = State::default();
+        let masked = serde_json::to_string(&ApiKey::new(&state, &key, 0)).unwrap();
         assert!(!masked.contains(secret.expose()));
-        assert_eq!(ApiKey::from(&key).key, format!("rai_pk_live_…{}", secret.last_four()));
+        assert_eq!(
+            ApiKey::new(&state, &key, 0).key,
+            format!("rai_pk_live_…{}", secret.last_four())
+        );
         let text = secret.expose().to_owned();
         let key = WithSecret { value: Arc::new(key), secret };
-        assert_eq!(ApiKey::from(key).key, text);
+        assert_eq!(ApiKey::with_secret(&state, &key).key, text);
     }
 
     #[test]

@@ -284,6 +284,23 @@ pub struct CheckedProvider {
     pub warnings: Vec<Finding>,
     /// The first 100 active people that have no SCIM user, if the provider has a secret for SCIM.
     pub people_without_scim_user: Vec<UnlinkedPerson>,
+    /// Why sign-ins and SCIM requests failed in the last 24 hours, newest first. A node forgets its failures when
+    /// it restarts.
+    pub recent_failures: Vec<RecentFailure>,
+}
+
+/// Failed requests that share a cause.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RecentFailure {
+    /// What failed: `sign_in` or `scim`.
+    #[schema(examples("sign_in"))]
+    pub kind: &'static str,
+    /// Why it failed.
+    pub cause: String,
+    /// How often.
+    pub count: u64,
+    /// The time of the latest failure.
+    pub last_at: schema::Timestamp,
 }
 
 /// A fault of an identity provider.

@@ -19,6 +19,7 @@ pub mod json_object;
 mod jwks;
 pub mod names;
 pub mod objects;
+pub mod offboarding;
 pub mod organization;
 pub mod person;
 pub mod policy;
@@ -27,6 +28,7 @@ mod public_key;
 pub mod resource;
 pub mod scim_secret;
 pub mod search;
+pub mod seen_secrets;
 pub mod session;
 pub mod settings;
 pub mod stats;
@@ -61,7 +63,7 @@ const A_TOKEN_ID: &str = "a token's id, tok_ and 26 characters";
 const NOT_A_TIME: &str = "must be an RFC 3339 time, such as 2026-07-01T14:00:00Z";
 
 /// Returns a time in the format of the API, in seconds.
-fn time(at: Millis) -> schema::Timestamp {
+pub(super) fn time(at: Millis) -> schema::Timestamp {
     time_s(at / 1000)
 }
 

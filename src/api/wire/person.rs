@@ -1,11 +1,8 @@
 //! DTOs of people.
 
-use std::sync::Arc;
-
 use authrai_core::{
-    Party, Role, Roles, State,
-    api_key::ApiKey,
-    id::{OrgId, PersonId, Tenant},
+    Role, Roles, State,
+    id::{OrgId, PersonId},
     limits,
     person::{self, PersonStatus, UpdatePerson},
 };
@@ -13,10 +10,9 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{name, schema, time};
+use super::{name, schema, seen_secrets::SeenSecrets, time};
 use crate::{
     api::extract::{Checked, FromQuery, Parameters, request_body, rules},
-    limits::pages::SEEN_SECRETS_MAX,
     requests::{NewPerson, WithSecret, sign_in_url},
 };
 
@@ -209,62 +205,6 @@ pub struct UpdatedPerson {
     pub person: Person,
     /// The secrets that the person has seen, and that work without them.
     pub secrets_seen: SeenSecrets,
-}
-
-impl UpdatedPerson {
-    /// Describes a person with the secrets that they know in `state`.
-    pub fn new(state: &State, person: &person::Person) -> Self {
-        Self { person: Person::new(state, person), secrets_seen: SeenSecrets::of(state, person) }
-    }
-}
-
-/// The credentials to rotate when a person leaves.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct SeenSecrets {
-    /// The keys that do not stop with the person, such as adopted ones.
-    pub api_keys: Vec<SeenSecret>,
-    /// The agents whose secret key the person has seen, directly or through one of their keys.
-    pub agents: Vec<SeenSecret>,
-    /// Whether a list has more than the 100 items that it shows. Rotate those, and ask again.
-    pub has_more: bool,
-}
-
-/// An API key or an agent.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct SeenSecret {
-    /// The id of the key or of the agent.
-    pub id: String,
-    /// Its name.
-    pub name: String,
-    /// The environment to which it belongs.
-    pub environment: schema::Environment,
-}
-
-impl SeenSecret {
-    fn new(id: &impl ToString, name: &str, tenant: Tenant) -> Self {
-        let environment = schema::Environment(tenant.environment.as_str());
-        Self { id: id.to_string(), name: name.to_owned(), environment }
-    }
-}
-
-impl SeenSecrets {
-    fn of(state: &State, person: &person::Person) -> Self {
-        let outlives = |key: &&Arc<ApiKey>| {
-            key.backers().parties(false).any(|party| party == Party::Person(person.id))
-                && state.api_keys.owner(key.id) != Some(person.id)
-        };
-        let tenants = person.org.tenants();
-        let keys = tenants.iter().flat_map(|tenant| state.api_keys.list(tenant)).filter(outlives);
-        let keys = keys.map(|it| SeenSecret::new(&it.id, &it.name, it.tenant));
-        let agents = state.agents.seen_by(person.id);
-        let agents = agents.map(|it| SeenSecret::new(&it.id, &it.name, it.tenant));
-        let mut api_keys: Vec<_> = keys.take(SEEN_SECRETS_MAX + 1).collect();
-        let mut agents: Vec<_> = agents.take(SEEN_SECRETS_MAX + 1).collect();
-        let has_more = api_keys.len().max(agents.len()) > SEEN_SECRETS_MAX;
-        api_keys.truncate(SEEN_SECRETS_MAX);
-        agents.truncate(SEEN_SECRETS_MAX);
-        Self { api_keys, agents, has_more }
-    }
 }
 
 /// The end of all sessions, grants and tokens of a person. It has no personal data, because the caller needs no

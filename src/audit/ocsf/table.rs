@@ -97,6 +97,7 @@ mappings! {
         "person.suspended": Suspend, Medium, "suspended the person {person_id}";
         "person.reactivated": Resume, Medium, "reactivated the person {person_id}";
         "person.tokens_revoked": Other("Revoke Tokens"), Medium, "revoked all tokens of the person {person_id}";
+        "person.offboarded": Other("Offboard"), Medium, "offboarded the person {person_id}";
         "person.erased": Delete, Medium, "erased the person {person_id}";
         "person.unblocked": Enable, Medium, "unblocked the person {person_id}";
     }

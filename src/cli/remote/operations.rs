@@ -45,7 +45,7 @@ pub const ABOUT: [(&str, &str); 14] = [
     ("resource", "Register the services that accept tokens"),
     ("issuer", "Trust the tokens of the platforms on which agents run"),
     ("provider", "Let people sign in with your identity provider"),
-    ("person", "Give people roles, suspend and erase them"),
+    ("person", "Give people roles, offboard and erase them"),
     ("grant", "See and end the connections of people to MCP hosts"),
     ("domain", "Prove that you control a domain"),
     ("billing", "Show and change the plan"),
@@ -150,6 +150,8 @@ pub const OPERATIONS: &[Operation] = operations! {
     person "update" updatePerson [];
     person "sign-in-link" createSignInLink [];
     person "revoke-tokens" revokePersonTokens [];
+    person "preview-offboarding" previewOffboarding [];
+    person "offboard" offboardPerson [];
     person "erase" deletePerson [];
     person "unblock" unblockPerson [];
     grant "list" listGrants [person_name client_name resource_name id | last_used_at scope];

@@ -189,6 +189,7 @@ fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
             matching(&|token| Some(token.signing_key) == number)
         }
         Action::RevokePersonTokens(RevokePersonTokens(id))
+        | Action::OffboardPerson(OffboardPerson(id))
         | Action::ErasePerson(ErasePerson(id)) => tokens_for(before, |it| it.person == *id),
         Action::EndGrant(EndGrant(id)) => tokens_for(before, |it| it.grant == Some(*id)),
         Action::Restore(_) => matching(&|_| true),

@@ -352,7 +352,9 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
             vec![Actor::ApiKey(key(5)), Actor::ApiKey(key(5)), person]
         }
         Action::EndSession(_) | Action::Consent(_) => vec![person],
-        Action::PutScimUser(_) | Action::EndScimUser(_) => vec![Actor::Provider(idp(1))],
+        Action::PutScimUser(_) | Action::EndScimUser(_) | Action::EndScimSubject(_) => {
+            vec![Actor::Provider(idp(1))]
+        }
         Action::UseAssertion(_) | Action::AdmitPerson(_) | Action::ReportReuse(_) => {
             vec![Actor::Agent(agent(1))]
         }

@@ -259,6 +259,8 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::SignInWithLink(_)
         | Action::EndSession(_)
         | Action::EndScimUser(_)
+        | Action::EndScimSubject(_)
+        | Action::OffboardPerson(_)
         | Action::EndGrant(_)
         | Action::RevokeRefreshToken(_)
         | Action::ReportReuse(_)

@@ -70,6 +70,7 @@ fn management() -> impl Strategy<Value = Action> {
         4 => (any_number(), any::<bool>()).prop_map(|(n, suspended)| suspend_person(n, suspended)),
         2 => (any_number(), roles()).prop_map(|(n, roles)| assign_roles(n, &roles)),
         1 => any_number().prop_map(|n| RevokePersonTokens(usr(n)).into()),
+        1 => any_number().prop_map(|n| OffboardPerson(usr(n)).into()),
         1 => any_number().prop_map(|n| ErasePerson(usr(n)).into()),
         1 => any_number().prop_map(|n| UnblockPerson(usr(n)).into()),
         1 => select(vec![4, 5, 6, 20]).prop_map(|n| AdoptApiKey(key(n)).into()),
@@ -96,6 +97,7 @@ fn scim_users() -> impl Strategy<Value = Action> {
             PutScimUser { replaces, external_id, active, ..new_scim_user(n) }.into()
         }),
         2 => (any_number(), any::<bool>()).prop_map(|(n, deletes)| EndScimUser { id: scim(n), deletes }.into()),
+        1 => any_number().prop_map(|n| EndScimSubject(account(n).mac).into()),
     ]
 }
 
@@ -209,6 +211,7 @@ pub(super) fn fit_to_state(state: &State, command: &mut Command) {
         }
         Action::UpdatePerson(UpdatePerson { id, .. })
         | Action::RevokePersonTokens(RevokePersonTokens(id))
+        | Action::OffboardPerson(OffboardPerson(id))
         | Action::ErasePerson(ErasePerson(id)) => person(id),
         Action::UnblockPerson(UnblockPerson(id)) => {
             let erased = state.people.values().find(|it| it.status == PersonStatus::Erased);

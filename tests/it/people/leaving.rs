@@ -47,9 +47,12 @@ async fn a_key_stops_with_its_person_unless_it_is_adopted() {
     change(json!({"roles": ["admin"]})).await;
     let seen = change(json!({"status": "suspended"})).await["secrets_seen"].clone();
     assert_eq!(works().await, [false, false, false, true], "suspended");
-    let item = |id: &Value, name| json!([{"id": id, "name": name, "environment": "live"}]);
-    let (api_keys, agents) = (item(&made["id"], "production"), item(&json!(agent), "crawler"));
-    assert_eq!(seen, json!({"api_keys": api_keys, "agents": agents, "has_more": false}));
+    for (list, id, name) in
+        [("api_keys", &made["id"], "production"), ("agents", &json!(agent), "crawler")]
+    {
+        assert_eq!(seen[list].as_array().map(Vec::len), Some(1), "{seen}");
+        assert_fields(&seen[list][0], json!({"id": id, "name": name, "environment": "live"}));
+    }
 
     change(json!({"status": "active"})).await;
     assert_eq!(works().await, [true; 4], "reactivated");

@@ -38,6 +38,12 @@ pub struct Script {
     pub key: SigningKey,
     /// The answer of the UserInfo endpoint; with null, it fails.
     pub user_info: Value,
+    /// Whether the key is listed only under `?appid=`, like a custom signing key at Entra.
+    pub has_application_key: bool,
+    /// The status and body with which the token endpoint rejects a wrong client secret.
+    pub client_error: (StatusCode, Value),
+    /// Whether the token endpoint checks the code before the client.
+    pub checks_code_first: bool,
     /// The number of requests to the token endpoint.
     pub token_requests: usize,
     /// The authorization request and the ID token of each unused code.
@@ -63,6 +69,9 @@ impl Provider {
             discovery: discovery(&issuer),
             key: SigningKey::from_bytes(&random()),
             user_info: Value::Null,
+            has_application_key: false,
+            client_error: (StatusCode::UNAUTHORIZED, json!({"error": "invalid_client"})),
+            checks_code_first: false,
             token_requests: 0,
             codes: BTreeMap::new(),
         }));
@@ -194,15 +203,21 @@ fn routes() -> Router<Arc<Mutex<Script>>> {
             )
         })
     };
-    let keys = |script: &Script| {
-        let x = URL_SAFE_NO_PAD.encode(script.key.verifying_key());
-        json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": x}]})
-    };
     Router::new()
         .route("/.well-known/openid-configuration", read(|script| script.discovery.clone()))
-        .route("/keys", read(keys))
+        .route("/keys", get(keys))
         .route("/me", read(|script| script.user_info.clone()))
         .route("/token", post(token))
+}
+
+async fn keys(State(script): Shared, Form(query): Form<Fields>) -> Json<Value> {
+    let script = script.lock().expect("the script");
+    let is_hidden =
+        script.has_application_key && query.get("appid").is_none_or(|id| id != CLIENT_ID);
+    let (kid, key) =
+        if is_hidden { ("0", &SigningKey::from_bytes(&[1; 32])) } else { ("1", &script.key) };
+    let x = URL_SAFE_NO_PAD.encode(key.verifying_key());
+    Json(json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": kid, "x": x}]}))
 }
 
 async fn token(
@@ -219,8 +234,8 @@ async fn token(
             *header == format!("Basic {}", STANDARD.encode("authrai:a+secret%3A+100%25"))
         }),
     };
-    if !is_client {
-        return (StatusCode::UNAUTHORIZED, Json(json!({"error": "invalid_client"})));
+    if !is_client && (!script.checks_code_first || script.codes.contains_key(&form["code"])) {
+        return (script.client_error.0, Json(script.client_error.1.clone()));
     }
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(&form["code_verifier"]));
     let fits = |(request, _): &(Fields, String)| {

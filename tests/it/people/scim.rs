@@ -110,6 +110,14 @@ pub async fn lease_requests(api: &Caller) -> Vec<Prepared> {
         ("SetScimSecret", api.request(Method::POST, &other.secret_path)),
         ("PutScimUser", scim.request(Method::POST, "/Users", &json!({"userName": "new"}))),
         ("EndScimUser", scim.request(Method::PATCH, &inactive, &patch(activation(false)))),
+        (
+            "EndScimSubject",
+            scim.request(
+                Method::PUT,
+                "/Users/unknown",
+                &json!({"externalId": "x", "active": false}),
+            ),
+        ),
         ("EndScimUser", scim.caller.request(Method::DELETE, &deleted)),
     ]
 }
@@ -192,7 +200,62 @@ async fn okta(scim: &Scim) {
     names.sort();
     assert_eq!(names, ["b@acme.example", "c@acme.example", "grace@acme.example"]);
     assert_fields(&scim.get("/Users?count=0").await, json!({"totalResults": 3, "itemsPerPage": 0}));
-    expect_error(&scim.caller.get("/Groups").await, 404, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn harmless_requests_succeed_in_every_dialect() {
+    let node = TestNode::start().await;
+    let scim = Scim::new(&node.api, "acme").await;
+    for path in [
+        "/Groups?count=100",
+        "/Groups?filter=displayName eq \"a\"",
+        "/users/",
+        "//Users?count=&filter=",
+    ] {
+        assert_fields(&scim.get(path).await, json!({"totalResults": 0, "Resources": []}));
+    }
+    for path in
+        ["", "/", "/ServiceProviderConfigs", &format!("/Schemas/{}", USER.replace(':', "%3A"))]
+    {
+        scim.get(path).await;
+    }
+    expect_error(
+        &scim.send(Method::POST, "/Groups", &json!({"displayName": "a"})).await,
+        400,
+        Some("mutability"),
+    );
+    scim.create("other").await;
+    let emails =
+        json!(["old@acme.example", {"type": "work", "value": "a@acme.example", "primary": ""}]);
+    let user =
+        json!({"userName": "ada", "externalId": 7, "name": "Ada", "active": 1, "emails": emails});
+    let id = text(&scim.send(Method::POST, "/Users/", &user).await.expect(201), "id");
+    for (filter, found) in [
+        ("emails[type eq \"work\"].value eq \"A@acme.example\"", 1),
+        ("emails[type eq \"work\"].value eq \"old@acme.example\"", 0),
+        ("emails.value eq \"old@acme.example\" or userName sw \"oth\"", 2),
+        ("emails eq \"a@acme.example\"", 1),
+        ("(externalId eq \"7\") and active eq true", 1),
+        ("userName eq \"ada\" and not (name pr)", 0),
+        ("meta.lastModified gt \"2020-01-01T00:00:00.000Z\"", 2),
+        (&format!("id eq \"{id}\""), 1),
+        (&format!("id eq \"{id}\" and manager eq \"x\""), 0),
+    ] {
+        assert_eq!(scim.names(&format!("filter={filter}")).await.len(), found, "{filter}");
+    }
+    let path = format!("/Users/{id}/");
+    for operations in [
+        json!([]),
+        json!([{"op": "replace", "path": "title"}]),
+        json!({"op": "add", "path": "emails[type eq \"home\" and primary eq true].value", "value": "h"}),
+    ] {
+        scim.patch(&path, operations).await.expect(200);
+    }
+    let bare =
+        scim.caller.with_key(None).request(Method::PATCH, &path).json(&json!({"active": false}));
+    let bare = bare.header("authorization", scim.caller.key.as_deref().expect("a secret"));
+    assert_eq!(Answer::to(bare).await.expect("a response").expect(200)["active"], false);
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -79,15 +79,15 @@ impl Company<'_> {
         assert!(self.sign_in("cy").await.is_some());
     }
 
-    async fn a_link_never_changes_and_the_check_names_people_without_one(&self) {
+    async fn a_user_follows_its_external_id_and_the_check_names_people_without_one(&self) {
         let user = self.scim.create("eve").await;
         let (_, eve) = self.sign_in("eve").await.expect("a session");
         let (_, fay) = self.sign_in("fay").await.expect("a session");
         let moved = json!([{"op": "replace", "path": "externalId", "value": "fay"}]);
         self.scim.patch(&user, moved).await.expect(200);
         self.scim.set_active(&user, false).await;
-        assert_eq!([self.status(&eve).await, self.status(&fay).await], ["suspended", "active"]);
-        let second = json!({"userName": "second", "externalId": "eve"});
+        assert_eq!([self.status(&eve).await, self.status(&fay).await], ["active", "suspended"]);
+        let second = json!({"userName": "second", "externalId": "fay"});
         expect_error(
             &self.scim.send(Method::POST, "/Users", &second).await,
             409,
@@ -97,7 +97,44 @@ impl Company<'_> {
         let path = format!("{}/check", self.provider.path());
         let check = self.admin.send(Method::POST, &path, None).await.expect(200).to_string();
         let is_named = |person: &str| check.contains(person.trim_start_matches("/v1/people/"));
-        assert!(is_named(&fay) && !is_named(&eve), "{check}");
+        assert!(is_named(&eve) && !is_named(&fay), "{check}");
+    }
+
+    async fn a_reused_address_never_brings_the_leaver_back(&self) {
+        for (leaver, has_signed_in, requests) in [
+            ("ida", true, vec![json!({"externalId": "ida2", "active": true})]),
+            ("jo", true, vec![json!({"active": true}), json!({"externalId": "jo2"})]),
+            ("kim", true, vec![json!({"externalId": "kim2"}), json!({"active": true})]),
+            ("lu", true, vec![json!({"externalId": null, "active": true})]),
+            ("max", false, vec![json!({"externalId": "max2", "active": true})]),
+        ] {
+            let user = self.scim.create(leaver).await;
+            if has_signed_in {
+                self.sign_in(leaver).await.expect("a session");
+            }
+            self.scim.set_active(&user, false).await;
+            for value in requests {
+                self.scim
+                    .patch(&user, json!([{"op": "replace", "value": value}]))
+                    .await
+                    .expect(200);
+            }
+            assert!(self.sign_in(leaver).await.is_none(), "{leaver}");
+            assert!(self.sign_in(&format!("{leaver}2")).await.is_some(), "{leaver}");
+        }
+    }
+
+    async fn a_rejected_deactivation_still_reaches_its_subject(&self) {
+        self.scim.create("taken").await;
+        for (subject, method, path, status) in
+            [("ned", Method::POST, "/Users", 409), ("oz", Method::PUT, "/Users/unknown", 404)]
+        {
+            let (_, person) = self.sign_in(subject).await.expect("a session");
+            let user =
+                json!({"userName": "taken@acme.example", "externalId": subject, "active": false});
+            self.scim.send(method, path, &user).await.expect(status);
+            assert_eq!(self.status(&person).await, "suspended");
+        }
     }
 
     async fn erasing_a_person_removes_the_user(&self) {
@@ -132,7 +169,9 @@ async fn a_person_follows_the_scim_user_that_has_their_subject() {
     company.a_deactivation_ends_all_and_an_activation_revives_no_session().await;
     company.scim_lifts_only_its_own_suspension().await;
     company.a_user_who_ends_before_the_first_sign_in_cannot_sign_in().await;
-    company.a_link_never_changes_and_the_check_names_people_without_one().await;
+    company.a_user_follows_its_external_id_and_the_check_names_people_without_one().await;
+    company.a_reused_address_never_brings_the_leaver_back().await;
+    company.a_rejected_deactivation_still_reaches_its_subject().await;
     company.erasing_a_person_removes_the_user().await;
     company.a_disabled_provider_still_reports_who_has_left().await;
     node.stop().await;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Backers, Hash, Millis, Party, Seconds,
+    Backers, Hash, Millis, Seconds,
     codec::{self, stored_tags},
     collections::{Counts, Found, Record, Span, Table, Tree, deref_to_table},
     id::{AgentId, OrgId, PersonId, Tenant},
@@ -138,13 +138,11 @@ impl Agent {
         ))
     }
 
-    /// Returns the entries of the people who have seen the secret key, while it works.
+    /// Returns the index entries of the people who may hold one of the agent's working keys.
     fn seen_entries(&self) -> impl Iterator<Item = (PersonId, AgentId)> {
-        let works = self.secret_hash.is_some() && self.status != AgentStatus::Revoked;
-        self.secret_set_by.parties(false).filter_map(move |party| match party {
-            Party::Person(person) => works.then_some((person, self.id)),
-            Party::ApiKey(_) => None,
-        })
+        let of_jwks = self.keys_set_by.people().filter(|_| !self.client.keys.is_empty());
+        let people = self.secret_set_by.people().chain(of_jwks);
+        people.filter(|_| self.status != AgentStatus::Revoked).map(|person| (person, self.id))
     }
 
     /// Returns a digest of all fields that policies can evaluate. An evaluation of policies stays
@@ -335,7 +333,7 @@ impl Agents {
         self.hosts.range(first..end).count()
     }
 
-    /// Returns the agents whose secret key a person has seen, directly or through one of their keys.
+    /// Returns the agents whose secret key, public key or `jwks` a person has set, directly or through an API key.
     pub fn seen_by(&self, person: PersonId) -> impl Iterator<Item = &Arc<Agent>> {
         let [first, last] = [0, u8::MAX].map(|byte| (person, AgentId([byte; 16])));
         self.seen_by.range(first..=last).filter_map(|(_, id)| self.get(id))

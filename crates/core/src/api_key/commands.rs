@@ -14,7 +14,9 @@ use crate::{
     id::{ApiKeyId, Environment, OrgId, Tenant},
     limits,
     reply::Deleted,
-    rfc3339, text,
+    rfc3339,
+    session::Session,
+    text,
 };
 
 const KIND: ResourceKind = ResourceKind::ApiKey(());
@@ -89,7 +91,8 @@ impl Decide for CreateApiKey {
             created_by: caller.party(),
             is_adopted: false,
             creators: caller.backers_of_secret().bounded()?,
-            rotated_by: Backers::default(),
+            secret_set_by: caller.backers_of_secret(),
+            sponsors: caller.session().map(Session::key_sponsors).unwrap_or_default(),
         };
         Ok(Decision::storing(Tenant::live(self.org), key, ApiKeyEvent::Created))
     }
@@ -227,11 +230,11 @@ impl Decide for RotateApiKey {
             hash: old.secret_hash,
             works_until: at.saturating_add(self.grace_s * 1000),
         });
-        let spared = previous.iter().map(|_| &old.rotated_by);
+        let spared = previous.iter().map(|_| &old.secret_set_by);
         let key = ApiKey {
             secret_hash: self.secret_hash,
             last_four: self.last_four.clone(),
-            rotated_by: spared.fold(caller.backers_of_secret(), Backers::and).bounded()?,
+            secret_set_by: spared.fold(caller.backers_of_secret(), Backers::and).bounded()?,
             previous,
             ..ApiKey::clone(old)
         };
@@ -293,6 +296,11 @@ impl Decide for AdoptApiKey {
         if state.api_keys.owner(old.id).is_none() {
             return Err(Refusal::forbidden(
                 "this key depends on no person, so there is nothing to adopt",
+            ));
+        }
+        if state.is_key_revoked(old) {
+            return Err(Refusal::forbidden(
+                "this key was revoked when a person it depends on was offboarded or erased; create a new key",
             ));
         }
         let key = ApiKey { is_adopted: true, ..ApiKey::clone(old) };

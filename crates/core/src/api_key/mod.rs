@@ -20,3 +20,4 @@ pub use commands::{
 pub use events::ApiKeyEvent;
 pub use records::{ApiKey, ApiKeys, PreviousSecret};
 pub use retired::RetiredSecrets;
+pub use standing::ApiKeyStatus;

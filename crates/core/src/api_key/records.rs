@@ -11,7 +11,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Backers, Hash, Millis, Party, Permissions,
+    Backers, Hash, Millis, Party, Permissions, Sponsor,
     collections::{Found, Record, Span, Table, deref_to_table},
     id::{ApiKeyId, OrgId, PersonId, Tenant},
     limits,
@@ -55,14 +55,16 @@ pub struct ApiKey {
     pub is_adopted: bool,
     /// The parties that stood behind the creator.
     pub creators: Backers,
-    /// The parties that stood behind the last rotation, and behind earlier ones whose secret it has spared.
-    pub rotated_by: Backers,
+    /// The parties that have seen the current secret, or one that a rotation gave a grace period.
+    pub secret_set_by: Backers,
+    /// If a person created the key: that person, and the sponsors of their session.
+    pub sponsors: Vec<Sponsor>,
 }
 
 impl ApiKey {
     /// Returns the parties that can know a secret of the key.
     pub fn backers(&self) -> Backers {
-        self.creators.clone().and(&self.rotated_by)
+        self.creators.clone().and(&self.secret_set_by)
     }
 
     /// Returns the key or the person without which the key does not work.
@@ -105,7 +107,8 @@ impl Record for ApiKey {
     }
 
     fn quota(&self) -> (OrgId, u64) {
-        (self.tenant.org, limits::API_KEY_BYTES + self.creators.bytes() + self.rotated_by.bytes())
+        let parties = self.creators.bytes() + self.secret_set_by.bytes();
+        (self.tenant.org, limits::API_KEY_BYTES + parties + size_of_val(&*self.sponsors) as u64)
     }
 }
 
@@ -145,6 +148,12 @@ impl ApiKeys {
             Party::Person(person) => Some(person),
             Party::ApiKey(_) => None,
         }
+    }
+
+    /// Returns everyone on whom the key depends, directly or through its ancestors.
+    pub fn sponsors(&self, id: ApiKeyId) -> &[Sponsor] {
+        let top = self.get(&self.ancestors(id).last().unwrap_or(id));
+        top.filter(|key| !key.is_adopted).map(|key| key.sponsors.as_slice()).unwrap_or_default()
     }
 
     /// Returns whether the key or one of its ancestors is suspended.

@@ -3,7 +3,27 @@
 use std::sync::Arc;
 
 use super::ApiKey;
-use crate::{Hash, Millis, Party, State, limits};
+use crate::{
+    Hash, Millis, Party, Sponsor, State,
+    codec::stored_tags,
+    limits,
+    person::{Person, PersonStatus},
+};
+
+stored_tags! {
+    /// The effective status of an API key. Only an active key authenticates.
+    pub enum ApiKeyStatus {
+        1 => Active = "active",
+        2 => Disabled = "disabled",
+        3 => Expired = "expired",
+        /// A key or a person that it depends on does not work at present.
+        4 => Blocked = "blocked",
+        /// A restore suspended it, or one of its ancestors.
+        5 => Suspended = "suspended",
+        /// A person that it depends on was offboarded or erased.
+        6 => Revoked = "revoked",
+    }
+}
 
 impl State {
     /// Returns the key that the secret with this hash authenticates at `at`.
@@ -13,16 +33,50 @@ impl State {
             .filter(|key| key.has_secret(hash, at) && self.key_works(key, at))
     }
 
+    /// Returns the key's effective status at `at`. Permanent causes take precedence.
+    pub fn key_status(&self, key: &ApiKey, at: Millis) -> ApiKeyStatus {
+        if self.is_key_revoked(key) {
+            ApiKeyStatus::Revoked
+        } else if key.expires_at.is_some_and(|end| end <= at) {
+            ApiKeyStatus::Expired
+        } else if !key.enabled {
+            ApiKeyStatus::Disabled
+        } else if !self.key_works(key, at) {
+            ApiKeyStatus::Blocked
+        } else if self.api_keys.is_suspended(key.id) {
+            ApiKeyStatus::Suspended
+        } else {
+            ApiKeyStatus::Active
+        }
+    }
+
+    pub(super) fn is_key_revoked(&self, key: &ApiKey) -> bool {
+        self.api_keys.sponsors(key.id).iter().any(|it| self.key_sponsor(it).is_none())
+    }
+
+    /// Returns a key's sponsor, unless they were offboarded or erased since.
+    fn key_sponsor(&self, sponsor: &Sponsor) -> Option<&Arc<Person>> {
+        let person = self.people.get(&sponsor.person);
+        person
+            .filter(|it| it.status != PersonStatus::Erased && it.offboarded_epoch <= sponsor.epoch)
+    }
+
+    /// Returns whether the sponsor is active and holds the key's permissions.
+    fn backs_key(&self, sponsor: &Sponsor, key: &ApiKey) -> bool {
+        self.key_sponsor(sponsor).is_some_and(|person| {
+            self.can_act(person)
+                && self.permissions_of(person, key.tenant.environment).covers(key.permissions)
+        })
+    }
+
     /// Returns whether the key and all on whom it depends work at `at`.
     pub fn key_works<'a>(&'a self, mut key: &'a ApiKey, at: Millis) -> bool {
         for _ in 0..limits::API_KEY_GENERATIONS_MAX {
             match key.depends_on() {
                 _ if !key.is_alive(at) => return false,
                 None => return true,
-                Some(Party::Person(id)) => {
-                    let person = self.people.get(&id).filter(|person| self.can_act(person));
-                    let held = person.map(|it| self.permissions_of(it, key.tenant.environment));
-                    return held.is_some_and(|held| held.covers(key.permissions));
+                Some(Party::Person(_)) => {
+                    return key.sponsors.iter().all(|it| self.backs_key(it, key));
                 }
                 Some(Party::ApiKey(id)) => match self.api_keys.get(&id) {
                     Some(creator) => key = creator,

@@ -50,7 +50,8 @@ impl Decide for Approve {
         let mut new = Approval::clone(old);
         new.reviews.retain(|review| state.review_stands(old, review, at));
         let epoch = caller.session().map_or(0, |session| session.epoch);
-        new.reviews.push(Review { by, backers: caller.backers(), epoch, at });
+        let sponsors = caller.session().map(|it| it.sponsors.clone()).unwrap_or_default();
+        new.reviews.push(Review { by, backers: caller.backers(), epoch, sponsors, at });
         if new.reviews.len() < new.approvers.count() {
             return Ok(Decision::storing(new.tenant, new, ApprovalEvent::Reviewed));
         }

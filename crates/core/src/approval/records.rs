@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Backers, Hash, Millis, Party, Seconds,
+    Backers, Hash, Millis, Party, Seconds, Sponsor,
     codec::{self, stored_tags},
     collections::{Record, Table, deref_to_table},
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
@@ -60,6 +60,8 @@ pub struct Review {
     pub backers: Backers,
     /// The epoch of the person at the time of the review, or 0 for a key.
     pub epoch: u64,
+    /// The sponsors of the reviewer's session. The review lapses with any of them.
+    pub sponsors: Vec<Sponsor>,
     pub at: Millis,
 }
 

@@ -171,6 +171,9 @@ impl State {
     /// Returns whether a review still counts: the person behind it has not lost the right to give it, nor the session
     /// in which they gave it to a suspension or a revocation of all their tokens.
     pub(super) fn review_stands(&self, approval: &Approval, review: &Review, at: Millis) -> bool {
+        if !self.sponsors_hold(&review.sponsors) {
+            return false;
+        }
         match review.by {
             Party::Person(id) => self.person_at(id, review.epoch).is_some_and(|person| {
                 let held = self.permissions_of(person, approval.tenant.environment);

@@ -32,6 +32,14 @@ impl fmt::Display for Party {
     }
 }
 
+/// A person on whom a credential depends, because they created it or issued the sign-in link behind it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sponsor {
+    pub person: PersonId,
+    /// The person's epoch at that time.
+    pub epoch: u64,
+}
+
 /// A set of parties.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backers {
@@ -64,6 +72,19 @@ impl Backers {
     pub fn parties(&self, allow_local: bool) -> impl Iterator<Item = Party> {
         let issuers = self.link_issuers.iter().filter(move |_| !allow_local);
         self.direct.iter().chain(issuers).copied()
+    }
+
+    /// Returns the people in the set, including link issuers.
+    pub fn people(&self) -> impl Iterator<Item = PersonId> {
+        self.parties(false).filter_map(|party| match party {
+            Party::Person(person) => Some(person),
+            Party::ApiKey(_) => None,
+        })
+    }
+
+    /// Returns whether `person` is in the set.
+    pub fn includes(&self, person: PersonId) -> bool {
+        self.people().any(|it| it == person)
     }
 
     /// Returns a party that stands behind both sets, if there is one.

@@ -13,7 +13,6 @@ use crate::{
     Millis, Permission, Permissions, Refusal, State,
     agent::{Agent, AgentStatus},
     api_key::ApiKey,
-    cluster::TrustAnchor,
     codec::stored_enum,
     id::{
         AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, SessionId,
@@ -331,7 +330,7 @@ fn person(
     Ok(Caller::Person(session, environment, state.permissions_of(person, environment)))
 }
 
-/// A disabled provider is admitted, so that it can still report who has left.
+/// A disabled or suspended provider is admitted, so that it can still report who has left.
 fn provider<'a>(
     state: &'a State,
     id: ProviderId,
@@ -343,9 +342,6 @@ fn provider<'a>(
     });
     let provider = provider.ok_or(Refusal::CallerUnknown(()))?;
     check_organization(state, provider.org)?;
-    if state.is_suspended(TrustAnchor::Provider(id)) {
-        return Err(Refusal::CallerSuspended(()));
-    }
     Ok(Caller::Provider(provider))
 }
 

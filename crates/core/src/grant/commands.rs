@@ -65,6 +65,7 @@ impl Decide for Consent {
             person: session.person,
             epoch: session.epoch,
             link_issuers: session.link_issuers.clone(),
+            sponsors: session.sponsors.clone(),
             agent: agent.id,
             client: self.client.clone(),
             resource: self.resource,

@@ -7,7 +7,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Backers, GrantRefusal, Millis,
+    Backers, GrantRefusal, Millis, Sponsor,
     codec::{self, stored_enum},
     collections::{Record, Table, deref_to_table},
     id::{AgentId, GrantId, OrgId, PersonId, ResourceId, Tenant},
@@ -66,6 +66,8 @@ pub struct Grant {
     pub epoch: u64,
     /// The parties that have seen the sign-in link of the session in which the person has consented.
     pub link_issuers: Backers,
+    /// That link's sponsors. The grant ends with any of them.
+    pub sponsors: Vec<Sponsor>,
     /// The agent that holds the tokens.
     pub agent: AgentId,
     pub client: GrantClient,

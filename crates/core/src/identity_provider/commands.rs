@@ -158,6 +158,8 @@ impl Decide for CreateIdentityProvider {
             settings: self.settings.clone(),
             scim_secret_hash: None,
             scim_secret_set_by: Backers::default(),
+            keys_set_by: caller.backers_of_secret().bounded()?,
+            client_secret_set_by: caller.backers_of_secret(),
             revision: 0,
             since: Since::default().after(&self.settings, 0),
             created_at: at,
@@ -186,6 +188,12 @@ impl Decide for UpdateIdentityProvider {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
         check(&new.settings)?;
+        if new.settings.keys.iter().any(|key| !old.settings.keys.contains(key)) {
+            new.keys_set_by = caller.backers_of_secret().and(&old.keys_set_by).bounded()?;
+        }
+        if changed.contains(&"client_secret") {
+            new.client_secret_set_by = caller.backers_of_secret().bounded()?;
+        }
         new.revision = old.revision.saturating_add(1);
         new.since = old.since.after(&new.settings, new.revision);
         new.updated_at = at;

@@ -101,6 +101,10 @@ pub struct IdentityProvider {
     pub scim_secret_hash: Option<Hash>,
     /// The parties that have seen that secret. SCIM never reactivates one of them.
     pub scim_secret_set_by: Backers,
+    /// The parties that chose the issuer or a pinned key, and so may be able to sign its tokens.
+    pub keys_set_by: Backers,
+    /// The parties that have seen the client secret.
+    pub client_secret_set_by: Backers,
     /// Advances with each change of the settings.
     pub revision: u64,
     /// The revisions since which the settings have given rights without a gap.

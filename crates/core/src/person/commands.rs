@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Person, PersonEvent, PersonStatus, SignInLink};
 use crate::{
     Decide, Decided, Decision, Fact, Hash, Millis, Permissions, PersonRefusal, Refusal,
-    ResourceKind, Roles, State,
+    ResourceKind, Roles, Sponsor, State,
     authority::caller::Caller,
     id::{Environment, OrgId, PersonId},
     limits,
@@ -73,33 +73,47 @@ impl Decide for CreatePerson {
             return Err(text::invalid("roles", "must have at least one role"));
         }
         check_room(state, self.org)?;
+        let (link, renewals) = new_link(state, at, caller, self.id, self.link_hash)?;
         let person = Person {
             name: Some(self.name.clone()),
             email: self.email.clone(),
             roles: self.roles.clone(),
-            sign_in_link: Some(new_link(state, at, caller, self.link_hash)?),
+            sign_in_link: Some(link),
             ..Person::new(self.id, self.org, at)
         };
-        let event = |it| PersonEvent::Created(it, self.roles.clone());
-        Ok(Decision::storing(person.chain(), person, event))
+        let person = Arc::new(person);
+        let created = PersonEvent::Created(Arc::clone(&person), self.roles.clone()).into();
+        Ok(Decision::all(person.chain(), renewals.into_iter().chain([created]), person))
     }
 }
 
+/// Builds a sign-in link for `recipient`. Also returns the events that bring its sponsors' epochs up to
+/// date, which lag after a provider was disabled and enabled again.
 fn new_link(
     state: &State,
     at: Millis,
     caller: Caller<'_>,
+    recipient: PersonId,
     secret_hash: Hash,
-) -> Result<SignInLink, Refusal> {
+) -> Result<(SignInLink, Vec<Fact>), Refusal> {
     if state.people.by_secret(&secret_hash).is_some() {
         return Err(Refusal::IdTaken(KIND));
     }
-    Ok(SignInLink {
-        secret_hash,
-        created_by: caller.party(),
-        issuers: caller.backers_of_secret().into_link_issuers().bounded()?,
-        expires_at: at.saturating_add(limits::SIGN_IN_LINK_TTL_S * 1000),
-    })
+    let issuers = caller.backers_of_secret().into_link_issuers().bounded()?;
+    let (mut sponsors, mut renewals) = (Vec::new(), Vec::new());
+    let others =
+        issuers.people().filter(|id| *id != recipient).filter_map(|id| state.people.get(&id));
+    for old in others.filter(|it| state.can_act(it) && !state.roles_of(it).is_empty()) {
+        let new = state.renewed(old);
+        sponsors.push(Sponsor { person: new.id, epoch: new.epoch });
+        if new.epoch != old.epoch {
+            renewals.push(PersonEvent::Renewed(Arc::new(new)).into());
+        }
+    }
+    let expires_at = at.saturating_add(limits::SIGN_IN_LINK_TTL_S * 1000);
+    let link =
+        SignInLink { secret_hash, created_by: caller.party(), issuers, sponsors, expires_at };
+    Ok((link, renewals))
 }
 
 /// Gives a local person a new sign-in link, which replaces an unused one.
@@ -126,9 +140,10 @@ impl Decide for CreateSignInLink {
         if old.roles.is_empty() {
             return Err(Refusal::PersonRefused(PersonRefusal::NoRole));
         }
-        let sign_in_link = Some(new_link(state, at, caller, self.link_hash)?);
-        let new = Person { sign_in_link, ..state.renewed(old) };
-        Ok(Decision::storing(old.chain(), new, PersonEvent::LinkCreated))
+        let (link, renewals) = new_link(state, at, caller, self.id, self.link_hash)?;
+        let new = Arc::new(Person { sign_in_link: Some(link), ..state.renewed(old) });
+        let created = PersonEvent::LinkCreated(Arc::clone(&new)).into();
+        Ok(Decision::all(old.chain(), renewals.into_iter().chain([created]), new))
     }
 }
 
@@ -201,6 +216,27 @@ impl Decide for RevokePersonTokens {
         let mut person = Person { updated_at: at, ..state.renewed(find(state, caller, self.0)?) };
         person.end_mandates();
         Ok(Decision::storing(person.chain(), person, PersonEvent::TokensRevoked))
+    }
+}
+
+/// Suspends a person so that SCIM cannot reactivate them, and permanently revokes every API key that
+/// depends on them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OffboardPerson(pub PersonId);
+
+impl Decide for OffboardPerson {
+    type Reply = Arc<Person>;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+        let mut person = Arc::clone(find(state, caller, self.0)?);
+        let mut facts = Vec::from_iter(set_suspended(state, at, &mut person, true, false));
+        if person.offboarded_epoch != person.epoch {
+            let offboarded_epoch = person.epoch;
+            person =
+                Arc::new(Person { offboarded_epoch, updated_at: at, ..Person::clone(&person) });
+            facts.push(PersonEvent::Offboarded(Arc::clone(&person)).into());
+        }
+        Ok(Decision::all(person.chain(), facts, person))
     }
 }
 

@@ -29,6 +29,8 @@ events! {
         Reactivated(person: Arc<Person>) = "person.reactivated", id(person.id);
         /// All sessions, grants and tokens of the person were ended.
         TokensRevoked(person: Arc<Person>) = "person.tokens_revoked", id(person.id);
+        /// The API keys that depend on the suspended person were revoked.
+        Offboarded(person: Arc<Person>) = "person.offboarded", id(person.id);
         /// The data of the person was erased.
         Erased(person: Arc<Person>) = "person.erased", id(person.id);
         /// The account of an erased person can sign in again.
@@ -83,6 +85,7 @@ impl PersonEvent {
             Self::Suspended(_)
             | Self::Reactivated(_)
             | Self::TokensRevoked(_)
+            | Self::Offboarded(_)
             | Self::Erased(_)
             | Self::Unblocked(_)
             | Self::Forgotten(_) => None,
@@ -99,6 +102,7 @@ impl PersonEvent {
             | Self::Suspended(person)
             | Self::Reactivated(person)
             | Self::TokensRevoked(person)
+            | Self::Offboarded(person)
             | Self::Erased(person)
             | Self::Renewed(person) => {
                 state.people.insert(Arc::clone(person));

@@ -17,7 +17,8 @@ pub use account::{Account, AdmitPerson};
 pub(crate) use account::{admit, refused};
 pub(crate) use commands::set_suspended;
 pub use commands::{
-    CreatePerson, CreateSignInLink, ErasePerson, RevokePersonTokens, UnblockPerson, UpdatePerson,
+    CreatePerson, CreateSignInLink, ErasePerson, OffboardPerson, RevokePersonTokens, UnblockPerson,
+    UpdatePerson,
 };
 pub use events::PersonEvent;
 pub use records::{Mandate, People, Person, PersonStatus, ProviderLink, SignInLink};

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Backers, Hash, Millis, Party, Roles,
+    Backers, Hash, Millis, Party, Roles, Sponsor,
     codec::{self, stored_tags},
     collections::{Record, Table},
     id::{GrantId, OrgId, PersonId, ProviderId, Tenant},
@@ -54,6 +54,8 @@ pub struct SignInLink {
     pub created_by: Option<Party>,
     /// The parties that have seen the secret.
     pub issuers: Backers,
+    /// The people among them who were active. The link, and all access gained through it, ends with any of them.
+    pub sponsors: Vec<Sponsor>,
     pub expires_at: Millis,
 }
 
@@ -75,6 +77,8 @@ pub struct Person {
     pub is_suspended_by_scim: bool,
     /// A session, a grant or a token has ended unless it has this epoch.
     pub epoch: u64,
+    /// The epoch that the last offboarding started. API keys from earlier epochs are revoked.
+    pub offboarded_epoch: u64,
     /// The newest sign-in link, until it is used.
     pub sign_in_link: Option<SignInLink>,
     pub last_sign_in_at: Option<Millis>,
@@ -96,6 +100,7 @@ impl Person {
             status: PersonStatus::Active,
             is_suspended_by_scim: false,
             epoch: 0,
+            offboarded_epoch: 0,
             sign_in_link: None,
             last_sign_in_at: None,
             created_at: at,

@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Mandate, Person, PersonStatus};
 use crate::{
-    Hash, Permissions, Roles, State,
+    Hash, Permissions, Roles, Sponsor, State,
     cluster::TrustAnchor,
     codec,
     id::{Environment, PersonId, ProviderId, Tenant},
@@ -95,8 +95,17 @@ impl State {
 
     /// Returns whether a token can still act on behalf of its person.
     pub fn holds(&self, mandate: &Mandate) -> bool {
-        self.person_at(mandate.person, mandate.epoch).is_some()
-            && mandate.grant.is_none_or(|grant| self.grants.contains(&grant))
+        let Some(person) = self.person_at(mandate.person, mandate.epoch) else { return false };
+        mandate.grant.is_none_or(|id| {
+            // Only local people have sponsors, so other verifications never read the grant.
+            let grant = self.grants.get(&id);
+            grant.is_some_and(|it| person.link.is_some() || self.sponsors_hold(&it.sponsors))
+        })
+    }
+
+    /// Returns whether none of these sponsors has had their access revoked since.
+    pub fn sponsors_hold(&self, sponsors: &[Sponsor]) -> bool {
+        sponsors.iter().all(|it| self.person_at(it.person, it.epoch).is_some())
     }
 
     /// Returns the record from which every change of a person must start.

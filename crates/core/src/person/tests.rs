@@ -224,6 +224,20 @@ fn a_key_works_while_its_person_is_active_and_holds_its_permissions_or_once_it_i
 }
 
 #[test]
+fn a_link_depends_on_its_issuer_even_after_their_provider_was_disabled_for_a_while() {
+    let mut world = world_with_keys();
+    for enabled in [false, true] {
+        world.events(ALICE, update_provider(1, |it| it.enabled = Some(enabled)));
+    }
+    world.events(Actor::ApiKey(key(9)), new_person(5, &[Role::Admin]).into());
+    world.accepts(&sign_in_with_link(5, 5, 5));
+    assert!(world.has_session(5));
+    let events = world.events(ALICE, OffboardPerson(usr(2)).into());
+    assert_eq!(events, ["person.suspended", "person.offboarded"]);
+    assert!(!world.has_session(5));
+}
+
+#[test]
 fn a_developer_gets_no_live_key_and_no_secret_of_another_key() {
     let mut world = world_with_keys();
     world.join(3, &["developer"]);

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{ScimStatus, ScimUser, ScimUserEvent};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Party, PersonRefusal, Refusal, ResourceKind,
-    State,
+    Decide, Decided, Decision, Fact, Hash, Millis, PersonRefusal, Refusal, ResourceKind, State,
     authority::caller::Caller,
-    id::{ScimUserId, Tenant},
+    cluster::TrustAnchor,
+    id::{ProviderId, ScimUserId, Tenant},
+    identity_provider::IdentityProvider,
     limits,
     person::{PersonStatus, set_suspended},
     reply::Deleted,
@@ -37,6 +38,10 @@ impl Decide for PutScimUser {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let provider = caller.provider()?;
+        // A restore can revive a leaked secret, so until an operator lifts it, SCIM only revokes access.
+        if self.active && state.is_suspended(TrustAnchor::Provider(provider.id)) {
+            return Err(Refusal::CallerSuspended(()));
+        }
         self.check_texts()?;
         let old = match self.replaces {
             Some(_) => Some(find(state, caller, self.id)?),
@@ -46,17 +51,17 @@ impl Decide for PutScimUser {
         if old.map(|old| old.version) != self.replaces {
             return Err(Refusal::Stale(()));
         }
-        let has_person = |link: &Hash| state.people.linked(provider.id, link).is_some();
         let (external_id, link) = self.external_id.clone().unzip();
         // A user who loses the `externalId` must still block that account.
-        let old_link = old.and_then(|old| old.link);
+        let link = link.or(old.and_then(|old| old.link));
         let mut user = ScimUser {
             id: self.id,
             org: provider.org,
             provider: provider.id,
             user_name: self.user_name.clone(),
             external_id,
-            link: old_link.filter(has_person).or(link).or(old_link),
+            link,
+            has_reactivated: old.is_some_and(|old| old.has_reactivated && old.link == link),
             status: if self.active { ScimStatus::Active } else { ScimStatus::Inactive },
             attributes: self.attributes.clone(),
             version: self.replaces.unwrap_or(0),
@@ -69,6 +74,8 @@ impl Decide for PutScimUser {
             return Err(Refusal::PersonRefused(PersonRefusal::Erased));
         }
         let mut facts: Vec<Fact> = make_room(state, &user)?.into_iter().collect();
+        let followed = follow(state, at, &user);
+        user.has_reactivated |= self.active && followed.is_some();
         let is_changed = old.is_none_or(|old| **old != user);
         if is_changed {
             (user.version, user.updated_at) = (user.version.saturating_add(1), at);
@@ -79,7 +86,13 @@ impl Decide for PutScimUser {
             None => ScimUserEvent::Created(Arc::clone(&user)),
         };
         facts.extend(is_changed.then(|| event.into()));
-        facts.extend(follow(state, at, &user));
+        facts.extend(followed);
+        // Okta reuses an address by activating the old user first, and sends the new subject afterward.
+        let moved = old.filter(|old| old.link != link);
+        let leaver = moved.filter(|old| old.status == ScimStatus::Inactive || old.has_reactivated);
+        if let Some(previous) = leaver.and_then(|old| old.link) {
+            facts.extend(block(state, at, provider, previous)?);
+        }
         Ok(Decision::all(Tenant::live(provider.org), facts, user))
     }
 }
@@ -120,22 +133,25 @@ fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Refusal> {
         }
         Some(_) => Err(Refusal::Exists(KIND)),
         None if users.contains(&user.id) => Ok(None),
-        None => {
-            let (used, most) =
-                (users.count_all(user.provider), limits::PEOPLE_PER_ORGANIZATION_MAX);
-            Refusal::check_room(used, most, "SCIM users of this identity provider").map(|()| None)
-        }
+        None => check_room(state, user.provider).map(|()| None),
     }
+}
+
+fn check_room(state: &State, provider: ProviderId) -> Result<(), Refusal> {
+    let (used, most) = (state.scim_users.count_all(provider), limits::PEOPLE_PER_ORGANIZATION_MAX);
+    Refusal::check_room(used, most, "SCIM users of this identity provider")
 }
 
 /// Returns the event that gives the linked person the status of `user`, if that changes anything.
 fn follow(state: &State, at: Millis, user: &ScimUser) -> Option<Fact> {
     let mut person = Arc::clone(state.people.linked(user.provider, &user.link?)?);
     let set_by = &state.identity_providers.get(&user.provider)?.scim_secret_set_by;
-    let knows_secret = set_by.parties(false).any(|party| party == Party::Person(person.id));
+    let knows_secret = set_by.includes(person.id);
     match user.status {
         // Otherwise an administrator who has left could come back with the secret.
         ScimStatus::Active if knows_secret => None,
+        // Without an `externalId`, the request may be about the next owner of the address.
+        ScimStatus::Active if user.external_id.is_none() => None,
         status => set_suspended(state, at, &mut person, status != ScimStatus::Active, true),
     }
 }
@@ -167,6 +183,60 @@ impl Decide for EndScimUser {
         let facts = [event.into()].into_iter().chain(suspension);
         Ok(Decision::all(chain, facts, Deleted))
     }
+}
+
+/// Deactivates the subject with this link MAC, whether or not it has a user. Used when a request with
+/// `active: false` cannot be stored, for example because its user is newer than a restored backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndScimSubject(pub Hash);
+
+impl Decide for EndScimSubject {
+    type Reply = Deleted;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let provider = caller.provider()?;
+        match state.scim_users.by_secret(&self.0) {
+            Some(user) if user.status == ScimStatus::Deleted => Ok(Decision::unchanged(Deleted)),
+            Some(user) => EndScimUser { id: user.id, deletes: false }.decide(state, at, caller),
+            None => {
+                let blocked = block(state, at, provider, self.0)?;
+                Ok(Decision::all(Tenant::live(provider.org), blocked, Deleted))
+            }
+        }
+    }
+}
+
+/// Locks out a subject that has no user: suspends its person, or blocks its first sign-in with a tombstone.
+fn block(
+    state: &State,
+    at: Millis,
+    provider: &IdentityProvider,
+    link: Hash,
+) -> Result<Option<Fact>, Refusal> {
+    if let Some(person) = state.people.linked(provider.id, &link) {
+        return Ok(set_suspended(state, at, &mut Arc::clone(person), true, true));
+    }
+    check_room(state, provider.id)?;
+    // The link is a keyed MAC, so a part of it is as unique as a random id.
+    let id = ScimUserId(std::array::from_fn(|index| link[index]));
+    if state.scim_users.contains(&id) {
+        return Err(Refusal::IdTaken(KIND));
+    }
+    let tombstone = ScimUser {
+        id,
+        org: provider.org,
+        provider: provider.id,
+        user_name: String::new(),
+        external_id: None,
+        link: Some(link),
+        status: ScimStatus::Deleted,
+        has_reactivated: false,
+        attributes: String::new(),
+        version: 0,
+        created_at: at,
+        updated_at: at,
+    };
+    Ok(Some(ScimUserEvent::Blocked(Arc::new(tombstone)).into()))
 }
 
 /// Returns what is left of a deleted user: its link, unless the suspension of a person replaces it.

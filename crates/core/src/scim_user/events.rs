@@ -25,6 +25,8 @@ events! {
     bookkeeping {
         /// The state no longer needs the user.
         Forgotten(ScimUserId);
+        /// This tombstone blocks a subject's first sign-in.
+        Blocked(Arc<ScimUser>);
     }
 }
 
@@ -52,14 +54,17 @@ impl ScimUserEvent {
             Self::Created(user) | Self::Updated(user, _) => {
                 Size::changed("attributes", user, state.scim_users.get(&user.id))
             }
-            Self::Deleted(_) | Self::Forgotten(_) => None,
+            Self::Deleted(_) | Self::Blocked(_) | Self::Forgotten(_) => None,
         }
     }
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
             Self::Deleted(user) if user.link.is_none() => state.scim_users.remove(user.id),
-            Self::Created(user) | Self::Updated(user, _) | Self::Deleted(user) => {
+            Self::Created(user)
+            | Self::Updated(user, _)
+            | Self::Deleted(user)
+            | Self::Blocked(user) => {
                 state.scim_users.insert(Arc::clone(user));
             }
             Self::Forgotten(id) => state.scim_users.remove(*id),

@@ -1,8 +1,7 @@
 //! SCIM users: the records through which an identity provider reports that a person has left (RFC 7643).
 //!
-//! A user is linked to the person whose subject is its `externalId`. Until that person exists, the link
-//! follows the `externalId`; afterwards it never changes. A user that is inactive or deleted suspends its
-//! person, and keeps a new one from signing in. This module must not know the protocol.
+//! A user refers to the person whose subject is its current `externalId`. An inactive or deleted user suspends
+//! that person, or blocks their first sign-in. Moving a user to another subject never restores the previous one.
 
 mod commands;
 mod events;
@@ -10,6 +9,6 @@ mod records;
 #[cfg(test)]
 mod tests;
 
-pub use commands::{EndScimUser, PutScimUser};
+pub use commands::{EndScimSubject, EndScimUser, PutScimUser};
 pub use events::ScimUserEvent;
 pub use records::{ScimKey, ScimStatus, ScimUser, ScimUsers};

@@ -33,6 +33,8 @@ pub struct ScimUser {
     /// The [`crate::person::ProviderLink::mac`] of its person, who need not exist yet.
     pub link: Option<Hash>,
     pub status: ScimStatus,
+    /// Whether this user has lifted a suspension of its current person.
+    pub has_reactivated: bool,
     /// All other attributes, as a JSON object that the core does not read.
     pub attributes: String,
     /// Advances with each change.

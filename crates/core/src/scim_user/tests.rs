@@ -80,7 +80,7 @@ fn a_deleted_user_is_gone_and_a_new_one_can_take_its_place() {
 }
 
 #[test]
-fn a_link_follows_the_external_id_only_until_its_person_exists() {
+fn a_user_always_refers_to_its_current_external_id() {
     let mut world = world();
     world.join(3, &["member"]);
     world.join(4, &["member"]);
@@ -90,7 +90,7 @@ fn a_link_follows_the_external_id_only_until_its_person_exists() {
         world.accepts(&replace(&world, moved));
         world.accepts(&end(user, false));
     }
-    assert_eq!([1, 3, 4].map(|n| world.has_session(n)), [false, true, false]);
+    assert_eq!([1, 3, 4].map(|n| world.has_session(n)), [true, false, false]);
 }
 
 #[test]

@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{Session, SessionEvent};
 use crate::{
-    Backers, Decide, Decided, Decision, Fact, Hash, Millis, Party, PersonRefusal, Refusal,
-    ResourceKind, Role, State,
+    Decide, Decided, Decision, Fact, Hash, Millis, Party, PersonRefusal, Refusal, ResourceKind,
+    Role, State,
     authority::caller::{Caller, check_organization},
     id::{SessionId, Tenant},
     limits,
-    person::{self, Account, Person, PersonEvent, refused},
+    person::{self, Account, Person, PersonEvent, SignInLink, refused},
     reply::{Deleted, SignedIn},
 };
 
@@ -32,7 +32,7 @@ impl NewSession {
         state: &State,
         at: Millis,
         person: Arc<Person>,
-        link_issuers: Backers,
+        link: Option<SignInLink>,
         mut facts: Vec<Fact>,
     ) -> Decided<SignedIn> {
         let Self { id, secret_hash } = self;
@@ -40,7 +40,9 @@ impl NewSession {
             return Err(Refusal::IdTaken(KIND));
         }
         if state.sessions.count(&person.id) >= limits::SESSIONS_PER_PERSON_MAX {
-            let works = |it: &Session| it.epoch == person.epoch && at < it.expires_at;
+            let works = |it: &Session| {
+                it.epoch == person.epoch && at < it.expires_at && state.sponsors_hold(&it.sponsors)
+            };
             let oldest =
                 state.sessions.list(&person.id).min_by_key(|it| (works(it), it.created_at));
             facts.extend(oldest.map(|oldest| match works(oldest) {
@@ -48,6 +50,7 @@ impl NewSession {
                 false => SessionEvent::Forgotten(oldest.id).into(),
             }));
         }
+        let (link_issuers, sponsors) = link.map(|it| (it.issuers, it.sponsors)).unwrap_or_default();
         let session = Arc::new(Session {
             id,
             org: person.org,
@@ -55,6 +58,7 @@ impl NewSession {
             epoch: person.epoch,
             secret_hash,
             link_issuers,
+            sponsors,
             created_at: at,
             expires_at: at.saturating_add(limits::SESSION_TTL_S * 1000),
         });
@@ -101,7 +105,7 @@ impl Decide for SignIn {
             Some(_) if has_other_groups => PersonEvent::updated(state, &person),
             Some(_) => PersonEvent::Renewed(Arc::clone(&person)),
         };
-        self.session.start(state, at, person, Backers::default(), vec![event.into()])
+        self.session.start(state, at, person, None, vec![event.into()])
     }
 }
 
@@ -124,11 +128,12 @@ impl Decide for SignInWithLink {
         let link = link.filter(|link| link.secret_hash == self.link_hash && at < link.expires_at);
         let link =
             link.filter(|link| link.created_by.is_none_or(|by| is_administrator(state, at, by)));
-        let link = link.filter(|_| state.can_act(old)).ok_or_else(not_valid)?;
+        let link = link.filter(|link| state.can_act(old) && state.sponsors_hold(&link.sponsors));
+        let link = link.ok_or_else(not_valid)?;
         check_organization(state, new.org)?;
         let person = Arc::new(Person { last_sign_in_at: Some(at), ..new });
         let facts = vec![PersonEvent::Renewed(Arc::clone(&person)).into()];
-        self.session.start(state, at, person, link.issuers, facts)
+        self.session.start(state, at, person, Some(link), facts)
     }
 }
 

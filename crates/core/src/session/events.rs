@@ -51,6 +51,7 @@ impl SessionEvent {
 impl State {
     /// Returns the person of a session, if the session works at `at`.
     pub fn person_of(&self, session: &Session, at: Millis) -> Option<&Arc<Person>> {
-        self.person_at(session.person, session.epoch).filter(|_| at < session.expires_at)
+        let is_valid = at < session.expires_at && self.sponsors_hold(&session.sponsors);
+        self.person_at(session.person, session.epoch).filter(|_| is_valid)
     }
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Backers, Hash, Millis, codec,
+    Backers, Hash, Millis, Sponsor, codec,
     collections::{Record, Table},
     id::{OrgId, PersonId, SessionId},
     limits,
@@ -20,8 +20,18 @@ pub struct Session {
     pub secret_hash: Hash,
     /// The parties that have seen the sign-in link, if the person has used one.
     pub link_issuers: Backers,
+    /// That link's sponsors. The session ends with any of them.
+    pub sponsors: Vec<Sponsor>,
     pub created_at: Millis,
     pub expires_at: Millis,
+}
+
+impl Session {
+    /// Returns the people on whom an API key created in this session depends.
+    pub(crate) fn key_sponsors(&self) -> Vec<Sponsor> {
+        let own = Sponsor { person: self.person, epoch: self.epoch };
+        self.sponsors.iter().copied().chain([own]).collect()
+    }
 }
 
 impl Record for Session {

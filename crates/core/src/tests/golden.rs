@@ -127,7 +127,8 @@ pub(crate) fn an_api_key() -> ApiKey {
         created_by: Some(Party::ApiKey(key(8))),
         is_adopted: true,
         creators: some_backers(),
-        rotated_by: Backers::default(),
+        secret_set_by: Backers::default(),
+        sponsors: vec![Sponsor { person: PersonId::from_ulid(1), epoch: 2 }],
     }
 }
 

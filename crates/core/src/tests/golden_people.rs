@@ -70,10 +70,12 @@ pub(crate) fn a_person() -> Person {
         status: PersonStatus::Suspended,
         is_suspended_by_scim: true,
         epoch: 5,
+        offboarded_epoch: 4,
         sign_in_link: Some(SignInLink {
             created_by: None,
             secret_hash: hash(6),
             issuers: some_backers(),
+            sponsors: vec![Sponsor { person: usr(2), epoch: 1 }],
             expires_at: 7,
         }),
         last_sign_in_at: Some(8),
@@ -90,6 +92,7 @@ pub(crate) fn a_session() -> Session {
         epoch: 3,
         secret_hash: hash(4),
         link_issuers: some_backers(),
+        sponsors: vec![Sponsor { person: usr(2), epoch: 1 }],
         created_at: 5,
         expires_at: 6,
     }
@@ -102,6 +105,7 @@ pub(crate) fn a_grant() -> Grant {
         person: usr(2),
         epoch: 3,
         link_issuers: some_backers(),
+        sponsors: vec![Sponsor { person: usr(2), epoch: 1 }],
         agent: agent(4),
         client: GrantClient {
             id: "a".into(),
@@ -128,6 +132,7 @@ pub(crate) fn a_scim_user() -> ScimUser {
         external_id: Some("b".into()),
         link: Some(hash(3)),
         status: ScimStatus::Inactive,
+        has_reactivated: true,
         attributes: "{}".into(),
         version: 4,
         created_at: 5,
@@ -164,6 +169,11 @@ fn every_stored_action_on_people_keeps_its_meaning() {
             "01bf000000000000000000000000000000016c6c6c6c6c6c6c6c6c6c6c6c6c6c6c6c00000000000000000000000000000002",
         ),
         (change.into(), "01c0000000000000000000000000000000010101050100"),
+        (OffboardPerson(usr(1)).into(), "01c500000000000000000000000000000001"),
+        (
+            EndScimSubject(hash(1)).into(),
+            "01cf0101010101010101010101010101010101010101010101010101010101010101",
+        ),
         (RevokePersonTokens(usr(1)).into(), "01c100000000000000000000000000000001"),
         (ErasePerson(usr(1)).into(), "01c200000000000000000000000000000001"),
         (UnblockPerson(usr(1)).into(), "01c300000000000000000000000000000001"),

@@ -76,6 +76,7 @@ pub(crate) fn an_approval() -> Approval {
             by: Party::ApiKey(key(2)),
             backers: Backers::default(),
             epoch: 3,
+            sponsors: Vec::new(),
             at: 9,
         }],
         url: "c".into(),

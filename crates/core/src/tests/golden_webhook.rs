@@ -28,6 +28,8 @@ pub(crate) fn a_webhook() -> Webhook {
         created_at: 7,
         updated_at: 8,
         missed: Some((9, 10)),
+        url_set_by: super::golden_people::some_backers(),
+        secret_set_by: crate::Backers::default(),
     }
 }
 

@@ -79,6 +79,7 @@ fn lives() -> Vec<Step> {
         |_| by_provider(EndScimUser { id: scim(1), deletes: false }),
         |_| command(ALICE, suspend_person(1, false)),
         |_| by_provider(new_scim_user(3)),
+        |_| command(ALICE, OffboardPerson(usr(1)).into()),
         |_| by_provider(EndScimUser { id: scim(3), deletes: true }),
         |_| command(SETUP, new_restore(1).into()),
         |_| {

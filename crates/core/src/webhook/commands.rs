@@ -58,6 +58,8 @@ impl Decide for CreateWebhook {
             created_at,
             updated_at: created_at,
             missed: None,
+            url_set_by: caller.backers_of_secret().bounded()?,
+            secret_set_by: caller.backers_of_secret(),
         };
         check(&webhook)?;
         if let Some(known) = known {
@@ -165,6 +167,9 @@ impl Decide for UpdateWebhook {
         set(&mut webhook.events, &self.events.clone().map(Arc::new), "events", &mut changed);
         set(&mut webhook.description, &self.description, "description", &mut changed);
         check(&webhook)?;
+        if webhook.url != old.url {
+            webhook.url_set_by = caller.backers_of_secret().bounded()?;
+        }
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
             webhook.updated_at = at;
@@ -224,6 +229,7 @@ impl Decide for RotateWebhookSecret {
         });
         let webhook = Webhook {
             secret: self.secret.clone(),
+            secret_set_by: caller.backers_of_secret().bounded()?,
             previous,
             updated_at: at,
             ..Webhook::clone(old)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Outbox;
 use crate::{
-    Millis,
+    Backers, Millis,
     codec::{self, stored_tags},
     collections::{Record, Table, deref_to_table},
     id::{OrgId, Tenant, WebhookId},
@@ -81,6 +81,10 @@ pub struct Webhook {
     /// The first and the last event of the range in which the endpoint can have missed some: they
     /// still waited when it was disabled, and were pruned before it was last enabled.
     pub missed: Option<(u64, u64)>,
+    /// The parties that chose the URL.
+    pub url_set_by: Backers,
+    /// The parties that have seen the current secret.
+    pub secret_set_by: Backers,
 }
 
 impl Webhook {

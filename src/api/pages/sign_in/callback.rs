@@ -9,15 +9,15 @@ use authrai_core::{
 use axum::{
     Extension,
     extract::State,
-    http::{StatusCode, header, request::Parts},
+    http::{header, request::Parts},
     response::{IntoResponse, Response},
 };
-use maud::html;
 
 use super::{
     attempt::Attempt,
     failure::Failure,
-    id_token,
+    id_token, report,
+    return_to::ReturnTo,
     session::{self, SIGN_INS},
 };
 use crate::{
@@ -27,11 +27,10 @@ use crate::{
         app::App,
         extract::{Answer, Client, Id, PathId, Payer},
         freshness::catch_up::{catch_up, find},
-        pages::layout::{Page, sign_in_path},
         problem::error::not_found,
         providers::{
             account::{account_of, id_of},
-            client::{NotRedeemed, ProviderClient, too_many_fetches},
+            client::{NotRedeemed, ProviderClient, client_rejection, too_many_fetches},
             wrong_codes::WrongCodes,
         },
     },
@@ -51,32 +50,49 @@ pub(super) async fn finish(
     // A response with a repeated parameter is none.
     let query = Form::read(parts.uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
     let state = query.get("state").unwrap_or_default();
+    let fail = |failure: Failure, return_to: &ReturnTo| {
+        report::record(&app, id, &failure);
+        failure.page(&app, provider.org, return_to).map(IntoResponse::into_response)
+    };
     let Some(attempt) = Attempt::find(&app, &parts.headers, id, state) else {
-        return Ok(not_started_here(&app, &provider).into_response());
+        return fail(not_started(&query), &ReturnTo::read(None));
     };
     let callback = Callback { app: &app, parts: &parts, provider: &provider, attempt: &attempt };
     // After a problem of this node, the cookie stays, so that a reload can still succeed.
     let mut response = match Box::pin(callback.sign_in(&query, &codes)).await {
         Ok(response) => response,
-        Err(failure) => failure.page(&app, provider.org, &attempt.return_to)?.into_response(),
+        Err(failure) => fail(failure, &attempt.return_to)?,
     };
     response.headers_mut().append(header::SET_COOKIE, attempt.forget(&app));
     Ok(response)
 }
 
-fn not_started_here(app: &App, provider: &IdentityProvider) -> Page {
-    let start =
-        format!("{}{}", app.public_url.trim_end_matches('/'), sign_in_path(app, provider.org));
-    let body = html! {
-        p {
-            "It has taken more than " (limits::sign_in::ATTEMPT_TTL_S / 60) " minutes, was finished before, \
-             or was started in another browser or at another address. Signing in needs cookies."
+/// Explains why a response matches no sign-in of its browser.
+fn not_started(query: &Form) -> Failure {
+    match (query.get("state"), query.get("error")) {
+        (None, Some(error)) => Failure::Denied(error.into(), String::new()),
+        (None, None) => Failure::NotStarted(
+            "The response has no state, so the sign-in was not started here. A tile at the provider must \
+             link to the sign-in page, not to the redirect URI.",
+        ),
+        (Some(_), _) => Failure::NotStarted(
+            "The browser has no cookie for this sign-in. It took too long, was finished before, or was \
+             started in another browser or under another host name than the server's public URL.",
+        ),
+    }
+}
+
+/// Explains why an account gets no role.
+fn no_role(provider: &IdentityProvider, has_groups: bool) -> Failure {
+    Failure::NoRole(match (provider.settings.role_mappings.is_empty(), has_groups) {
+        (true, _) => "the provider has neither role_mappings nor a default_role.",
+        (false, true) => {
+            "none of the account's groups is in role_mappings. Names must match exactly."
         }
-        div.actions { a.button.primary href=(start) { "Start again" } }
-    };
-    Page::new("This sign-in cannot be finished", body)
-        .of_organization(&app.views.without_lease().state, provider.org)
-        .status(StatusCode::BAD_REQUEST)
+        (false, false) => {
+            "the provider sent no usable groups claim. Check groups_claim and scopes."
+        }
+    })
 }
 
 /// An authorization response for a sign-in that its browser has started.
@@ -102,16 +118,23 @@ impl Callback<'_> {
         let permit = app.trusted_keys.enter(provider.org).map_err(too_many_fetches)?;
         let client = ProviderClient { app, provider, client_id, metadata };
         let tokens = client.redeem(code, &attempt.verifier()).await.map_err(|why| match why {
-            _ if why.is_about_client() => Failure::WrongClient,
-            NotRedeemed::Refused(error, description) => Failure::Denied(error, description),
+            NotRedeemed::WrongClient(words) => {
+                Failure::WrongClient(client_rejection(provider), words)
+            }
+            NotRedeemed::Refused(error, description) => Failure::CodeRejected(error, description),
             NotRedeemed::Failed(why) => Failure::Unreachable(why),
         })?;
         charge.refund();
+        app.provider_failures.client_accepted(provider.id);
         let payer = Payer::from(address);
         let (subject, profile) =
             id_token::identify(&client, payer, &tokens, &attempt.nonce()).await?;
         drop(permit);
-        self.open_session(&subject, profile).await
+        let has_groups = profile.groups.is_some();
+        match self.open_session(&subject, profile).await {
+            Err(Failure::Refused(PersonRefusal::NoRole)) => Err(no_role(provider, has_groups)),
+            opened => opened,
+        }
     }
 
     async fn open_session(&self, subject: &str, mut profile: Profile) -> Result<Response, Failure> {
@@ -146,7 +169,8 @@ fn read_code<'a>(query: &'a Form, issuer: &str, sends_issuer: bool) -> Result<&'
     let not_valid = |why: &str| Failure::NotValid(vec![why.into()]);
     match query.get("iss") {
         Some(named) if named != issuer => return Err(not_valid("iss names another provider")),
-        None if sends_issuer => {
+        // Some providers omit it from errors, which carry no code.
+        None if sends_issuer && query.get("error").is_none() => {
             return Err(not_valid("iss is missing, although the provider sends it"));
         }
         Some(_) | None => {}

@@ -31,8 +31,14 @@ pub(super) enum Failure {
     Unreachable(FetchFailure),
     /// The provider has refused, with this `error` and this description.
     Denied(String, String),
-    /// The provider has refused this server as its client.
-    WrongClient,
+    /// The token endpoint has rejected the code, with this `error` and this description.
+    CodeRejected(String, String),
+    /// The provider has rejected this server as its client: the cause, and the provider's own words.
+    WrongClient(&'static str, String),
+    /// The browser has no matching sign-in in progress, for this reason.
+    NotStarted(&'static str),
+    /// The account gets no role, for this reason.
+    NoRole(&'static str),
     /// The answer of the provider breaks these rules.
     NotValid(Vec<String>),
     /// The account lacks these required claims.
@@ -71,9 +77,15 @@ impl Failure {
     /// Returns the page for a person of `org`, with a way to start again.
     pub(super) fn page(self, app: &App, org: OrgId, return_to: &ReturnTo) -> Answer<Page> {
         let state = &app.views.without_lease().state;
+        // The cookie may be missing because the sign-in began under another host name.
+        let origin = if matches!(self, Self::NotStarted(_)) {
+            app.public_url.trim_end_matches('/')
+        } else {
+            ""
+        };
         let (status, title, body) = self.explain(state, org)?;
         tracing::info!(%org, reason = title, "a sign-in has failed");
-        let again = sign_in_url(app, org, return_to.as_str());
+        let again = format!("{origin}{}", sign_in_url(app, org, return_to.as_str()));
         let body = html! { (body) div.actions { a.button href=(again) { "Back to sign-in" } } };
         Ok(Page::new(title, body).of_organization(state, org).status(status))
     }
@@ -89,7 +101,7 @@ impl Failure {
                     (for_administrator())
                 },
             ),
-            Self::Denied(error, description) => (
+            Self::Denied(error, description) | Self::CodeRejected(error, description) => (
                 StatusCode::FORBIDDEN,
                 "The identity provider has not signed you in",
                 html! {
@@ -100,11 +112,24 @@ impl Failure {
                     }
                 },
             ),
-            Self::WrongClient => (
+            Self::NotStarted(cause) => (
+                StatusCode::BAD_REQUEST,
+                "This sign-in cannot be finished",
+                html! { p { (cause) } },
+            ),
+            Self::NoRole(cause) => {
+                let (title, body) = refusal(state, org, PersonRefusal::NoRole);
+                (
+                    StatusCode::FORBIDDEN,
+                    title,
+                    html! { (body) p.muted { "For an administrator: " (cause) } },
+                )
+            }
+            Self::WrongClient(cause, _) => (
                 StatusCode::BAD_GATEWAY,
                 "The identity provider refuses this server",
                 html! {
-                    p { "The client id or the client secret is wrong, or the secret has expired." }
+                    p { (cause) }
                     (for_administrator())
                 },
             ),
@@ -154,13 +179,28 @@ fn for_administrator() -> Markup {
 }
 
 /// Returns the remedy for an `error` of a provider (RFC 6749, sections 4.1.2.1 and 5.2).
-fn advice(error: &str) -> &'static str {
+pub(super) fn advice(error: &str) -> &'static str {
     match error {
         "access_denied" => {
             "You have cancelled, or the provider does not let you use this application. In that case, ask \
              an administrator to assign it to you."
         }
-        "invalid_grant" => "The sign-in has taken too long, or was finished before. Start again.",
+        "invalid_grant" => {
+            "The provider rejected its code, which may have expired or been used. Start again."
+        }
+        "invalid_client"
+        | "unauthorized_client"
+        | "unsupported_response_type"
+        | "unsupported_grant_type" => {
+            "The provider does not allow this application to use the authorization code flow. An \
+             administrator must correct its registration."
+        }
+        "consent_required" => {
+            "An administrator of the provider must first consent to this application."
+        }
+        "login_required" | "interaction_required" => {
+            "The provider needs you to sign in there first."
+        }
         "invalid_scope" => {
             "The provider does not know a scope. An administrator must correct the scopes."
         }
@@ -193,7 +233,7 @@ fn refusal(state: &State, org: OrgId, why: PersonRefusal) -> (&'static str, Mark
         ),
         PersonRefusal::LinkNotValid => (
             "This link does not work",
-            "A sign-in link works once, for an hour, and while its creator is an administrator. Ask an administrator for a new one.",
+            "A sign-in link works once, for an hour, and until its creator loses their access. Ask an administrator for a new one.",
         ),
     };
     (title, html! { p { (text) } })

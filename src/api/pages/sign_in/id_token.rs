@@ -21,7 +21,9 @@ pub(super) async fn identify(
     nonce: &str,
 ) -> Result<(String, Profile), Failure> {
     let provider = client.provider;
-    let text = tokens.id_token.as_deref().ok_or_else(|| not_valid("it has no ID token"))?;
+    let text = tokens.id_token.as_deref().ok_or_else(|| {
+        not_valid("the response has no ID token; the application must be allowed the scope openid")
+    })?;
     let jws = Jws::read(text, limits::sign_in::ID_TOKEN_MAX_BYTES);
     let jws =
         jws.ok_or_else(|| not_valid("the ID token is encrypted, too large, or no signed JWT"))?;
@@ -60,13 +62,28 @@ async fn check_signature(
     // The token comes from the provider itself, so no stranger can cause this fetch.
     if !is_signed && provider.settings.keys.is_empty() {
         keys = app.trusted_keys.refresh_keys(provider).await?;
-        is_signed = is_signed_by_named(app, payer, jws, &keys).await?;
+        is_signed = is_signed_by_named(app, payer, jws, &keys).await?
+            || Box::pin(is_signed_for_application(client, payer, jws)).await?;
     }
     if is_signed {
         return Ok(());
     }
     let reasons = keys.explain(key_id).into_iter();
     Err(Failure::NotValid(reasons.map(|why| format!("signature of the ID token: {why}")).collect()))
+}
+
+/// Tries the keys under `?appid=`. A provider that rejects the parameter has none.
+async fn is_signed_for_application(
+    client: &ProviderClient<'_>,
+    payer: Payer,
+    jws: &Jws<'_>,
+) -> Result<bool, Failure> {
+    match client.app.trusted_keys.application_keys(&client.provider.issuer, client.client_id).await
+    {
+        Ok(keys) => Ok(is_signed_by_named(client.app, payer, jws, &keys).await?),
+        Err(why) if why.is_permanent => Ok(false),
+        Err(why) => Err(Failure::Unreachable(why)),
+    }
 }
 
 /// Reads the profile from the ID token. Many providers keep a part of it for the UserInfo endpoint.

@@ -8,6 +8,7 @@ mod callback;
 mod failure;
 mod id_token;
 mod link;
+mod report;
 mod return_to;
 mod session;
 mod start;

@@ -12,7 +12,7 @@ use axum::{
 };
 use maud::{Markup, html};
 
-use super::{attempt::Attempt, failure::Failure, link, return_to::ReturnTo};
+use super::{attempt::Attempt, failure::Failure, link, report, return_to::ReturnTo};
 use crate::{
     api::{
         app::App,
@@ -114,7 +114,10 @@ pub(super) async fn begin(
         Attempt::new(&app, &parts.headers, id, return_to.unwrap_or_else(|| ReturnTo::read(None)));
     match send_to_provider(&app, &parts, org, id, &attempt).await {
         Ok(response) => Ok(response),
-        Err(failure) => Ok(failure.page(&app, org, &attempt.return_to)?.into_response()),
+        Err(failure) => {
+            report::record(&app, id, &failure);
+            Ok(failure.page(&app, org, &attempt.return_to)?.into_response())
+        }
     }
 }
 

@@ -94,7 +94,7 @@ fn ending(operation: &str, answer: &Value, reader: &Reader<'_>) -> Option<String
         },
         "revokePersonTokens" => {
             "Ended all sessions, grants and tokens of {}. Every node now refuses them. The person \
-             can sign in again."
+             keeps their API keys and can sign in again; `authrai person offboard` stops both."
         }
         "deletePerson" => {
             "Erased the person {}. Every node now refuses their sessions, grants and tokens."
@@ -186,6 +186,9 @@ fn change(operation: &Operation, answer: &Value) -> Option<String> {
         ("updateSettings", _) => "Updated the settings.",
         ("updateAgent", "paused") => {
             "{} is paused. It gets no tokens, and every node refuses those that it has."
+        }
+        ("offboardPerson", _) => {
+            "Offboarded {}. Every node now rejects their sessions, grants, tokens and API keys."
         }
         ("updatePerson", "suspended") => {
             "{} is suspended. Every node now refuses their sessions, grants and tokens."

@@ -90,6 +90,9 @@ fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
         // The sentence above, or the exit code, says these.
         "valid" | "ok" => false,
         "id" => true,
+        _ if begins(&["offboard", "preview-offboarding"]) => {
+            ["name", "status", "revokes", "secrets_seen"].contains(&field)
+        }
         _ if begins(&["update"]) => {
             is_given || ["status", "roles", "secrets_seen"].contains(&field)
         }

@@ -192,7 +192,7 @@ fn item(object: &Value, reader: &Reader<'_>) -> Text {
         match field.as_str() {
             _ if text.is_empty() => None,
             "by" if object["name"].is_string() => None,
-            "name" | "description" | "problem" | "remedy" | "at" => Some(text),
+            "name" | "description" | "problem" | "remedy" | "cause" | "at" => Some(text),
             _ => Some(Look::Faint.of(value::label(field)) + " " + text),
         }
     };

@@ -164,9 +164,8 @@ fn look_of(status: &str) -> Look {
         "active" | "valid" | "enabled" | "verified" | "approved" | "delivered" | "allow" => {
             Look::Good
         }
-        "revoked" | "denied" | "deny" | "failed" | "failing" | "suspended" | "disabled" => {
-            Look::Bad
-        }
+        "revoked" | "denied" | "deny" | "failed" | "failing" | "suspended" | "disabled"
+        | "blocked" => Look::Bad,
         "pending" | "pending_approval" | "paused" | "throttle" | "require_approval" => {
             Look::Waiting
         }

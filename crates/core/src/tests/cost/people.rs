@@ -55,7 +55,7 @@ pub(super) fn fill(state: &mut State) {
 }
 
 pub(super) fn commands(world: &World) -> Vec<Command> {
-    let of_alice: [Action; 12] = [
+    let of_alice: [Action; 13] = [
         AdoptApiKey(key(6)).into(),
         new_provider(9).into(),
         update_provider(1, |it| it.enabled = Some(false)),
@@ -65,6 +65,7 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         new_link(4, 9).into(),
         suspend_person(1, true),
         RevokePersonTokens(usr(1)).into(),
+        OffboardPerson(usr(1)).into(),
         ErasePerson(usr(1)).into(),
         UnblockPerson(usr(3)).into(),
         RevokeRefreshToken(grt(1)).into(),
@@ -83,6 +84,7 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         by_holder(world.grant_token(9, 1, Presented::RefreshToken(1))),
         by_holder(world.asserted_token(9, 1)),
         by_provider(new_scim_user(9)),
+        by_provider(EndScimSubject(account(2).mac)),
         by_provider(EndScimUser { id: scim(1), deletes: true }),
         command(Actor::Agent(agent(1)), reuse.into()),
         command(NODE, consume.into()),

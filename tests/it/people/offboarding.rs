@@ -1,0 +1,162 @@
+//! A leaver tries every entry point.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{
+    host::{Host, resource},
+    support::{Browser, Person},
+};
+use crate::harness::{Caller, TestNode, assert_fields, text};
+
+/// Creates a live key as `maker`. Returns its path, and a client that uses it.
+async fn new_key(node: &TestNode, maker: &Caller, name: &str) -> (String, Caller) {
+    let made =
+        maker.post("/v1/api-keys", &json!({"name": name, "environment": "live"})).await.expect(201);
+    (format!("/v1/api-keys/{}", text(&made, "id")), node.api.with_key(made["key"].as_str()))
+}
+
+fn names(list: &Value) -> Vec<String> {
+    let mut names =
+        Vec::from_iter(list.as_array().expect("a list").iter().map(|it| text(it, "name")));
+    names.sort();
+    names
+}
+
+#[tokio::test]
+async fn offboarding_revokes_what_its_preview_lists_and_nothing_brings_it_back() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    let ada = Person::new(api, "Ada", &["admin"]).await;
+    let live = ada.browser.caller("live");
+    let laptop = new_key(&node, &live, "laptop").await;
+    let child = new_key(&node, &laptop.1, "child").await;
+    let puppet = Person::new(&child.1, "Puppet", &["admin"]).await;
+    let hidden = new_key(&node, &puppet.browser.caller("live"), "hidden").await;
+    let (adopted, production) = new_key(&node, &live, "production").await;
+    api.send(Method::POST, &format!("{adopted}/adopt"), None).await.expect(200);
+
+    let path = format!("{}/offboard", ada.path());
+    let preview = api.get(&path).await.expect(200);
+    assert_eq!(names(&preview["revokes"]["api_keys"]), ["child", "hidden", "laptop"]);
+    assert_eq!(names(&preview["revokes"]["signs_out"]), ["Puppet"]);
+    assert_eq!(names(&preview["secrets_seen"]["api_keys"]), ["production"]);
+    hidden.1.get("/v1/agents").await.expect(200);
+    let done = api.send(Method::POST, &path, None).await.expect(200);
+    assert_fields(&done, json!({"status": "suspended", "revokes": preview["revokes"]}));
+    api.send(Method::POST, &path, None).await.expect(200);
+    assert_eq!(api.count("person.offboarded").await, 1);
+
+    api.patch(&ada.path(), &json!({"status": "active"})).await.expect(200);
+    for (path, key) in [laptop, child, hidden] {
+        api.send(Method::POST, &format!("{path}/adopt"), None).await.expect(403);
+        key.get("/v1/agents").await.expect(401);
+        assert_eq!(api.get(&path).await.expect(200)["status"], "revoked");
+    }
+    let (_, fresh) = new_key(&node, &ada.another_browser(api).await.caller("live"), "fresh").await;
+    for key in [fresh, production] {
+        key.get("/v1/agents").await.expect(200);
+    }
+    api.send(Method::POST, &format!("{adopted}/rotate"), None).await.expect(200);
+    assert_eq!(api.get(&path).await.expect(200)["secrets_seen"]["api_keys"], json!([]));
+}
+
+#[tokio::test]
+async fn access_gained_through_a_sign_in_link_ends_with_its_issuer() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    resource(api).await;
+    let (ada, bob) =
+        (Person::new(api, "Ada", &["admin"]).await, Person::new(api, "Bob", &["admin"]).await);
+    let as_bob = bob.another_browser(&ada.browser.caller("live")).await;
+    let second_hand = Person::new(&as_bob.caller("live"), "Puppet", &["admin"]).await;
+    let unused =
+        as_bob.post("/v1/people", &json!({"name": "Later", "roles": ["admin"]})).await.expect(201);
+    let (_, key) = new_key(&node, &as_bob.caller("live"), "key").await;
+    let host = Host::register(api).await;
+    let tokens = host.connect(&as_bob, &[]).await;
+
+    for (status, key_status) in [("suspended", 401), ("active", 200)] {
+        let updated = api.patch(&ada.path(), &json!({"status": status})).await.expect(200);
+        as_bob.get("/v1/me").await.expect(401);
+        second_hand.browser.get("/v1/me").await.expect(401);
+        assert_eq!(
+            Browser::new(&api.url).open_link(&text(&unused, "sign_in_url")).await.status,
+            403
+        );
+        assert_eq!(api.verdict(&text(&tokens, "access_token")).await, "origin_revoked");
+        host.refresh(&text(&tokens, "refresh_token")).await.expect(400);
+        key.get("/v1/agents").await.expect(key_status);
+        bob.browser.get("/v1/me").await.expect(200);
+        assert_eq!(names(&updated["secrets_seen"]["sessions"]), ["Bob", "Puppet"]);
+    }
+}
+
+#[tokio::test]
+async fn secrets_seen_lists_every_credential_that_a_person_has_planted() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    let ada = Person::new(api, "Ada", &["admin"]).await;
+    let live = ada.browser.caller("live");
+    let create = async |by: &Caller, path: &str, body: Value| {
+        text(&by.post(path, &body).await.expect(201), "id")
+    };
+    let key = json!({"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"});
+    let issuer = create(
+        api,
+        "/v1/trusted-issuers",
+        json!({"name": "ci", "kind": "workload", "issuer": "https://ci.example"}),
+    )
+    .await;
+    let provider = create(
+        api,
+        "/v1/identity-providers",
+        json!({"name": "sso", "issuer": "https://sso.example"}),
+    )
+    .await;
+    let (signer, workload) = (api.agent("signer").await, api.agent("workload").await);
+    api.agent("untouched").await;
+    for path in [
+        format!("agents/{signer}"),
+        format!("trusted-issuers/{issuer}"),
+        format!("identity-providers/{provider}"),
+    ] {
+        live.patch(&format!("/v1/{path}"), &json!({"jwks": {"keys": [key]}})).await.expect(200);
+    }
+    let identity = json!({"trusted_issuer_id": issuer, "claims": {"sub": "ada"}});
+    create(&live, &format!("/v1/agents/{workload}/identities"), identity).await;
+    create(
+        &live,
+        "/v1/webhooks",
+        json!({"url": "http://127.0.0.1:9/", "events": ["agent.revoked"]}),
+    )
+    .await;
+    live.send(Method::POST, &format!("/v1/identity-providers/{provider}/scim-secret"), None)
+        .await
+        .expect(201);
+
+    let seen =
+        &api.patch(&ada.path(), &json!({"status": "suspended"})).await.expect(200)["secrets_seen"];
+    assert_eq!(names(&seen["agents"]), ["signer", "workload"]);
+    assert_eq!(names(&seen["trusted_issuers"]), ["ci"]);
+    assert_eq!(names(&seen["identity_providers"]), ["sso"; 2], "its keys and its SCIM secret");
+    assert_eq!(names(&seen["webhooks"]), ["127.0.0.1"; 2], "its URL and its secret");
+}
+
+#[tokio::test]
+async fn a_key_below_a_disabled_key_has_the_status_blocked() {
+    let node = TestNode::start().await;
+    let (parent, caller) = new_key(&node, &node.api, "parent").await;
+    let (child, _) = new_key(&node, &caller, "child").await;
+    for (enabled, own, below) in [(false, "disabled", "blocked"), (true, "active", "active")] {
+        assert_eq!(
+            node.api.patch(&parent, &json!({"enabled": enabled})).await.expect(200)["status"],
+            own
+        );
+        assert_fields(
+            &node.api.get(&child).await.expect(200),
+            json!({"enabled": true, "status": below}),
+        );
+        assert_eq!(node.api.get("/v1/api-keys").await.expect(200)["data"][0]["status"], below);
+    }
+}
