@@ -1,6 +1,6 @@
 //! Access control: calls every route of the OpenAPI document as every kind of caller.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::LazyLock};
 
 use authrai::{
     api::{Access, Route, route_table},
@@ -128,6 +128,7 @@ async fn assert_admitted(caller: &Caller, route: &Route, who: &str) {
 
 /// Calls the route with API keys of both environments, with and without the right permissions.
 async fn check_api_keys(node: &TestNode, route: &Route, permissions: &[String]) {
+    static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(route_table);
     let Some(_) = permissions.first() else {
         for environment in ["live", "test"] {
             let (_, all) = key_of(&node.api, &json!({"environment": environment})).await;
@@ -138,8 +139,8 @@ async fn check_api_keys(node: &TestNode, route: &Route, permissions: &[String]) 
     // Of a route that takes every permission, the first and the last are enough.
     let ends = BTreeSet::from_iter(permissions.first().into_iter().chain(permissions.last()));
     for (environment, permission) in ends.into_iter().flat_map(|it| [("live", it), ("test", it)]) {
-        let all = route_table().into_iter().flat_map(|route| route.access.permissions);
-        let others: BTreeSet<_> = all.filter(|held| held != permission).collect();
+        let all = ROUTES.iter().flat_map(|route| &route.access.permissions);
+        let others: BTreeSet<_> = all.filter(|held| *held != permission).collect();
         let others = json!({"environment": environment, "permissions": others});
         let (_, without) = key_of(&node.api, &others).await;
         let body = call(&without, route).await.expect_problem(403, "missing_permission");

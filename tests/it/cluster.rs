@@ -47,11 +47,13 @@ impl<'a> Script<'a> {
         format!("{program} --data-dir '{}' --base-port {}", self.dir.display(), self.ports.base)
     }
 
-    pub fn environment() -> [(&'static str, String); 4] {
+    pub fn environment() -> [(&'static str, String); 5] {
         [
             ("AUTHRAI_BIN", crate::process::program()),
             // The receivers of the tests listen on loopback.
             ("AUTHRAI_WEBHOOKS__ALLOW_PRIVATE", "true".to_owned()),
+            // No load balancer needs time to notice a shutdown.
+            ("AUTHRAI_SERVER__DRAIN_MS", "100".to_owned()),
             // Nothing listens there.
             ("AUTHRAI_DNS__SERVERS", "127.0.0.1:1".to_owned()),
             ("AUTHRAI_DNS__TIMEOUT_MS", "100".to_owned()),

@@ -53,12 +53,17 @@ pub fn assert_fields(value: &Value, expected: Value) {
     }
 }
 
+/// Starts building a client that trusts no certificate authority: loading the system's is slow.
+pub fn client_builder() -> reqwest::ClientBuilder {
+    authrai::server::install_crypto_provider();
+    Client::builder().timeout(TIMEOUT).tls_certs_only([])
+}
+
 /// Returns an HTTP client with the settings of a typical service.
 pub fn client() -> Client {
-    authrai::server::install_crypto_provider();
     // A request would fail on an idle connection that the node is just closing.
     let idle = Duration::from_secs(authrai::limits::connections::HEADER_READ_TIMEOUT_S / 2);
-    Client::builder().timeout(TIMEOUT).pool_idle_timeout(idle).build().expect("a client")
+    client_builder().pool_idle_timeout(idle).build().expect("a client")
 }
 
 /// A response.

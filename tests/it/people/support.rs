@@ -8,7 +8,7 @@ use std::{
 use reqwest::{Client, Method, RequestBuilder, header::HeaderName, redirect};
 use serde_json::{Value, json};
 
-use crate::harness::{Answer, Caller, TIMEOUT, text};
+use crate::harness::{Answer, Caller, client_builder, text};
 
 /// A browser that visits one node. It keeps cookies, and follows no redirect. Clones share the cookies.
 #[derive(Clone)]
@@ -22,8 +22,7 @@ pub struct Browser {
 impl Browser {
     /// Returns a browser without cookies for the node at `url`.
     pub fn new(url: &str) -> Self {
-        authrai::server::install_crypto_provider();
-        let client = Client::builder().timeout(TIMEOUT).redirect(redirect::Policy::none());
+        let client = client_builder().redirect(redirect::Policy::none());
         Self { client: client.build().expect("a client"), url: url.into(), cookies: Arc::default() }
     }
 
@@ -55,8 +54,7 @@ impl Browser {
         let headers = headers.map(|(name, value)| {
             (name.parse::<HeaderName>().expect("a name"), value.parse().expect("a value"))
         });
-        let client =
-            Client::builder().timeout(TIMEOUT).default_headers(headers.into_iter().collect());
+        let client = client_builder().default_headers(headers.into_iter().collect());
         Caller { client: client.build().expect("a client"), url: self.url.clone(), key: None }
     }
 

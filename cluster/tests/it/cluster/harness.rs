@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use authrai_cluster::lease::Params;
 use authrai_cluster::{
     ClusterId, Config, Handle, JoinTarget, Node, PeerConfig, ProposeError, Role, StartError,
     WallClock,
@@ -20,6 +21,9 @@ pub use crate::support::{DEADLINE, admission, admit, until, waiting};
 use crate::toy::{Counter, add};
 
 pub const CLUSTER: ClusterId = [0xc1; 16];
+/// Half the default, because most tests wait for a lease to expire. Shorter leases would lapse on
+/// a busy machine.
+const LEASE_NS: u64 = 1_000_000_000;
 
 /// The place of one node, whether the node runs or not.
 pub struct Place {
@@ -98,6 +102,7 @@ impl Cluster {
         let wall_clock = move || now_ms().saturating_add_signed(ahead_ms.load(Ordering::SeqCst));
         Config {
             node_id: id,
+            lease: Params::new(LEASE_NS, LEASE_NS / 8, 25_000).expect("valid"),
             wall_clock: WallClock::new(wall_clock),
             snapshot_every_entries: every.unwrap_or(defaults.snapshot_every_entries),
             log_keep_entries: every.map_or(defaults.log_keep_entries, |every| every / 10),
