@@ -40,6 +40,7 @@ fn agent() -> Agent {
         secret_hash: Some([1; 32]),
         client: Default::default(),
         is_host: false,
+        document_redirects: Vec::new(),
         secret_set_by: Default::default(),
         keys_set_by: Default::default(),
         created_at: 0,

@@ -16,6 +16,7 @@ use crate::base::machine::Machine;
 use crate::handle::Handle;
 use crate::node::attempt::wait_ms;
 use crate::node::core::Answerer;
+use crate::peer::link::Target;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::questions::{Question, QuestionAnswer};
 
@@ -43,15 +44,52 @@ impl<M: Machine> Handle<M> {
         question: Vec<u8>,
         deadline: Duration,
     ) -> Vec<Option<Vec<u8>>> {
-        let until = Instant::now() + deadline;
-        let question = &Question { wait_ms: wait_ms(until), bytes: question };
-        let asked = self.core.voters().into_iter().map(|target| async move {
-            match self.core.ask(&target, Rpc::Question, question, until).await {
-                Ok(QuestionAnswer::Answered(answer)) => Some(answer),
-                Ok(QuestionAnswer::NotAccepted) | Err(_) => None,
+        let asked = self
+            .other_voters()
+            .into_iter()
+            .map(|node| self.ask_node(node, question.clone(), deadline));
+        join_all(asked).await.into_iter().map(Result::ok).collect()
+    }
+
+    /// Returns the ids of all other voters, the leader first.
+    pub fn other_voters(&self) -> Vec<u64> {
+        self.core.voters().into_iter().map(|target| target.node).collect()
+    }
+
+    /// Sends `question` to the voter `node` once, and returns the answer.
+    pub async fn ask_node(
+        &self,
+        node: u64,
+        question: Vec<u8>,
+        deadline: Duration,
+    ) -> Result<Vec<u8>, AskError> {
+        let target = self.core.voters().into_iter().find(|target| target.node == node);
+        let mut question = Question { wait_ms: 0, bytes: question };
+        self.ask_once(
+            &target.ok_or(AskError::NotAccepted)?,
+            &mut question,
+            Instant::now() + deadline,
+        )
+        .await
+    }
+
+    async fn ask_once(
+        &self,
+        target: &Target,
+        question: &mut Question,
+        until: Instant,
+    ) -> Result<Vec<u8>, AskError> {
+        question.wait_ms = wait_ms(until);
+        match self.core.ask(target, Rpc::Question, &*question, until).await {
+            Ok(QuestionAnswer::Answered(answer)) => Ok(answer),
+            Ok(QuestionAnswer::NotAccepted) | Err(CallError::NotSent(_) | CallError::Removed) => {
+                Err(AskError::NotAccepted)
             }
-        });
-        join_all(asked).await
+            Err(error) => {
+                tracing::debug!(%error, node = target.node, "a question got no answer");
+                Err(AskError::Unknown)
+            }
+        }
     }
 
     /// Sends `question` to the leader, or to another voter if no leader is known, and returns the
@@ -66,15 +104,9 @@ impl<M: Machine> Handle<M> {
         let mut question = Question { wait_ms: 0, bytes: question };
         loop {
             for target in core.voters() {
-                question.wait_ms = wait_ms(until);
-                match core.ask(&target, Rpc::Question, &question, until).await {
-                    Ok(QuestionAnswer::Answered(answer)) => return Ok(answer),
-                    Ok(QuestionAnswer::NotAccepted)
-                    | Err(CallError::NotSent(_) | CallError::Removed) => {}
-                    Err(error) => {
-                        tracing::debug!(%error, node = target.node, "a question got no answer");
-                        return Err(AskError::Unknown);
-                    }
+                match self.ask_once(&target, &mut question, until).await {
+                    Err(AskError::NotAccepted) => {}
+                    result => return result,
                 }
             }
             if Instant::now() + RETRY_PAUSE_MAX >= until || core.check_running().is_err() {

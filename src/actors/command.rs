@@ -3,7 +3,11 @@
 use authrai_cluster::ProposeError;
 use authrai_core::{Actor, Credential, Hash, Refusal, id::OrgId};
 
-use crate::{fair::Full, secrets::ReplayKey, sys::mint};
+use crate::{
+    fair::Full,
+    secrets::{ActiveKeyMissing, ReplayKey},
+    sys::mint,
+};
 
 /// The origin of a command.
 #[derive(Debug, Clone)]
@@ -145,6 +149,15 @@ impl From<Full> for CommandError {
             Full::Node => Self::Overloaded,
             Full::Share => Self::Share,
         }
+    }
+}
+
+impl From<ActiveKeyMissing> for CommandError {
+    fn from(ActiveKeyMissing: ActiveKeyMissing) -> Self {
+        Self::NotReady(
+            "it missed a key file rotation, and has not stored the new key from another voter. If \
+             this persists, its log names the cause",
+        )
     }
 }
 

@@ -21,7 +21,7 @@ use std::{
 use authrai_core::id::SigningKeyId;
 use zeroize::Zeroizing;
 
-use crate::secrets::KeyFile;
+use crate::secrets::{Key, KeyFile, key_version_of};
 
 /// The extension of checksum files.
 const SUM: &str = "sum";
@@ -42,8 +42,8 @@ pub enum KeyStoreError {
     /// The key file cannot decrypt a signing key.
     #[error(
         "cannot decrypt {}: it is damaged, or encrypted with another secrets.key_file. Restore the \
-         secrets.key_file that this node was set up with, or delete the file, so that the node \
-         generates a new signing key",
+         secrets.key_file from after its latest rotation, or delete the signing key, so that the \
+         node generates a new signing key",
         path.display()
     )]
     Sealed {
@@ -70,7 +70,8 @@ impl KeyStore {
         Ok(Self { folder, node, key_file })
     }
 
-    /// Returns the seed of the key `id`, or `None` if its file is missing or damaged.
+    /// Returns the seed of the key `id`, or `None` if its file is missing, damaged, or encrypted with a
+    /// retired key.
     pub fn load(&self, id: SigningKeyId) -> Result<Option<Zeroizing<[u8; 32]>>, KeyStoreError> {
         let path = self.path(id);
         let sealed = match fs::read(&path) {
@@ -83,7 +84,10 @@ impl KeyStore {
             .open(&self.binding(id), &sealed)
             .ok()
             .and_then(|opened| <[u8; 32]>::try_from(opened.as_slice()).ok());
+        let is_retired =
+            key_version_of(&sealed) < self.key_file.active().ok().map(|key| key.version());
         match seed {
+            Some(_) if is_retired => Ok(None),
             Some(seed) => Ok(Some(Zeroizing::new(seed))),
             None if self.is_damaged(id, &sealed) => {
                 let path = path.display();
@@ -116,10 +120,15 @@ impl KeyStore {
     }
 
     /// Stores the seed of the key `id`, and returns once it is durable.
-    pub fn save(&self, id: SigningKeyId, seed: &[u8; 32]) -> Result<(), KeyStoreError> {
+    pub fn save(
+        &self,
+        id: SigningKeyId,
+        seed: &[u8; 32],
+        sealed_by: &Key,
+    ) -> Result<(), KeyStoreError> {
         let path = self.path(id);
         let temporary = path.with_extension("new");
-        let sealed = self.key_file.seal(&self.binding(id), seed);
+        let sealed = sealed_by.seal(&self.binding(id), seed);
         let sum = path.with_extension(SUM);
         write_synced(&sum, &checksum(&sealed)).map_err(|source| failed("write", &sum, source))?;
         write_synced(&temporary, &sealed).map_err(|source| failed("write", &temporary, source))?;
@@ -196,7 +205,8 @@ mod tests {
     #[test]
     fn a_saved_key_loads_again_and_only_its_owner_can_read_it() {
         let folder = tempfile::tempdir().expect("folder");
-        store(folder.path(), 1).save(key(1), &[7; 32]).expect("saved");
+        let ours = store(folder.path(), 1);
+        ours.save(key(1), &[7; 32], &ours.key_file.newest()).expect("saved");
         let again = store(folder.path(), 1);
         assert_eq!(again.load(key(1)).expect("opens").as_deref(), Some(&[7; 32]));
         assert!(again.load(key(2)).expect("reads").is_none());
@@ -210,7 +220,7 @@ mod tests {
     fn a_file_cannot_replace_that_of_another_key_or_node() {
         let folder = tempfile::tempdir().expect("folder");
         let ours = store(folder.path(), 1);
-        ours.save(key(1), &[7; 32]).expect("saved");
+        ours.save(key(1), &[7; 32], &ours.key_file.newest()).expect("saved");
         fs::copy(ours.path(key(1)), ours.path(key(2))).expect("copied");
         assert!(matches!(ours.load(key(2)), Err(KeyStoreError::Sealed { .. })));
         let other = store(folder.path(), 2);
@@ -221,7 +231,7 @@ mod tests {
     fn a_damaged_key_counts_as_missing_and_a_wrong_key_file_is_an_error() {
         let folder = tempfile::tempdir().expect("folder");
         let ours = store(folder.path(), 1);
-        ours.save(key(1), &[7; 32]).expect("saved");
+        ours.save(key(1), &[7; 32], &ours.key_file.newest()).expect("saved");
         let sum = ours.path(key(1)).with_extension(SUM);
         let good = fs::read(ours.path(key(1))).expect("reads");
         for bit in 0..good.len() * 8 {
@@ -234,7 +244,7 @@ mod tests {
         fs::write(ours.path(key(1)), good).expect("written");
         fs::write(&sum, b"bad!").expect("written");
         assert!(ours.load(key(1)).expect("the key is intact").is_some());
-        ours.save(key(1), &[7; 32]).expect("saved");
+        ours.save(key(1), &[7; 32], &ours.key_file.newest()).expect("saved");
         fs::remove_file(folder.path().join("secrets.key")).expect("removed");
         let error = store(folder.path(), 1).check().expect_err("another key file").to_string();
         assert!(error.contains(&key(1).to_string()), "{error}");
@@ -245,7 +255,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("folder");
         let ours = store(folder.path(), 1);
         for number in 1..4 {
-            ours.save(key(number), &[number as u8; 32]).expect("saved");
+            ours.save(key(number), &[number as u8; 32], &ours.key_file.newest()).expect("saved");
         }
         ours.keep_only(key(2)).expect("kept");
         assert!(ours.load(key(1)).expect("reads").is_none());

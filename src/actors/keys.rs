@@ -2,9 +2,8 @@
 //!
 //! One actor runs all rotations, so that no two of them overlap. A rotation generates a key, stores
 //! it on disk, registers its public key with a command, and only then signs tokens with it. A key
-//! is replaced when it reaches a certain age, when an operator requests it, and when the key is
-//! revoked. The private key is then deleted at once. This module must not know the content of
-//! tokens.
+//! is replaced when it reaches a certain age, when an operator requests it, when the key is revoked,
+//! and after a key file rotation. The private key is then deleted at once.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,6 +19,7 @@ use tracing::{info, warn};
 
 use super::{
     CommandError, NodeContext, ProposalResult, RequestContext,
+    key_file::{distribution, reseal::ResealProgress},
     slot::{Slot, call},
 };
 use crate::{
@@ -37,6 +37,8 @@ const START_CHECKED_EVERY: Duration = Duration::from_millis(20);
 pub(super) struct NodeSigner {
     pub(super) id: SigningKeyId,
     pub(super) signer: authrai_token::Signer,
+    /// The version of the key that encrypts it on disk.
+    key_version: u32,
 }
 
 type Reply = oneshot::Sender<ProposalResult<Arc<SigningKey>>>;
@@ -86,32 +88,35 @@ pub(super) struct KeysActor {
 
 impl Actor for KeysActor {
     type Msg = KeysMessage;
-    type State = ();
+    type State = ResealProgress;
     type Arguments = ();
 
     async fn pre_start(
         &self,
         myself: ActorRef<KeysMessage>,
         (): (),
-    ) -> Result<(), ActorProcessingErr> {
+    ) -> Result<ResealProgress, ActorProcessingErr> {
         // A learner signs no tokens.
         if self.node.voter {
             myself.send_message(KeysMessage::Inspect)?;
         }
-        Ok(())
+        Ok(ResealProgress::default())
     }
 
     async fn handle(
         &self,
         myself: ActorRef<KeysMessage>,
         message: KeysMessage,
-        (): &mut (),
+        resealing: &mut ResealProgress,
     ) -> Result<(), ActorProcessingErr> {
         match message {
             KeysMessage::Inspect => {
                 let can_serve = self.node.can_serve();
                 if can_serve && let Err(error) = self.inspect().await {
                     warn!(%error, "no signing key is ready; this node tries again in a second");
+                }
+                if can_serve && let Err(error) = resealing.resume(&self.node).await {
+                    warn!(%error, "some secrets still use a retired key; retrying in a second");
                 }
                 let pause = if can_serve { INSPECTION_EVERY } else { START_CHECKED_EVERY };
                 myself.send_after(pause, || KeysMessage::Inspect);
@@ -130,6 +135,10 @@ impl Actor for KeysActor {
 impl KeysActor {
     /// Rotates the key unless a registered one is young enough.
     async fn inspect(&self) -> Result<(), CommandError> {
+        if let Err(error) = distribution::fetch_active(&self.node).await {
+            self.signer.store(None);
+            return Err(CommandError::Failed(error.to_string()));
+        }
         // A node is ready once it has a signing key, so a ready node can sign checkpoints too.
         self.provide_log_key().await?;
         let age_ms = |key: &SigningKey| u128::from(clock::now_ms().saturating_sub(key.created_at));
@@ -144,7 +153,7 @@ impl KeysActor {
     async fn provide_log_key(&self) -> Result<(), CommandError> {
         let (view, signer) = (self.node.views.load_full(), &self.node.log_signer);
         if signer.needs_key(&view.state) {
-            self.node.propose(signer.new_key(&view.state)).await?;
+            self.node.propose(signer.new_key(&view.state, &self.node.key_file.active()?)).await?;
         }
         Ok(())
     }
@@ -158,12 +167,14 @@ impl KeysActor {
 
     /// Signs with a registered key. Rotates the key if its private key is missing.
     async fn use_registered(&self, key: &SigningKey) -> Result<(), CommandError> {
-        if self.is_current(key.id) {
+        let key_version = self.node.key_file.active()?.version();
+        let current = self.signer.load().as_ref().map(|it| (it.id, it.key_version));
+        if current == Some((key.id, key_version)) {
             return Ok(());
         }
         match self.node.key_store.load(key.id) {
             Ok(Some(seed)) => {
-                self.sign_with(key.id, &seed);
+                self.sign_with(key.id, &seed, key_version);
                 self.delete_others(key.id);
                 Ok(())
             }
@@ -185,14 +196,15 @@ impl KeysActor {
     async fn rotate(&self, context: RequestContext) -> ProposalResult<Arc<SigningKey>> {
         let id = SigningKeyId::from_ulid(mint::ulid());
         let seed = secrets::random();
-        let saved = self.node.key_store.save(id, &seed);
+        let sealed_by = self.node.key_file.active()?;
+        let saved = self.node.key_store.save(id, &seed, &sealed_by);
         saved.map_err(|error| CommandError::Failed(error.to_string()))?;
         let public_key = authrai_token::Signer::new("", &seed).public_key();
         let author = Author::Node(self.node.id);
         let own_context = RequestContext { actor: author, idempotency: None, ..context.clone() };
         let register = RegisterSigningKey { id, public_key };
         let registered = self.node.proposals.propose(own_context, register).await?;
-        self.sign_with(id, &seed);
+        self.sign_with(id, &seed, sealed_by.version());
         for old in self.usable_keys() {
             if old.number < registered.value.number {
                 self.node.proposals.propose(context.clone(), RetireSigningKey(old.id)).await?;
@@ -216,9 +228,9 @@ impl KeysActor {
         Ok(revoked)
     }
 
-    fn sign_with(&self, id: SigningKeyId, seed: &[u8; 32]) {
+    fn sign_with(&self, id: SigningKeyId, seed: &[u8; 32], key_version: u32) {
         let signer = authrai_token::Signer::new(&id.to_string(), seed);
-        self.signer.store(Some(Arc::new(NodeSigner { id, signer })));
+        self.signer.store(Some(Arc::new(NodeSigner { id, signer, key_version })));
     }
 
     /// Deletes all private keys except `kept`. A failure is only logged, because the next rotation

@@ -5,7 +5,7 @@
 //!
 //! - `agents`: the queue and the batches of token requests, and changes of agents;
 //! - `policies`: the compiled policies;
-//! - `keys`: the rotation of this node's signing keys;
+//! - `keys`: the rotation of this node's signing keys, and its part in a key file rotation;
 //! - `webhooks`: deliveries, with one actor for each endpoint;
 //! - `domains`: repeated DNS lookups for verified domains;
 //! - `archive`: uploads to the archive of the audit log, and its pruning;
@@ -23,6 +23,7 @@ mod command;
 mod discovery;
 mod domains;
 mod fetch_cache;
+pub mod key_file;
 mod key_store;
 mod keys;
 mod node;

@@ -1,5 +1,5 @@
 //! Answers requests of other nodes that the cluster crate does not know: to process a forwarded
-//! client request, to sign a checkpoint, and to send the key file to a node that has become a voter.
+//! client request, to sign a checkpoint, and to send the key file to a voter that needs it.
 //!
 //! Only members can send them, over mutual TLS. The first byte is the type of the request. A node
 //! gets the key file only after this is recorded in the audit log. The file is readable by its
@@ -12,12 +12,15 @@ use authrai_cluster::{Answerer, Answering, AskError, Fatal, Handle, Machine, Nod
 use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
-use crate::secrets::{KeyFile, KeyFileError};
+use crate::{
+    actors::key_file::distribution::{FETCH_KEY, KEY_FILE},
+    secrets::{KeyFile, KeyFileError},
+};
+
+// `KEY_FILE` and `FETCH_KEY` take the types 2 and 6.
 
 /// The type of a forwarded client request. The request follows.
 pub const FORWARDED_REQUEST: u8 = 1;
-/// The type of a request for the key file. Nothing follows.
-const KEY_FILE: u8 = 2;
 /// The type of a request for a checkpoint. The chain and the size follow.
 pub const CHECKPOINT: u8 = 3;
 /// The type of a request for the report about the archive. Nothing follows.
@@ -65,6 +68,8 @@ pub struct Handover<R> {
     pub provider_failures: Arc<dyn Answerer>,
     /// Sends the key file.
     pub keys: Arc<Keys>,
+    /// Fetches the key that another voter has generated.
+    pub key_offers: Arc<dyn Answerer>,
 }
 
 /// The key file and the conditions for sending it.
@@ -78,13 +83,21 @@ pub struct Keys {
 }
 
 impl Keys {
+    /// Returns whether this node has the requested key version, or the active one if none is requested.
+    fn has(&self, version: &[u8]) -> bool {
+        match version.try_into() {
+            Ok(version) => self.file.get(u32::from_be_bytes(version)).is_some(),
+            Err(_) => version.is_empty() && self.file.active().is_ok(),
+        }
+    }
+
     /// Returns the text of the key file if `node` is a voter, and still is one after the event was
     /// recorded.
     async fn send_to(&self, node: u64) -> Option<Vec<u8>> {
         if !(self.is_voter)(node) || !(self.record)(node).await || !(self.is_voter)(node) {
             return None;
         }
-        tracing::warn!(node, "sending the key file to a new voter");
+        tracing::warn!(node, "sending the key file to a voter");
         Some(self.file.text().as_bytes().to_vec())
     }
 }
@@ -99,7 +112,8 @@ impl<R: Answerer> Answerer for Handover<R> {
             Some(&CHECKPOINT) => self.checkpoints.answer(from, question.split_off(1)),
             Some(&PROVIDER_FAILURES) => self.provider_failures.answer(from, question.split_off(1)),
             Some(&ARCHIVE_REPORT) => self.archive.answer(from, question),
-            Some(&KEY_FILE) if question.len() == 1 => {
+            Some(&FETCH_KEY) => self.key_offers.answer(from, question.split_off(1)),
+            Some(&KEY_FILE) if self.keys.has(&question[1..]) => {
                 let keys = Arc::clone(&self.keys);
                 Box::pin(async move { keys.send_to(from).await })
             }
@@ -188,7 +202,7 @@ mod tests {
 
         let folder = tempfile::tempdir().unwrap();
         let made = KeyFile::create(&folder.path().join("a")).unwrap();
-        let sealed = made.seal(b"owner", b"text");
+        let sealed = made.newest().seal(b"owner", b"text");
         let (recorded, nodes) = std::sync::mpsc::channel();
         let keys = Keys {
             file: Arc::new(made),
@@ -204,9 +218,10 @@ mod tests {
             archive: Arc::new(Echo),
             provider_failures: Arc::new(Echo),
             keys: Arc::new(keys),
+            key_offers: Arc::new(Echo),
         };
         assert_eq!(handover.answer(2, vec![FORWARDED_REQUEST, 7, 8]).await, Some(vec![7, 8]));
-        for unknown in [vec![], vec![KEY_FILE, 0], vec![9]] {
+        for unknown in [vec![], vec![KEY_FILE, 0], vec![KEY_FILE, 0, 0, 0, 2], vec![9]] {
             assert_eq!(handover.answer(2, unknown).await, None);
         }
         assert_eq!(handover.answer(3, vec![KEY_FILE]).await, None, "not a voter");

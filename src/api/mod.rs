@@ -122,6 +122,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::scim_secret::router())
         .merge(routes::organizations::router())
         .merge(routes::cluster::router())
+        .merge(routes::key_file::router())
         .merge(routes::backup::router())
         .merge(routes::webhooks::router())
         .merge(routes::billing::router())

@@ -10,11 +10,12 @@ use authrai_core::{
     Head, State,
     audit::{self, LogKey, RegisterLogKey},
     id::Tenant,
+    key_file::SecretOwner,
 };
 use authrai_token::tlog::Checkpoint;
 use ed25519_dalek::SigningKey;
 
-use crate::secrets::{self, KeyFile};
+use crate::secrets::{self, Key, KeyFile};
 
 /// Why a node cannot sign a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -69,13 +70,13 @@ impl Signer {
     }
 
     /// Generates a key, and returns the command that makes it the successor of the newest in `state`.
-    pub fn new_key(&self, state: &State) -> RegisterLogKey {
+    pub fn new_key(&self, state: &State, sealed_by: &Key) -> RegisterLogKey {
         let seed = secrets::random();
         let public_key = SigningKey::from_bytes(&seed).verifying_key().to_bytes();
         RegisterLogKey {
             cluster: self.cluster,
             public_key,
-            sealed: self.key_file.seal(&binding(&public_key), seed.as_slice()),
+            sealed: sealed_by.seal(&binding(&public_key), seed.as_slice()),
             replaces: state.log_keys.keys.first().map(|key| key.public_key),
         }
     }
@@ -88,7 +89,7 @@ impl Signer {
 
 /// Returns the associated data of a sealed key, so that no other secret can take its place.
 fn binding(public_key: &[u8; 32]) -> Vec<u8> {
-    [b"log key ".as_slice(), public_key].concat()
+    SecretOwner::LogKey(*public_key).associated_data()
 }
 
 #[cfg(test)]
@@ -119,7 +120,7 @@ mod tests {
     fn a_replaced_key_signs_for_ninety_days() {
         let (mut world, signer) = (World::new(), signer());
         for _ in 0..2 {
-            world.events(NODE, signer.new_key(&world.state).into());
+            world.events(NODE, signer.new_key(&world.state, &signer.key_file.newest()).into());
         }
         world.state.clock += LOG_KEY_OVERLAP_S * 1_000 - 1;
         assert_eq!(signatures(&signer, &world.state), [true, true]);
@@ -131,13 +132,13 @@ mod tests {
     fn a_key_that_does_not_open_is_replaced_only_after_a_restore() {
         let (mut world, signer, stranger) = (World::new(), signer(), signer());
         assert!(signer.needs_key(&world.state));
-        world.events(NODE, signer.new_key(&world.state).into());
+        world.events(NODE, signer.new_key(&world.state, &signer.key_file.newest()).into());
         let signed = stranger.checkpoint(&world.state, Tenant::SYSTEM, &Head::START);
         assert_eq!((signed, stranger.needs_key(&world.state)), (Err(SignError::Sealed), false));
         world.state.clock += 1;
         world.events(SETUP, new_restore(1).into());
         assert!(stranger.needs_key(&world.state) && !signer.needs_key(&world.state));
-        world.events(NODE, stranger.new_key(&world.state).into());
+        world.events(NODE, stranger.new_key(&world.state, &stranger.key_file.newest()).into());
         assert_eq!(signatures(&stranger, &world.state), [true, false]);
         assert!(!signer.needs_key(&world.state));
     }

@@ -51,6 +51,8 @@ pub const ACTORS_STOP_MAX_MS: u64 = 500;
 pub const LISTENER_CLOSE_MS: u64 = 20;
 /// How long a command can wait for its commit before the client gets a 503.
 pub const PROPOSAL_DEADLINE_MS: u64 = 10_000;
+/// How long each step of a key file rotation waits for another node.
+pub const KEY_ROTATION_STEP_MS: u64 = 5_000;
 /// Log lines that wait to be written. Further ones are dropped.
 pub const LOG_LINES_WAITING_MAX: usize = 8_192;
 /// How long a node waits for a blocked output before it continues or exits.

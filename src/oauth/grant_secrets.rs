@@ -1,86 +1,143 @@
-//! The codes and the refresh tokens of grants. Nothing stores them: a node derives them with a MAC.
+//! Authorization codes and refresh tokens.
 //!
-//! Each is a prefix that secret scanners recognise, and base64url of the grant's id, for a refresh token its
-//! generation, and the MAC. Every secret has one spelling. This module must not know whether a grant exists.
+//! Each is a prefix for secret scanners, then base64url of `grant id ‖ generation ‖ key version ‖ 32 random
+//! bytes ‖ MAC`. A code has generation 0. The MAC lets a node reject garbage without asking the leader, and
+//! keeps a client from changing the generation. The state has only a hash of the random bytes, so the key file
+//! and a backup together forge nothing.
 
-use authrai_core::id::GrantId;
+use authrai_core::{
+    Hash,
+    grant::{GrantUse, Presented},
+    id::GrantId,
+};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use sha2::{Digest, Sha256};
+use zeroize::Zeroizing;
 
-use crate::secrets::KeyFile;
+use crate::secrets::{self, Key, KeyFile};
 
 /// The first characters of a code.
 pub const CODE_PREFIX: &str = "rai_ac_";
 /// The first characters of a refresh token.
 pub const REFRESH_PREFIX: &str = "rai_rt_";
 
-/// The purposes of the MACs, so that neither secret can pass as the other.
-const CODE: &str = "authorization code";
-const REFRESH: &str = "refresh token";
+const PURPOSE: &str = "grant secret";
 
-/// Returns the code of a grant. It works only with the same client and redirect, and with the verifier of
-/// the challenge.
-pub fn code(
-    key_file: &KeyFile,
-    issuer: &str,
-    grant: GrantId,
-    client_id: &str,
-    redirect_uri: &str,
-    challenge: &str,
-) -> String {
-    let parts = code_parts(issuer, &grant, client_id, redirect_uri, challenge);
-    write(CODE_PREFIX, &[&grant.0, &key_file.mac(CODE, &parts)])
+/// The request values that the MAC covers. A refresh token is bound to its issuer only.
+#[derive(Clone, Copy, Default)]
+pub struct Binding<'a> {
+    pub issuer: &'a str,
+    pub client_id: &'a str,
+    /// The PKCE challenge.
+    pub challenge: &'a str,
 }
 
-/// Returns the grant of a code, if [`code`] has made it from the same values.
-pub fn read_code(
-    key_file: &KeyFile,
-    issuer: &str,
-    text: &str,
-    client_id: &str,
-    redirect_uri: &str,
-    challenge: &str,
-) -> Option<GrantId> {
-    let (grant, mac) = read(CODE_PREFIX, text)?;
-    let parts = code_parts(issuer, &grant, client_id, redirect_uri, challenge);
-    key_file.has_mac(CODE, &parts, &mac).then_some(grant)
+impl<'a> Binding<'a> {
+    /// Returns the binding of a refresh token.
+    pub fn to_issuer(issuer: &'a str) -> Self {
+        Self { issuer, ..Self::default() }
+    }
+
+    fn parts(self, body: &'a [u8]) -> [&'a [u8]; 4] {
+        [self.issuer.as_bytes(), self.client_id.as_bytes(), self.challenge.as_bytes(), body]
+    }
 }
 
-/// Returns the refresh token of a grant in one generation.
-pub fn refresh_token(key_file: &KeyFile, issuer: &str, grant: GrantId, generation: u64) -> String {
-    let generation = generation.to_be_bytes();
-    let mac = key_file.mac(REFRESH, &[issuer.as_bytes(), &grant.0, &generation]);
-    write(REFRESH_PREFIX, &[&grant.0, &generation, &mac])
+/// A code or a refresh token. A parsed one is not necessarily authentic.
+#[derive(Clone)]
+pub struct GrantSecret {
+    pub grant: GrantId,
+    generation: u64,
+    /// The version of the key that made the MAC.
+    pub key_version: u32,
+    random: Zeroizing<[u8; 32]>,
+    mac: [u8; 32],
 }
 
-/// Returns the grant and the generation of a refresh token, if [`refresh_token`] has made it for this issuer.
-pub fn read_refresh_token(key_file: &KeyFile, issuer: &str, text: &str) -> Option<(GrantId, u64)> {
-    let (grant, rest) = read(REFRESH_PREFIX, text)?;
-    let (generation, mac) = rest.split_first_chunk()?;
-    let is_right = key_file.has_mac(REFRESH, &[issuer.as_bytes(), &grant.0, generation], mac);
-    is_right.then_some((grant, u64::from_be_bytes(*generation)))
-}
+impl GrantSecret {
+    /// Generates the code of a new grant.
+    pub fn code(key: &Key, grant: GrantId, binding: Binding<'_>) -> Self {
+        let random = secrets::random();
+        Self { grant, generation: 0, key_version: 0, random, mac: [0; 32] }.signed(key, binding)
+    }
 
-fn code_parts<'a>(
-    issuer: &'a str,
-    grant: &'a GrantId,
-    client_id: &'a str,
-    redirect_uri: &'a str,
-    challenge: &'a str,
-) -> [&'a [u8]; 5] {
-    let [issuer, client_id, redirect_uri, challenge] =
-        [issuer, client_id, redirect_uri, challenge].map(str::as_bytes);
-    [issuer, &grant.0, client_id, redirect_uri, challenge]
-}
+    /// Returns the grant's refresh token of a generation from 1 on. It shares no random bytes with a code,
+    /// which passes through browsers and their histories.
+    #[must_use]
+    pub fn refresh_token(&self, key: &Key, issuer: &str, generation: u64) -> Self {
+        let random = if self.is_code() { secrets::random() } else { self.random.clone() };
+        Self { generation, random, ..*self }.signed(key, Binding::to_issuer(issuer))
+    }
 
-fn write(prefix: &str, parts: &[&[u8]]) -> String {
-    format!("{prefix}{}", URL_SAFE_NO_PAD.encode(parts.concat()))
-}
+    fn signed(mut self, key: &Key, binding: Binding<'_>) -> Self {
+        self.key_version = key.version();
+        self.mac = key.mac(PURPOSE, &binding.parts(&self.body()));
+        self
+    }
 
-/// Returns the grant that a text names, and the bytes after it.
-fn read(prefix: &str, text: &str) -> Option<(GrantId, Vec<u8>)> {
-    let bytes = URL_SAFE_NO_PAD.decode(text.strip_prefix(prefix)?).ok()?;
-    let (grant, rest) = bytes.split_first_chunk()?;
-    Some((GrantId(*grant), rest.to_vec()))
+    /// Parses the result of [`GrantSecret::text`]. Every secret has exactly one spelling.
+    pub fn parse(text: &str) -> Option<Self> {
+        let encoded =
+            text.strip_prefix(CODE_PREFIX).or_else(|| text.strip_prefix(REFRESH_PREFIX))?;
+        let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(encoded).ok()?);
+        let (grant, rest) = bytes.split_first_chunk()?;
+        let (generation, rest) = rest.split_first_chunk()?;
+        let (key_version, rest) = rest.split_first_chunk()?;
+        let (random, mac) = rest.split_first_chunk()?;
+        let secret = Self {
+            grant: GrantId(*grant),
+            generation: u64::from_be_bytes(*generation),
+            key_version: u32::from_be_bytes(*key_version),
+            random: Zeroizing::new(*random),
+            mac: mac.try_into().ok()?,
+        };
+        (secret.is_code() == text.starts_with(CODE_PREFIX)).then_some(secret)
+    }
+
+    /// Returns the string that the client receives.
+    pub fn text(&self) -> String {
+        let prefix = if self.is_code() { CODE_PREFIX } else { REFRESH_PREFIX };
+        format!("{prefix}{}", URL_SAFE_NO_PAD.encode([self.body().as_slice(), &self.mac].concat()))
+    }
+
+    fn body(&self) -> Zeroizing<Vec<u8>> {
+        let (generation, version) = (self.generation.to_be_bytes(), self.key_version.to_be_bytes());
+        Zeroizing::new([&self.grant.0[..], &generation, &version, &*self.random].concat())
+    }
+
+    /// Returns whether this is a code rather than a refresh token.
+    pub const fn is_code(&self) -> bool {
+        self.generation == 0
+    }
+
+    /// Returns whether the MAC is valid. Only the grant can confirm the random bytes.
+    pub fn has_valid_mac(&self, key_file: &KeyFile, binding: Binding<'_>) -> bool {
+        let key = key_file.get(self.key_version);
+        key.is_some_and(|key| key.has_mac(PURPOSE, &binding.parts(&self.body()), &self.mac))
+    }
+
+    /// Returns the hash that the grant stores. A code's hash includes its MAC, so that even the key file
+    /// cannot bind an intercepted code to another challenge.
+    pub fn hash(&self) -> Hash {
+        match self.is_code() {
+            true => Sha256::digest(self.text()).into(),
+            false => Sha256::digest(self.random.as_slice()).into(),
+        }
+    }
+
+    /// Describes the exchange of this secret for the refresh token `next` to the core.
+    pub fn exchanged_for(&self, next: &Self) -> GrantUse {
+        GrantUse {
+            grant: self.grant,
+            presented: match self.generation {
+                0 => Presented::Code(()),
+                generation => Presented::RefreshToken(generation),
+            },
+            presented_hash: self.hash(),
+            refresh_hash: next.hash(),
+            key_version: self.key_version,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -89,35 +146,38 @@ mod tests {
 
     const GRANT: GrantId = GrantId([7; 16]);
 
+    fn binding([issuer, client_id, challenge]: [&str; 3]) -> Binding<'_> {
+        Binding { issuer, client_id, challenge }
+    }
+
     #[test]
-    fn a_code_is_bound_to_issuer_client_redirect_and_challenge() {
-        let keys = KeyFile::in_memory();
-        let text = code(&keys, "i", GRANT, "c", "r", "x");
-        let read = |[i, c, r, x]: [&str; 4]| read_code(&keys, i, &text, c, r, x);
-        assert_eq!(read(["i", "c", "r", "x"]), Some(GRANT));
-        for other in [
-            ["j", "c", "r", "x"],
-            ["i", "d", "r", "x"],
-            ["i", "c", "s", "x"],
-            ["i", "c", "r", "y"],
-            ["i", "cr", "", "x"],
-        ] {
-            assert_eq!(read(other), None, "{other:?}");
+    fn a_code_is_bound_to_issuer_client_and_challenge_even_against_the_key_file() {
+        let (keys, own) = (KeyFile::in_memory(), binding(["i", "c", "x"]));
+        let code = GrantSecret::code(&keys.newest(), GRANT, own);
+        assert!(GrantSecret::parse(&code.text()).unwrap().has_valid_mac(&keys, own));
+        for other in [["j", "c", "x"], ["i", "d", "x"], ["i", "c", "y"], ["i", "cx", ""]] {
+            assert!(!code.has_valid_mac(&keys, binding(other)), "{other:?}");
+            assert_ne!(code.clone().signed(&keys.newest(), binding(other)).hash(), code.hash());
         }
-        assert_eq!(read_code(&KeyFile::in_memory(), "i", &text, "c", "r", "x"), None);
+        assert!(!code.has_valid_mac(&KeyFile::in_memory(), own));
     }
 
     #[test]
     fn a_refresh_token_has_one_spelling_and_one_issuer() {
         let keys = KeyFile::in_memory();
-        let text = refresh_token(&keys, "i", GRANT, 3);
-        assert_eq!(read_refresh_token(&keys, "i", &text), Some((GRANT, 3)));
-        assert_eq!(read_refresh_token(&keys, "j", &text), None);
+        let code = GrantSecret::code(&keys.newest(), GRANT, Binding::default());
+        let text = code.refresh_token(&keys.newest(), "i", 3).text();
+        let is_valid = |issuer: &str, text: &str| {
+            GrantSecret::parse(text)
+                .is_some_and(|it| it.has_valid_mac(&keys, Binding::to_issuer(issuer)))
+        };
+        assert!(is_valid("i", &text) && !is_valid("j", &text));
+        assert!(!is_valid("i", &text.replace(REFRESH_PREFIX, CODE_PREFIX)));
         for place in 0..=text.len() {
             let (before, after) = (&text[..place], text.get(place + 1..).unwrap_or_default());
             let changed = (' '..='~').map(|new| format!("{before}{new}{after}"));
             for other in changed.chain([before.to_owned()]).filter(|other| *other != text) {
-                assert_eq!(read_refresh_token(&keys, "i", &other), None, "{other}");
+                assert!(!is_valid("i", &other), "{other}");
             }
         }
     }

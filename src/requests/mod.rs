@@ -21,7 +21,10 @@ use authrai_core::{
 };
 
 use crate::{
-    actors::{Actors, Agents, CommandError, ProposalResult, RequestContext},
+    actors::{
+        Actors, Agents, CommandError, Completed, ProposalResult, RequestContext,
+        key_file::rotation::{self, Rotation, RotationError},
+    },
     fair::Limiter,
     secrets::Secret,
     sys::mint,
@@ -93,6 +96,18 @@ impl Requests {
         command: C,
     ) -> Result<C::Reply, CommandError> {
         self.actors.node.proposals.propose_if_it_changes(context, command).await
+    }
+
+    /// Rotates the cluster's key file.
+    ///
+    /// # Errors
+    ///
+    /// The [`RotationError`] says which key is active.
+    pub async fn rotate_key_file(
+        &self,
+        context: RequestContext,
+    ) -> Result<Completed<Rotation>, RotationError> {
+        Box::pin(rotation::rotate(&self.actors.node, context)).await
     }
 
     /// Returns the actor that issues tokens and changes agents.

@@ -52,7 +52,7 @@ impl Requests {
     ) -> ProposalResult<WebhookWithSecret> {
         let id = WebhookId::from_ulid(mint::ulid());
         let secret = SigningSecret::mint();
-        let sealed_secret = secret.seal(&self.actors.node.key_file, tenant, id, 1).sealed;
+        let sealed_secret = secret.seal(&self.actors.node.key_file.active()?, tenant, id, 1).sealed;
         let create = CreateWebhook { id, url, events, description, sealed_secret };
         self.propose_with_signing_secret(context, create, &secret).await
     }
@@ -71,7 +71,7 @@ impl Requests {
     ) -> ProposalResult<WebhookWithSecret> {
         let (id, version) = (webhook.id, webhook.secret.version.saturating_add(1));
         let new = SigningSecret::mint();
-        let secret = new.seal(&self.actors.node.key_file, webhook.tenant, id, version);
+        let secret = new.seal(&self.actors.node.key_file.active()?, webhook.tenant, id, version);
         let rotate = RotateWebhookSecret { id, secret, grace_s };
         self.propose_with_signing_secret(context, rotate, &new).await
     }
@@ -104,6 +104,7 @@ impl Requests {
         let _permit = self.webhook_tests.enter(tenant.org)?;
         let at = clock::now_ms();
         let key_file = &self.actors.node.key_file;
+        key_file.active()?;
         let open = |sealed| SigningSecret::open(key_file, tenant, id, sealed);
         let secrets = webhook.secrets_at(at).map(open).collect::<Result<Vec<_>, _>>();
         let secrets = secrets.map_err(|error| CommandError::Failed(error.to_string()))?;

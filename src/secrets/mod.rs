@@ -5,11 +5,13 @@
 //! purpose of a secret.
 
 mod format;
+mod key;
 mod key_file;
 mod replay;
 
 pub use format::{BadSecret, KeyKind, Secret, parse};
-pub use key_file::{KeyFile, KeyFileError, OpenError};
+pub use key::{Key, OpenError, key_version_of};
+pub use key_file::{ActiveKeyMissing, KeyFile, KeyFileError};
 pub use replay::ReplayKey;
 
 use chacha20poly1305::{

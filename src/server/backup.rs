@@ -13,6 +13,7 @@ use authrai_core::{
     Actor, Command, Head, State,
     cluster::{BackupOrigin, Restore},
     id::Tenant,
+    key_file::ActivateKeyVersion,
 };
 
 use super::{SIGNING_KEYS, StartError, permissions, storage};
@@ -61,12 +62,18 @@ pub fn restore(
     let operator_key = Secret::mint(KeyKind::Operator);
     let first = |machine: &AuthMachine, contents: &Contents, cluster| {
         let state = machine.state();
+        let signer = Signer::new(cluster, Arc::clone(&key_file));
         if !key_file_lost {
-            check_key_file(config, &Signer::new(cluster, key_file), state)?;
+            check_key_file(config, &signer, state)?;
         }
         let command = command(contents, cluster, &operator_key);
         match state.decide(clock::now_ms().max(state.clock), &command) {
-            Ok(_) => Ok(vec![command]),
+            Ok(_) => {
+                let activation = activate_newest_key(&key_file, &signer, state)?;
+                let activation =
+                    activation.map(|it| Command { action: it.into(), ..command.clone() });
+                Ok(std::iter::once(command).chain(activation).collect())
+            }
             Err(refusal) => Err(format!("the state of the backup cannot be restored: {refusal:?}")),
         }
     };
@@ -74,6 +81,24 @@ pub fn restore(
         show(&restored.contents, restored.cluster, &operator_key)
     })?;
     Ok(())
+}
+
+/// Returns the command that repeats any rotation since the backup, which must not reactivate a leaked key.
+fn activate_newest_key(
+    key_file: &KeyFile,
+    signer: &Signer,
+    state: &State,
+) -> Result<Option<ActivateKeyVersion>, String> {
+    let (versions, mut key) = (state.key_versions, key_file.newest());
+    if key.version() == versions.active {
+        return Ok(None);
+    }
+    // The active key is lost, or the backup would reject this one as superseded.
+    if key.version() < versions.reserved {
+        let generated = key_file.generate(versions.reserved.saturating_add(1));
+        key = generated.map_err(|error| error.to_string())?;
+    }
+    Ok(Some(ActivateKeyVersion { version: key.version(), log_key: signer.new_key(state, &key) }))
 }
 
 fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Command {
@@ -103,10 +128,11 @@ fn check_key_file(config: &Config, signer: &Signer, state: &State) -> Result<(),
     match signer.checkpoint(state, Tenant::SYSTEM, &Head::START) {
         Ok(_) | Err(SignError::NoKey) => Ok(()),
         Err(SignError::Sealed) => Err(format!(
-            "{} is not the key file of the cluster that the backup was made of: it does not decrypt \
-             the log key. Restore a copy of that cluster's secrets.key_file. If no copy is left, read \
-             docs/runbooks/restore.md and add --key-file-lost",
+            "{} is not the key file of the cluster that the backup was made of, or predates its \
+             rotation: the backup needs key version {}. Restore the newest copy of that cluster's \
+             secrets.key_file. If no copy is left, read docs/runbooks/restore.md and add --key-file-lost",
             config.secrets.key_file.display(),
+            state.key_versions.active,
         )),
     }
 }

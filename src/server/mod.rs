@@ -8,6 +8,7 @@ mod connection_limiter;
 mod connection_state;
 mod forwarded;
 mod framing;
+mod key_file;
 mod listener;
 mod permissions;
 mod request_body;
@@ -35,7 +36,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 pub use self::start_error::StartError;
-use authrai_core::{audit::SetAuditSettings, cluster::ClusterOperation, verify::Views};
+use authrai_core::{audit::SetAuditSettings, verify::Views};
 
 use self::{
     connection::Transport, connection_limiter::ConnectionLimiter, forwarded::TrustedProxies,
@@ -44,7 +45,7 @@ use self::{
 use crate::{
     actors::{
         ArchiveConfig, FetchCache, KeyStore, NodeContext, OnFailure, Proposals, Supervisor,
-        TrustedKeys,
+        TrustedKeys, key_file::distribution::KeyOffers,
     },
     api::{
         self, Api,
@@ -165,7 +166,7 @@ impl Server {
                 }
             },
         };
-        let key_file = Arc::new(key_file);
+        let key_file = key_file::attach(key_file, config.peers.voter, views.clone());
         let signing_keys = config.data_dir.join(SIGNING_KEYS);
         let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
         key_store.check()?;
@@ -259,7 +260,7 @@ impl Server {
         let api = api::of(&self.app);
         if self.app.voter {
             let requests = api::ForwardedRequests::new(api.router(), self.app.stopping.clone());
-            let keys = Arc::new(self.keys());
+            let keys = Arc::new(key_file::for_peers(&self.app));
             let checkpoints = Arc::new(api::CheckpointRequests(self.app.clone()));
             let archive = Arc::new(self.app.archive.clone());
             self.app.handle.answer_with(Arc::new(Handover {
@@ -268,6 +269,7 @@ impl Server {
                 archive,
                 provider_failures: Arc::new(self.app.provider_failures.clone()),
                 keys,
+                key_offers: Arc::new(KeyOffers(Arc::clone(&self.supervisor.actors.node))),
             }));
         }
         match config.metrics.listen {
@@ -289,30 +291,6 @@ impl Server {
             None => self.prepared.push((listener, api)),
         }
         Ok(())
-    }
-
-    /// Returns the key file in the form in which this node sends it to new voters.
-    fn keys(&self) -> handover::Keys {
-        let (handle, requests) = (self.app.handle.clone(), self.app.requests.clone());
-        handover::Keys {
-            file: Arc::clone(&self.supervisor.actors.node.key_file),
-            is_voter: Box::new(move |node| handle.is_voter(node)),
-            record: Box::new(move |node| {
-                let requests = requests.clone();
-                Box::pin(async move {
-                    let operation = ClusterOperation::KeyFileGiven(node);
-                    let recorded =
-                        requests.record_operation(requests.node_context(), operation).await;
-                    if let Err(error) = &recorded {
-                        warn!(
-                            node, %error,
-                            "cannot record the transfer of the key file, so it is not sent"
-                        );
-                    }
-                    recorded.is_ok()
-                })
-            }),
-        }
     }
 
     /// Starts to serve requests.

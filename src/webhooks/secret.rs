@@ -9,6 +9,7 @@ use std::fmt;
 
 use authrai_core::{
     id::{Tenant, WebhookId},
+    key_file::SecretOwner,
     webhook::SealedSecret,
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -16,7 +17,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
-use crate::secrets::{self, KeyFile, OpenError};
+use crate::secrets::{self, Key, KeyFile, OpenError};
 
 /// The first characters of a signing secret.
 pub const SIGNING_SECRET_PREFIX: &str = "whsec_";
@@ -53,14 +54,8 @@ impl SigningSecret {
     }
 
     /// Encrypts the secret as version `version` for an endpoint.
-    pub fn seal(
-        &self,
-        keys: &KeyFile,
-        tenant: Tenant,
-        id: WebhookId,
-        version: u32,
-    ) -> SealedSecret {
-        let sealed = keys.seal(&associated_data(tenant, id, version), self.0.as_slice());
+    pub fn seal(&self, key: &Key, tenant: Tenant, id: WebhookId, version: u32) -> SealedSecret {
+        let sealed = key.seal(&associated_data(tenant, id, version), self.0.as_slice());
         SealedSecret { version, sealed }
     }
 
@@ -96,11 +91,7 @@ fn one(key: &[u8], id: &str, timestamp_s: u64, body: &[u8]) -> String {
 }
 
 fn associated_data(tenant: Tenant, id: WebhookId, version: u32) -> Vec<u8> {
-    let mut associated_data = b"authrai webhook secret v1".to_vec();
-    associated_data.extend(tenant.chain_key());
-    associated_data.extend(id.0);
-    associated_data.extend(version.to_be_bytes());
-    associated_data
+    SecretOwner::Webhook(tenant, id, version).associated_data()
 }
 
 impl fmt::Debug for SigningSecret {
@@ -122,7 +113,7 @@ mod tests {
         let others = KeyFile::create(&folder.path().join("others")).expect("a key file");
         let (tenant, id) = (Tenant::live(OrgId::from_ulid(1)), WebhookId::from_ulid(2));
         let secret = SigningSecret::mint();
-        let sealed = secret.seal(&keys, tenant, id, 3);
+        let sealed = secret.seal(&keys.newest(), tenant, id, 3);
         assert!(!sealed.sealed.windows(8).any(|bytes| bytes == &secret.0[..8]));
         let opened = SigningSecret::open(&keys, tenant, id, &sealed).expect("opens");
         assert_eq!(*opened.text(), *secret.text());

@@ -198,6 +198,16 @@ fn every_kind_of_leaked_key_is_replaced() {
 }
 
 #[test]
+fn a_leaked_key_file_is_rotated() {
+    let before = format!("{KEYS}cp node-1/secrets.key stolen.key");
+    let then = r#"
+        if cmp -s stolen.key secrets.key; then exit 1; fi
+        for n in 1 2 3; do cmp secrets.key node-$n/secrets.key; done
+        if authrai token verify "$TOKEN"; then exit 1; fi"#;
+    follow("docs/runbooks/key-file.md", &before, then);
+}
+
+#[test]
 fn every_key_and_certificate_is_rotated() {
     let then = "stop 3 -TERM
         authrai serve --config node-3.toml >> served.log 2>&1 &

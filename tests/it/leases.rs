@@ -103,6 +103,7 @@ async fn requests<'a>(api: &'a Caller, operator: &'a Caller, paused: usize) -> V
             format!("/v1/organizations/{}", text(&doomed.expect(201), "id")),
             None,
         ),
+        post("ActivateKeyVersion", operator, "/v1/cluster/key-file/rotate".into(), none()),
         post("RegisterSigningKey", operator, "/v1/cluster/keys/rotate".into(), none()),
         post(
             "RevokeSigningKey",

@@ -36,6 +36,7 @@ mod hostile;
 mod http2;
 mod idempotency;
 mod judges;
+mod key_file;
 mod largest_bodies;
 mod leases;
 mod list_filters;

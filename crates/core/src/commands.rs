@@ -30,6 +30,7 @@ use super::{
     identity_provider::{
         CreateIdentityProvider, DeleteIdentityProvider, SetScimSecret, UpdateIdentityProvider,
     },
+    key_file::{ActivateKeyVersion, ResealSecrets, ReserveKeyVersion},
     operator_key::{CreateOperatorKey, DeleteOperatorKey, ReplaceOperatorKey},
     organization::{CreateOrganization, DeleteOrganization, UpdateOrganization, UpdateSettings},
     person::{
@@ -371,6 +372,10 @@ commands! { command;
     233 BeginUpload: &[Node], Committed, Harmless, Never;
     234 FinishUpload: &[Node], Committed, Harmless, Never;
     235 PruneAudit: &[Node], Committed, Harmless, Never;
+
+    240 ReserveKeyVersion: &[Operator], Committed, Harmless, Never;
+    241 ActivateKeyVersion: &[Operator, Setup], Everywhere, Harmless, Never;
+    242 ResealSecrets: &[Node], Committed, Harmless, Never;
 }
 
 impl Action {

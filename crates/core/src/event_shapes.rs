@@ -302,6 +302,8 @@ shapes! {
     VersionRaised for "cluster.version_raised" { version: Integer }
     /// A log entry that no node could apply, and the SHA-256 of its stored form.
     EntrySkipped for "cluster.entry_skipped" { index: Integer, sha256: Text }
+    /// The key version that is now active.
+    KeyFileRotated for "cluster.key_file_rotated" { key_version: Integer }
     /// A new log key, and the one that it replaces. Both are public halves in hex.
     LogKey for "log_key.registered" { name: Text, public_key: Text, replaces: Nullable(&Text) }
     /// The archive of the cluster, and its retention, such as `30d` or `forever`.

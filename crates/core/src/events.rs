@@ -9,10 +9,11 @@ use super::{
     State, Subject, agent::AgentEvent, api_key::ApiKeyEvent, approval::ApprovalEvent,
     audit::AuditEvent, billing::BillingEvent, capacity::stored::Size, cluster::ClusterEvent,
     dns_domain::DomainEvent, grant::GrantEvent, id::Tenant, idempotency::IdempotencyEvent,
-    identity_provider::IdentityProviderEvent, operator_key::OperatorKeyEvent,
-    organization::OrganizationEvent, person::PersonEvent, policy::PolicyEvent,
-    protected_resource::ProtectedResourceEvent, scim_user::ScimUserEvent, session::SessionEvent,
-    signing_key::SigningKeyEvent, token::TokenEvent, trust::TrustEvent, webhook::WebhookEvent,
+    identity_provider::IdentityProviderEvent, key_file::KeyFileEvent,
+    operator_key::OperatorKeyEvent, organization::OrganizationEvent, person::PersonEvent,
+    policy::PolicyEvent, protected_resource::ProtectedResourceEvent, scim_user::ScimUserEvent,
+    session::SessionEvent, signing_key::SigningKeyEvent, token::TokenEvent, trust::TrustEvent,
+    webhook::WebhookEvent,
 };
 
 /// An event, and the audit chain to which it belongs.
@@ -98,6 +99,7 @@ facts! {
     Policy(PolicyEvent),
     Approval(ApprovalEvent),
     SigningKey(SigningKeyEvent),
+    KeyFile(KeyFileEvent),
     OperatorKey(OperatorKeyEvent),
     Webhook(WebhookEvent),
     Domain(DomainEvent),

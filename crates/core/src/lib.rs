@@ -35,6 +35,7 @@ pub mod idempotency;
 pub mod identity_provider;
 mod issuer;
 mod jwk;
+pub mod key_file;
 pub mod limits;
 pub mod operator_key;
 pub mod organization;

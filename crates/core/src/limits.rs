@@ -397,6 +397,8 @@ pub const LOG_KEY_OVERLAP_S: u64 = 90 * 86_400;
 pub const LOG_KEYS_MAX: usize = 16;
 /// Longest encrypted log key.
 pub const LOG_KEY_SEALED_MAX_BYTES: usize = 256;
+/// Secrets that one command re-encrypts after a key file rotation.
+pub const RESEAL_BATCH_MAX: usize = 100;
 /// Longest retention of audit events that ends: 100 years.
 pub const RETENTION_MAX_S: u64 = 36_500 * 86_400;
 /// Longest URL of the archive.

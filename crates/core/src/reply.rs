@@ -20,6 +20,7 @@ use super::{
     id::{AgentId, PolicyId, TokenId},
     idempotency::StoredReply,
     identity_provider::IdentityProvider,
+    key_file::KeyVersions,
     operator_key::OperatorKey,
     organization::{Organization, Settings},
     person::Person,
@@ -147,6 +148,8 @@ replies! {
     51 => SuspensionsLifted(SuspensionsLifted),
     /// The log keys after the command.
     70 => LogKeys(Arc<LogKeys>),
+    /// The key file versions after the command.
+    80 => KeyVersions(KeyVersions),
 }
 
 /// The reply to the deletion of a resource.

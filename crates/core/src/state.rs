@@ -27,6 +27,7 @@ pub struct State {
     /// The archive and the retention of the audit log.
     pub audit: AuditSettings,
     pub log_keys: Arc<LogKeys>,
+    pub key_versions: crate::key_file::KeyVersions,
     pub organizations: crate::organization::Organizations,
     pub plans: crate::billing::Plans,
     /// Usage that follows from no record.

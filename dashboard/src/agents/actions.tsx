@@ -15,9 +15,9 @@ import { useTokensOf } from "./tokens";
 const at = ({ id }: Agent) => ({ params: { path: { id } } });
 
 /** Lists what stops working with the agent, as far as the caller can read it. */
-function Dependents({ agent: { id }, withConnections }: { agent: Agent; withConnections: boolean }) {
+function Dependents({ agent: { id } }: { agent: Agent }) {
   const tokens = useTokensOf(id);
-  const enabled = useCan()("grants:read") && withConnections;
+  const enabled = useCan()("grants:read");
   const grants = useGet("/v1/grants", { query: { agent_id: id, limit: 1 } }, { enabled });
   const holders = new Set(tokens.data?.trees.flat().map(({ agent_id }) => agent_id));
   const others = [...holders].filter((holder) => holder !== id).slice(0, 5);
@@ -52,13 +52,13 @@ function Dependents({ agent: { id }, withConnections }: { agent: Agent; withConn
   );
 }
 
-function question(agent: Agent, verb: string, lead: string, rest: string, withConnections = true) {
+function question(agent: Agent, verb: string, lead: string, rest: string) {
   return {
     title: titled(verb, agent.name),
     body: (
       <Stack gap="xs">
         <Text>{lead}</Text>
-        <Dependents agent={agent} withConnections={withConnections} />
+        <Dependents agent={agent} />
         <Text>{rest}</Text>
       </Stack>
     ),
@@ -107,8 +107,7 @@ const revokeTokens = (agent: Agent) =>
       agent,
       "Revoke the tokens of",
       "These end on every node:",
-      "The agent can get new tokens at once.",
-      false,
+      "The agent can get new tokens at once with its own credentials. People must connect it again.",
     ),
     label: "Revoke tokens",
     action: (api) => api.POST("/v1/agents/{id}/revoke-tokens", at(agent)),

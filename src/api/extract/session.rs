@@ -47,7 +47,8 @@ pub fn was_minted(app: &App, org: OrgId, text: &str) -> bool {
 }
 
 fn secret_from(app: &App, org: OrgId, random: &[u8]) -> Secret {
-    let mut bytes = Zeroizing::new(app.key_file.mac(SESSION_SECRET, &[&org.0, random]));
+    let mut bytes =
+        Zeroizing::new(app.key_file.identifier_key().mac(SESSION_SECRET, &[&org.0, random]));
     bytes[..random.len()].copy_from_slice(random);
     Secret::from_bytes(KeyKind::Session, &bytes)
 }
@@ -93,10 +94,11 @@ impl SignedIn {
     }
 
     /// Returns the token of a form with this purpose, whose content is `bound_to`.
-    pub fn form_token(&self, app: &App, purpose: &str, bound_to: &[u8]) -> String {
+    pub fn form_token(&self, app: &App, purpose: &str, bound_to: &[u8]) -> Answer<String> {
         let expires_s = (cluster_time_s(app) + FORM_TOKEN_TTL_S).to_be_bytes();
-        let mac = app.key_file.mac(FORM_TOKEN, &self.signed(purpose, bound_to, &expires_s));
-        URL_SAFE_NO_PAD.encode([expires_s.as_slice(), &mac].concat())
+        let mac =
+            app.key_file.active()?.mac(FORM_TOKEN, &self.signed(purpose, bound_to, &expires_s));
+        Ok(URL_SAFE_NO_PAD.encode([expires_s.as_slice(), &mac].concat()))
     }
 
     /// Checks that a form comes from a page of this server, with the token that this session got for it.
@@ -114,8 +116,9 @@ impl SignedIn {
     ) -> Answer<()> {
         cookies::check_same_origin(app, &parts.headers)?;
         let token = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
+        let key = app.key_file.active()?;
         let genuine = token.split_first_chunk().filter(|(expires_s, mac)| {
-            app.key_file.has_mac(FORM_TOKEN, &self.signed(purpose, bound_to, expires_s), mac)
+            key.has_mac(FORM_TOKEN, &self.signed(purpose, bound_to, expires_s), mac)
         });
         match genuine.map(|(expires_s, _)| Seconds::from_be_bytes(*expires_s)) {
             Some(expires_s) if cluster_time_s(app) < expires_s => Ok(()),
@@ -125,8 +128,8 @@ impl SignedIn {
                 FORM_TOKEN_TTL_S / 60
             ))),
             None => Err(Code::CROSS_SITE_REQUEST.problem(
-                "This form belongs to another session, or its request has changed since the page \
-                 was shown. Nothing was done. Go back, reload the page, and decide again.",
+                "This form belongs to another session, or its request or the server's key has changed \
+                 since the page was shown. Nothing was done. Go back, reload the page, and decide again.",
             )),
         }
     }

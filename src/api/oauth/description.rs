@@ -99,7 +99,7 @@ fn authorization() -> Value {
     let parameters = [
         ("response_type", true, "`code`."),
         ("client_id", true, "The id of an agent, the URL of a metadata document, or the id from a registration."),
-        ("redirect_uri", true, "A redirect URI of the client. Only the port of one on loopback can differ."),
+        ("redirect_uri", false, "A redirect URI of the client. Only the port of one on loopback can differ. Optional if the client has just one, with a fixed port."),
         ("code_challenge", true, "The SHA-256 of the verifier, in base64url (RFC 7636)."),
         ("code_challenge_method", true, "`S256`."),
         ("state", false, "A value that the redirect repeats."),
@@ -129,14 +129,21 @@ fn registration() -> Value {
     let uris = json!({"type": "array", "items": {"type": "string"}, "description": "The addresses for its codes."});
     let metadata = json!({
         "type": "object", "required": ["redirect_uris"],
-        "properties": {"client_name": text("The name that people see."), "redirect_uris": uris},
+        "properties": {
+            "client_name": text("The name that people see."), "redirect_uris": uris,
+            "token_endpoint_auth_method": text("`client_secret_basic` (the default), `client_secret_post` or `none`. Any other method becomes `none`."),
+        },
     });
     let mut client = metadata.clone();
     client["required"] = json!(["client_id", "client_name", "redirect_uris"]);
     client["properties"]["client_id"] = text("The id of the client. It never expires.");
+    client["properties"]["client_secret"] =
+        text("Present unless the method is `none`. The client stays unverified, and needs PKCE.");
+    client["properties"]["client_secret_expires_at"] =
+        json!({"type": "integer", "description": "Always 0: the secret never expires."});
     let body = |schema: Value| json!({"application/json": {"schema": schema}});
     json!({
-        "tags": ["OAuth"], "operationId": "registerClient", "summary": "Register a public client", "security": [],
+        "tags": ["OAuth"], "operationId": "registerClient", "summary": "Register a client", "security": [],
         "description": "Returns the id with which a client asks people for consent (RFC 7591). Nothing is \
             stored, and equal metadata gets an equal id. Redirect URIs that the setting `clients` does not allow \
             are left out.",
@@ -185,7 +192,7 @@ fn token_request() -> Value {
             "may_act": text("The id of an agent that can exchange the token."),
             "code": text("For authorization_code: the code from the redirect."),
             "code_verifier": text("For authorization_code: the verifier of the challenge (RFC 7636)."),
-            "redirect_uri": text("For authorization_code: the same value as in the authorization request."),
+            "redirect_uri": text("Optional for authorization_code: the URI that received the code."),
             "refresh_token": text("For refresh_token: the newest refresh token of the grant."),
             "assertion": text("For jwt-bearer: the token of the platform, or an assertion about a person."),
             "subject_token": text("For token-exchange: the token to exchange."),

@@ -27,7 +27,10 @@ use crate::{
         problem::{Code, Problem},
     },
     limits,
-    oauth::Jws,
+    oauth::{
+        Jws,
+        clients::{REGISTERED_PREFIX, Registration},
+    },
 };
 
 impl Request<'_> {
@@ -100,18 +103,14 @@ impl Request<'_> {
     /// Checks the name of a client that has no credential of the agent, and its assertion if it needs one.
     async fn check_proof(&self, grant: &Grant, agent: &Agent) -> Answer<Option<SignedRequest>> {
         let id = &grant.client.id;
-        let in_form = self.form.get("client_id");
-        if self.required_client_id()? != *id || in_form.is_some_and(|named| named != id) {
+        // A refresh token identifies its client, so `client_id` is optional (OAuth 2.1, section 4.3.1).
+        let named = self.client_id();
+        if named.as_deref().into_iter().chain(self.form.get("client_id")).any(|it| it != id) {
             return Err(of_another());
         }
         let proof = self.current_proof(grant, agent);
         if proof == ClientProof::None(()) {
-            return match self.has_proof() {
-                false => Ok(None),
-                true => Err(invalid_client(
-                    "This is a public client, which has no secret and no key here. Send only client_id.",
-                )),
-            };
+            return self.check_public_client(id).map(|()| None);
         }
         self.check_one_way()?;
         let text = self.form.get("client_assertion").ok_or_else(|| {
@@ -131,6 +130,30 @@ impl Request<'_> {
             ));
         }
         use_once(self.app, agent, &assertion, now_s).map(Some)
+    }
+
+    /// Rejects any credential except the secret from a registration. Anybody who registers the same metadata
+    /// gets that secret, so it is optional, and the client stays public.
+    fn check_public_client(&self, id: &str) -> Answer<()> {
+        if !self.has_proof() {
+            return Ok(());
+        }
+        if !id.starts_with(REGISTERED_PREFIX) {
+            return Err(invalid_client(
+                "This is a public client, which has no secret and no key here. Send only client_id.",
+            ));
+        }
+        self.check_one_way()?;
+        let of_header = basic(self.headers).map(|(_, secret)| secret);
+        let secret = of_header.as_deref().or(self.form.get("client_secret"));
+        match secret.is_some_and(|secret| Registration::has_secret(&self.app.key_file, id, secret))
+        {
+            true => Ok(()),
+            false => Err(invalid_client(
+                "The credential is not this client's secret. Send the client_secret from its registration, or \
+                 only client_id.",
+            )),
+        }
     }
 
     /// Returns the proof that a client needs now. A pinned client has the keys of its agent, which an

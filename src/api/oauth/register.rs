@@ -1,7 +1,7 @@
 //! The registration endpoint (RFC 7591, section 3).
 //!
 //! Anybody can call it, so it stores nothing: the id in its answer contains the metadata. Every registered
-//! client is public, and gets nothing without the consent of a person.
+//! client counts as public, even with a secret, and gets nothing without the consent of a person.
 
 use authrai_core::limits::{CLIENT_ID_MAX_BYTES, REDIRECT_URIS_MAX};
 use authrai_token::json;
@@ -38,15 +38,30 @@ pub async fn register(
         return Err(as_error(Code::FORBIDDEN.problem(TURNED_OFF), 403, "access_denied"));
     }
     let client = Registration::read(&metadata, &allowed.redirects).map_err(refused)?;
-    let answer = json!({
-        "client_id": client.id(&app.key_file, &server.issuer).map_err(refused)?,
+    let id = client.id(&app.key_file, &server.issuer).map_err(refused)?;
+    let method = secret_method(&metadata);
+    let mut answer = json!({
+        "client_id": id,
         "client_name": client.name,
         "redirect_uris": client.redirect_uris,
-        "token_endpoint_auth_method": "none",
+        "token_endpoint_auth_method": method.unwrap_or("none"),
         "grant_types": ["authorization_code", "refresh_token"],
         "response_types": ["code"],
     });
+    if method.is_some() {
+        answer["client_secret"] = Registration::secret(&app.key_file, &id).into();
+        answer["client_secret_expires_at"] = 0.into();
+    }
     Ok((StatusCode::CREATED, Json(answer)))
+}
+
+/// Returns how the client will send a secret, if it expects one. That is the default (RFC 7591, section 2).
+fn secret_method(metadata: &Value) -> Option<&'static str> {
+    match metadata["token_endpoint_auth_method"].as_str().unwrap_or_default() {
+        "" | "client_secret_basic" => Some("client_secret_basic"),
+        "client_secret_post" => Some("client_secret_post"),
+        _ => None,
+    }
 }
 
 const TURNED_OFF: &str = "This organisation does not let clients register. Use the id of an agent with \

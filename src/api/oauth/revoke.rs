@@ -9,7 +9,7 @@ use std::sync::Arc;
 use authrai_core::{
     Refusal,
     grant::{Grant, RevokeRefreshToken},
-    id::{AgentId, GrantId},
+    id::AgentId,
     token::{RevokeToken, TokenFingerprint, TokenRef},
 };
 use axum::{
@@ -36,12 +36,15 @@ use crate::{
         },
         wire::token::revocation::TokenName,
     },
-    oauth::{clients::REGISTERED_PREFIX, grant_secrets},
+    oauth::{
+        clients::REGISTERED_PREFIX,
+        grant_secrets::{Binding, GrantSecret},
+    },
 };
 
 /// What a token in the request stands for.
 enum Revoked {
-    Grant(GrantId),
+    Grant(RevokeRefreshToken),
     Token(TokenRef),
 }
 
@@ -60,11 +63,11 @@ pub async fn revoke(
         return Box::pin(revoke_own(&request)).await;
     }
     let asker = authenticate::<perm::TokensRevoke>(app, server, &mut parts, &form).await?;
-    let text = token_in(&form)?;
-    let revoked = grant_of_refresh_token(app, server, text).map_or_else(
-        || Revoked::Token(TokenName::Text(text.to_owned()).meant(&app.views.without_lease().state)),
-        Revoked::Grant,
-    );
+    let name = TokenName::Text(token_in(&form)?.to_owned());
+    let revoked = match name.grant_secret() {
+        Some(secret) => Revoked::Grant(RevokeRefreshToken(secret.grant, secret.hash())),
+        None => Revoked::Token(name.meant(&app.views.without_lease().state)),
+    };
     propose(app, asker.context, revoked).await
 }
 
@@ -79,10 +82,6 @@ fn knows_only_grants(request: &Request<'_>) -> bool {
     let agent = request.app.views.without_lease().state.agents.get(&agent).cloned();
     !request.has_proof()
         && agent.is_some_and(|it| it.tenant == request.server.tenant && it.client.public_client)
-}
-
-fn grant_of_refresh_token(app: &App, server: &Server, text: &str) -> Option<GrantId> {
-    grant_secrets::read_refresh_token(&app.key_file, &server.issuer, text).map(|(grant, _)| grant)
 }
 
 /// Revokes a token of one of the client's grants. A text that is no token causes no write.
@@ -118,11 +117,23 @@ fn find_own(request: &Request<'_>, text: &str) -> Answer<Found> {
     let (app, tenant) = (request.app, request.server.tenant);
     let (state, fingerprint) = (&app.views.without_lease().state, TokenFingerprint::of(text));
     let of_grant = |revoked, id| match state.grants.find(tenant, id) {
-        Some(grant) if state.holds(&grant.mandate()) => Found::Valid(revoked, Arc::clone(grant)),
+        Some(grant) if state.is_live(grant, state.clock) => {
+            Found::Valid(revoked, Arc::clone(grant))
+        }
         Some(_) | None => Found::Ended,
     };
-    if let Some(grant) = grant_of_refresh_token(app, request.server, text) {
-        return Ok(of_grant(Revoked::Grant(grant), grant));
+    if let Some(secret) = GrantSecret::parse(text) {
+        let (id, hash) = (secret.grant, secret.hash());
+        let binding = Binding::to_issuer(&request.server.issuer);
+        return Ok(match state.grants.find(tenant, id) {
+            // Without its verifier, a code proves nothing about the caller.
+            _ if secret.is_code() => Found::Nothing,
+            Some(grant) if grant.has_secret(hash) => {
+                of_grant(Revoked::Grant(RevokeRefreshToken(id, hash)), id)
+            }
+            None if secret.has_valid_mac(&app.key_file, binding) => Found::Ended,
+            Some(_) | None => Found::Nothing,
+        });
     }
     let token = state.tokens.find(&fingerprint);
     let Some(token) = token.filter(|it| state.agents.tenant_of(it.live.agent) == Some(tenant))
@@ -140,7 +151,7 @@ fn find_own(request: &Request<'_>, text: &str) -> Answer<Found> {
 
 async fn propose(app: &App, context: RequestContext, revoked: Revoked) -> Answer<Response> {
     match revoked {
-        Revoked::Grant(id) => answer(app.requests.propose(context, RevokeRefreshToken(id)).await),
+        Revoked::Grant(revoke) => answer(app.requests.propose(context, revoke).await),
         Revoked::Token(token) => answer(app.requests.propose(context, RevokeToken(token)).await),
     }
 }

@@ -61,8 +61,12 @@ pub async fn issue(
         Ok(grant) => grant.authenticate(&request).await?,
         Err(_) => request.authenticate().await?,
     };
-    let token = match async { grant?.token_request(&request, &client).await }.await {
-        Ok(token) => token,
+    let read = async {
+        let grant = grant?;
+        grant.token_request(&request, &client).await.map(|token| (grant, token))
+    };
+    let (grant, token) = match read.await {
+        Ok(read) => read,
         Err(problem) => {
             request.use_up(client.agent.id, client.signed).await?;
             return Err(problem);
@@ -70,13 +74,14 @@ pub async fn issue(
     };
     // The source of the token has the proof of a workload, and can use it up.
     let credential = client.credential.filter(|it| !matches!(it, Credential::Workload(_)));
-    answer(&request, request.context(token.agent, credential), token).await
+    answer(&request, request.context(token.agent, credential), &grant, token).await
 }
 
 /// Requests the token, and returns the response.
 async fn answer(
     request @ &Request { app, server, .. }: &Request<'_>,
     context: RequestContext,
+    grant: &PresentedGrant<'_>,
     token: TokenRequest,
 ) -> Answer<Response> {
     let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
@@ -108,11 +113,11 @@ async fn answer(
     };
     match completed.value {
         TokenAnswer::Issued(issued) => {
-            let refresh_token = match consent {
-                Some((_, used)) => {
-                    Some(consented::refresh_token(request, used, completed.index).await?)
+            let refresh_token = match grant {
+                PresentedGrant::Consented(it) => {
+                    Some(it.refresh_token(request, completed.index).await?)
                 }
-                None => None,
+                _ => None,
             };
             Ok(success(&issued, refresh_token, kind, completed.index))
         }

@@ -135,6 +135,7 @@ sentences! {
     "cluster.clock_confirmed" confirmed neutral "{actor} confirmed the clock of node {data.node_id}";
     "cluster.backup_ordered" ordered neutral "{actor} ordered a backup from node {data.node_id}";
     "cluster.key_file_given" given neutral "Node {data.node_id} got the key file";
+    "cluster.key_file_rotated" rotated neutral "{actor} rotated the key file to version {data.key_version}";
     "cluster.version_raise_ordered" ordered neutral "{actor} ordered that the newest version becomes active";
     "cluster.version_raised" upgraded good "Version {data.version} became active";
     "cluster.entry_skipped" skipped bad "The nodes skipped entry {data.index} of the replicated log";

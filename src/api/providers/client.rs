@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{id::ProviderId, identity_provider::IdentityProvider};
+use authrai_core::{id::ProviderId, identity_provider::IdentityProvider, key_file::SecretOwner};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use serde_json::{Map, Value};
@@ -18,16 +18,17 @@ use crate::{
     limits::oauth::FETCHED_QUOTE_MAX_CHARS,
     oauth::{ClientMethod, ProviderMetadata},
     outbound::{FetchError, check_url},
+    secrets::Key,
     untrusted::shortened,
 };
 
 /// Encrypts the client secret of a provider.
-pub fn seal_secret(app: &App, provider: ProviderId, secret: &str) -> Vec<u8> {
-    app.key_file.seal(&owner_of_secret(provider), secret.as_bytes())
+pub fn seal_secret(key: &Key, provider: ProviderId, secret: &str) -> Vec<u8> {
+    key.seal(&owner_of_secret(provider), secret.as_bytes())
 }
 
 fn owner_of_secret(provider: ProviderId) -> Vec<u8> {
-    [b"client secret".as_slice(), &provider.0].concat()
+    SecretOwner::Provider(provider).associated_data()
 }
 
 /// Returns the refusal of a request that would wait for another server, like too many others.

@@ -138,8 +138,9 @@ async fn rotate_key(
 
 /// Revoke an agent's tokens
 ///
-/// Revokes all active tokens of the agent. Once this request has succeeded, every node rejects
-/// these tokens. The agent itself does not change and can get new tokens.
+/// Revokes all active tokens of the agent, and ends its grants with their refresh tokens and codes.
+/// Once this request has succeeded, every node rejects them. The agent can get new tokens with its own
+/// credentials, or after a new consent.
 #[utoipa::path(
     post, path = "/v1/agents/{id}/revoke-tokens", tag = "Agents",
     operation_id = "revokeAgentTokens",

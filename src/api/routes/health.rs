@@ -87,9 +87,11 @@ async fn readyz(State(app): State<App>) -> Answer<Json<Readiness>> {
     }
     let (warnings, failures): (Vec<_>, Vec<_>) =
         reasons.iter().partition(|reason| reason.is_warning());
-    let lacks_key = app.voter && !app.keys.can_sign();
-    let no_key =
-        lacks_key.then(|| Check { code: NO_SIGNING_KEY, detail: NO_SIGNING_KEY_WHY.into() });
+    let lacks_key = match app.key_file.active() {
+        Ok(_) => (app.voter && !app.keys.can_sign()).then_some(NO_SIGNING_KEY_WHY),
+        Err(_) => Some(MISSED_ROTATION),
+    };
+    let no_key = lacks_key.map(|detail| Check { code: NO_SIGNING_KEY, detail: detail.into() });
     let failed: Vec<_> = failures.into_iter().map(check).chain(no_key).collect();
     let Some(first) = failed.first() else {
         let warnings = warnings.into_iter().map(check).chain(snapshot_refused(&app)).collect();
@@ -129,6 +131,10 @@ fn snapshot_refused(app: &App) -> Option<Check> {
     let refused = app.handle.snapshot_refused();
     refused.map(|_| Check { code: "snapshot_refused", detail: detail.into() })
 }
+
+const MISSED_ROTATION: &str = "This node missed a key file rotation, so it cannot create a signing \
+                               key. It fetches the new key from another voter, and must be able to \
+                               write its secrets.key_file. If this persists, its log names the cause.";
 
 const NO_SIGNING_KEY_WHY: &str = "This node has no active signing key yet, so it cannot issue \
                                   tokens. It creates one as soon as the cluster accepts writes; \

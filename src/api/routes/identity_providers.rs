@@ -69,7 +69,8 @@ async fn create(
                        oid for Entra";
         return Err(Problem::invalid_field("subject_claim", message));
     }
-    let settings = body.into_settings(|secret| seal_secret(app, id, secret));
+    let key = app.key_file.active()?;
+    let settings = body.into_settings(|secret| seal_secret(&key, id, secret));
     check_width(&issuer, &settings.required_claims)?;
     check_issuer(app, &issuer, &settings)?;
     let command = core::CreateIdentityProvider { id, issuer, subject_claim, settings };
@@ -161,7 +162,8 @@ async fn update(
 ) -> Written<IdentityProvider> {
     caller.check_unread_answers()?;
     let (app, old) = (&caller.app, find(&caller, id).await?);
-    let changes = body.into_changes(|secret| seal_secret(app, id, secret));
+    let changes =
+        body.into_changes(|secret| Ok(seal_secret(&app.key_file.active()?, id, secret)))?;
     if let Some(required) = &changes.required_claims {
         check_width(&old.issuer, required)?;
     }

@@ -14,6 +14,7 @@ pub mod grants;
 pub mod health;
 pub mod identities;
 pub mod identity_providers;
+pub mod key_file;
 pub mod me;
 pub mod organizations;
 pub mod people;

@@ -150,7 +150,8 @@ async fn keys(State(app): State<App>) -> Answer<impl IntoResponse> {
 )]
 async fn rotate_key(operator: Operator) -> Written<LogKeys> {
     let app = &operator.app;
-    let register = app.log_signer.new_key(&app.views.without_lease().state);
+    let register =
+        app.log_signer.new_key(&app.views.without_lease().state, &app.key_file.active()?);
     let completed = app.requests.propose(operator.context(), register).await?;
     Ok(Reply::ok(completed.map(|keys| keys.as_ref().into())))
 }

@@ -36,7 +36,7 @@ use crate::{
         wire::{Deleted, session::Identity},
     },
     limits,
-    secrets::KeyFile,
+    secrets::Key,
     sys::clock,
 };
 
@@ -66,7 +66,7 @@ async fn create(State(app): State<App>, parts: Parts) -> Answer<(HeaderMap, Json
     let key = Credential::of_key(&parts.headers)?.text;
     let identity = identify(&app, &parts).await?;
     let expires_at_ms = clock::now_ms() + 1_000 * limits::connections::SESSION_MAX_S;
-    let own = cookies::set(&app, Holder::Key, &seal(&app.key_file, key, expires_at_ms));
+    let own = cookies::set(&app, Holder::Key, &seal(&app.key_file.active()?, key, expires_at_ms));
     let known = Cookies::of(&app, &parts.headers);
     let replaced =
         known.of_people().flat_map(|(org, _)| cookies::set(&app, Holder::Person(org), ""));
@@ -155,14 +155,14 @@ fn bearer(key: &str) -> Option<HeaderValue> {
 }
 
 /// Encrypts `key` and the time at which the session ends.
-fn seal(key_file: &KeyFile, key: &str, expires_at_ms: u64) -> String {
+fn seal(cookie_key: &Key, key: &str, expires_at_ms: u64) -> String {
     let plain = Zeroizing::new([&expires_at_ms.to_be_bytes(), key.as_bytes()].concat());
-    URL_SAFE_NO_PAD.encode(key_file.seal(PURPOSE, &plain))
+    URL_SAFE_NO_PAD.encode(cookie_key.seal(PURPOSE, &plain))
 }
 
 /// Decrypts the result of [`seal`]. Returns `None` if it is not valid, or was at `now_ms`.
-fn open(key_file: &KeyFile, sealed: &str, now_ms: u64) -> Option<Zeroizing<String>> {
-    let plain = key_file.open(PURPOSE, &URL_SAFE_NO_PAD.decode(sealed).ok()?).ok()?;
+fn open(cookie_key: &Key, sealed: &str, now_ms: u64) -> Option<Zeroizing<String>> {
+    let plain = cookie_key.open(PURPOSE, &URL_SAFE_NO_PAD.decode(sealed).ok()?).ok()?;
     let (expires_at_ms, key) = plain.split_first_chunk::<8>()?;
     let is_open = now_ms < u64::from_be_bytes(*expires_at_ms);
     is_open.then(|| String::from_utf8(key.to_vec()).ok().map(Zeroizing::new))?
@@ -198,7 +198,8 @@ pub fn authorize(app: &App, request: &mut Request) -> Answer<()> {
         return Ok(());
     }
     let sealed = Cookies::of(app, request.headers()).value(Holder::Key)?;
-    let key = sealed.and_then(|sealed| open(&app.key_file, sealed, clock::now_ms()));
+    let cookie_key = app.key_file.active()?;
+    let key = sealed.and_then(|sealed| open(&cookie_key, sealed, clock::now_ms()));
     if let Some(authorization) = key.and_then(|key| bearer(&key)) {
         cookies::check_proof(request.method(), request.headers())?;
         request.headers_mut().insert(header::AUTHORIZATION, authorization);
@@ -224,10 +225,11 @@ fn check_tenant(app: &App, headers: &HeaderMap) -> Answer<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::secrets::KeyFile;
 
     #[test]
     fn only_the_cluster_that_sealed_a_session_can_open_it_and_only_until_it_ends() {
-        let (own, other) = (KeyFile::in_memory(), KeyFile::in_memory());
+        let (own, other) = (KeyFile::in_memory().newest(), KeyFile::in_memory().newest());
         let sealed = seal(&own, "rai_pk_live_x", 1_000);
         assert_eq!(open(&own, &sealed, 999).as_deref().map(String::as_str), Some("rai_pk_live_x"));
         assert_eq!(open(&own, &sealed, 1_000), None);

@@ -4,8 +4,10 @@ use authrai_core::{
     Refusal, State,
     approval::ApprovalStatus,
     collections::Span,
+    grant::RevokeRefreshToken,
     id::{ApprovalId, TokenId},
     limits,
+    token::TokenRef,
 };
 use axum::{
     extract::FromRequestParts,
@@ -19,10 +21,13 @@ use crate::{
     api::{
         App,
         extract::{
-            Answer, Caller, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
+            Answer, Caller, Client, Id, Json, List, Page, PathId, Query, Reply, Written, perm,
             signed::{self, SignedBody},
         },
-        freshness::serving::now_s,
+        freshness::{
+            catch_up::catch_up,
+            serving::{now_ms, now_s},
+        },
         oauth::issuer_of,
         openapi::schema,
         problem::{
@@ -39,6 +44,7 @@ use crate::{
         },
     },
     limits::token_requests::APPROVAL_INTERVAL_S,
+    oauth::grant_secrets::{Binding, GrantSecret},
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -203,6 +209,8 @@ async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> Answer<Js
 /// Revokes a token and all tokens that derive from it. Send either the token itself or its id. Once this
 /// request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
 ///
+/// A refresh token or an authorization code ends its whole grant, with all its tokens.
+///
 /// Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
 #[utoipa::path(
     post, path = "/v1/tokens/revoke", tag = "Tokens", operation_id = "revokeToken",
@@ -214,15 +222,44 @@ async fn revoke(
     caller: Caller<perm::TokensRevoke>,
     Json(name): Json<TokenName>,
 ) -> Written<RevokedToken> {
-    let revoke =
-        authrai_core::token::RevokeToken(name.meant(&caller.app.views.without_lease().state));
-    let completed = caller.propose(revoke).await?;
+    if let Some(secret) = name.grant_secret() {
+        return Box::pin(revoke_grant(&caller, &secret)).await;
+    }
+    let token = name.meant(&caller.app.views.without_lease().state);
+    let id = match token {
+        TokenRef::Id(id) => id,
+        TokenRef::Text(fingerprint) => fingerprint.id,
+    };
+    let grant =
+        caller.app.views.without_lease().state.tokens.get(&id).and_then(|it| it.lineage().grant());
+    let completed = caller.propose(authrai_core::token::RevokeToken(token)).await?;
     let state = &caller.app.views.without_lease().state;
     let now_s = now_s(&caller.app, state);
     let most = limits::DERIVED_COUNTED_MAX;
-    Ok(Reply::ok(
-        completed.map(|revoked| {
-            RevokedToken::new(&revoked, state.count_derived(revoked.id, now_s, most))
-        }),
-    ))
+    Ok(Reply::ok(completed.map(|revoked| {
+        RevokedToken::new(&revoked, grant, state.count_derived(revoked.id, now_s, most))
+    })))
+}
+
+/// Ends the grant of a refresh token or a code.
+async fn revoke_grant(
+    caller: &Caller<perm::TokensRevoke>,
+    secret: &GrantSecret,
+) -> Written<RevokedToken> {
+    let (app, revoke) = (&caller.app, RevokeRefreshToken(secret.grant, secret.hash()));
+    let index = match app.requests.propose(caller.context(), revoke).await {
+        Ok(completed) => completed.index,
+        // An ended grant leaves no record, so only the MAC shows that this is a retry.
+        Err(error @ CommandError::Refused(Refusal::NotFound(_))) => {
+            catch_up(app, Client::Organization(caller.org())).await?;
+            let (view, issuer) = (app.views.without_lease(), issuer_of(app, caller.tenant()));
+            let is_ours = secret.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer));
+            (is_ours && !view.state.grants.contains(&secret.grant))
+                .then_some(view.index)
+                .ok_or(error)?
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let value = RevokedToken::of_grant(secret.grant, now_ms(app, &app.views.without_lease().state));
+    Ok(Reply::ok(Completed { index, value, replayed: false }))
 }

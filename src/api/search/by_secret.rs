@@ -6,7 +6,6 @@
 use authrai_core::{
     GrantRefusal, Hash,
     agent::AgentStatus,
-    grant::Presented,
     limits::SEARCHED_MAX_ITEMS,
     token::TokenFingerprint,
     verify::{self, Reason, Verdict, VerifyRequest, View},
@@ -22,7 +21,7 @@ use crate::{
             search::{SearchKind, SearchResult},
         },
     },
-    oauth::grant_secrets::{REFRESH_PREFIX, read_refresh_token},
+    oauth::grant_secrets::{Binding, GrantSecret, REFRESH_PREFIX},
     secrets::{self, KeyKind},
     webhooks::{SIGNING_SECRET_PREFIX, SigningSecret},
 };
@@ -104,11 +103,12 @@ fn of_webhook(app: &App, sight: Sight<'_>, text: &str) -> Option<Owner> {
 
 fn of_refresh_token(app: &App, sight: Sight<'_>, text: &str) -> Option<Owner> {
     let issuer = issuer_of(app, sight.reader.tenant);
-    let (id, generation) = read_refresh_token(&app.key_file, &issuer, text)?;
+    let token = GrantSecret::parse(text)
+        .filter(|it| it.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer)))?;
+    let (id, used) = (token.grant, token.exchanged_for(&token));
     let Some(grant) = sight.state.grants.get(&id) else { return Some(Owner::Gone(id.to_string())) };
-    let result = sight.grant(grant)?;
-    let is_old =
-        grant.used(Presented::RefreshToken(generation), sight.at) == Err(GrantRefusal::Reused);
+    let result = sight.grant(grant).filter(|_| grant.has_issued(&used))?;
+    let is_old = grant.used(&used, sight.at, token.key_version) == Err(GrantRefusal::Reused);
     Some(Owner::Found(if is_old { replaced(result) } else { result }))
 }
 

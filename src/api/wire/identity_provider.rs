@@ -20,7 +20,7 @@ use super::{
     name, schema, time,
 };
 use crate::{
-    api::extract::{Checked, fields::object, request_body, rules},
+    api::extract::{Answer, Checked, fields::object, request_body, rules},
     limits::sign_in::CLIENT_SECRET_MAX_BYTES,
 };
 
@@ -169,13 +169,13 @@ request_body! {
 
 impl PatchIdentityProvider {
     /// Returns the changes. `seal` encrypts the client secret.
-    pub fn into_changes(self, seal: impl Fn(&str) -> Vec<u8>) -> ProviderChanges {
-        ProviderChanges {
+    pub fn into_changes(self, seal: impl Fn(&str) -> Answer<Vec<u8>>) -> Answer<ProviderChanges> {
+        let sealed =
+            self.client_secret.map(|new| new.map(|it| seal(it.expose_secret())).transpose());
+        Ok(ProviderChanges {
             name: self.name,
             client_id: self.client_id,
-            sealed_client_secret: self
-                .client_secret
-                .map(|new| new.map(|it| seal(it.expose_secret()))),
+            sealed_client_secret: sealed.transpose()?,
             scopes: self.scopes,
             groups_claim: self.groups_claim,
             groups: self.groups.map(Option::unwrap_or_default),
@@ -185,7 +185,7 @@ impl PatchIdentityProvider {
             accept_id_jag: self.accept_id_jag,
             keys: self.jwks.map(Option::unwrap_or_default),
             enabled: self.enabled,
-        }
+        })
     }
 }
 

@@ -17,6 +17,7 @@ pub mod identity;
 pub mod identity_provider;
 pub mod json_object;
 mod jwks;
+pub mod key_file;
 pub mod names;
 pub mod objects;
 pub mod offboarding;

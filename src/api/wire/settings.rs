@@ -35,7 +35,7 @@ request_body! {
 
 request_body! {
     /// Changes to the clients that people can connect. A list replaces the old one, and null restores its
-    /// default. Grants that exist stay.
+    /// default. A client that is no longer allowed cannot refresh its tokens.
     #[derive(Default)]
     pub struct PatchClients {
         /// The URLs at or below which the metadata document of a client can be, or `*` for any.

@@ -179,6 +179,7 @@ mappings! {
         "cluster.key_file_given": Other("Give Key File"), High, "gave the key file to node {node_id}";
     }
     EntityManagement(Entity::one("Cluster")) => {
+        "cluster.key_file_rotated": Other("Rotate Key File"), High, "rotated the key file to version {key_version}";
         "plans.updated": Update, Low, "changed the plans";
         "cluster.version_raise_ordered": Other("Order Version"), Low, "ordered that the newest version becomes active";
         "cluster.version_raised": Update, Low, "activated version {version}";

@@ -174,6 +174,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     cluster "keys" listSigningKeys [kid status node_id created_at | last_token_expires_at];
     cluster "rotate-key" rotateSigningKey [];
     cluster "revoke-key" revokeSigningKey [];
+    cluster "rotate-key-file" rotateKeyFile [];
     cluster "rotate-log-key" rotateLogKey [];
     cluster "operator-keys" listOperatorKeys [name key created_at id];
     cluster "create-operator-key" createOperatorKey ("name") [];

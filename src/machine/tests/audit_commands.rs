@@ -13,6 +13,9 @@ pub(super) fn audit() -> impl Strategy<Value = Action> {
     let retention =
         prop_oneof![Just(Retention::Forever(())), (0u64..3).prop_map(Retention::Seconds)];
     prop_oneof![
+        1 => (1u32..4).prop_map(|above| key_file::ReserveKeyVersion { above }.into()),
+        2 => (1u32..9, 1u8..3).prop_map(|(version, n)| activation(version, n).into()),
+        1 => (1u8..4, 1u8..4).prop_map(|(n, new)| resealing(n, new).into()),
         1 => (1u8..4).prop_map(|n| new_log_key(n).into()),
         3 => any::<bool>().prop_map(|has_archive| audit_settings(has_archive).into()),
         1 => (1u128..4, option::of(retention))

@@ -233,7 +233,11 @@ fn enlarge(action: &mut Action, fill: Fill) {
             plans.iter_mut().for_each(|plan| fill.name(&mut plan.price));
         }
         Action::Restore(new) => fill.name(&mut new.operator_key.name),
-        Action::RegisterLogKey(new) => {
+        Action::ResealSecrets(batch) => {
+            batch.0 = vec![batch.0[0].clone(); limits::RESEAL_BATCH_MAX + fill.excess];
+        }
+        Action::RegisterLogKey(new)
+        | Action::ActivateKeyVersion(key_file::ActivateKeyVersion { log_key: new, .. }) => {
             new.sealed = vec![7; limits::LOG_KEY_SEALED_MAX_BYTES + fill.excess];
         }
         Action::SetAuditSettings(new) => {
@@ -271,6 +275,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::RegisterSigningKey(_)
         | Action::RetireSigningKey(_)
         | Action::RevokeSigningKey(_)
+        | Action::ReserveKeyVersion(_)
         | Action::DeleteOperatorKey(_)
         | Action::DeletePolicy(_)
         | Action::DeleteOrganization(_)

@@ -104,7 +104,7 @@ fn scim_users() -> impl Strategy<Value = Action> {
 fn grant_use() -> impl Strategy<Value = GrantUse> {
     let presented =
         prop_oneof![Just(Presented::Code(())), (0u64..3).prop_map(Presented::RefreshToken)];
-    (any_number(), presented).prop_map(|(n, presented)| GrantUse { grant: grt(n), presented })
+    (any_number(), presented).prop_map(|(n, presented)| use_of(n, presented))
 }
 
 /// Generates the proof that an agent acts for a person.
@@ -128,7 +128,7 @@ fn grants() -> impl Strategy<Value = Action> {
         4 => select(vec![0, 60, 100, 86_400, 86_400, u64::MAX]).prop_map(|ttl_s| Consent { ttl_s, ..new_consent(0) }.into()),
         2 => (7u128..10, url).prop_map(|(n, url)| new_host_consent(n, url).into()),
         1 => any_number().prop_map(|n| EndGrant(grt(n)).into()),
-        1 => any_number().prop_map(|n| RevokeRefreshToken(grt(n)).into()),
+        1 => any_number().prop_map(|n| RevokeRefreshToken(grt(n), CODE_HASH).into()),
         2 => grant_use().prop_map(|used| ReportReuse(used).into()),
         10 => token.prop_map(|(n, ttl_s, proof, single_use, has_details)| {
             let details = details("[]", n as u8).filter(|_| has_details);
@@ -241,7 +241,7 @@ pub(super) fn fit_to_state(state: &State, command: &mut Command) {
         }
         Action::Consent(consent) => consent.id = grt(new),
         Action::EndGrant(EndGrant(id))
-        | Action::RevokeRefreshToken(RevokeRefreshToken(id))
+        | Action::RevokeRefreshToken(RevokeRefreshToken(id, _))
         | Action::ReportReuse(ReportReuse(GrantUse { grant: id, .. })) => {
             *id = choose(state.grants.values(), id.0).map_or(*id, |it| it.id);
         }

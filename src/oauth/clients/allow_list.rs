@@ -1,14 +1,18 @@
 //! The lists with which a tenant allows metadata documents, and the redirect URIs of registered clients.
 //!
-//! An entry is a URL. It allows the URLs of its origin whose path begins with its segments.
+//! An entry is a URL. It allows the URLs of its origin whose path begins with its segments. The entries for
+//! known hosts are stricter, because their sites also serve pages that anybody can create.
 
-use authrai_core::organization::Clients;
+use authrai_core::{agent::Agent, grant::GrantClient, organization::Clients};
 use url::Url;
 
 use super::{
     plain_url::{is_loopback, plain_url},
     redirect::redirect_url,
 };
+
+/// The start of the id of every registered client.
+pub const REGISTERED_PREFIX: &str = "dcr_";
 
 /// The entry that allows every document.
 pub const ANY_DOCUMENT: &str = "*";
@@ -22,12 +26,13 @@ const KNOWN_DOCUMENTS: [&str; 4] = [
 ];
 
 /// Loopback, and the redirect URIs of Claude.ai, ChatGPT, VS Code and Cursor.
-pub(super) const KNOWN_REDIRECTS: [&str; 8] = [
+pub(super) const KNOWN_REDIRECTS: [&str; 9] = [
     "http://127.0.0.1/",
     "http://[::1]/",
     "http://localhost/",
     "https://claude.ai/api/mcp/auth_callback",
-    "https://chatgpt.com/",
+    "https://chatgpt.com/connector_platform_oauth_redirect",
+    "https://chatgpt.com/connector/oauth/",
     "https://vscode.dev/redirect",
     "cursor://anysphere.cursor-mcp/oauth/callback",
     "https://www.cursor.com/agents/mcp/oauth/callback",
@@ -53,6 +58,18 @@ impl AllowedClients {
             ),
             dynamic_registration: chosen.dynamic_registration,
             redirects: or(&chosen.redirects, &KNOWN_REDIRECTS),
+        }
+    }
+
+    /// Returns whether the setting still allows the client of a grant, which acts as `agent`.
+    pub fn allows(&self, client: &GrantClient, agent: &Agent) -> bool {
+        if client.id.starts_with(REGISTERED_PREFIX) {
+            return self.dynamic_registration && is_allowed(&self.redirects, &client.redirect_uri);
+        }
+        // An agent's own redirect URIs replace the lists.
+        match agent.client.redirect_uris.as_slice() {
+            [] => client.id.contains(':') && is_allowed(&self.documents, &client.id),
+            _ => true,
         }
     }
 }
@@ -83,6 +100,22 @@ fn covers(entry: &Url, url: &Url) -> bool {
     (entry.scheme(), entry.host()) == (url.scheme(), url.host())
         && (entry.port() == url.port() || is_loopback(entry))
         && entry.path().trim_end_matches('/').split('/').all(|one| segments.next() == Some(one))
+        && fits_known_host(entry, url)
+}
+
+/// Narrows a known host's entry to its endpoint. A callback takes no query, which could forward the code, and
+/// no subpath except for one id after a final slash.
+fn fits_known_host(entry: &Url, url: &Url) -> bool {
+    let (rest, is_folder) = (url.path().strip_prefix(entry.path()), entry.path().ends_with('/'));
+    let is_id = |id: &str| {
+        !id.is_empty()
+            && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    };
+    if KNOWN_REDIRECTS.contains(&entry.as_str()) && !is_loopback(entry) {
+        return url.query().is_none()
+            && if is_folder { rest.is_some_and(is_id) } else { rest == Some("") };
+    }
+    !KNOWN_DOCUMENTS.contains(&entry.as_str()) || is_folder || rest == Some("")
 }
 
 #[cfg(test)]
@@ -107,6 +140,7 @@ mod tests {
             "https://claude.ai/api/mcp/auth_callback",
             "http://localhost:53124/callback",
             "https://chatgpt.com/connector_platform_oauth_redirect",
+            "https://chatgpt.com/connector/oauth/Ab3-x_9",
             "http://127.0.0.1:33418/",
             "http://127.0.0.1:33418",
             "http://[::1]:6274/oauth/callback",
@@ -115,6 +149,28 @@ mod tests {
             "https://www.cursor.com/agents/mcp/oauth/callback",
         ] {
             assert!(is_allowed(&KNOWN_REDIRECTS, redirect), "{redirect}");
+        }
+    }
+
+    #[test]
+    fn the_defaults_allow_only_the_endpoints_of_known_hosts() {
+        for redirect in [
+            "https://chatgpt.com/",
+            "https://chatgpt.com/share/x",
+            "https://chatgpt.com/connector/oauth",
+            "https://chatgpt.com/connector/oauth/",
+            "https://chatgpt.com/connector/oauth/a/b",
+            "https://chatgpt.com/connector/oauth/a?next=/share/x",
+            "https://claude.ai/api/mcp/auth_callback/x",
+            "https://vscode.dev/redirect?url=https://evil.example",
+            "cursor://anysphere.cursor-mcp/oauth/callback/x",
+        ] {
+            assert!(!is_allowed(&KNOWN_REDIRECTS, redirect), "{redirect}");
+        }
+        for document in
+            ["https://chatgpt.com/share/x", "https://vscode.dev/oauth/client-metadata.json/x"]
+        {
+            assert!(!is_allowed(&KNOWN_DOCUMENTS, document), "{document}");
         }
     }
 

@@ -67,34 +67,54 @@ pub(super) fn without_loopback_port(text: &str) -> Cow<'_, str> {
 
 /// A redirect URI of a request that its client has registered.
 #[derive(Debug, Clone)]
-pub struct Redirect(Url);
+pub struct Redirect {
+    url: Url,
+    /// The URI as the client spelled it.
+    text: String,
+}
 
 impl Redirect {
     /// Returns `requested` if it equals one of the `registered` URIs. Only the port of a loopback URI can differ.
     pub fn among(registered: &[String], requested: &str) -> Option<Self> {
-        let url = redirect_url(requested).ok()?;
-        let wanted = without_loopback_port(requested);
-        registered.iter().any(|one| without_loopback_port(one) == wanted).then_some(Self(url))
+        let redirect = Self { url: redirect_url(requested).ok()?, text: requested.to_owned() };
+        registered.iter().any(|one| redirect.matches(one)).then_some(redirect)
+    }
+
+    /// Returns the redirect of a request that names none: the only registered URI (OAuth 2.1, section
+    /// 4.1.1). Without a loopback URI's port, the code would go to the wrong program.
+    pub fn default_among(registered: &[String]) -> Option<Self> {
+        let [only] = registered else { return None };
+        Self::among(registered, only).filter(|it| !is_loopback(&it.url) || it.url.port().is_some())
+    }
+
+    /// Returns whether this is the `registered` URI, apart from a loopback port.
+    pub fn matches(&self, registered: &str) -> bool {
+        without_loopback_port(registered) == without_loopback_port(&self.text)
+    }
+
+    /// Returns the URI as the client spelled it.
+    pub fn as_str(&self) -> &str {
+        &self.text
     }
 
     /// Returns whether a program on the person's own device gets the answer. Any program there can claim
     /// the address (RFC 8252, section 8.6).
     pub fn is_on_device(&self) -> bool {
-        self.0.scheme() != "https" || is_loopback(&self.0)
+        self.url.scheme() != "https" || is_loopback(&self.url)
     }
 
     /// Returns the host and the port, for a person. The scheme of an application precedes them, because it
     /// alone decides who gets the answer.
     pub fn host(&self) -> &str {
-        match self.0.scheme() {
-            "http" | "https" => &self.0[Position::BeforeHost..Position::AfterPort],
-            _ => &self.0[..Position::AfterPort],
+        match self.url.scheme() {
+            "http" | "https" => &self.url[Position::BeforeHost..Position::AfterPort],
+            _ => &self.url[..Position::AfterPort],
         }
     }
 
     /// Returns the URI with the parameters of an answer, after those that it has.
     pub fn with<'a>(&self, answer: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-        let mut url = self.0.clone();
+        let mut url = self.url.clone();
         url.query_pairs_mut().extend_pairs(answer);
         url.into()
     }

@@ -8,15 +8,13 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use serde_json::Value;
 
 use super::{
-    allow_list::is_allowed,
+    allow_list::{REGISTERED_PREFIX, is_allowed},
     redirect::{redirect_url, without_loopback_port},
 };
 use crate::{limits::oauth::OFFERED_REDIRECT_URIS_MAX, secrets::KeyFile};
 
-/// The start of the id of every registered client.
-pub const REGISTERED_PREFIX: &str = "dcr_";
-
 const PURPOSE: &str = "client registration";
+const SECRET_PURPOSE: &str = "registered client secret";
 /// The name of a client that states none.
 const UNNAMED: &str = "Unnamed application";
 
@@ -68,16 +66,26 @@ impl Registration {
         uris.sort();
         uris.dedup();
         let lines = format!("{}\n{}", self.name, uris.join("\n"));
-        let mac = key_file.mac(PURPOSE, &[issuer.as_bytes(), lines.as_bytes()]);
+        let mac = key_file.identifier_key().mac(PURPOSE, &[issuer.as_bytes(), lines.as_bytes()]);
         let id = format!("{REGISTERED_PREFIX}{}.{}", BASE64.encode(lines), BASE64.encode(mac));
         if id.len() <= CLIENT_ID_MAX_BYTES { Ok(id) } else { Err(RegistrationError::TooLarge) }
+    }
+
+    /// Returns the `client_secret` for clients that cannot work without one. It grants nothing.
+    pub fn secret(key_file: &KeyFile, id: &str) -> String {
+        hex::encode(key_file.identifier_key().mac(SECRET_PURPOSE, &[id.as_bytes()]))
+    }
+
+    /// Returns whether `secret` is the [`Registration::secret`] of this client.
+    pub fn has_secret(key_file: &KeyFile, id: &str, secret: &str) -> bool {
+        authrai_token::hash(secret) == authrai_token::hash(&Self::secret(key_file, id))
     }
 
     /// Returns the client with this id, if it has registered at `issuer`.
     pub fn of_id(key_file: &KeyFile, issuer: &str, id: &str) -> Option<Self> {
         let (lines, mac) = id.strip_prefix(REGISTERED_PREFIX)?.split_once('.')?;
         let (lines, mac) = (BASE64.decode(lines).ok()?, BASE64.decode(mac).ok()?);
-        if !key_file.has_mac(PURPOSE, &[issuer.as_bytes(), &lines], &mac) {
+        if !key_file.identifier_key().has_mac(PURPOSE, &[issuer.as_bytes(), &lines], &mac) {
             return None;
         }
         let mut lines = str::from_utf8(&lines).ok()?.split('\n').map(str::to_owned);

@@ -105,6 +105,8 @@ async fn a_document_is_fetched_for_people_only_and_its_host_gets_one_agent() {
     assert_refused(&browser.get(&host.authorize_url(&[])).await, 403, "--client-metadata-url");
     let renamed = documents.host(admin, "good?again").await.authorize_url(&[]);
     assert_refused(&browser.get(&renamed).await, 403, "--client-metadata-url");
+    let registered = Host::register(admin).await.authorize_url(&[]);
+    assert_refused(&browser.get(&registered).await, 403, "is revoked");
 
     let mut agent =
         json!({"name": "again", "owner": "hosts", "client_metadata_url": host.client_id});
@@ -188,7 +190,10 @@ async fn a_registration_writes_nothing_and_the_settings_apply_at_each_consent() 
     assert_eq!(answer.header("access-control-allow-origin"), Some("*"));
     let client = answer.expect(201);
     let uris = [cursor, "http://localhost:1/cb"];
-    assert_fields(&client, json!({"redirect_uris": uris, "token_endpoint_auth_method": "none"}));
+    assert_fields(
+        &client,
+        json!({"redirect_uris": uris, "token_endpoint_auth_method": "client_secret_post"}),
+    );
     assert_eq!(host.registration(&metadata(2)).await.expect(201)["client_id"], client["client_id"]);
     for (wrong, error) in [
         (

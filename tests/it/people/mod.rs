@@ -2,6 +2,7 @@
 
 mod actions;
 mod approvers;
+mod client_defaults;
 mod clients;
 mod consent;
 mod failures;
@@ -14,6 +15,7 @@ mod leaving;
 mod offboarding;
 pub mod provider;
 mod provider_settings;
+mod renewal;
 mod roles;
 pub mod scim;
 mod scim_people;

@@ -405,7 +405,7 @@ fn next_epoch(epoch: u32) -> Result<u32, Refusal> {
         .ok_or_else(|| Refusal::too_many("key or token changes of this agent", u32::MAX.into()))
 }
 
-/// Revokes all live tokens of an agent. Changes nothing if there are none.
+/// Revokes all live tokens of an agent, and the grants that would renew them. Changes nothing if there are none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeAgentTokens(pub AgentId);
 
@@ -416,7 +416,8 @@ impl Decide for RevokeAgentTokens {
         let old = find(state, caller, self.0)?;
         let tokens_invalidated = state.count_revocable(old, at / 1000);
         let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated };
-        if state.tokens.lists.live_of_agent(self.0) == 0 {
+        let has_grants = state.grants.any_of_agent(self.0, old.token_epoch);
+        if state.tokens.lists.live_of_agent(self.0) == 0 && !has_grants {
             return Ok(Decision::unchanged(reply));
         }
         let agent = Arc::new(Agent {

@@ -42,6 +42,8 @@ events! {
     bookkeeping {
         /// The state no longer needs the revoked agent.
         Forgotten(AgentId);
+        /// The host's metadata document has new redirect URIs.
+        RedirectsNoted(Arc<Agent>);
     }
 }
 
@@ -87,7 +89,7 @@ impl AgentEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
             Self::Created(agent) => Size::new("metadata", agent),
-            Self::Updated(agent, ..) => {
+            Self::Updated(agent, ..) | Self::RedirectsNoted(agent) => {
                 Size::changed("metadata", agent, state.agents.get(&agent.id))
             }
             Self::Paused(_)
@@ -102,7 +104,10 @@ impl AgentEvent {
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(agent) | Self::Paused(agent) | Self::Activated(agent) => {
+            Self::Created(agent)
+            | Self::Paused(agent)
+            | Self::Activated(agent)
+            | Self::RedirectsNoted(agent) => {
                 state.agents.insert(Arc::clone(agent));
             }
             Self::Updated(agent, _, changed) => {

@@ -69,6 +69,8 @@ pub struct Agent {
     pub client: ClientSettings,
     /// Whether a consent has created the agent for a host. It then gets tokens only through grants.
     pub is_host: bool,
+    /// The redirect URIs that the host's metadata document has listed, newest first.
+    pub document_redirects: Vec<String>,
     /// The parties that have set the secret key or `public_key`.
     pub secret_set_by: Backers,
     /// The parties that have set [`ClientSettings::keys`].
@@ -119,6 +121,7 @@ impl Agent {
             secret_hash: None,
             client: ClientSettings::default(),
             is_host: false,
+            document_redirects: Vec::new(),
             secret_set_by: Backers::default(),
             keys_set_by: Backers::default(),
         }
@@ -323,6 +326,16 @@ impl Agents {
             let [first, last] =
                 [0, u8::MAX].map(|byte| (tenant, is_revoked, key.to_owned(), AgentId([byte; 16])));
             self.get(&self.hosts.range(first..=last).next_back()?.3)
+        })
+    }
+
+    /// Returns a tenant's host agents that are paused, or revoked and not replaced.
+    pub fn blocked_hosts(&self, tenant: Tenant) -> impl Iterator<Item = &Arc<Agent>> {
+        let entries = self.hosts.range((tenant, false, String::new(), AgentId::default())..);
+        let hosts = entries.take_while(move |it| it.0 == tenant).filter_map(|it| self.get(&it.3));
+        let is_blocked = |agent: &Arc<Agent>| agent.status != AgentStatus::Active;
+        hosts.filter(move |it| {
+            is_blocked(it) && self.of_host(tenant, it.host_key()).is_some_and(is_blocked)
         })
     }
 

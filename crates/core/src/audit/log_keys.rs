@@ -27,17 +27,30 @@ impl Decide for RegisterLogKey {
     type Reply = Arc<LogKeys>;
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        let LogKeys { name, keys } = &*state.log_keys;
-        if keys.first().map(|key| key.public_key) != self.replaces
-            || keys.iter().any(|key| key.public_key == self.public_key)
-        {
+        if self.is_outdated(state) {
             return Ok(Decision::unchanged(Arc::clone(&state.log_keys)));
         }
+        let keys = self.keys_after(state, at)?;
+        let signing = state.log_keys.keys.iter().filter(|key| key.signs_at(at)).count();
+        Refusal::check_room(signing, limits::LOG_KEYS_MAX, "log keys that still sign")?;
+        Ok(Decision::storing(Tenant::SYSTEM, keys, AuditEvent::LogKeyRegistered))
+    }
+}
+
+impl RegisterLogKey {
+    /// Returns whether this key or another one was registered since the caller read the state.
+    pub(crate) fn is_outdated(&self, state: &State) -> bool {
+        let keys = &state.log_keys.keys;
+        keys.first().map(|key| key.public_key) != self.replaces
+            || keys.iter().any(|key| key.public_key == self.public_key)
+    }
+
+    /// Returns the log keys with this one as the newest.
+    pub(crate) fn keys_after(&self, state: &State, at: Millis) -> Result<LogKeys, Refusal> {
         if self.sealed.len() > limits::LOG_KEY_SEALED_MAX_BYTES {
             return Err(text::invalid("sealed", "is longer than a sealed key"));
         }
-        let signing = keys.iter().filter(|key| key.signs_at(at)).count();
-        Refusal::check_room(signing, limits::LOG_KEYS_MAX, "log keys that still sign")?;
+        let LogKeys { name, keys } = &*state.log_keys;
         let (public_key, sealed) = (self.public_key, self.sealed.clone());
         let new = LogKey { public_key, sealed, created_at: at, replaced_at: None };
         let replaced = keys
@@ -48,6 +61,6 @@ impl Decide for RegisterLogKey {
             false => name.clone(),
         };
         let keys = std::iter::once(new).chain(replaced).take(limits::LOG_KEYS_MAX).collect();
-        Ok(Decision::storing(Tenant::SYSTEM, LogKeys { name, keys }, AuditEvent::LogKeyRegistered))
+        Ok(LogKeys { name, keys })
     }
 }

@@ -189,6 +189,7 @@ impl State {
             chains: _,
             audit: _,
             log_keys: _,
+            key_versions: _,
             organizations: _,
             plans: _,
             usage: _,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ClientProof, Grant, GrantClient, GrantEvent, GrantUse};
 use crate::{
-    Decide, Decided, Decision, Event, Fact, GrantRefusal, Millis, Permission, Refusal,
+    Decide, Decided, Decision, Event, Fact, GrantRefusal, Hash, Millis, Permission, Refusal,
     ResourceKind, Seconds, State,
     agent::{self, Agent, AgentEvent},
     authority::caller::Caller,
@@ -45,6 +45,10 @@ pub struct Consent {
     pub on_approval: Vec<String>,
     /// The lifetime of the grant.
     pub ttl_s: Seconds,
+    /// SHA-256 of the code.
+    pub code_hash: Hash,
+    /// The redirect URIs in the client's metadata document, if the node has fetched one.
+    pub document_redirects: Vec<String>,
 }
 
 impl Decide for Consent {
@@ -67,17 +71,24 @@ impl Decide for Consent {
             link_issuers: session.link_issuers.clone(),
             sponsors: session.sponsors.clone(),
             agent: agent.id,
+            agent_epoch: agent.token_epoch,
             client: self.client.clone(),
             resource: self.resource,
             scope: self.scope.clone(),
             on_approval: self.on_approval.clone(),
+            code_hash: self.code_hash,
+            refresh_hash: None,
+            key_versions: [state.key_versions.active; 2],
             generation: 0,
             generation_since: at,
             created_at: at,
             last_used_at: at,
             expires_at: at.saturating_add(self.ttl_s * 1000),
         });
-        let facts = created.into_iter().chain([GrantEvent::Created(Arc::clone(&grant)).into()]);
+        let facts = created
+            .into_iter()
+            .chain(self.note_redirects(&agent))
+            .chain([GrantEvent::Created(Arc::clone(&grant)).into()]);
         let mut decision = Decision::all(tenant, facts, grant);
         decision.events.extend(make_room(state, at, session.person));
         Ok(decision)
@@ -99,11 +110,31 @@ impl Consent {
         }
         text::filled("client_id", &self.client.id, limits::CLIENT_ID_MAX_BYTES)?;
         text::name("client_name", &self.client.name)?;
+        let most_chars = limits::CLIENT_URL_MAX_CHARS;
+        text::filled("redirect_uri", &self.client.redirect_uri, most_chars)?;
+        text::list(
+            "redirect_uris",
+            &self.document_redirects,
+            limits::REDIRECT_URIS_MAX,
+            most_chars,
+        )?;
         match &self.client.proof {
             ClientProof::None(()) | ClientProof::Agent(()) => Ok(()),
             ClientProof::Keys(keys) => jwk::check(keys, limits::TRUSTED_KEYS_MAX),
             ClientProof::KeysAt(url) => text::filled("jwks_uri", url, limits::ISSUER_MAX_CHARS),
         }
+    }
+
+    /// Returns the event that adds new redirect URIs to those that revoking the host will block.
+    fn note_redirects(&self, agent: &Agent) -> Option<Fact> {
+        let (new, old) = (&self.document_redirects, &agent.document_redirects);
+        new.iter().find(|uri| !old.contains(uri))?;
+        let all = new.iter().chain(old.iter().filter(|uri| !new.contains(uri)));
+        let document_redirects = all.take(limits::REDIRECT_URIS_MAX).cloned().collect();
+        Some(
+            AgentEvent::RedirectsNoted(Arc::new(Agent { document_redirects, ..agent.clone() }))
+                .into(),
+        )
     }
 
     /// Returns the agent of the client, with the event that creates it if it is new.
@@ -160,15 +191,16 @@ impl Decide for EndGrant {
     }
 }
 
-/// Ends the grant whose refresh token the caller has presented (RFC 7009, section 2.1).
+/// Ends the grant whose refresh token or code the caller has presented (RFC 7009, section 2.1). The hash is
+/// as in [`GrantUse::presented_hash`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RevokeRefreshToken(pub GrantId);
+pub struct RevokeRefreshToken(pub GrantId, pub Hash);
 
 impl Decide for RevokeRefreshToken {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let grant = state.grants.find(caller.tenant()?, self.0);
+        let grant = state.grants.find(caller.tenant()?, self.0).filter(|it| it.has_secret(self.1));
         grant.map_or(Ok(()), |grant| caller.check_acts_for(grant.agent))?;
         end(grant, GrantEvent::Revoked)
     }
@@ -183,9 +215,10 @@ impl Decide for ReportReuse {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let GrantUse { grant, presented } = self.0;
-        let grant = state.grants.get(&grant).filter(|it| caller.agent() == Some(it.agent));
-        let is_reused = |it: &&Arc<Grant>| it.used(presented, at) == Err(GrantRefusal::Reused);
+        let grant = state.grants.get(&self.0.grant).filter(|it| caller.agent() == Some(it.agent));
+        let is_reused = |it: &&Arc<Grant>| {
+            it.used(&self.0, at, state.key_versions.active) == Err(GrantRefusal::Reused)
+        };
         end(grant.filter(is_reused), GrantEvent::ReuseDetected)
     }
 }

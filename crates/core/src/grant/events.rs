@@ -64,10 +64,12 @@ impl GrantEvent {
 }
 
 impl State {
-    /// Returns whether a grant has neither expired by `at`, nor ended with its person or its agent.
+    /// Returns whether a grant has neither expired by `at`, nor ended with its person, its agent or its agent's tokens.
     pub fn is_live(&self, grant: &Grant, at: Millis) -> bool {
         at < grant.ends_at()
             && self.holds(&grant.mandate())
-            && self.agents.get(&grant.agent).is_some_and(|it| it.status != AgentStatus::Revoked)
+            && self.agents.get(&grant.agent).is_some_and(|it| {
+                it.status != AgentStatus::Revoked && it.token_epoch == grant.agent_epoch
+            })
     }
 }

@@ -1,8 +1,8 @@
 //! Grants: the consent of a person that a client gets tokens for one service (RFC 6749, section 4.1).
 //!
-//! The state stores neither codes nor refresh tokens. A node derives them from the grant with a MAC, and
-//! tells the core which one a client has presented. Every token names its grant, and is valid only while the
-//! grant exists. This module must not know MACs, redirects, or how a client is identified.
+//! The state stores only hashes of a grant's random secrets. A node checks the MAC of a code or refresh token,
+//! and tells the core which one a client has presented. Every token names its grant, and is valid only while
+//! the grant exists.
 
 mod commands;
 mod events;

@@ -7,7 +7,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Backers, GrantRefusal, Millis, Sponsor,
+    Backers, GrantRefusal, Hash, Millis, Sponsor,
     codec::{self, stored_enum},
     collections::{Record, Table, deref_to_table},
     id::{AgentId, GrantId, OrgId, PersonId, ResourceId, Tenant},
@@ -38,6 +38,8 @@ pub struct GrantClient {
     /// The name that the person has seen.
     pub name: String,
     pub proof: ClientProof,
+    /// The URI that received the code.
+    pub redirect_uri: String,
 }
 
 stored_enum! {
@@ -55,6 +57,12 @@ stored_enum! {
 pub struct GrantUse {
     pub grant: GrantId,
     pub presented: Presented,
+    /// SHA-256 of the presented code, or of the random secret in the presented refresh token.
+    pub presented_hash: Hash,
+    /// SHA-256 of the random secret in the refresh token that the client receives.
+    pub refresh_hash: Hash,
+    /// The version of the key that authenticates the presented code or token.
+    pub key_version: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +78,8 @@ pub struct Grant {
     pub sponsors: Vec<Sponsor>,
     /// The agent that holds the tokens.
     pub agent: AgentId,
+    /// The agent's token epoch at the consent, so that revoking its tokens also ends the grant.
+    pub agent_epoch: u32,
     pub client: GrantClient,
     /// The service for which the tokens are intended.
     pub resource: ResourceId,
@@ -77,6 +87,13 @@ pub struct Grant {
     pub scope: Vec<String>,
     /// The scopes that only an exchange of such a token can request, each time with an approval.
     pub on_approval: Vec<String>,
+    /// SHA-256 of the code.
+    pub code_hash: Hash,
+    /// SHA-256 of the random secret that all refresh tokens contain; `None` until the code is used.
+    pub refresh_hash: Option<Hash>,
+    /// The active key version when the previous and the current generation began. Tokens survive a key file
+    /// rotation, but a retired key cannot authenticate a later generation.
+    pub key_versions: [u32; 2],
     /// The generation of the current refresh token; 0 until the code is used.
     pub generation: u64,
     /// The time at which that generation began.
@@ -101,7 +118,31 @@ impl Grant {
         }
     }
 
-    /// Returns the grant after its client has got a token with `presented` at `at`.
+    /// Returns whether `hash` identifies the grant's code or its refresh tokens.
+    pub fn has_secret(&self, hash: Hash) -> bool {
+        hash == self.code_hash || Some(hash) == self.refresh_hash
+    }
+
+    /// Returns whether the client can have received what it presents. The key file alone must not suffice.
+    pub fn has_issued(&self, used: &GrantUse) -> bool {
+        match used.presented {
+            Presented::Code(()) => used.presented_hash == self.code_hash,
+            Presented::RefreshToken(generation) => {
+                let oldest_key = match self.generation.checked_sub(generation) {
+                    None => return false,
+                    Some(0) => self.key_versions[1],
+                    Some(1) => self.key_versions[0],
+                    // These only end the grant.
+                    Some(_) => 0,
+                };
+                generation > 0
+                    && Some(used.presented_hash) == self.refresh_hash
+                    && used.key_version >= oldest_key
+            }
+        }
+    }
+
+    /// Returns the grant after its client has got a token at `at`, while `active_key` is the key version.
     ///
     /// The processes of one host share a refresh token and race. So the generation advances only once in
     /// [`limits::REFRESH_GENERATION_S`], and the previous one works for as long again.
@@ -109,20 +150,25 @@ impl Grant {
     /// # Errors
     ///
     /// Why the client gets no token.
-    pub fn used(&self, presented: Presented, at: Millis) -> Result<Self, GrantRefusal> {
+    pub fn used(&self, used: &GrantUse, at: Millis, active_key: u32) -> Result<Self, GrantRefusal> {
         let is_young =
             at < self.generation_since.saturating_add(limits::REFRESH_GENERATION_S * 1000);
-        let advances = match presented {
+        let advances = match used.presented {
+            _ if !self.has_issued(used) => return Err(GrantRefusal::Ended),
             _ if at >= self.ends_at() => return Err(GrantRefusal::Expired),
             Presented::Code(()) if self.generation == 0 => true,
-            Presented::RefreshToken(it) if it == 0 || it > self.generation => {
-                return Err(GrantRefusal::Ended);
-            }
             Presented::RefreshToken(it) if it == self.generation => !is_young,
             Presented::RefreshToken(it) if it + 1 == self.generation && is_young => false,
             Presented::Code(()) | Presented::RefreshToken(_) => return Err(GrantRefusal::Reused),
         };
+        // A node chooses the key for the first refresh token before it proposes the use of the code.
+        let key_versions = match advances && self.generation > 0 {
+            true => [self.key_versions[1], active_key],
+            false => self.key_versions,
+        };
         Ok(Self {
+            refresh_hash: self.refresh_hash.or(Some(used.refresh_hash)),
+            key_versions,
             generation: self.generation.saturating_add(advances.into()),
             generation_since: if advances { at } else { self.generation_since },
             last_used_at: at,
@@ -154,6 +200,7 @@ impl Record for Grant {
 pub struct Grants {
     table: Table<Grant>,
     by_person: OrdSet<(PersonId, GrantId)>,
+    by_agent: OrdSet<(AgentId, u32, GrantId)>,
 }
 
 deref_to_table!(Grants, Grant);
@@ -165,7 +212,14 @@ impl Grants {
         self.by_person.range(first..=last).filter_map(|(_, id)| self.get(id))
     }
 
+    /// Returns whether an agent has a grant from this token epoch.
+    pub(crate) fn any_of_agent(&self, agent: AgentId, epoch: u32) -> bool {
+        let [first, last] = [0, u8::MAX].map(|byte| (agent, epoch, GrantId([byte; 16])));
+        self.by_agent.range(first..=last).next().is_some()
+    }
+
     pub(crate) fn insert(&mut self, grant: Arc<Grant>) {
+        self.by_agent.insert((grant.agent, grant.agent_epoch, grant.id));
         self.by_person.insert((grant.person, grant.id));
         self.table.insert(grant);
     }
@@ -173,6 +227,7 @@ impl Grants {
     pub(super) fn remove(&mut self, id: GrantId) {
         if let Some(old) = self.table.remove(&id) {
             self.by_person.remove(&(old.person, id));
+            self.by_agent.remove(&(old.agent, old.agent_epoch, id));
         }
     }
 }

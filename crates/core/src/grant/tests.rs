@@ -34,7 +34,7 @@ fn present(world: &mut World, n: u128, presented: Presented) -> Result<u64, Gran
 }
 
 fn report(presented: Presented) -> Command {
-    command(AGENT, ReportReuse(GrantUse { grant: grt(1), presented }).into())
+    command(AGENT, ReportReuse(use_of(1, presented)).into())
 }
 
 #[test]
@@ -77,6 +77,44 @@ fn a_generation_advances_once_in_half_an_hour_and_the_previous_one_works_as_long
         assert_eq!(present(&mut world, n, presented), expected, "{generation} after {after} ms");
     }
     assert!(world.is_valid(2), "a refresh revokes no token");
+}
+
+#[test]
+fn a_valid_mac_without_the_grant_secret_neither_uses_nor_ends_a_grant() {
+    let mut world = consented();
+    for (n, presented) in [(2, CODE), (3, Presented::RefreshToken(1))] {
+        let forged = GrantUse { presented_hash: hash(9), ..use_of(1, presented) };
+        let token = world.grant_token(n, 1, presented);
+        let token = token.with(|it| it.source.person = Some(PersonProof::Grant(forged).into()));
+        assert_eq!(
+            world.refusal(&by_holder(token)),
+            Some(Refusal::GrantRefused(GrantRefusal::Ended))
+        );
+        assert_eq!(present(&mut world, n, presented), Ok(1));
+        assert_eq!(world.refusal(&command(AGENT, ReportReuse(forged).into())), UNKNOWN);
+    }
+    assert_eq!(world.refusal(&command(AGENT, RevokeRefreshToken(grt(1), hash(9)).into())), UNKNOWN);
+}
+
+#[test]
+fn a_retired_key_authenticates_no_generation_that_began_after_the_rotation() {
+    let mut world = consented();
+    assert_eq!(present(&mut world, 2, CODE), Ok(1));
+    world.events(OPERATOR, testing::audit_samples::activation(2, 1).into());
+    world.state.clock += HALF_HOUR;
+    for n in [3, 4] {
+        assert_eq!(present(&mut world, n, Presented::RefreshToken(1)), Ok(2));
+    }
+    assert_eq!(present(&mut world, 5, Presented::RefreshToken(2)), Err(GrantRefusal::Ended));
+    let genuine = GrantUse { key_version: 2, ..use_of(1, Presented::RefreshToken(2)) };
+    assert!(world.state.grants[&grt(1)].has_issued(&genuine));
+}
+
+#[test]
+fn revoking_an_agents_tokens_stops_a_redemption_in_flight() {
+    let mut world = consented();
+    world.events(ALICE, RevokeAgentTokens(agent(1)).into());
+    assert_eq!(present(&mut world, 2, CODE), Err(GrantRefusal::Ended));
 }
 
 #[test]
@@ -142,7 +180,7 @@ fn a_grant_ends_with_all_its_tokens_for_its_person_its_client_or_a_caller_with_t
     world.accepts(&by_holder(exchanged(world.service_token(3, 1), tok(2))));
     world.join(2, &["developer"]);
     world.events(ALICE, new_agent(4).into());
-    let (end, revoke) = (EndGrant(grt(1)), RevokeRefreshToken(grt(1)));
+    let (end, revoke) = (EndGrant(grt(1)), RevokeRefreshToken(grt(1), CODE_HASH));
     for (command, can_end) in [
         (by_person(1, end), true),
         (command(ALICE, end.into()), true),

@@ -23,6 +23,7 @@ use crate::{
     id::{AgentId, ApiKeyId, OrgId, Tenant, TokenId, WebhookId},
     idempotency::IdempotencyRecord,
     identity_provider::IdentityProvider,
+    key_file::KeyVersions,
     operator_key::OperatorKey,
     organization::{Organization, Settings},
     person::Person,
@@ -338,6 +339,10 @@ contents! { state, no_other;
         state.audit.retention_of.iter().map(|(org, retention)| (*org, *retention)),
         org.0, state.audit.retention_of.insert(org, retention),
         needs state.organizations.contains(org), "the retention of an unknown organisation";
+    240 KeyVersions(versions => KeyVersions):
+        Some(state.key_versions).into_iter().filter(|it| *it != KeyVersions::default()),
+        [], state.key_versions = versions,
+        needs *versions != KeyVersions::default(), "the initial key versions";
 }
 
 fn change_outbox(state: &mut State, id: WebhookId, change: impl FnOnce(&mut Outbox)) {

@@ -17,6 +17,10 @@ use crate::{
 pub const SERVICE: &str = "https://R1.example/";
 /// The hash of the secret with which provider 1 calls SCIM.
 pub const SCIM_SECRET: Hash = [0x5c; 32];
+/// The hash of every grant's code.
+pub const CODE_HASH: Hash = [0xac; 32];
+/// The hash of every grant's refresh secret.
+pub const REFRESH_HASH: Hash = [0x4e; 32];
 
 pub fn idp(n: u128) -> ProviderId {
     ProviderId::from_ulid(n)
@@ -157,11 +161,33 @@ pub fn new_consent(n: u128) -> Consent {
         id: grt(n),
         agent: agent(1),
         host: None,
-        client: GrantClient { id, name, proof: ClientProof::Agent(()) },
+        client: GrantClient {
+            id,
+            name,
+            proof: ClientProof::Agent(()),
+            redirect_uri: "app:/".into(),
+        },
         resource: res(1),
         scope: texts(&["db.read"]),
         on_approval: texts(&["db.write"]),
         ttl_s: 86_400,
+        code_hash: CODE_HASH,
+        document_redirects: Vec::new(),
+    }
+}
+
+/// Returns a genuine use of grant `n`, under the first key version.
+pub fn use_of(n: u128, presented: Presented) -> GrantUse {
+    let presented_hash = match presented {
+        Presented::Code(()) => CODE_HASH,
+        Presented::RefreshToken(_) => REFRESH_HASH,
+    };
+    GrantUse {
+        grant: grt(n),
+        presented,
+        presented_hash,
+        refresh_hash: REFRESH_HASH,
+        key_version: 1,
     }
 }
 
@@ -243,7 +269,7 @@ impl World {
     /// Returns token `n` of a grant.
     pub fn grant_token(&self, n: u128, grant: u128, presented: Presented) -> IssueToken {
         let of = self.state.grants.get(&grt(grant)).map_or(agent(1), |grant| grant.agent);
-        let proof = PersonProof::Grant(GrantUse { grant: grt(grant), presented });
+        let proof = PersonProof::Grant(use_of(grant, presented));
         self.on_behalf(self.service_token(n, u128::from_be_bytes(of.0)), proof)
     }
 

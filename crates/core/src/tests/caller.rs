@@ -136,6 +136,9 @@ fn rows() -> Vec<Row> {
         row(an_operation(ClusterOperation::VersionActivationOrdered(())), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::ClockConfirmed(2)), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::BackupOrdered(2)), &[], &[OPERATOR]),
+        row(key_file::ReserveKeyVersion { above: 1 }, &[], &[OPERATOR]),
+        row(activation(2, 1), &[], &[OPERATOR, SETUP]),
+        row(resealing(1, 2), &[], &[NODE]),
         row(an_operation(ClusterOperation::KeyFileGiven(2)), &[], &[NODE]),
         row(new_log_key(1), &[], &[OPERATOR, NODE]),
         row(audit_settings(true), &[], &[NODE]),
@@ -175,8 +178,8 @@ fn rows_of_people() -> Vec<Row> {
         row(EndScimUser { id: scim(1), deletes: true }, &[], &[PROVIDER]),
         row(new_consent(1), &[], &[PERSON]),
         row(EndGrant(grt(1)), &[GrantsWrite], &[PERSON]),
-        row(RevokeRefreshToken(grt(1)), &[TokensRevoke], &[AGENT]),
-        row(ReportReuse(GrantUse { grant: grt(1), presented: Presented::Code(()) }), &[], &[AGENT]),
+        row(RevokeRefreshToken(grt(1), CODE_HASH), &[TokensRevoke], &[AGENT]),
+        row(ReportReuse(use_of(1, Presented::Code(()))), &[], &[AGENT]),
     ]
 }
 

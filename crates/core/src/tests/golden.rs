@@ -164,6 +164,7 @@ pub(crate) fn an_agent() -> Agent {
         secret_hash: None,
         client: client_settings(),
         is_host: true,
+        document_redirects: vec!["r".into()],
         secret_set_by: some_backers(),
         keys_set_by: Backers::default(),
     }

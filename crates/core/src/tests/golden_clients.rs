@@ -129,10 +129,7 @@ fn every_stored_action_on_clients_keeps_its_meaning() {
         parent: Some(tok(1)),
         may_act: Some(agent(2)),
         workload: Some(proof(1, 2, 3)),
-        person: Some(Box::new(PersonProof::Grant(GrantUse {
-            grant: grt(4),
-            presented: Presented::Code(()),
-        }))),
+        person: Some(Box::new(PersonProof::Grant(use_of(4, Presented::Code(()))))),
         asked_scope: vec!["a".into()],
         ..source()
     };

@@ -111,10 +111,15 @@ pub(crate) fn a_grant() -> Grant {
             id: "a".into(),
             name: "b".into(),
             proof: ClientProof::KeysAt("c".into()),
+            redirect_uri: "r".into(),
         },
         resource: res(5),
         scope: texts(&["d"]),
         on_approval: texts(&["e"]),
+        agent_epoch: 11,
+        code_hash: hash(12),
+        refresh_hash: Some(hash(13)),
+        key_versions: [14, 15],
         generation: 6,
         generation_since: 7,
         created_at: 8,
@@ -203,7 +208,7 @@ fn every_stored_action_on_people_keeps_its_meaning() {
 
 #[test]
 fn every_stored_action_on_grants_keeps_its_meaning() {
-    let used = GrantUse { grant: grt(1), presented: Presented::RefreshToken(2) };
+    let used = use_of(1, Presented::RefreshToken(2));
     let token = TokenFingerprint { id: tok(1), hash: hash(2) };
     check::<Action>(&[
         (
@@ -215,7 +220,7 @@ fn every_stored_action_on_grants_keeps_its_meaning() {
             "01d20000000000000000000000000000000100000000000000000000000000000001010101610c686f73742e6578616d706c656868686868686868686868686868686800000000000000000000000000000001206167656e745f303030303030303030303030303030303030303030303030303106436c69656e740100000000000000000000000000000001010764622e72656164010864622e7772697465fc80510100",
         ),
         (EndGrant(grt(1)).into(), "01d300000000000000000000000000000001"),
-        (RevokeRefreshToken(grt(1)).into(), "01d400000000000000000000000000000001"),
+        (RevokeRefreshToken(grt(1), CODE_HASH).into(), "01d400000000000000000000000000000001"),
         (ReportReuse(used).into(), "01d5000000000000000000000000000000010202"),
         (
             ConsumeToken { token, attempt: hash(3) }.into(),

@@ -48,12 +48,7 @@ fn lives() -> Vec<Step> {
         |_| by_person(1, new_consent(2)),
         |_| by_person(1, EndGrant(grt(2))),
         |world| by_holder(world.grant_token(2, 1, Presented::Code(()))),
-        |_| {
-            command(
-                Actor::Agent(agent(1)),
-                ReportReuse(GrantUse { grant: grt(1), presented: Presented::Code(()) }).into(),
-            )
-        },
+        |_| command(Actor::Agent(agent(1)), ReportReuse(use_of(1, Presented::Code(()))).into()),
         |world| by_holder(with_details(world.asserted_token(3, 1))),
         |world| {
             command(

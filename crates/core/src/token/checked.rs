@@ -133,12 +133,13 @@ impl TokenRequest {
         state: &State,
         at: Millis,
         agent: &Agent,
-        GrantUse { grant, presented }: GrantUse,
+        used: GrantUse,
     ) -> Result<Grant, Refusal> {
         let ended = || Refusal::GrantRefused(GrantRefusal::Ended);
         let grant = state
             .grants
-            .get(&grant)
+            .get(&used.grant)
+            .filter(|it| it.agent_epoch == agent.token_epoch)
             .filter(|it| it.agent == agent.id && state.holds(&it.mandate()));
         let grant = grant.ok_or_else(ended)?;
         let resource = state.resources.get(&grant.resource).ok_or_else(ended)?;
@@ -150,7 +151,8 @@ impl TokenRequest {
         if self.source.client_auth == ClientAuth::None && !is_public {
             return Err(Refusal::CallerUnknown(()));
         }
-        let used = grant.used(presented, at).map_err(Refusal::GrantRefused)?;
+        let used =
+            grant.used(&used, at, state.key_versions.active).map_err(Refusal::GrantRefused)?;
         if self.target_service != *resource.identifier {
             return Err(invalid("target_service", "must be the resource of the grant"));
         }

@@ -10,7 +10,7 @@ use authrai_core::{
     agent::{Agent, AgentStatus},
     grant::{ClientProof, GrantClient, NewHost},
     id::{AgentId, PersonId},
-    limits::NAME_MAX_CHARS,
+    limits::{NAME_MAX_CHARS, REDIRECT_URIS_MAX},
 };
 use ed25519_dalek::SigningKey;
 use maud::html;
@@ -25,7 +25,8 @@ use super::{
 use crate::{
     api::{app::App, oauth::server::Server, pages::layout::untrusted},
     oauth::clients::{
-        AllowedClients, REGISTERED_PREFIX, Redirect, Registration, document_url, is_allowed,
+        AllowedClients, REGISTERED_PREFIX, Redirect, Registration, blocked_host, document_url,
+        is_allowed,
     },
     secrets,
     sys::mint,
@@ -52,6 +53,8 @@ pub struct Client {
     /// The agent that holds its tokens. With `new_host`, it does not exist yet.
     pub agent: Arc<Agent>,
     pub new_host: Option<NewHost>,
+    /// The redirect URIs in its fetched document, which revoking the host will block.
+    pub document_redirects: Vec<String>,
 }
 
 /// The facts from which a client is identified.
@@ -94,7 +97,7 @@ impl Lookup<'_> {
     }
 
     fn registered(&self) -> Result<Client, Stop> {
-        let (id, uri) = (&self.request.client_id, &self.request.redirect_uri);
+        let id = &self.request.client_id;
         let known = Registration::of_id(&self.app.key_file, &self.server.issuer, id);
         let Registration { name, redirect_uris } = known.ok_or_else(unknown)?;
         let allowed = self.allowed();
@@ -105,13 +108,22 @@ impl Lookup<'_> {
             return Err(Stop::not_allowed(cause).with_command("allow them", &command));
         }
         let redirect = self.redirect_among(&redirect_uris)?;
+        let uri = redirect.as_str();
         if !is_allowed(&allowed.redirects, uri) {
             let cause = html! { "Your organisation no longer allows this address: " code { (untrusted(uri)) } };
             return Err(not_listed(cause, "redirects", allowed.redirects, uri));
         }
+        self.check_not_blocked(&redirect)?;
         let (agent, new_host) = self.host(None, UNVERIFIED)?;
-        let record = GrantClient { id: id.clone(), name, proof: ClientProof::None(()) };
-        Ok(Client { record, voucher: Voucher::Nobody, redirect, agent, new_host })
+        let record = self.record(name, ClientProof::None(()), &redirect);
+        Ok(Client {
+            record,
+            voucher: Voucher::Nobody,
+            redirect,
+            agent,
+            new_host,
+            document_redirects: Vec::new(),
+        })
     }
 
     async fn of_document(&self) -> Result<Client, Stop> {
@@ -145,9 +157,16 @@ impl Lookup<'_> {
             )
         })?;
         let redirect = self.redirect_among(&document.redirect_uris)?;
+        // Some hosts publish a document per connection. Unrelated ones share loopback addresses.
+        if new_host.is_some() && !redirect.is_on_device() {
+            self.check_not_blocked(&redirect)?;
+        }
+        let mut document_redirects = document.redirect_uris.clone();
+        document_redirects.sort_by_key(|uri| !redirect.matches(uri));
+        document_redirects.truncate(REDIRECT_URIS_MAX);
         let name = document.name.clone().unwrap_or_else(|| agent.name.clone());
-        let record = GrantClient { id: id.clone(), name, proof: document.proof.clone() };
-        Ok(Client { record, voucher, redirect, agent, new_host })
+        let record = self.record(name, document.proof.clone(), &redirect);
+        Ok(Client { record, voucher, redirect, agent, new_host, document_redirects })
     }
 
     /// Returns the client that the record of an agent describes.
@@ -162,9 +181,26 @@ impl Lookup<'_> {
             let command = format!("authrai agent update {} --redirect-uris URIS", agent.id);
             stop.with_command("set its addresses", &command)
         })?;
-        let record =
-            GrantClient { id: self.request.client_id.clone(), name: agent.name.clone(), proof };
-        Ok(Client { record, voucher, redirect, agent: Arc::clone(agent), new_host: None })
+        let record = self.record(agent.name.clone(), proof, &redirect);
+        Ok(Client {
+            record,
+            voucher,
+            redirect,
+            agent: Arc::clone(agent),
+            new_host: None,
+            document_redirects: Vec::new(),
+        })
+    }
+
+    fn record(&self, name: String, proof: ClientProof, redirect: &Redirect) -> GrantClient {
+        let (id, redirect_uri) = (self.request.client_id.clone(), redirect.as_str().to_owned());
+        GrantClient { id, name, proof, redirect_uri }
+    }
+
+    /// Rejects a revoked or paused host that returns under another `client_id`.
+    fn check_not_blocked(&self, redirect: &Redirect) -> Result<(), Stop> {
+        let host = blocked_host(self.state, self.server.tenant, redirect.as_str());
+        host.map_or(Ok(()), |host| self.check_active(host))
     }
 
     /// Returns the agent of a host, or else the one that the consent would create.
@@ -215,7 +251,15 @@ impl Lookup<'_> {
     }
 
     fn redirect_among(&self, registered: &[String]) -> Result<Redirect, Stop> {
-        let uri = &self.request.redirect_uri;
+        let Some(uri) = &self.request.redirect_uri else {
+            return Redirect::default_among(registered).ok_or_else(|| {
+                let cause = html! {
+                    "The parameter redirect_uri is missing. It is required unless the application has exactly "
+                    "one address, and always for a loopback address whose port can vary."
+                };
+                Stop::invalid("invalid_request", cause)
+            });
+        };
         Redirect::among(registered, uri).ok_or_else(|| {
             let cause = html! {
                 "The redirect_uri " code { (untrusted(uri)) } " is not an address of this application. Only the \

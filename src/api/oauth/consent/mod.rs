@@ -29,7 +29,10 @@ use crate::{
         pages::layout::{Page, read_form, see_other, sign_in_first},
         problem::Problem,
     },
-    oauth::{Form, grant_secrets},
+    oauth::{
+        Form,
+        grant_secrets::{Binding, GrantSecret},
+    },
     sys::mint,
 };
 
@@ -104,7 +107,7 @@ impl Visit<'_> {
         }
         let person = &signed_in.person;
         let client = Lookup { app, state, server, person: person.id, request }.identify().await?;
-        check_cookies_stay(app, &request.redirect_uri)?;
+        check_cookies_stay(app, client.redirect.as_str())?;
         match posted.map(|form| form.get(page::DECISION)) {
             None | Some(Some(page::ALLOW)) => {}
             Some(Some(page::DENY)) => {
@@ -118,9 +121,16 @@ impl Visit<'_> {
             }
         }
         let scopes = offer::scopes(app, state, server, person, request, &client).await?;
-        match posted.and_then(|form| self.consent(request, &client, &scopes, form)) {
-            Some(consent) => Ok(self.grant(request, &client, consent).await?),
-            None => Ok(self.ask(request, &client, &scopes, posted.is_some()).into_response()),
+        let Parameters { client_id, challenge, .. } = request;
+        let binding = Binding { issuer: &server.issuer, client_id, challenge };
+        let key = app.key_file.active().map_err(Problem::from)?;
+        let code = GrantSecret::code(&key, GrantId::from_ulid(mint::ulid()), binding);
+        match posted.and_then(|form| self.consent(request, &client, &scopes, form, &code)) {
+            Some(consent) => {
+                self.grant(consent).await?;
+                Ok(self.redirect(request, &client, ("code", &code.text())))
+            }
+            None => Ok(self.ask(request, &client, &scopes, posted.is_some())?.into_response()),
         }
     }
 
@@ -130,7 +140,7 @@ impl Visit<'_> {
         client: &Client,
         scopes: &[Offered],
         is_repeated: bool,
-    ) -> Page {
+    ) -> Answer<Page> {
         let question = Question {
             person: &self.signed_in.person,
             client,
@@ -138,10 +148,10 @@ impl Visit<'_> {
             scopes,
             days: self.app.grant_ttl_days,
             action: target(self.parts),
-            token: self.signed_in.form_token(self.app, PURPOSE, &request.binding()),
+            token: self.signed_in.form_token(self.app, PURPOSE, &request.binding())?,
             is_repeated,
         };
-        question.page().of(self.state, self.server.tenant)
+        Ok(question.page().of(self.state, self.server.tenant))
     }
 
     /// Returns the consent to the offered scopes that the person has checked, unless a token would have none.
@@ -151,6 +161,7 @@ impl Visit<'_> {
         client: &Client,
         scopes: &[Offered],
         form: &Form,
+        code: &GrantSecret,
     ) -> Option<Consent> {
         let checked = |terms: Terms| -> Vec<String> {
             let is_checked =
@@ -160,7 +171,9 @@ impl Visit<'_> {
         Some(Consent {
             scope: Some(checked(Terms::Allowed)).filter(|scope| !scope.is_empty())?,
             on_approval: checked(Terms::OnApproval),
-            id: GrantId::from_ulid(mint::ulid()),
+            id: code.grant,
+            code_hash: code.hash(),
+            document_redirects: client.document_redirects.clone(),
             agent: client.agent.id,
             host: client.new_host.clone(),
             client: client.record.clone(),
@@ -169,27 +182,13 @@ impl Visit<'_> {
         })
     }
 
-    /// Creates the grant, and sends its code to the client.
-    async fn grant(
-        &self,
-        request: &Parameters,
-        client: &Client,
-        consent: Consent,
-    ) -> Result<Response, Problem> {
+    /// Creates the grant.
+    async fn grant(&self, consent: Consent) -> Answer<()> {
         let &Self { app, server, parts, signed_in, .. } = self;
         count_write(app, signed_in.person.id.0, "consents of one person")?;
         let context = signed_in.context(parts, server.tenant.environment);
-        let grant = app.requests.propose_if_it_changes(context, consent).await?;
-        let Parameters { client_id, redirect_uri, challenge, .. } = request;
-        let code = grant_secrets::code(
-            &app.key_file,
-            &server.issuer,
-            grant.id,
-            client_id,
-            redirect_uri,
-            challenge,
-        );
-        Ok(self.redirect(request, client, ("code", &code)))
+        app.requests.propose_if_it_changes(context, consent).await?;
+        Ok(())
     }
 
     /// Returns the browser to the client, which learns from `iss` who has answered (RFC 9207).

@@ -19,7 +19,8 @@ use crate::{
 /// A well-formed request.
 pub struct Parameters {
     pub client_id: String,
-    pub redirect_uri: String,
+    /// A client with a single redirect URI can omit it.
+    pub redirect_uri: Option<String>,
     /// The SHA-256 of the client's verifier, in Base64.
     pub challenge: String,
     /// The value that the client expects back.
@@ -63,7 +64,7 @@ impl Parameters {
         }
         Ok(Self {
             client_id: required("client_id")?,
-            redirect_uri: required("redirect_uri")?,
+            redirect_uri: form.get("redirect_uri").map(str::to_owned),
             challenge: read_challenge(&form)?,
             state: form.get("state").map(str::to_owned),
             scope: read_scope(&form)?,
@@ -75,7 +76,7 @@ impl Parameters {
     pub fn binding(&self) -> Vec<u8> {
         let mut text = Serializer::new(String::new());
         text.append_pair("client_id", &self.client_id)
-            .append_pair("redirect_uri", &self.redirect_uri)
+            .append_pair("redirect_uri", self.redirect_uri.as_deref().unwrap_or_default())
             .append_pair("code_challenge", &self.challenge)
             .append_pair("state", self.state.as_deref().unwrap_or_default())
             .append_pair("scope", &self.scope.join(" "))

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use authrai_core::{
     GrantRefusal, Refusal,
+    agent::Agent,
     grant::{Grant, GrantUse, Presented, ReportReuse},
     policy::PolicyDecision,
     token::{GrantType, PersonProof, TokenRequest, TokenSource},
@@ -33,13 +34,19 @@ use crate::{
         },
         problem::Problem,
     },
-    oauth::{Bounds, grant_secrets},
+    oauth::{
+        Bounds,
+        clients::{AllowedClients, REGISTERED_PREFIX, blocked_host},
+        grant_secrets::{Binding, GrantSecret},
+    },
 };
 
 /// A grant that has not ended, and the secret of it that the client has presented.
 pub struct Consented {
     grant: Arc<Grant>,
     used: GrantUse,
+    /// The first refresh token after a code, or else the presented one.
+    refresh_token: GrantSecret,
     /// Whether the secret was used before, so that somebody has copied it.
     is_reused: bool,
 }
@@ -49,20 +56,61 @@ impl Consented {
     pub(super) async fn find(request: &Request<'_>, kind: GrantType) -> Answer<Self> {
         let app = request.app;
         app.auth_failures.admit(request.payer())?;
-        let used = request.count_failure(match kind {
-            GrantType::AuthorizationCode => read_code(request),
-            _ => read_refresh_token(request),
+        let secret = request.count_failure(match kind {
+            GrantType::AuthorizationCode => read_code(request).await,
+            _ => read_refresh_token(request).await,
         })?;
         serve(app)?;
         catch_up(app, request.client()).await?;
+        let key = app.key_file.active()?;
+        let refresh_token = match secret.is_code() {
+            true => secret.refresh_token(&key, &request.server.issuer, 1),
+            false => secret.clone(),
+        };
+        let used = secret.exchanged_for(&refresh_token);
         let state = &app.views.without_lease().state;
         let grant = state.grants.find(request.server.tenant, used.grant);
         let (grant, at) = (grant.ok_or_else(|| ended(GrantRefusal::Ended))?, now_ms(app, state));
-        match grant.used(used.presented, at) {
+        request.count_failure(check_issued(request, grant, &used))?;
+        match grant.used(&used, at, key.version()) {
             Err(why) if why != GrantRefusal::Reused => Err(ended(why)),
             _ if !state.is_live(grant, at) => Err(ended(GrantRefusal::Ended)),
-            next => Ok(Self { grant: Arc::clone(grant), used, is_reused: next.is_err() }),
+            next => {
+                Ok(Self { grant: Arc::clone(grant), used, refresh_token, is_reused: next.is_err() })
+            }
         }
+    }
+
+    /// Returns the refresh token that is current after the use at this index of the log.
+    pub async fn refresh_token(&self, request: &Request<'_>, index: u64) -> Answer<String> {
+        // The code works once, so nothing must fail after its use.
+        if self.used.presented == Presented::Code(()) {
+            return Ok(self.refresh_token.text());
+        }
+        let (app, issuer) = (request.app, &request.server.issuer);
+        wait_applied(app, index).await?;
+        let grant = app.views.without_lease().state.grants.get(&self.grant.id).cloned();
+        let generation = grant.ok_or_else(|| ended(GrantRefusal::Ended))?.generation;
+        Ok(self.refresh_token.refresh_token(&app.key_file.active()?, issuer, generation).text())
+    }
+
+    /// Rejects a client that an administrator has blocked since the consent.
+    fn check_client_is_allowed(&self, request: &Request<'_>, agent: &Agent) -> Answer<()> {
+        let (app, tenant, client) = (request.app, self.grant.tenant, &self.grant.client);
+        let state = &app.views.without_lease().state;
+        let settings = state.organizations.settings(tenant);
+        if !AllowedClients::of(&settings.clients, app.any_client_document).allows(client, agent) {
+            return Err(invalid_grant(
+                "The organization no longer allows this client. An administrator can allow it in the \
+                 clients setting.",
+            ));
+        }
+        if client.id.starts_with(REGISTERED_PREFIX)
+            && let Some(host) = blocked_host(state, tenant, &client.redirect_uri)
+        {
+            return Err(inactive(app, host).unwrap_or_else(|| ended(GrantRefusal::Ended)));
+        }
+        Ok(())
     }
 
     /// Authenticates the client, and counts the request towards the rates of the grant and its person. No rate protects a
@@ -78,6 +126,7 @@ impl Consented {
         if let Some(person) = person {
             caller_rate::count(request.app, Rated::OwnAffairs(&person), true, request.extensions)?;
         }
+        self.check_client_is_allowed(request, &client.agent)?;
         inactive(request.app, &client.agent).map_or(Ok(client), Err)
     }
 
@@ -131,20 +180,21 @@ async fn allowed_part(request: &Request<'_>, token: TokenRequest) -> Answer<Toke
     Ok(TokenRequest { scope, source: TokenSource { asked_scope, ..token.source }, ..token })
 }
 
-fn read_code(request: &Request<'_>) -> Answer<GrantUse> {
-    let code = required(request, "code")?;
+async fn read_code(request: &Request<'_>) -> Answer<GrantSecret> {
+    let code = GrantSecret::parse(required(request, "code")?);
     let verifier = required(request, "code_verifier")?;
-    let (client, redirect) = (request.required_client_id()?, required(request, "redirect_uri")?);
-    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(verifier));
-    let (keys, issuer) = (&request.app.key_file, &request.server.issuer);
-    let grant = grant_secrets::read_code(keys, issuer, code, &client, redirect, &challenge);
-    let grant = grant.filter(|_| is_verifier(verifier)).ok_or_else(|| {
-        invalid_grant(
-            "This issuer has not made this code for this client_id, redirect_uri and code_verifier. Send the \
-             values of the authorization request, and a verifier of 43 to 128 characters (RFC 7636).",
-        )
-    })?;
-    Ok(GrantUse { grant, presented: Presented::Code(()) })
+    let client_id = &request.required_client_id()?;
+    let challenge = &URL_SAFE_NO_PAD.encode(Sha256::digest(verifier));
+    let code = code.filter(|it| it.is_code() && is_verifier(verifier)).ok_or_else(unknown_code)?;
+    let binding = Binding { issuer: &request.server.issuer, client_id, challenge };
+    has_valid_mac(request, &code, binding).await?.then_some(code).ok_or_else(unknown_code)
+}
+
+fn unknown_code() -> Problem {
+    invalid_grant(
+        "This issuer has not made this code for this client_id, redirect_uri and code_verifier. Send the \
+         values of the authorization request, and a verifier of 43 to 128 characters (RFC 7636).",
+    )
 }
 
 /// Returns whether the text has the form of RFC 7636, section 4.1. A shorter one could be guessed.
@@ -153,15 +203,47 @@ fn is_verifier(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
 }
 
-fn read_refresh_token(request: &Request<'_>) -> Answer<GrantUse> {
-    let (keys, text) = (&request.app.key_file, required(request, "refresh_token")?);
-    let read = grant_secrets::read_refresh_token(keys, &request.server.issuer, text);
-    let (grant, generation) = read.ok_or_else(|| {
-        invalid_grant(
-            "This issuer has not made this refresh token. Check the issuer, or connect again.",
-        )
-    })?;
-    Ok(GrantUse { grant, presented: Presented::RefreshToken(generation) })
+async fn read_refresh_token(request: &Request<'_>) -> Answer<GrantSecret> {
+    let token = GrantSecret::parse(required(request, "refresh_token")?);
+    let token = token.filter(|it| !it.is_code()).ok_or_else(unknown_refresh_token)?;
+    let binding = Binding::to_issuer(&request.server.issuer);
+    has_valid_mac(request, &token, binding)
+        .await?
+        .then_some(token)
+        .ok_or_else(unknown_refresh_token)
+}
+
+fn unknown_refresh_token() -> Problem {
+    invalid_grant(
+        "This issuer has not made this refresh token. Check the issuer, or connect again.",
+    )
+}
+
+/// Checks the MAC. An unknown key version is a forgery only if this node has missed no rotation.
+async fn has_valid_mac(
+    request: &Request<'_>,
+    secret: &GrantSecret,
+    binding: Binding<'_>,
+) -> Answer<bool> {
+    let app = request.app;
+    if app.key_file.get(secret.key_version).is_none() {
+        serve(app)?;
+        catch_up(app, request.client()).await?;
+        app.key_file.active()?;
+    }
+    Ok(secret.has_valid_mac(&app.key_file, binding))
+}
+
+/// Checks a secret against its grant. OAuth 2.1 clients omit `redirect_uri`, because PKCE binds the code.
+fn check_issued(request: &Request<'_>, grant: &Grant, used: &GrantUse) -> Answer<()> {
+    let has_redirect =
+        request.form.get("redirect_uri").is_none_or(|it| it == grant.client.redirect_uri);
+    match (used.presented, grant.has_issued(used)) {
+        (Presented::Code(()), true) if has_redirect => Ok(()),
+        (Presented::Code(()), _) => Err(unknown_code()),
+        (Presented::RefreshToken(_), true) => Ok(()),
+        (Presented::RefreshToken(_), false) => Err(unknown_refresh_token()),
+    }
 }
 
 fn required<'a>(request: &Request<'a>, name: &str) -> Answer<&'a str> {
@@ -198,19 +280,4 @@ fn ended(why: GrantRefusal) -> Problem {
         }
     };
     invalid_grant(format!("{cause} The person must connect the client again."))
-}
-
-/// Returns the refresh token that is current after the use at this index of the log.
-pub async fn refresh_token(request: &Request<'_>, used: GrantUse, index: u64) -> Answer<String> {
-    let app = request.app;
-    let generation = match used.presented {
-        // The code works once, so nothing must fail after its use.
-        Presented::Code(()) => 1,
-        Presented::RefreshToken(_) => {
-            wait_applied(app, index).await?;
-            let grant = app.views.without_lease().state.grants.get(&used.grant).cloned();
-            grant.ok_or_else(|| ended(GrantRefusal::Ended))?.generation
-        }
-    };
-    Ok(grant_secrets::refresh_token(&app.key_file, &request.server.issuer, used.grant, generation))
 }

@@ -28,7 +28,7 @@ pub(super) enum PresentedGrant<'a> {
     /// With its assertion, which is not checked yet.
     JwtBearer(Box<Jws<'a>>),
     /// A code or a refresh token.
-    Consented(Consented),
+    Consented(Box<Consented>),
 }
 
 impl<'a> PresentedGrant<'a> {
@@ -42,7 +42,7 @@ impl<'a> PresentedGrant<'a> {
             GrantType::TokenExchange => Self::TokenExchange,
             GrantType::JwtBearer => Self::JwtBearer(Box::new(jwt_bearer::read_assertion(form)?)),
             GrantType::AuthorizationCode | GrantType::RefreshToken => {
-                Self::Consented(Box::pin(Consented::find(request, kind)).await?)
+                Self::Consented(Box::new(Box::pin(Consented::find(request, kind)).await?))
             }
         })
     }

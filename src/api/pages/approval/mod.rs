@@ -119,7 +119,7 @@ impl<'a> Visit<'a> {
         action: impl Into<Action>,
     ) -> Answer<Option<String>> {
         let token = || self.signed_in.form_token(self.app, purpose, &self.approval.id.0);
-        Ok(self.rehearse(state, action)?.then(token))
+        self.rehearse(state, action)?.then(token).transpose()
     }
 
     fn offer_denial(&self, state: &State) -> Answer<Option<String>> {

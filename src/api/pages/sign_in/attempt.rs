@@ -11,7 +11,10 @@ use zeroize::Zeroizing;
 
 use super::return_to::ReturnTo;
 use crate::{
-    api::{app::App, extract::cookies},
+    api::{
+        app::App,
+        extract::{Answer, cookies},
+    },
     limits::sign_in::{ATTEMPT_TTL_S, ATTEMPTS_PER_BROWSER_MAX},
     secrets,
     sys::clock,
@@ -70,11 +73,11 @@ impl Attempt {
     }
 
     /// Returns the `Set-Cookie` with which the browser keeps the sign-in.
-    pub(super) fn keep(&self, app: &App) -> HeaderValue {
+    pub(super) fn keep(&self, app: &App) -> Answer<HeaderValue> {
         let (time, path) = (self.started_at_ms.to_be_bytes(), self.return_to.as_str().as_bytes());
         let plain = Zeroizing::new([&self.provider.0[..], &*self.seed, &time, path].concat());
-        let sealed = URL_SAFE_NO_PAD.encode(app.key_file.seal(PURPOSE, &plain));
-        cookies::set_for_sign_in(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S)
+        let sealed = URL_SAFE_NO_PAD.encode(app.key_file.active()?.seal(PURPOSE, &plain));
+        Ok(cookies::set_for_sign_in(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S))
     }
 
     /// Returns the `Set-Cookie` with which it forgets the sign-in.
@@ -85,7 +88,8 @@ impl Attempt {
     fn read(app: &App, headers: &HeaderMap, slot: usize) -> Option<Self> {
         let wanted = cookie_name(slot);
         let (_, value) = cookies::all(app, headers).find(|(name, _)| *name == wanted)?;
-        let plain = app.key_file.open(PURPOSE, &URL_SAFE_NO_PAD.decode(value).ok()?).ok()?;
+        let key = app.key_file.active().ok()?;
+        let plain = key.open(PURPOSE, &URL_SAFE_NO_PAD.decode(value).ok()?).ok()?;
         let (provider, rest) = plain.split_first_chunk()?;
         let (seed, rest) = rest.split_first_chunk()?;
         let (time, path) = rest.split_first_chunk()?;

@@ -139,7 +139,7 @@ async fn send_to_provider(
     let client = ProviderClient { app, provider, client_id, metadata };
     let url = client.authorization_url(&attempt.state(), &attempt.nonce(), &attempt.verifier());
     let mut response = see_other(url.map_err(Failure::Unreachable)?.as_str());
-    response.headers_mut().append(header::SET_COOKIE, attempt.keep(app));
+    response.headers_mut().append(header::SET_COOKIE, attempt.keep(app)?);
     Ok(response)
 }
 

@@ -1,8 +1,8 @@
 //! DTOs of the revocation of a token.
 
 use authrai_core::{
-    State,
-    id::TokenId,
+    Millis, State,
+    id::{GrantId, TokenId},
     reply::TokenRevoked,
     token::{TokenFingerprint, TokenRef},
 };
@@ -10,9 +10,12 @@ use authrai_token::Prefix;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::api::{
-    extract::{Fields, FromFields, rules},
-    wire::{A_TOKEN_ID, schema, time},
+use crate::{
+    api::{
+        extract::{Fields, FromFields, rules},
+        wire::{A_TOKEN_ID, schema, time},
+    },
+    oauth::grant_secrets::GrantSecret,
 };
 
 /// The token to revoke.
@@ -31,7 +34,7 @@ pub enum RevokeToken {
 #[serde(deny_unknown_fields)]
 #[expect(dead_code, reason = "describes the body that TokenName reads")]
 pub struct ByToken {
-    /// The token to revoke, or its id.
+    /// The access token or its id, a refresh token, or an authorization code.
     token: schema::TokenText,
 }
 
@@ -53,7 +56,21 @@ pub enum TokenName {
     Id(TokenId),
 }
 
+/// Strips what surrounds a token that was copied from a header or a file.
+fn unwrapped(text: &str) -> &str {
+    let text = text.trim().trim_matches(['"', '\'']);
+    text.strip_prefix("Bearer ").unwrap_or(text)
+}
+
 impl TokenName {
+    /// Returns the refresh token or authorization code, if this is one.
+    pub fn grant_secret(&self) -> Option<GrantSecret> {
+        match self {
+            Self::Text(text) => GrantSecret::parse(unwrapped(text)),
+            Self::Id(_) => None,
+        }
+    }
+
     /// Returns the token that is meant.
     ///
     /// A text can be the token, its id, or its JWT without the prefix, also as it was copied from a
@@ -62,9 +79,8 @@ impl TokenName {
     pub fn meant(&self, state: &State) -> TokenRef {
         let text = match self {
             Self::Id(id) => return TokenRef::Id(*id),
-            Self::Text(text) => text.trim().trim_matches(['"', '\'']),
+            Self::Text(text) => unwrapped(text),
         };
-        let text = text.strip_prefix("Bearer ").unwrap_or(text);
         if let Ok(id) = text.parse() {
             return TokenRef::Id(id);
         }
@@ -97,23 +113,38 @@ impl FromFields for TokenName {
 /// The result of revoking a token.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct RevokedToken {
-    /// The `jti` of the token that is no longer valid.
-    pub token_id: schema::TokenId,
+    /// The `jti` of the token that is no longer valid. Absent for a refresh token or a code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub token_id: Option<schema::TokenId>,
+    /// The token's grant, if it has one. Revoking a refresh token or a code ends the grant; revoking an
+    /// access token does not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub grant_id: Option<schema::GrantId>,
     /// Always true.
     #[schema(examples(true))]
     pub revoked: bool,
-    /// The time at which the token was first revoked.
+    /// The time at which the token was first revoked. For a grant, a time by which it had ended.
     pub revoked_at: schema::Timestamp,
-    /// The number of tokens that are invalid because they derive from this one, up to 1,000.
+    /// The number of tokens that are invalid because they derive from this one, up to 1,000. A grant's tokens
+    /// are not counted.
     #[schema(maximum = 1000)]
     pub delegated_tokens: usize,
 }
 
 impl RevokedToken {
     /// Returns the result of a revocation that has ended this number of derived tokens.
-    pub fn new(revoked: &TokenRevoked, delegated_tokens: usize) -> Self {
-        let token_id = schema::TokenId(revoked.id.to_string());
-        Self { token_id, revoked: true, revoked_at: time(revoked.at), delegated_tokens }
+    pub fn new(revoked: &TokenRevoked, grant: Option<GrantId>, delegated_tokens: usize) -> Self {
+        let token_id = Some(schema::TokenId(revoked.id.to_string()));
+        let grant_id = grant.map(|id| schema::GrantId(id.to_string()));
+        Self { token_id, grant_id, revoked: true, revoked_at: time(revoked.at), delegated_tokens }
+    }
+
+    /// Returns the result of revoking a grant's refresh token or code.
+    pub fn of_grant(grant: GrantId, at: Millis) -> Self {
+        let grant_id = Some(schema::GrantId(grant.to_string()));
+        Self { token_id: None, grant_id, revoked: true, revoked_at: time(at), delegated_tokens: 0 }
     }
 }
 

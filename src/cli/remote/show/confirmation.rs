@@ -55,7 +55,8 @@ fn subject(answer: &Value, reader: &Reader<'_>, with_id: bool) -> Text {
         return access + " at " + of("target_service") + " for " + agent;
     }
     let first = |fields: &[&str]| fields.iter().map(|it| &answer[it]).find(|it| it.is_string());
-    let id = first(&["id", "token_id", "kid", "identity_provider_id"]).unwrap_or(&Value::Null);
+    let id = first(&["id", "token_id", "grant_id", "kid", "identity_provider_id"])
+        .unwrap_or(&Value::Null);
     let known = id.as_str().map(|id| &reader.names[id]).filter(|name| name.is_string());
     match first(&["name", "domain", "url"]).or(known) {
         Some(name) if with_id => {
@@ -80,9 +81,17 @@ fn ending(operation: &str, answer: &Value, reader: &Reader<'_>) -> Option<String
             tokens("tokens_invalidated", "active token")
         ),
         "revokeAgentTokens" => &format!(
-            "Revoked {} of the agent {{}}. Every node now refuses its earlier tokens, and all that \
-             derive from them. It can get new ones.",
+            "Revoked {} of the agent {{}}. Every node now refuses its earlier tokens, all that \
+             derive from them, and its refresh tokens. It can get new ones.",
             tokens("tokens_invalidated", "active token")
+        ),
+        "revokeToken" if answer["token_id"].is_null() => {
+            return ending("deleteGrant", answer, reader);
+        }
+        "revokeToken" if answer["grant_id"].is_string() => &format!(
+            "Revoked the token {{}} and all that derive from it. Its grant can still issue new \
+             ones; to stop that, run: authrai grant revoke {}",
+            text(&answer["grant_id"])
         ),
         "revokeToken" => match number("delegated_tokens") {
             0 => "Revoked the token {}. Every node now refuses it.",
@@ -174,6 +183,10 @@ fn change(operation: &Operation, answer: &Value) -> Option<String> {
         ("rotateApiKey", _) => "Replaced the secret of the API key {}.",
         ("rotateWebhookSecret", _) => "Replaced the signing secret of the webhook {}.",
         ("rotateSigningKey", _) => "Created the signing key {}. Tokens of the old key stay valid.",
+        ("rotateKeyFile", _) => {
+            "Rotated the key file. Save a copy of secrets.key_file from an updated node now: later \
+             backups cannot be restored without it."
+        }
         ("rotateLogKey", _) => "Created a new log key. The old one signs beside it for 90 days.",
         ("adoptApiKey", _) => {
             "Moved the API key {} to the organisation. Rotate it when its creator leaves."

@@ -48,7 +48,10 @@ pub(super) fn consent(fill: Fill, consent: &mut Consent) {
         id: fill.text(limits::CLIENT_ID_MAX_BYTES),
         name: fill.text(limits::NAME_MAX_CHARS),
         proof: ClientProof::Keys(client_fill::keys(fill, limits::TRUSTED_KEYS_MAX)),
+        redirect_uri: fill.text(limits::CLIENT_URL_MAX_CHARS),
     };
+    consent.document_redirects =
+        vec![consent.client.redirect_uri.clone(); limits::REDIRECT_URIS_MAX];
     if let Some(host) = &mut consent.host {
         fill.name(&mut host.name);
         host.metadata_url = Some(fill.text(limits::CLIENT_URL_MAX_CHARS));

@@ -68,9 +68,9 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         OffboardPerson(usr(1)).into(),
         ErasePerson(usr(1)).into(),
         UnblockPerson(usr(3)).into(),
-        RevokeRefreshToken(grt(1)).into(),
+        RevokeRefreshToken(grt(1), CODE_HASH).into(),
     ];
-    let reuse = ReportReuse(GrantUse { grant: grt(1), presented: Presented::Code(()) });
+    let reuse = ReportReuse(use_of(1, Presented::Code(())));
     let consume = ConsumeToken { token: single_use(world).fingerprint(), attempt: hash(1) };
     let others = [
         world.admit(1),

@@ -59,6 +59,7 @@ fn sample_state() -> State {
         updated_at: 0,
         revoked_at: None,
         is_host: false,
+        document_redirects: Vec::new(),
         secret_set_by: Default::default(),
         keys_set_by: Default::default(),
     };

@@ -1,0 +1,76 @@
+//! The three steps of a key file rotation.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{KeyFileEvent, KeyVersions, Resealed};
+use crate::{
+    Decide, Decided, Decision, Fact, Millis, Refusal, State,
+    audit::{AuditEvent, RegisterLogKey},
+    authority::caller::Caller,
+    id::Tenant,
+    limits, text,
+};
+
+/// Reserves a version, so that concurrent and interrupted rotations never give two keys the same one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReserveKeyVersion {
+    /// The highest version in the node's key file, which can be newer than a restored state.
+    pub above: u32,
+}
+
+impl Decide for ReserveKeyVersion {
+    type Reply = KeyVersions;
+
+    fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<KeyVersions> {
+        let next = self.above.max(state.key_versions.reserved).checked_add(1);
+        let reserved = next.ok_or_else(|| Refusal::too_many("key versions", u32::MAX.into()))?;
+        let versions = KeyVersions { reserved, ..state.key_versions };
+        Ok(Decision::one(Tenant::SYSTEM, KeyFileEvent::Reserved(versions), versions))
+    }
+}
+
+/// Activates a key that a majority of the voters has stored. Changes nothing if another rotation, of the
+/// key file or the log key, has overtaken this one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActivateKeyVersion {
+    pub version: u32,
+    /// A new log key, because the old key file decrypts the current one in every earlier backup.
+    pub log_key: RegisterLogKey,
+}
+
+impl Decide for ActivateKeyVersion {
+    type Reply = KeyVersions;
+
+    fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<KeyVersions> {
+        let (old, version) = (state.key_versions, self.version);
+        if version <= old.active || version < old.reserved || self.log_key.is_outdated(state) {
+            return Ok(Decision::unchanged(old));
+        }
+        let versions = KeyVersions { active: version, reserved: version, rotated_at: Some(at) };
+        // No limit may block the remedy for a leak, so a full list of log keys drops its oldest.
+        let log_keys = Arc::new(self.log_key.keys_after(state, at)?);
+        let facts: [Fact; 2] =
+            [KeyFileEvent::Rotated(versions).into(), AuditEvent::LogKeyRegistered(log_keys).into()];
+        Ok(Decision::all(Tenant::SYSTEM, facts, versions))
+    }
+}
+
+/// Replaces ciphertexts. Skips secrets that have changed since the node read them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResealSecrets(pub Vec<Resealed>);
+
+impl Decide for ResealSecrets {
+    type Reply = ();
+
+    fn decide(&self, _state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
+        let most = limits::RESEAL_BATCH_MAX;
+        if self.0.len() > most || self.0.iter().any(|it| it.new.len() != it.old.len()) {
+            let message = format!("must have at most {most} ciphertexts of unchanged length");
+            return Err(text::invalid("sealed", message));
+        }
+        let facts = self.0.iter().map(|it| Fact::from(KeyFileEvent::Resealed(it.clone())));
+        Ok(Decision::all(Tenant::SYSTEM, facts, ()))
+    }
+}

@@ -1,0 +1,50 @@
+//! The key versions in the state, and the owners of encrypted secrets.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Millis,
+    id::{ProviderId, Tenant, WebhookId},
+};
+
+/// The cluster's position in its key file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyVersions {
+    /// The version that encrypts and authenticates new data.
+    pub active: u32,
+    /// The highest version that any rotation has reserved, whether or not it finished.
+    pub reserved: u32,
+    /// When `active` was activated; `None` before the first rotation.
+    pub rotated_at: Option<Millis>,
+}
+
+impl Default for KeyVersions {
+    fn default() -> Self {
+        Self { active: 1, reserved: 1, rotated_at: None }
+    }
+}
+
+/// What an encrypted secret in the state belongs to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SecretOwner {
+    /// The log key with this public key.
+    LogKey([u8; 32]),
+    /// A webhook endpoint, and the version of its signing secret.
+    Webhook(Tenant, WebhookId, u32),
+    /// The identity provider that issued this client secret.
+    Provider(ProviderId),
+}
+
+impl SecretOwner {
+    /// Returns the associated data that binds a ciphertext to this owner.
+    pub fn associated_data(self) -> Vec<u8> {
+        match self {
+            Self::LogKey(public_key) => [b"log key ".as_slice(), &public_key].concat(),
+            Self::Webhook(tenant, id, version) => {
+                let label = b"authrai webhook secret v1".as_slice();
+                [label, &tenant.chain_key(), &id.0, &version.to_be_bytes()].concat()
+            }
+            Self::Provider(id) => [b"client secret".as_slice(), &id.0].concat(),
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Finds and replaces every ciphertext in the state that the key file decrypts.
+//!
+//! Idempotency records hold copies of other records, so all records are handled as an [`Outcome`].
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::SecretOwner;
+use crate::{
+    Hash, State,
+    codec::{self, stored_enum},
+    id::{ProviderId, WebhookId},
+    reply::Outcome,
+    webhook::Webhook,
+};
+
+stored_enum! {
+    /// A record that can contain encrypted secrets.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum SecretLocation {
+        1 => LogKeys(()),
+        2 => Webhook(WebhookId),
+        3 => Provider(ProviderId),
+        /// An idempotency record.
+        4 => Reply(Hash),
+    }
+}
+
+/// An encrypted secret in the state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredSecret {
+    pub location: SecretLocation,
+    pub owner: SecretOwner,
+    pub sealed: Vec<u8>,
+}
+
+/// A new ciphertext for an unchanged secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resealed {
+    pub location: SecretLocation,
+    pub old: Vec<u8>,
+    /// As long as `old`, so that no record grows.
+    pub new: Vec<u8>,
+}
+
+/// Returns the encrypted secrets in a record.
+fn secrets_in(record: &mut Outcome) -> Vec<(SecretOwner, &mut Vec<u8>)> {
+    match record {
+        Outcome::LogKeys(log) => {
+            let keys = Arc::make_mut(log).keys.iter_mut();
+            keys.map(|key| (SecretOwner::LogKey(key.public_key), &mut key.sealed)).collect()
+        }
+        Outcome::Webhook(webhook) => {
+            let Webhook { tenant, id, secret, previous, .. } = Arc::make_mut(webhook);
+            let all = previous.iter_mut().map(|it| &mut it.secret).chain([secret]);
+            all.map(|it| (SecretOwner::Webhook(*tenant, *id, it.version), &mut it.sealed)).collect()
+        }
+        Outcome::IdentityProvider(provider) => {
+            let owner = SecretOwner::Provider(provider.id);
+            let secret = &mut Arc::make_mut(provider).settings.sealed_client_secret;
+            secret.iter_mut().map(|sealed| (owner, sealed)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+impl State {
+    /// Returns all encrypted secrets. This decodes every idempotency record, so it can be slow.
+    pub fn stored_secrets(&self) -> impl Iterator<Item = StoredSecret> {
+        std::iter::once(SecretLocation::LogKeys(()))
+            .chain(self.webhooks.values().map(|it| SecretLocation::Webhook(it.id)))
+            .chain(self.identity_providers.values().map(|it| SecretLocation::Provider(it.id)))
+            .chain(self.replies.records.iter().map(|(id, _)| SecretLocation::Reply(*id)))
+            .flat_map(|location| self.secrets_at(location))
+    }
+
+    fn secrets_at(&self, location: SecretLocation) -> Vec<StoredSecret> {
+        let Some(mut record) = self.record_at(location) else { return Vec::new() };
+        secrets_in(&mut record)
+            .into_iter()
+            .map(|(owner, sealed)| StoredSecret { location, owner, sealed: sealed.clone() })
+            .collect()
+    }
+
+    fn record_at(&self, location: SecretLocation) -> Option<Outcome> {
+        Some(match location {
+            SecretLocation::LogKeys(()) => Arc::clone(&self.log_keys).into(),
+            SecretLocation::Webhook(id) => Arc::clone(self.webhooks.get(&id)?).into(),
+            SecretLocation::Provider(id) => Arc::clone(self.identity_providers.get(&id)?).into(),
+            SecretLocation::Reply(id) => self.replies.get(&id)?.reply.outcome().ok()?,
+        })
+    }
+
+    /// Replaces a ciphertext. Returns `None` if the secret was changed or deleted in the meantime.
+    pub(super) fn reseal(&mut self, Resealed { location, old, new }: &Resealed) -> Option<()> {
+        let mut record = self.record_at(*location)?;
+        let (_, sealed) = secrets_in(&mut record).into_iter().find(|(_, it)| **it == *old)?;
+        sealed.clone_from(new);
+        match (location, record) {
+            (SecretLocation::Reply(id), record) => {
+                let mut kept = Arc::clone(self.replies.get(id)?);
+                Arc::make_mut(&mut kept).reply.outcome = codec::encode(&record);
+                self.replies.insert(*id, kept);
+            }
+            (_, Outcome::LogKeys(keys)) => self.log_keys = keys,
+            (_, Outcome::Webhook(webhook)) => self.webhooks.insert(webhook),
+            (_, Outcome::IdentityProvider(provider)) => {
+                self.identity_providers.insert(provider);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+}

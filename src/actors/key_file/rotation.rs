@@ -1,0 +1,143 @@
+//! Runs a key file rotation.
+//!
+//! One log entry activates the new key, and only after a majority of the voters has it on disk. So every
+//! quorum can supply the key. A crash before that entry leaves only an unused key behind; after it, the keys
+//! actors complete the rotation.
+
+use std::time::Duration;
+
+use authrai_core::{
+    Millis, Refusal,
+    id::SigningKeyId,
+    key_file::{ActivateKeyVersion, ReserveKeyVersion},
+    signing_key::RetireSigningKey,
+};
+use futures_util::future::join_all;
+
+use super::{distribution, reseal};
+use crate::{
+    actors::{CommandError, Completed, NodeContext, RequestContext},
+    limits,
+};
+
+const STEP_TIMEOUT: Duration = Duration::from_millis(limits::KEY_ROTATION_STEP_MS);
+
+/// A completed rotation.
+#[derive(Debug)]
+pub struct Rotation {
+    /// The active key version.
+    pub version: u32,
+    pub at: Millis,
+    pub voters: Voters,
+}
+
+/// Which voters have stored a new key.
+#[derive(Debug)]
+pub struct Voters {
+    pub updated: Vec<u64>,
+    /// These did not respond. They fetch the key when they return.
+    pub absent: Vec<u64>,
+}
+
+/// Why a rotation did not complete.
+#[derive(Debug)]
+pub enum RotationError {
+    /// This voter cannot store the key, for this reason. The old key is still active.
+    NotStored(u64, String),
+    /// These voters did not respond, and the rest are no majority. The old key is still active.
+    NoMajority(Vec<u64>),
+    /// Another rotation started in the meantime.
+    Superseded,
+    /// The new key is active, but a later step failed.
+    Unfinished(CommandError),
+    /// Reserving or activating the version failed.
+    Command(CommandError),
+}
+
+impl From<CommandError> for RotationError {
+    fn from(error: CommandError) -> Self {
+        Self::Command(error)
+    }
+}
+
+/// Rotates the key file on behalf of the operator in `context`.
+pub async fn rotate(
+    node: &NodeContext,
+    context: RequestContext,
+) -> Result<Completed<Rotation>, RotationError> {
+    let version = reserve(node, context.clone()).await?;
+    let key = distribution::with_file(node, move |file| file.generate(version)).await;
+    let key = key.map_err(|error| RotationError::NotStored(node.id, error.to_string()))?;
+    let voters = distribute(node, version).await?;
+    let log_key = node.log_signer.new_key(&node.views.load().state, &key);
+    let activate = ActivateKeyVersion { version, log_key };
+    let activated = node.proposals.propose(context.clone(), activate).await?;
+    let at = activated.value.rotated_at.filter(|_| activated.value.active == version);
+    let rotation = Rotation { version, at: at.ok_or(RotationError::Superseded)?, voters };
+    let finish = async {
+        wait_applied(node, activated.index).await?;
+        retire_signing_keys(node, context, &rotation).await?;
+        reseal::all(node).await
+    };
+    finish.await.map_err(RotationError::Unfinished)?;
+    Ok(activated.map(|_| rotation))
+}
+
+async fn reserve(node: &NodeContext, context: RequestContext) -> Result<u32, CommandError> {
+    let above = node.key_file.newest().version();
+    let reserved = node.proposals.propose(context, ReserveKeyVersion { above }).await?;
+    wait_applied(node, reserved.index).await?;
+    // A file with the new key must also have every key that was active before it.
+    node.key_file.active()?;
+    Ok(reserved.value.reserved)
+}
+
+async fn wait_applied(node: &NodeContext, index: u64) -> Result<(), CommandError> {
+    let applied = node.handle.wait_applied(index, STEP_TIMEOUT).await;
+    applied.map_err(|_| CommandError::NotReady("it is behind the leader"))
+}
+
+async fn distribute(node: &NodeContext, version: u32) -> Result<Voters, RotationError> {
+    let others = node.handle.other_voters();
+    let offers = others.iter().map(|voter| distribution::offer(node, *voter, version));
+    let results = join_all(offers).await;
+    let (mut updated, mut absent) = (vec![node.id], Vec::new());
+    for (voter, stored) in others.into_iter().zip(results) {
+        match stored.map_err(|cause| RotationError::NotStored(voter, cause))? {
+            true => updated.push(voter),
+            false => absent.push(voter),
+        }
+    }
+    updated.sort_unstable();
+    absent.sort_unstable();
+    match updated.len() > absent.len() {
+        true => Ok(Voters { updated, absent }),
+        false => Err(RotationError::NoMajority(absent)),
+    }
+}
+
+/// Retires the signing keys that the old key encrypts on disk. Running voters first get time to replace
+/// theirs, so that they keep issuing tokens.
+async fn retire_signing_keys(
+    node: &NodeContext,
+    context: RequestContext,
+    rotation: &Rotation,
+) -> Result<(), CommandError> {
+    let old_keys = || -> Vec<(u64, SigningKeyId)> {
+        let view = node.views.load();
+        let signing = view.state.signing_keys.values().filter(|key| key.can_sign());
+        signing.filter(|key| key.created_at <= rotation.at).map(|key| (key.node, key.id)).collect()
+    };
+    let is_replaced =
+        |_: &u64| !old_keys().iter().any(|(owner, _)| rotation.voters.updated.contains(owner));
+    let mut applied = node.handle.applied_watch();
+    // A voter that is slower replaces its key once it sees the retirement.
+    let _ = tokio::time::timeout(STEP_TIMEOUT, applied.wait_for(is_replaced)).await;
+    for (_, id) in old_keys() {
+        match node.proposals.propose(context.clone(), RetireSigningKey(id)).await {
+            Ok(_) | Err(CommandError::Refused(Refusal::NotFound(_))) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}

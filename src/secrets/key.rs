@@ -1,0 +1,105 @@
+//! One key of the key file: authenticated encryption, and MACs.
+//!
+//! An encrypted secret is `1 ‖ key version (u32, big-endian) ‖ nonce (24 bytes) ‖ ciphertext and
+//! tag`, in XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha). Its first five bytes and the caller's
+//! associated data are authenticated.
+
+use hkdf::Hkdf;
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
+use zeroize::Zeroizing;
+
+use super::{NONCE_BYTES, decrypt, encrypt, random};
+
+const SEALED_VERSION: u8 = 1;
+const HEAD_BYTES: usize = 5;
+
+/// Why a secret could not be decrypted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum OpenError {
+    /// The bytes are not an encrypted secret.
+    #[error("these bytes are not a secret that this version can decrypt")]
+    NotSealed,
+    /// The key file does not contain the key that encrypted the secret.
+    #[error("the secret needs version {0} of the key, which this key file does not contain")]
+    KeyMissing(u32),
+    /// The bytes were changed, belong to another owner, or were encrypted with another key file.
+    #[error(
+        "the secret was changed after its encryption, belongs to something else, or was encrypted \
+         with another key file"
+    )]
+    Tampered,
+}
+
+/// Returns the version of the key that encrypted `sealed`, or `None` if it is not an encrypted secret.
+pub fn key_version_of(sealed: &[u8]) -> Option<u32> {
+    let ([format, version @ ..], rest) = sealed.split_first_chunk::<HEAD_BYTES>()?;
+    (*format == SEALED_VERSION && rest.len() >= NONCE_BYTES).then(|| u32::from_be_bytes(*version))
+}
+
+/// A key and its version. Erased from memory when dropped.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Key {
+    version: u32,
+    pub(super) bytes: Zeroizing<[u8; 32]>,
+}
+
+impl Key {
+    pub(super) const fn new(version: u32, bytes: Zeroizing<[u8; 32]>) -> Self {
+        Self { version, bytes }
+    }
+
+    /// Returns the key's number in the key file.
+    pub const fn version(&self) -> u32 {
+        self.version
+    }
+
+    /// Encrypts `plaintext`. Decryption needs the same associated data `aad`, which names the
+    /// owner.
+    pub fn seal(&self, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
+        self.seal_with(*random(), aad, plaintext)
+    }
+
+    pub(super) fn seal_with(
+        &self,
+        nonce: [u8; NONCE_BYTES],
+        aad: &[u8],
+        plaintext: &[u8],
+    ) -> Vec<u8> {
+        let mut sealed = vec![SEALED_VERSION];
+        sealed.extend(self.version.to_be_bytes());
+        let bound = [&sealed, aad].concat();
+        sealed.extend(encrypt(&self.bytes, nonce, &bound, plaintext));
+        sealed
+    }
+
+    /// Decrypts what this key has encrypted.
+    pub fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, OpenError> {
+        let (head, rest) = sealed.split_at_checked(HEAD_BYTES).ok_or(OpenError::NotSealed)?;
+        decrypt(&self.bytes, &[head, aad].concat(), rest).ok_or(OpenError::Tampered)
+    }
+
+    /// Returns HMAC-SHA-256 of `parts`, under a key that is derived for `purpose`.
+    pub fn mac(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
+        self.hmac(purpose, parts).finalize().into_bytes().into()
+    }
+
+    /// Returns whether `mac` is [`Key::mac`], in constant time.
+    pub fn has_mac(&self, purpose: &str, parts: &[&[u8]], mac: &[u8]) -> bool {
+        self.hmac(purpose, parts).verify_slice(mac).is_ok()
+    }
+
+    fn hmac(&self, purpose: &str, parts: &[&[u8]]) -> Hmac<Sha256> {
+        let mut key = Zeroizing::new([0; 32]);
+        let derived = Hkdf::<Sha256>::new(None, self.bytes.as_slice())
+            .expand(purpose.as_bytes(), key.as_mut());
+        derived.expect("HKDF gives 32 bytes");
+        let mut hmac = Hmac::<Sha256>::new_from_slice(key.as_slice()).expect("HMAC takes any key");
+        // With the lengths, no two lists of parts have the same bytes.
+        for part in parts {
+            hmac.update(&(part.len() as u64).to_be_bytes());
+            hmac.update(part);
+        }
+        hmac
+    }
+}

@@ -1,0 +1,42 @@
+//! Connects the key file to the running node.
+
+use std::sync::Arc;
+
+use authrai_core::{cluster::ClusterOperation, verify::Views};
+use tracing::warn;
+
+use crate::{
+    api::{App, handover},
+    secrets::KeyFile,
+};
+
+/// Lets the replicated state choose a voter's active key. Learners take no part in rotations.
+pub(super) fn attach(file: KeyFile, is_voter: bool, views: Views) -> Arc<KeyFile> {
+    Arc::new(match is_voter {
+        true => file.with_active_version(move || views.load().state.key_versions.active),
+        false => file,
+    })
+}
+
+/// Returns the key file in the form in which this node sends it to other voters.
+pub(super) fn for_peers(app: &App) -> handover::Keys {
+    let (handle, requests) = (app.handle.clone(), app.requests.clone());
+    handover::Keys {
+        file: Arc::clone(&app.key_file),
+        is_voter: Box::new(move |node| handle.is_voter(node)),
+        record: Box::new(move |node| {
+            let requests = requests.clone();
+            Box::pin(async move {
+                let operation = ClusterOperation::KeyFileGiven(node);
+                let recorded = requests.record_operation(requests.node_context(), operation).await;
+                if let Err(error) = &recorded {
+                    warn!(
+                        node, %error,
+                        "cannot record the transfer of the key file, so it is not sent"
+                    );
+                }
+                recorded.is_ok()
+            })
+        }),
+    }
+}
