@@ -156,6 +156,7 @@ fn evaluate(criterion: &mut Criterion) {
         jti: "tok_01j1qz4zk8e6m2v7x9c3b5n0ah".into(),
         org: "org_01j1qz4zk8e6m2v7x9c3b5n0ah".into(),
         env: "live".into(),
+        rnd: Claims::encode_rnd(&[7; 16]),
         intent: Some("nightly report".into()),
         origin: None,
     };

@@ -216,6 +216,7 @@ fn claims(number: usize, agent: usize, now_s: u64) -> Claims<'static> {
         jti: token_id(number).to_string().into(),
         org: ORG.to_string().into(),
         env: "live".into(),
+        rnd: Claims::encode_rnd(&[7; 16]),
         intent: Some("reconcile the invoices of last month".into()),
         origin: None,
     }

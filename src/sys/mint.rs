@@ -1,5 +1,5 @@
 //! Generates ULIDs in ascending order within this process, so that lists sorted by id are sorted by
-//! age; and salts.
+//! age; and random bits.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -26,6 +26,17 @@ pub fn salt() -> [u8; 16] {
     let mut salt = [0; 16];
     getrandom::fill(&mut salt).expect("the operating system gives randomness");
     salt
+}
+
+/// Returns 128 random bits for each of `tokens` tokens, using one system call.
+///
+/// # Panics
+///
+/// If the operating system provides no randomness.
+pub fn entropy(tokens: usize) -> Vec<[u8; 16]> {
+    let mut entropy = vec![[0; 16]; tokens];
+    getrandom::fill(entropy.as_flattened_mut()).expect("the operating system gives randomness");
+    entropy
 }
 
 #[cfg(test)]

@@ -4,13 +4,21 @@
 
 use std::borrow::Cow;
 
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::{Deserialize, Deserializer, Serialize};
+
+/// The random bits that make a token impossible to rebuild.
+pub type Entropy = [u8; 16];
 
 /// The claims of a token, in their order in the token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claims<'a> {
     /// The id of the token. It comes first, so that [`super::peek_id`] finds it without parsing.
     pub jti: Cow<'a, str>,
+    /// 128 random bits in Base64url that exist only in the token. Ed25519 is deterministic, so without them
+    /// a stolen signing key could rebuild an issued token from its audit event.
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub rnd: Cow<'a, str>,
     /// The issuer's URL.
     pub iss: Cow<'a, str>,
     /// The party on whose behalf the token acts: an agent or a person.
@@ -107,6 +115,11 @@ fn text<'de, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Cow<'a,
 }
 
 impl Claims<'_> {
+    /// Encodes `entropy` as the `rnd` claim.
+    pub fn encode_rnd(entropy: &Entropy) -> Cow<'static, str> {
+        URL_SAFE_NO_PAD.encode(entropy).into()
+    }
+
     /// Returns the payload of the token.
     pub(super) fn to_json(&self) -> Vec<u8> {
         let mut payload = json(self);

@@ -20,7 +20,7 @@ pub mod signature;
 pub mod target;
 pub mod tlog;
 
-pub use claims::{Actor, Claims, OriginClaims, PersonClaims, SubjectId};
+pub use claims::{Actor, Claims, Entropy, OriginClaims, PersonClaims, SubjectId};
 pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};
 pub use jws::{Jws, Malformed};
 pub use key::{Algorithm, NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey, thumbprint};

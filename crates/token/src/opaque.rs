@@ -1,4 +1,5 @@
-//! The opaque form of a token: the prefix, then id, `kid`, expiry and signature, separated by dots.
+//! The opaque form of a token: the prefix, then id, `kid`, expiry, and random bits with the signature,
+//! separated by dots.
 //!
 //! Such a token is valid only under conditions that the cluster checks, so no offline check must accept it. It has
 //! no claims and is no JWS, and its signature covers a text that is the signing input of no JWS. The signature lets
@@ -7,7 +8,7 @@
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
 
-use super::{Prefix, TOKEN_MAX_BYTES};
+use super::{Entropy, Prefix, TOKEN_MAX_BYTES};
 
 /// Precedes the signed text. The signing input of a JWS has no spaces.
 const DOMAIN: &str = "AuthRAI opaque token 1 ";
@@ -25,6 +26,7 @@ pub struct OpaqueToken<'a> {
     pub exp: u64,
     /// Everything before the last dot, including the prefix.
     signed: &'a str,
+    entropy: Entropy,
     signature: Signature,
 }
 
@@ -36,28 +38,38 @@ impl<'a> OpaqueToken<'a> {
         let id = parts.next().filter(|id| id.starts_with(ID_START))?;
         let (kid, exp, signature) = (parts.next()?, parts.next()?.parse().ok()?, parts.next()?);
         let signed = token.strip_suffix(signature)?.strip_suffix('.')?;
-        let signature = Signature::from_slice(&URL_SAFE_NO_PAD.decode(signature).ok()?).ok()?;
-        parts.next().is_none().then_some(Self { id, kid, exp, signed, signature })
+        let decoded = URL_SAFE_NO_PAD.decode(signature).ok()?;
+        let (&entropy, signature) = decoded.split_first_chunk()?;
+        let signature = Signature::from_slice(signature).ok()?;
+        parts.next().is_none().then_some(Self { id, kid, exp, signed, entropy, signature })
     }
 
     /// Whether the token was signed with the private half of `public_key`.
     pub fn is_signed_by(&self, public_key: &[u8; 32]) -> bool {
-        VerifyingKey::from_bytes(public_key)
-            .is_ok_and(|key| key.verify_strict(&message(self.signed), &self.signature).is_ok())
+        VerifyingKey::from_bytes(public_key).is_ok_and(|key| {
+            key.verify_strict(&message(self.signed, &self.entropy), &self.signature).is_ok()
+        })
     }
 }
 
 /// Returns the text of a token.
-pub(super) fn sign(key: &SigningKey, prefix: Prefix, id: &str, kid: &str, exp: u64) -> String {
+pub(super) fn sign(
+    key: &SigningKey,
+    prefix: Prefix,
+    id: &str,
+    kid: &str,
+    exp: u64,
+    entropy: &Entropy,
+) -> String {
     let mut token = format!("{}{id}.{kid}.{exp}", prefix.as_str());
-    let signature = key.sign(&message(&token));
+    let signature = key.sign(&message(&token, entropy));
     token.push('.');
-    URL_SAFE_NO_PAD.encode_string(signature.to_bytes(), &mut token);
+    URL_SAFE_NO_PAD.encode_string([entropy.as_slice(), &signature.to_bytes()].concat(), &mut token);
     token
 }
 
-fn message(signed: &str) -> Vec<u8> {
-    [DOMAIN, signed].concat().into_bytes()
+fn message(signed: &str, entropy: &Entropy) -> Vec<u8> {
+    [DOMAIN.as_bytes(), signed.as_bytes(), entropy].concat()
 }
 
 #[cfg(test)]
@@ -70,7 +82,7 @@ mod tests {
 
     fn signed() -> (String, [u8; 32]) {
         let signer = Signer::new(KID, &fixtures::SEED);
-        (signer.sign_opaque(Prefix::Test, ID, 1_782_914_700), signer.public_key())
+        (signer.sign_opaque(Prefix::Test, ID, 1_782_914_700, &[7; 16]), signer.public_key())
     }
 
     #[test]

@@ -9,7 +9,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, Signer as _, SigningKey};
 use serde::Serialize;
 
-use super::{Claims, Prefix, TYP, claims::json, opaque};
+use super::{Claims, Entropy, Prefix, TYP, claims::json, opaque};
 
 #[derive(Serialize)]
 struct Header<'a> {
@@ -62,8 +62,8 @@ impl Signer {
     }
 
     /// Signs a token in the form of an [`super::OpaqueToken`], which expires at `exp`.
-    pub fn sign_opaque(&self, prefix: Prefix, id: &str, exp: u64) -> String {
-        opaque::sign(&self.key, prefix, id, &self.kid, exp)
+    pub fn sign_opaque(&self, prefix: Prefix, id: &str, exp: u64, entropy: &Entropy) -> String {
+        opaque::sign(&self.key, prefix, id, &self.kid, exp, entropy)
     }
 }
 

@@ -14,6 +14,7 @@ use authrai_core::{
     reply::{Throttled, TokenReply},
     token::{AuthorizationDetails, DenyToken, IssueToken, Parties, TokenDetails, TokenRequest},
 };
+use authrai_token::Entropy;
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
@@ -77,14 +78,15 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<Waiting>) 
     let mut handlers = Vec::with_capacity(batch.len());
     // Ids that no other batch comes between fill the leaves of the state, instead of splitting them.
     let ids: Vec<_> = batch.iter().map(|_| ApprovalId::from_ulid(mint::ulid())).collect();
+    let entropy = Zeroizing::new(mint::entropy(batch.len()));
     // Yielding in between would cost the batch a turn of all ready tasks each time. The pace limits its size.
-    for (waiting, id) in batch.into_iter().zip(ids) {
+    for ((waiting, id), entropy) in batch.into_iter().zip(ids).zip(entropy.iter()) {
         let Waiting { permit, context, request, evaluation, parties, reply, .. } = waiting;
         let single_use = request.is_single_use(&view.state, parties.agent.tenant, &evaluation);
         let public_url = Arc::clone(&node.public_url);
         let denial =
             DenyToken { request: TokenRequest::clone(&request), evaluation, id, public_url };
-        match command(denial, &parties, signer.as_deref(), &view.state, now_ms) {
+        match command(denial, &parties, signer.as_deref(), &view.state, now_ms, entropy) {
             Ok((action, token)) => {
                 proposals.push(Proposal::new(context, action, token));
                 handlers.push((
@@ -115,6 +117,7 @@ fn command(
     signer: Option<&NodeSigner>,
     state: &State,
     now_ms: Millis,
+    entropy: &Entropy,
 ) -> Result<(Action, Option<ReplySecret>), CommandError> {
     let is_granted = match denial.evaluation.result.decision {
         PolicyDecision::Allow(_) => true,
@@ -134,11 +137,11 @@ fn command(
     let signer = signer.ok_or(CommandError::NotReady("it has no signing key yet"))?;
     let DenyToken { request, evaluation, id, .. } = denial;
     let (id, issued_at) = (TokenId(id.0), now_ms / 1000);
-    let claims = request.claims(parties, id, issued_at);
+    let claims = request.claims(parties, id, issued_at, entropy);
     let prefix = parties.agent.tenant.environment.prefix();
     let (is_opaque, expires_at) = (request.is_opaque(state, parties, &evaluation), claims.exp);
     let mut token = match is_opaque {
-        true => signer.signer.sign_opaque(prefix, &claims.jti, expires_at),
+        true => signer.signer.sign_opaque(prefix, &claims.jti, expires_at, entropy),
         false => signer.signer.sign(prefix, &claims),
     };
     if !is_opaque && !request.has_prefix {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use authrai_token::{Claims, PersonClaims, Prefix, scope};
+use authrai_token::{Claims, Entropy, PersonClaims, Prefix, scope};
 use serde::{Deserialize, Serialize};
 
 use super::{AuthorizationDetails, Lineage, PersonProof, SignedRequest, TokenSource};
@@ -176,11 +176,18 @@ impl TokenRequest {
     }
 
     /// Returns the claims of the token that is issued as `id` at `issued_at`.
-    pub fn claims(&self, parties: &Parties, id: TokenId, issued_at: Seconds) -> Claims<'_> {
+    pub fn claims(
+        &self,
+        parties: &Parties,
+        id: TokenId,
+        issued_at: Seconds,
+        entropy: &Entropy,
+    ) -> Claims<'_> {
         let Parties { agent, lineage, expires_by, revealed, .. } = parties;
         let revealed = revealed.as_deref().cloned().unwrap_or_default();
         Claims {
             jti: id.to_string().into(),
+            rnd: Claims::encode_rnd(entropy),
             iss: self.source.issuer.as_str().into(),
             sub: lineage.subject().into(),
             client_id: agent.id.to_string().into(),
@@ -218,7 +225,7 @@ impl TokenRequest {
 
     fn token_len(&self, parties: &Parties) -> usize {
         // All ids of a kind have the same length, and so have the times that a record can hold.
-        let claims = self.claims(parties, TokenId::from_ulid(0), u32::MAX.into());
+        let claims = self.claims(parties, TokenId::from_ulid(0), u32::MAX.into(), &[0; 16]);
         let kid = SigningKeyId::from_ulid(0).to_string();
         authrai_token::signed_len(parties.agent.tenant.environment.prefix(), &kid, &claims)
     }

@@ -16,7 +16,8 @@ const MILLION: &str = r#"[{"amount":1000000,"type":"pay"}]"#;
 fn text(n: u128) -> String {
     let world = World::new();
     let request = new_request(1, 300);
-    let claims = request.claims(&request.parties(&world.state).expect("an agent"), tok(n), S0);
+    let claims =
+        request.claims(&request.parties(&world.state).expect("an agent"), tok(n), S0, &[7; 16]);
     Signer::new(&sig(1).to_string(), &SEED).sign(Prefix::Live, &claims)
 }
 
