@@ -134,6 +134,8 @@ stored_enum! {
         20 => PoliciesTooExpensive(u64),
         /// The policy was changed or deleted since the caller read it.
         21 => PolicyChanged(PolicyId),
+        /// The token expired before its command was applied. The node signs a new one.
+        25 => ExpiredInFlight(()),
         /// The webhook endpoint is disabled.
         30 => WebhookDisabled(()),
         /// The endpoint's secret was rotated during the request.

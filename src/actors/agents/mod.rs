@@ -61,7 +61,8 @@ impl Agents {
         self.admission.note_verification();
     }
 
-    /// Requests a token. Starts again if the policies or the signing key change in the meantime.
+    /// Requests a token. Starts again if the policies or the signing key change in the meantime, or if a
+    /// short-lived token expires before its commit.
     ///
     /// # Errors
     ///
@@ -75,7 +76,9 @@ impl Agents {
         let request = Arc::new(request);
         for _ in 1..limits::EVALUATION_ATTEMPTS_MAX {
             match self.attempt(permit.clone(), context.clone(), Arc::clone(&request)).await {
-                Err(CommandError::Refused(Refusal::Stale(()) | Refusal::SigningKeyDead(()))) => {}
+                Err(CommandError::Refused(
+                    Refusal::Stale(()) | Refusal::SigningKeyDead(()) | Refusal::ExpiredInFlight(()),
+                )) => {}
                 result => return result,
             }
         }

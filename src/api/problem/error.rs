@@ -109,9 +109,13 @@ impl From<Refusal> for Problem {
                 "This node's signing key was just replaced. Nothing was issued; try again.",
             ),
             Refusal::IssuedAtOff(_) => Code::NOT_READY.problem(
-                "This node's clock differs too much from the cluster's time, so the node cannot \
-                 issue tokens. Nothing was issued; use another node, and correct the clock of this \
-                 one.",
+                "The token's issue time is too far from the cluster's time: the write took several \
+                 seconds, or this node's clock is wrong. Nothing was issued; retry, and check the \
+                 node's clock if the error persists.",
+            ),
+            Refusal::ExpiredInFlight(()) => Code::OVERLOADED.problem(
+                "The token repeatedly expired before the cluster could commit it. Nothing was \
+                 issued; retry, or request a longer ttl.",
             ),
             Refusal::TtlTooLong(most) => {
                 Problem::invalid_field("ttl", format!("must be at most {most} seconds"))

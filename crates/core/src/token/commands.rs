@@ -63,6 +63,12 @@ impl Decide for IssueToken {
         }
         let granting = self.granting(agent, caller);
         let nonce = granting.admit(state, at)?;
+        if self.expires_at <= at / 1000
+            && let Err(ended) = self.request.check(state, at, agent, &self.evaluation)
+        {
+            // Report the real cause: the subject token or the grant has just expired.
+            return Decision::with_nonce(nonce, Err(ended));
+        }
         let expires_at = self.check_times(at / 1000)?;
         granting.check_evaluation(state, at)?;
         if !signing_key.can_sign() {
@@ -143,9 +149,11 @@ impl IssueToken {
     fn check_times(&self, now: Seconds) -> Result<u32, Refusal> {
         check_ttl(self.expires_at.saturating_sub(self.issued_at))?;
         let skew = self.issued_at.abs_diff(now);
-        // The command for a token that has expired already is late too.
-        if skew > limits::ISSUED_AT_SKEW_MAX_S || self.expires_at <= now {
+        if skew > limits::ISSUED_AT_SKEW_MAX_S {
             return Err(Refusal::IssuedAtOff(now));
+        }
+        if self.expires_at <= now {
+            return Err(Refusal::ExpiredInFlight(()));
         }
         u32::try_from(self.expires_at).map_err(|_| invalid("ttl", "ends after the year 2106"))
     }

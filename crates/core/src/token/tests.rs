@@ -49,7 +49,7 @@ fn invalid_tokens_are_refused() {
         ),
         ("too late", ALICE, at(S0 - 6, 300), wrong_time.clone()),
         ("too early", ALICE, at(S0 + 6, 300), wrong_time.clone()),
-        ("expired already", ALICE, at(S0 - 5, 5), wrong_time.clone()),
+        ("expired already", ALICE, at(S0 - 5, 5), Refusal::ExpiredInFlight(())),
         ("issued in 1970", ALICE, at(0, 300), wrong_time),
         ("too long a lifetime", ALICE, at(S0, limits::TTL_MAX_S + 1), Refusal::TtlTooLong(86_400)),
         ("no end", ALICE, at(S0, u64::MAX), Refusal::TtlTooLong(86_400)),

@@ -19,6 +19,7 @@ fn every_refusal_has_a_status() {
         (Refusal::AgentNotActive(AgentStatus::Revoked), 409, "agent_revoked"),
         (Refusal::IdTaken(ResourceKind::Token(())), 409, "conflict"),
         (Refusal::SigningKeyDead(()), 503, "not_ready"),
+        (Refusal::ExpiredInFlight(()), 503, "overloaded"),
         (Refusal::IssuedAtOff(1), 503, "not_ready"),
         (Refusal::TtlTooLong(300), 422, "validation_failed"),
         (Refusal::TooMany(reached), 429, "limit_reached"),
