@@ -42,7 +42,7 @@ pub struct RuleDraft {
     pub limit: Option<u64>,
     /// For `throttle`. Seconds.
     pub window_seconds: Option<u64>,
-    /// For `throttle`: `agent`, `owner` or `organization`.
+    /// For `throttle`: `agent`, `person`, `owner` or `organization`.
     pub per: Option<String>,
     /// For `require_approval`. Seconds.
     pub approval_ttl: Option<u64>,
@@ -295,10 +295,14 @@ fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
     within(errors, "window_seconds", draft.window_seconds, limits::THROTTLE_WINDOW_MAX_S);
     let per = match draft.per.as_deref() {
         None | Some("agent") => Per::Agent,
+        Some("person") => Per::Person,
         Some("owner") => Per::Owner,
         Some("organization") => Per::Organization,
         Some(other) => {
-            errors.add("per", format!("is {other:?}; it must be agent, owner or organization"));
+            errors.add(
+                "per",
+                format!("is {other:?}; it must be agent, person, owner or organization"),
+            );
             return None;
         }
     };

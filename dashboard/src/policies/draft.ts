@@ -33,7 +33,7 @@ const RULE: Record<keyof Rule, Shape> = {
   max_ttl: "number",
   limit: "number",
   window_seconds: "number",
-  per: /^(agent|owner|organization)$/,
+  per: /^(agent|person|owner|organization)$/,
   approvers: { count: "number", groups: ["string"], allow_local: "boolean", subject: "boolean" },
   approval_ttl: "number",
   single_use: "boolean",

@@ -45,6 +45,7 @@ const Throttle = ({ rule, set, error }: Fields) => (
       allowDeselect={false}
       data={[
         { value: "agent", label: "Each agent" },
+        { value: "person", label: "Each person" },
         { value: "owner", label: "Each owner" },
         { value: "organization", label: "All agents together" },
       ]}

@@ -98,7 +98,7 @@ const PHRASES: { [Key in Field]: (value: NonNullable<Rule[Key]>) => ReactNode } 
   max_ttl: (seconds) => `, for tokens of at most ${duration(seconds)}`,
   limit: (limit) => count(limit, "token"),
   window_seconds: within,
-  per: (per) => ({ agent: " per agent", owner: " per owner", organization: " in all" })[per],
+  per: (per) => ({ agent: " per agent", person: " per person", owner: " per owner", organization: " in all" })[per],
   approvers: (approvers) => <Reviewers approvers={approvers} />,
   approval_ttl: (seconds) => seconds !== 3_600 && `; the request expires after ${duration(seconds)}`,
   single_use: (once) => once && "; the token works once",

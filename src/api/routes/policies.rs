@@ -286,10 +286,10 @@ async fn simulate(
         // The changes can name a policy that another node has just written.
         catch_up(app, Client::Organization(caller.org())).await?;
     }
-    let has_person = person.is_some();
+    let person_id = person.as_ref().map(|person| person.id);
     let show = move |explained: &Explained| {
         let at = clock::now_ms().max(explained.view.state.clock);
-        serde_json::to_vec(&Simulation::new(explained, at, has_person))
+        serde_json::to_vec(&Simulation::new(explained, at, person_id))
     };
     let shown = app.policies.explain(request, person, changes, show).await?.map_err(|error| {
         tracing::error!(%error, "cannot write a simulation as JSON: this is an error in AuthRAI");

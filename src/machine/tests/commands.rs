@@ -246,7 +246,7 @@ fn change_of_policy() -> impl Strategy<Value = ChangeOfPolicy> {
     let effect = prop_oneof![
         1 => Just(Effect::Allow(Allow { max_ttl_s: None })),
         1 => Just(Effect::Deny(())),
-        2 => (0u64..3, 0u64..60, select(vec![Per::Agent, Per::Owner, Per::Organization]))
+        2 => (0u64..3, 0u64..60, select(Per::ALL.to_vec()))
             .prop_map(|(limit, window_s, per)| Effect::Throttle(Throttle { limit, window_s, per })),
         3 => (0u64..600, any::<bool>(), 0u8..4).prop_map(|(approval_ttl_s, single_use, count)| {
             let approvers = match count {

@@ -9,7 +9,7 @@ use crate::{
     Hash, Millis, Refusal, State,
     agent::Agent,
     capacity::shares::{self, Bound},
-    id::Tenant,
+    id::{PersonId, Tenant},
     limits,
     reply::Throttled,
     text::invalid,
@@ -32,6 +32,7 @@ pub(crate) fn check(
     state: &State,
     at: Millis,
     agent: &Agent,
+    person: Option<PersonId>,
     result: &PolicyResult,
 ) -> Result<ThrottleCheck, Refusal> {
     if result.throttles.len() > limits::THROTTLES_PER_EVALUATION_MAX {
@@ -42,7 +43,7 @@ pub(crate) fn check(
     for place in &result.throttles {
         let (rule, digest) = state.policies.rule(agent.tenant, *place).ok_or(Refusal::Stale(()))?;
         let Effect::Throttle(throttle) = rule.effect else { return Err(Refusal::Stale(())) };
-        let key = key(*place, digest, throttle.per, agent);
+        let key = key(*place, digest, throttle.per, agent, person);
         let known = state.policies.windows.open.get(&key).filter(|window| at < window.ends_at);
         let window = match known {
             Some(window) if window.count >= throttle.limit => {
@@ -84,9 +85,16 @@ fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Refusal>
     shares::check(opened, &own, &all)
 }
 
-fn key(place: RuleRef, rule: Hash, per: Per, agent: &Agent) -> ThrottleKey {
+fn key(
+    place: RuleRef,
+    rule: Hash,
+    per: Per,
+    agent: &Agent,
+    person: Option<PersonId>,
+) -> ThrottleKey {
     let counted = match per {
         Per::Agent => Counted::Agent(agent.id),
+        Per::Person => person.map_or(Counted::Agent(agent.id), Counted::Person),
         Per::Owner => Counted::Owner(agent.owner.clone()),
         Per::Organization => Counted::Organization(()),
     };
@@ -95,8 +103,14 @@ fn key(place: RuleRef, rule: Hash, per: Per, agent: &Agent) -> ThrottleKey {
 
 impl State {
     /// Returns the throttle of `result` that denies every request of `agent` at `at`.
-    pub fn throttled(&self, at: Millis, agent: &Agent, result: &PolicyResult) -> Option<Throttled> {
-        match check(self, at, agent, result) {
+    pub fn throttled(
+        &self,
+        at: Millis,
+        agent: &Agent,
+        person: Option<PersonId>,
+        result: &PolicyResult,
+    ) -> Option<Throttled> {
+        match check(self, at, agent, person, result) {
             Ok(ThrottleCheck::Exceeded(by)) => Some(by),
             Ok(ThrottleCheck::Passed(_)) | Err(_) => None,
         }

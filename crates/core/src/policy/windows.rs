@@ -10,7 +10,7 @@ use crate::{
     Hash, Millis,
     codec::stored_enum,
     collections::{Counts, Expires, Expiring},
-    id::{AgentId, PolicyId, Tenant},
+    id::{AgentId, PersonId, PolicyId, Tenant},
 };
 
 stored_enum! {
@@ -23,6 +23,8 @@ stored_enum! {
         2 => Owner(String),
         /// All agents of the tenant.
         3 => Organization(()),
+        /// All agents, when they act for this person.
+        4 => Person(PersonId),
     }
 }
 
@@ -43,6 +45,7 @@ impl ThrottleKey {
             Counted::Agent(id) => (1, &id.0),
             Counted::Owner(owner) => (2, owner.as_bytes()),
             Counted::Organization(()) => (3, &[]),
+            Counted::Person(id) => (4, &id.0),
         };
         [&self.policy.0, self.rule.as_slice(), &[kind], counted].concat()
     }
@@ -119,7 +122,7 @@ impl Windows {
         self.orphaned.iter().flat_map(|policy| {
             let key = |rule, counted| ThrottleKey { policy: *policy, rule, counted };
             let first = key([0; 32], Counted::Agent(AgentId([0; 16])));
-            let last = key([u8::MAX; 32], Counted::Organization(()));
+            let last = key([u8::MAX; 32], Counted::Person(PersonId([u8::MAX; 16])));
             self.open.range(first, last).map(|(key, _)| key)
         })
     }

@@ -14,7 +14,7 @@ use crate::{
     audited::without_secrets,
     authority::caller::Caller,
     grant::{ClientProof, Grant, GrantUse},
-    id::AgentId,
+    id::{AgentId, PersonId},
     limits,
     person::Mandate,
     policy::Evaluation,
@@ -212,6 +212,11 @@ fn check_may_act(state: &State, agent: &Agent, may_act: Option<AgentId>) -> Resu
 }
 
 impl Checked<'_> {
+    /// Returns the person on whose behalf the token would act.
+    pub(super) fn person(&self) -> Option<PersonId> {
+        self.provenance.lineage.mandate.map(|mandate| mandate.person)
+    }
+
     /// Returns the latest expiry of the new token.
     pub(super) fn expires_by(&self) -> Seconds {
         let parent = self.exchange.as_ref().map(|it| it.token.live.expires_at.into());

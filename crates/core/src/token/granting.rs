@@ -144,7 +144,13 @@ impl Granting<'_> {
         checked: &Checked<'_>,
         issue: impl FnOnce(Option<Arc<AuthorizationDetails>>) -> (TokenEvent, TokenReply),
     ) -> Decided<TokenReply> {
-        let counted = match check_throttles(state, at, self.agent, &self.evaluation.result)? {
+        let counted = match check_throttles(
+            state,
+            at,
+            self.agent,
+            checked.person(),
+            &self.evaluation.result,
+        )? {
             ThrottleCheck::Passed(counted) => counted,
             ThrottleCheck::Exceeded(by) => {
                 return self.deny(state, at, checked, DenialReason::Throttled(by));
@@ -194,7 +200,8 @@ impl Granting<'_> {
     ) -> Decided<TokenReply> {
         self.check(state)?;
         check_ttl(self.request.ttl_s)?;
-        let passage = check_throttles(state, at, self.agent, &self.evaluation.result)?;
+        let passage =
+            check_throttles(state, at, self.agent, checked.person(), &self.evaluation.result)?;
         if let ThrottleCheck::Exceeded(by) = passage {
             return self.deny(state, at, checked, DenialReason::Throttled(by));
         }

@@ -74,8 +74,8 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         optional window_seconds: u64 as schema::WindowSeconds =
             seconds(limits::THROTTLE_WINDOW_MAX_S),
-        /// Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
-        /// agents together. Defaults to `agent`.
+        /// Only for `throttle`: whether tokens count per agent, per person, per owner, or for all agents
+        /// together. With `person`, requests without a person count per agent. Defaults to `agent`.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional per: String as schema::Per = rules::string,
         /// Only for `require_approval`: the time after which an approval expires, in seconds. Defaults

@@ -157,17 +157,17 @@ pub struct Simulation {
 
 impl Simulation {
     /// Returns the decision at `at`, for a request with or without a person.
-    pub fn new(explained: &Explained, at: Millis, has_person: bool) -> Self {
+    pub fn new(explained: &Explained, at: Millis, person: Option<PersonId>) -> Self {
         let state = &explained.view.state;
         let result = &explained.explanation.result;
         let [allow, deny, throttle, require_approval] = Effect::NAMES;
-        let (decision, rule) = match state.throttled(at, &explained.agent, result) {
+        let (decision, rule) = match state.throttled(at, &explained.agent, person, result) {
             Some(by) => (throttle, Some(by.rule)),
             None => match result.decision {
                 PolicyDecision::Allow(rule) => (allow, rule),
                 PolicyDecision::Deny(rule) => (deny, rule),
                 PolicyDecision::RequireApproval(rule)
-                    if !has_person && state.policies.asks_subject(rule) =>
+                    if person.is_none() && state.policies.asks_subject(rule) =>
                 {
                     (deny, Some(rule))
                 }
