@@ -19,6 +19,7 @@ use super::{
     },
     freshness::{rounds::ReadRounds, views::PublishedViews},
     providers::failure_log::FailureLog,
+    wrong_secrets::WrongSecrets,
 };
 use crate::{
     actors::{ArchiveReports, FetchCache, KeyUse, Keys, Policies, TrustedKeys},
@@ -97,6 +98,8 @@ pub struct Parts {
     pub grant_ttl_days: u64,
     /// The addresses whose authentications fail.
     pub auth_failures: AuthFailures,
+    /// Failed authentications per agent.
+    pub wrong_secrets: WrongSecrets,
     /// The URL at which clients reach the API.
     pub public_url: Arc<str>,
     /// The read-index rounds that requests share.

@@ -27,6 +27,8 @@ pub const CHECKPOINT: u8 = 3;
 pub const ARCHIVE_REPORT: u8 = 4;
 /// The type of a request for an identity provider's recent failures. Its id follows.
 pub const PROVIDER_FAILURES: u8 = 8;
+/// The type of a request for counts of failed authentications. The tenant follows.
+pub const WRONG_SECRETS: u8 = 19;
 
 /// How often a joining node logs that it is not a voter yet.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
@@ -62,6 +64,8 @@ pub struct Handover<R> {
     pub requests: Arc<R>,
     /// Signs checkpoints for learners.
     pub checkpoints: Arc<dyn Answerer>,
+    /// Reports failed authentications.
+    pub wrong_secrets: Arc<dyn Answerer>,
     /// Reports how the archive fares.
     pub archive: Arc<dyn Answerer>,
     /// Reports recent sign-in and SCIM failures.
@@ -109,6 +113,7 @@ impl<R: Answerer> Answerer for Handover<R> {
                 question.remove(0);
                 self.requests.answer(from, question)
             }
+            Some(&WRONG_SECRETS) => self.wrong_secrets.answer(from, question.split_off(1)),
             Some(&CHECKPOINT) => self.checkpoints.answer(from, question.split_off(1)),
             Some(&PROVIDER_FAILURES) => self.provider_failures.answer(from, question.split_off(1)),
             Some(&ARCHIVE_REPORT) => self.archive.answer(from, question),
@@ -215,6 +220,7 @@ mod tests {
         let handover = Handover {
             requests: Arc::new(Echo),
             checkpoints: Arc::new(Echo),
+            wrong_secrets: Arc::new(Echo),
             archive: Arc::new(Echo),
             provider_failures: Arc::new(Echo),
             keys: Arc::new(keys),

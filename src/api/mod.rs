@@ -25,6 +25,7 @@ mod routes;
 mod scim;
 mod search;
 mod wire;
+mod wrong_secrets;
 
 use std::sync::Arc;
 
@@ -53,6 +54,7 @@ pub use openapi::route::{Access, Route};
 pub use problem::Code;
 pub use problem::before_routing::{starting, too_many_fields, too_many_requests};
 pub use providers::failure_log::FailureLog;
+pub use wrong_secrets::WrongSecrets;
 
 /// Returns the whole API.
 pub fn of(app: &App) -> Api {

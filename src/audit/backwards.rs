@@ -38,16 +38,18 @@ pub struct KeptFrom {
 
 impl AuditLog {
     /// Starts a walk through the events of `tenant` with these names, from `from` until before `to`.
+    /// Also returns previews of the denials in that period that are not written yet, the newest first.
     pub async fn backwards(
         &self,
         tenant: Tenant,
         names: &'static [&'static str],
         (from, to): (Millis, Millis),
-    ) -> Result<Backwards, AuditError> {
+    ) -> Result<(Backwards, Vec<Entry>), AuditError> {
         let start = move |chain: Chain| {
             let (first, end) = (first_seq_at(&chain, from)?, first_seq_at(&chain, to)?);
             let pruned = if first == chain.state.first_seq() { kept_from(&chain)? } else { None };
-            Ok(Backwards { tenant, names, after: first - 1, last: end - 1, pruned })
+            let unwritten = chain.unwritten(from..to).rev().collect();
+            Ok((Backwards { tenant, names, after: first - 1, last: end - 1, pruned }, unwritten))
         };
         self.read(tenant, STEP_COST, start).await
     }

@@ -15,7 +15,13 @@ use super::{
 use crate::limits::audit::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS};
 
 /// The events with a `token_id`, except `token.issued`.
-const OTHER_EVENTS: [&str; 3] = ["approval.consumed", "token.consumed", "token.revoked"];
+const OTHER_EVENTS: [&str; 5] = [
+    "approval.canceled",
+    "approval.consumed",
+    "approval.denied",
+    "token.consumed",
+    "token.revoked",
+];
 
 /// Returns conditions that all events of `token` meet, and few others. There are none unless its `token.issued` is
 /// among the [`AUDIT_SCAN_MAX_RECORDS`] events around the position `near`.
@@ -53,7 +59,9 @@ mod tests {
     fn only_events_of_tokens_and_of_approvals_name_a_token() {
         let shapes = SHAPES.iter().filter(|it| it.subjects.iter().any(|it| it.0 == "token_id"));
         // An approval has a token only once it is consumed.
-        let is_early = |name: &str| name.starts_with("approval.") && name != "approval.consumed";
+        let is_early = |name: &str| {
+            ["approval.requested", "approval.reviewed", "approval.approved"].contains(&name)
+        };
         let mut names: Vec<_> = shapes.flat_map(|shape| shape.events).copied().collect();
         names.retain(|name| !is_early(name) && *name != "token.issued");
         names.sort_unstable();

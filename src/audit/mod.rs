@@ -21,6 +21,7 @@ mod signer;
 mod source;
 pub mod stats;
 mod table;
+mod unwritten;
 
 #[cfg(test)]
 mod tests;

@@ -15,6 +15,7 @@ use authrai_core::{
         chain::{self, ChainError},
     },
     id::Tenant,
+    token::Denials,
 };
 
 use super::record::Entry;
@@ -109,6 +110,8 @@ pub struct Chain {
     pub tenant: Tenant,
     /// What an error names as the place of pruned events.
     pub archive: Option<ArchivePlace>,
+    /// Holds the denials that are counted, but not yet in the chain.
+    pub(super) denials: Denials,
     records: Arc<dyn Records>,
     key: Vec<u8>,
 }
@@ -116,7 +119,14 @@ pub struct Chain {
 impl Chain {
     /// Opens the chain of `tenant`, with the bounds that it has in `state`.
     pub fn new(records: Arc<dyn Records>, state: &State, tenant: Tenant) -> Self {
-        Self { state: state.chain(tenant), tenant, archive: None, records, key: tenant.chain_key() }
+        Self {
+            state: state.chain(tenant),
+            tenant,
+            archive: None,
+            denials: state.denials.clone(),
+            records,
+            key: tenant.chain_key(),
+        }
     }
 
     /// Checks that no event after position `after` was pruned.

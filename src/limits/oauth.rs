@@ -51,3 +51,8 @@ pub const FETCHED_DOCUMENTS_MAX: usize = 1_000;
 pub const FETCHES_WAITING_MAX: usize = 1_024;
 /// The same for one organisation. Further ones get a 429.
 pub const FETCHES_WAITING_PER_ORGANIZATION_MAX: usize = 128;
+
+/// Most agents per environment whose failed authentications a node counts.
+pub const FAILING_AGENTS_PER_TENANT_MAX: usize = 100;
+/// How long a node waits for the other voters' counts of failed authentications.
+pub const FAILURE_COUNTS_WAIT_MS: u64 = 2_000;

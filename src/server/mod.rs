@@ -223,6 +223,7 @@ impl Server {
             client_documents: FetchCache::new(OnFailure::Retry),
             any_client_document: config.oauth.any_client_document,
             grant_ttl_days: config.oauth.grant_ttl_days,
+            wrong_secrets: api::WrongSecrets::default(),
             auth_failures: api::AuthFailures::new(config.rate_limits.oauth_per_address),
             public_url: config.public_url.0.as_str().into(),
             rounds: Arc::new(api::ReadRounds::default()),
@@ -266,6 +267,7 @@ impl Server {
             self.app.handle.answer_with(Arc::new(Handover {
                 requests,
                 checkpoints,
+                wrong_secrets: Arc::new(self.app.wrong_secrets.clone()),
                 archive,
                 provider_failures: Arc::new(self.app.provider_failures.clone()),
                 keys,

@@ -75,6 +75,7 @@ async fn the_commands_on_plans_and_audits_print_the_documented_output() {
     follow_with_dev("docs/audit.md", &[]).await;
     follow_with_dev("docs/audit-events.md", &[]).await;
     follow_with_dev("docs/stats.md", &[]).await;
+    follow_with_dev("docs/denials.md", &[]).await;
     follow_with_dev("docs/audit-monitor.md", &[]).await;
 }
 

@@ -29,7 +29,7 @@ async fn assert_equal_to_log(api: &Caller) {
             let data = &event["data"];
             let counts = match text(event, "event").as_str() {
                 "token.issued" => [1, 0, 0],
-                "token.denied" => [0, 1, 0],
+                "token.denied" => [0, data["count"].as_u64().expect("a count"), 0],
                 "token.revoked" => [0, 0, 1],
                 _ => [0, 0, data["tokens_invalidated"].as_u64().unwrap_or(0)],
             };
@@ -143,7 +143,11 @@ async fn counts_equal_the_log_after_a_restart_and_after_pruning_which_last_token
     let [mailer, ..] = work(api).await;
     let (newest, _) = api.token(&mailer, &["mail.send"]).await;
     let idle = api.agent("idle").await;
-    let denials = (0..SUMMARY_BEHIND_MAX_RECORDS).map(|_| ask(api, &idle, "db.write", "db", 403));
+    let denials = (0..SUMMARY_BEHIND_MAX_RECORDS).map(|n| {
+        // Identical denials would share one event.
+        let body = json!({"agent_id": idle, "scope": ["db.write"], "intent": n.to_string()});
+        async move { drop(api.post("/v1/tokens", &body).await.expect(403)) }
+    });
     // With 16 at a time, they are enough entries of the log for a snapshot.
     stream::iter(denials).for_each_concurrent(16, |denial| denial).await;
     let snapshots = node.folder().join("data/snapshots");
@@ -156,6 +160,11 @@ async fn counts_equal_the_log_after_a_restart_and_after_pruning_which_last_token
     until_true("a summary without a request", async || summaries() > 0).await;
 
     let node = node.restart().await;
+    let path = format!("/v1/audit?event=token.denied&agent_id={mailer}");
+    until_true("the coalesced denials", async || {
+        crate::denials::count_in(&node.api, &path).await == 3
+    })
+    .await;
     assert_equal_to_log(&node.api).await;
 
     let node = node.restart_with(&[("audit.retention", "1s")]).await;

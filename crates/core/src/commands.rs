@@ -43,7 +43,7 @@ use super::{
     scim_user::{EndScimSubject, EndScimUser, PutScimUser},
     session::{EndSession, SignIn, SignInWithLink},
     signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey},
-    token::{ConsumeToken, DenyToken, IssueToken, RevokeToken, UseAssertion},
+    token::{ConsumeToken, DenyToken, IssueToken, RecordRejection, RevokeToken, UseAssertion},
     trust::{
         AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
     },
@@ -270,6 +270,7 @@ commands! { command;
     // Every verification but a consumption refuses the token anyway.
     33  ConsumeToken: &[Node], Committed, Harmless, Never;
     36  UseAssertion: &[Agent], Committed, Harmless, AtQuota;
+    37  RecordRejection: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
     40  RegisterSigningKey: &[Node], Everywhere, Harmless, Never;
     41  RetireSigningKey: &[Operator, Node], Committed, Harmless, Never;
     42  RevokeSigningKey: &[Operator], Everywhere, Harmless, Never;

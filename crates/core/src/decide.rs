@@ -2,12 +2,14 @@
 //! and the limits on its result.
 
 use super::{
-    Action, Command, Decided, EventsSpent, Millis, Refusal, State,
+    Action, Command, Decided, EventsSpent, Millis, Refusal, State, Visible,
+    agent::{RevokeAgent, RevokeAgentTokens},
+    approval,
     authority::caller,
     billing::{self, Allowance, Quota},
-    capacity::sizes,
+    capacity::{charges, sizes},
     commands::Limited,
-    id::{Environment, Tenant},
+    id::{AgentId, Environment, Tenant},
     idempotency,
     reply::Outcome,
     text,
@@ -34,13 +36,21 @@ impl State {
             if let Some(credential) = credential.filter(|_| gets_secret) {
                 credential.check_can_get_secret(caller, rotation)?;
             }
-            action.decide(self, at, caller)
+            let mut decision = action.decide(self, at, caller)?;
+            // Every command that revokes access has this visibility.
+            if action.visible() == Visible::Everywhere {
+                let canceled =
+                    approval::canceled_by(self, at, revoked_agent(action), &decision.events);
+                decision.events.extend(canceled);
+            }
+            Ok(decision)
         };
         let decision = match &command.idempotency {
             Some(claim) => idempotency::decide_once(self, at, caller, claim, decide),
             None => decide(),
         }?;
         let checked = sizes::check(self, &decision.events).and_then(|grows| {
+            charges::check(self, at, &decision.events)?;
             let is_audited = decision.events.iter().any(|event| event.fact.name().is_some());
             // The organisation of a person who signs in is that of the events.
             let signs_in = decision.events.first().filter(|_| caller.signing_in().is_ok());
@@ -52,6 +62,16 @@ impl State {
             Err(refusal) => decision.refuse(refusal),
         }
     }
+}
+
+/// Returns the agent that loses all its tokens through `action`.
+const fn revoked_agent(action: &Action) -> Option<AgentId> {
+    let (Action::RevokeAgent(RevokeAgent(id)) | Action::RevokeAgentTokens(RevokeAgentTokens(id))) =
+        action
+    else {
+        return None;
+    };
+    Some(*id)
 }
 
 /// Checks the two quotas in bytes: of all records, and of a day's audit events. A repeated command

@@ -140,9 +140,10 @@ shapes! {
         trusted_issuer_id: TEXT_OR_NULL, identity_provider_id: Optional(&Text), grant_id: Optional(&Text),
         details_hash: Optional(&Text), single_use: Optional(&Boolean), request: ASKED,
     }
-    /// A token request that the policies have refused. `reason` is `policy_denied` or `policy_throttled`.
+    /// `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed` or `summarized`.
     TokenDenied for "token.denied" about A_DENIAL {
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
+        count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
         retry_after: Optional(&Integer), subject: Text, client_auth: Text, grant_type: TEXT_OR_NULL, request: ASKED,
     }
     /// The revocation of a token.
@@ -160,6 +161,8 @@ shapes! {
         approval_url: Text, approvers: Schema("Approvers"), subject: Text, may_act: TEXT_OR_NULL, client_auth: Text,
         grant_type: TEXT_OR_NULL, request: ASKED,
     }
+    /// An approval that a revocation has canceled.
+    ApprovalCanceled for "approval.canceled" about AN_APPROVAL { approval_id: Text, status: Text }
     /// A token request that an approver has denied.
     ApprovalDenied for "approval.denied" about AN_APPROVAL extends Approval { reason: TEXT_OR_NULL }
 

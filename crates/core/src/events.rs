@@ -72,13 +72,10 @@ macro_rules! facts {
             pub(super) fn stored(&self, state: &State) -> Option<Size> {
                 match self { $( Self::$variant(event) => event.stored(state), )+ }
             }
-        }
 
-        impl State {
-            /// Applies an event. Checks no rules, and does not panic if the event does not fit the
-            /// state.
-            pub fn apply(&mut self, event: &Event) {
-                match &event.fact { $( Fact::$variant(event) => event.apply(self), )+ }
+            /// Changes the records. Only [`State::apply`] calls this.
+            pub(super) fn apply(&self, state: &mut State) {
+                match self { $( Self::$variant(event) => event.apply(state), )+ }
             }
         }
 

@@ -86,6 +86,7 @@ impl State {
             .chain(keys.chain(secrets).map(system))
             .chain(windows.map(|key| system(PolicyEvent::ThrottleForgotten(key.clone()))))
             .chain(nonces.chain(denials).map(system))
+            .chain(self.due_denial_series(at).take(most_large))
             .chain(webhooks.map(system))
             .chain(replies.map(system))
             .chain(sessions.map(system))

@@ -74,7 +74,9 @@ pub use decision::{Decide, Decided, Decision};
 pub use events::{Event, Fact, event_names, is_event_name};
 pub use expiry::Tick;
 pub use issuer::RootOrganization;
-pub use refusal::{EventsSpent, GrantRefusal, LimitReached, PersonRefusal, Refusal, ResourceKind};
+pub use refusal::{
+    BudgetSpent, EventsSpent, GrantRefusal, LimitReached, PersonRefusal, Refusal, ResourceKind,
+};
 pub use short_text::ShortText;
 pub use state::State;
 pub use units::{Hash, Millis, Seconds};

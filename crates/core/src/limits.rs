@@ -178,6 +178,16 @@ pub const DENIAL_MEMORY_S: u64 = 30;
 pub const DENIALS_PER_TENANT_MAX: u64 = 100_000;
 /// Most remembered declined token requests in the cluster.
 pub const DENIALS_MAX: u64 = 1_000_000;
+/// Shortest and longest delay before repeats of a denial are written as one event.
+pub const DENIAL_DELAY_S: std::ops::RangeInclusive<u64> = 5..=900;
+/// How long after its last event a denial still absorbs identical ones.
+pub const DENIAL_SERIES_IDLE_S: u64 = 60;
+/// The same for the summary of an agent's denials. No budget pays for summaries, so this bounds their rate.
+pub const DENIAL_SUMMARY_IDLE_S: u64 = 3_600;
+/// Denial budgets do not grow with a daily event quota above this size.
+pub const DENIAL_BUDGET_BASE_MAX_BYTES: u64 = 512 * 1024 * 1024;
+/// Bytes that a budget is charged for an event's envelope and hash.
+pub const EVENT_ENVELOPE_BYTES: u64 = 512;
 
 /// Highest age of a policy decision when it is applied.
 pub const EVALUATION_AGE_MAX_MS: u64 = 5_000;
@@ -188,6 +198,16 @@ pub const MATCH_ERROR_MAX_CHARS: usize = 500;
 /// Most approvals of one organisation in one environment, decided ones included. At the limit, the
 /// oldest decided or expired one is removed, never an open one.
 pub const APPROVALS_PER_TENANT_MAX: usize = 100_000;
+/// Most open approvals that an agent can request for itself, and most on behalf of one person.
+pub const OPEN_APPROVALS_PER_REQUESTER_MAX: u64 = 100;
+/// Most open approvals that an agent can request on behalf of all people together.
+pub const OPEN_APPROVALS_PER_DELEGATE_MAX: u64 = 500;
+/// Most closed approvals that one request examines per limit to make room for a new one.
+pub const APPROVALS_EVICTED_MAX: usize = 64;
+/// Most open approvals with a person or a subject token that one revocation rechecks per environment.
+pub const APPROVALS_RECHECKED_MAX: usize = 1_000;
+/// Most times that the single-use token of one approval can be replaced.
+pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
 /// Most keys and people that stand behind one credential, or behind the requests for one approval.
 pub const BACKERS_MAX: usize = 100;
 /// Most reviewers that a rule can require.

@@ -87,6 +87,15 @@ pub struct EventsSpent {
     pub retry_after_s: Seconds,
 }
 
+/// A requester's share of the daily event quota is exhausted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BudgetSpent {
+    /// The limited activity, for example `approval requests for this agent`.
+    pub what: String,
+    /// Seconds until the budget allows another request.
+    pub retry_after_s: Seconds,
+}
+
 stored_enum! {
     /// The reason for a refusal.
     #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,6 +181,9 @@ stored_enum! {
         63 => GrantRefused(GrantRefusal),
         /// The organisation has reached its daily limit of audit events.
         200 => EventsSpent(EventsSpent),
+        201 => BudgetSpent(BudgetSpent),
+        /// The requester described here has too many open approvals, or they are too large.
+        202 => ApprovalBacklog(String),
     }
 }
 

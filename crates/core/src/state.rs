@@ -32,6 +32,8 @@ pub struct State {
     pub plans: crate::billing::Plans,
     /// Usage that follows from no record.
     pub usage: crate::billing::UsageCounts,
+    /// Requesters' shares of the daily event quota.
+    pub budgets: crate::capacity::budgets::Budgets,
     pub api_keys: crate::api_key::ApiKeys,
     pub operator_keys: crate::operator_key::OperatorKeys,
     /// Secrets that stopped working recently.

@@ -17,6 +17,7 @@ import { Name } from "../ui/name";
 import { Columns, Facts, Panel, Row, Rows } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
+import { useAuthFailures } from "./failures";
 import type { Agent } from "./fields";
 import { LiveTokens } from "./tokens";
 
@@ -70,6 +71,7 @@ export function By({ id, event }: { id: string; event: "agent.created" | "agent.
 
 function About({ agent }: { agent: Agent }) {
   const { id, owner, framework, model_provider, model_name, metadata, max_delegation_depth: depth } = agent;
+  const failures = useAuthFailures("failed authentications").data?.data.find((it) => it.agent_id === id);
   const model = [model_name, model_provider].filter(Boolean).join(", ");
   return (
     <Panel title="About">
@@ -90,6 +92,11 @@ function About({ agent }: { agent: Agent }) {
             </>
           ),
           "Last token": <Time at={agent.last_token_at} />,
+          "Wrong secrets": failures && (
+            <>
+              {count(failures.count, "attempt")} in 24 hours, the last <Time at={failures.last_failed_at} />
+            </>
+          ),
           Metadata: Object.keys(metadata).length > 0 && (
             <Scopes scopes={Object.entries(metadata).map((pair) => pair.join("="))} />
           ),

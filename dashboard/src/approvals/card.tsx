@@ -20,6 +20,7 @@ const STATUSES: Record<Approval["status"], [string, Tone]> = {
   approved: ["approved", "good"],
   consumed: ["token issued", "good"],
   denied: ["denied", "bad"],
+  canceled: ["canceled", "neutral"],
   expired: ["expired", "neutral"],
 };
 

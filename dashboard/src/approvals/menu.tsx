@@ -9,13 +9,14 @@ import type { Approval } from "./request";
 export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: boolean }) {
   const { id, status, agent, approval_url } = of;
   const { canDeny } = useStanding(of);
+  const canWithdraw = status === "approved" || (status === "consumed" && of.request.single_use);
   const items = [
     status === "pending" && {
       label: "Copy the link for a reviewer",
       onClick: async () => (await copy(approval_url)) && tell("The link is copied."),
     },
     status === "pending" && { label: "Copy approving as curl", onClick: () => copyAsCurl(approval(id)) },
-    status === "approved" && canDeny && { label: "Withdraw the approval…", danger: true, onClick: () => deny(of) },
+    canWithdraw && canDeny && { label: "Withdraw the approval…", danger: true, onClick: () => deny(of) },
   ];
   return (
     <ActionMenu

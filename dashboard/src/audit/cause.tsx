@@ -59,8 +59,9 @@ const DENIALS: Record<Effect, string> = {
 function verdictOf(event: Stopped, rule: Rule | undefined): string {
   if (event.event === "approval.requested") return "held this request for an approval.";
   const wait = event.data.retry_after;
+  if (event.data.reason !== "policy_throttled") return DENIALS[rule?.effect ?? "deny"];
   return wait === undefined
-    ? DENIALS[rule?.effect ?? "deny"]
+    ? "had reached its limit."
     : `had reached its limit. The agent could ask again after ${duration(wait)}.`;
 }
 
@@ -79,9 +80,10 @@ function remarkOn(old: Rule | undefined, present: Rule | undefined, now: Policy 
 
 function DecidingRule({ event, policy, index, log }: { event: Stopped; policy: string; index: number; log: Log }) {
   const canRead = useCan()("policies:read");
+  const seq = (event.event === "token.denied" && event.data.repeat_of) || event.seq;
   const rules = useQuery({
-    queryKey: ["rules at", policy, event.seq, log],
-    queryFn: () => rulesOf(policy, event.seq, log, canRead),
+    queryKey: ["rules at", policy, seq, log],
+    queryFn: () => rulesOf(policy, seq, log, canRead),
   });
   return (
     <Loaded query={rules} what="the rule">
@@ -109,8 +111,19 @@ function DecidingRule({ event, policy, index, log }: { event: Stopped; policy: s
   );
 }
 
+/** Explanations for denials that no rule decided, by `reason`. */
+const REASONS: Record<string, string> = {
+  scope_not_allowed:
+    "These scopes exceed the agent's allowed scopes, or what the resource, the grant or the exchanged token offers. If you did not expect the request, pause the agent and rotate its key.",
+  target_not_allowed: "The agent cannot get a token for this target.",
+  subject_token_not_allowed: "The agent tried to exchange a token that has ended or is not meant for it.",
+  summarized:
+    "So many different requests were denied that these were only counted, to protect your audit quota. Earlier events show what the agent asked for.",
+};
+
 export function Cause({ event, log }: { event: Stopped; log: Log }) {
   const { agent_id, policy_id, data } = event;
+  const explanation = event.event === "token.denied" && REASONS[event.data.reason];
   const search = { agent_id, scope: data.scope.join(" "), target_service: data.target_service, ttl: String(data.ttl) };
   const retry = useCan()("policies:read") && (
     <Link to="/policies/try" search={search}>
@@ -118,13 +131,16 @@ export function Cause({ event, log }: { event: Stopped; log: Log }) {
     </Link>
   );
   return (
-    <Panel title={event.event === "token.denied" ? "Why it was denied" : "Why it needed an approval"} action={retry}>
+    <Panel
+      title={event.event === "token.denied" ? "Why it was denied" : "Why it needed an approval"}
+      action={!explanation && retry}
+    >
       {policy_id && data.rule !== null ? (
         <DecidingRule event={event} policy={policy_id} index={data.rule} log={log} />
       ) : (
         <Text>
-          No rule allowed this request, and it needed one: either the environment denied by default, or the agent asked
-          for itself and had no allowed scopes.
+          {explanation ||
+            "No rule allowed this request, and it needed one: either the environment denied by default, or the agent asked for itself and had no allowed scopes."}
         </Text>
       )}
     </Panel>

@@ -25,6 +25,8 @@ function detailsOf(event: AuditEvent): object {
   const subject = data.subject === event.agent_id ? undefined : data.subject;
   const reason = event.event === "token.denied" ? undefined : data.reason;
   const { agent_id, token_id, policy_id } = event;
+  if (event.event === "token.denied" && data.reason === "summarized")
+    return { agent_id, count: data.count, first_at: data.first_at, last_at: data.last_at };
   const { scope, target_service, ttl } = data;
   return { agent_id, token_id, policy_id, scope, target_service, ttl, ...data, subject, reason };
 }

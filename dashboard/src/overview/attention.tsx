@@ -13,6 +13,7 @@ import {
 } from "@tabler/icons-react";
 import { Link, type LinkProps } from "@tanstack/react-router";
 import type { ReactNode } from "react";
+import { useAuthFailures } from "../agents/failures";
 import type { Schema } from "../api/client";
 import { EVERY, type Query, useAll, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
@@ -64,6 +65,9 @@ function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
 function Denials({ agent: { key, denied } }: { agent: Stats["groups"][number] }) {
   const filter = { agent_id: key, group_by: "policy", order_by: "denied", limit: 1 } as const;
   const policy = useStats(filter, "24h", { extra: "the policies that have denied" }).data?.groups[0];
+  const query = { agent_id: key, event: "token.denied", order: "desc", limit: 20 } as const;
+  const latest = useGet("/v1/audit", { query }, { extra: "the latest denials" }).data?.data;
+  const isProbing = latest?.some((it) => it.event === "token.denied" && it.data.rejected === "scope");
   return (
     <Item
       icon={IconAlertTriangle}
@@ -76,9 +80,18 @@ function Denials({ agent: { key, denied } }: { agent: Stats["groups"][number] })
           {policy.denied < denied && `, ${count(policy.denied, "time")}`} by <Name id={policy.key} />
         </>
       )}
+      {isProbing && ". It asked for scopes that it is not allowed to have"}
     </Item>
   );
 }
+
+const authFailures = ({ data, complete }: Schema<"AgentAuthFailures">) =>
+  data.map(({ agent_id: id, count: attempts, last_failed_at }) => (
+    <Item key={`secret ${id}`} icon={IconKey} verb="Open" link={{ to: "/agents/$id", params: { id } }}>
+      A wrong secret or signature was sent for <Name id={id} /> {!complete && "at least "}
+      <b>{count(attempts, "time")}</b> in the last 24 hours, most recently <Time at={last_failed_at} />
+    </Item>
+  ));
 
 const denials = ({ groups }: Stats) =>
   groups.filter(({ denied }) => denied >= DENIALS_MIN).map((agent) => <Denials key={agent.key} agent={agent} />);
@@ -177,6 +190,7 @@ function fewOf<Data>(rows: (data: Data) => ReactNode[], others: string, link: Li
 
 const LISTS = {
   denials: fewOf(denials, "agents were denied often", { to: "/audit", search: { event: "token.denied" } }),
+  authFailures: fewOf(authFailures, "agents had failed authentications", { to: "/agents" }),
   webhooks: fewOf(webhooks, "webhooks get no events", { to: "/webhooks" }),
   domains: fewOf(domains, "domains have lost their verification", { to: "/domains" }),
   keys: fewOf(keys, "API keys expire soon", { to: "/api-keys" }),
@@ -202,6 +216,7 @@ export function Attention() {
     rowsOf("the node", useGet("/readyz"), warnings),
     rowsOf("the approvals", useWaiting(), approvals),
     rowsOf("the denials", useStats({ group_by: "agent", order_by: "denied", limit: ROWS_MAX + 1 }), LISTS.denials),
+    rowsOf("the failed authentications", useAuthFailures(), LISTS.authFailures),
     rowsOf("the webhooks", useAll("/v1/webhooks", { enabled: can("webhooks:read") }), LISTS.webhooks),
     rowsOf("the domains", useAll("/v1/domains", { enabled: can("domains:read") }), LISTS.domains),
     rowsOf("the API keys", useAll("/v1/api-keys", { enabled: can("api_keys:read"), every: EVERY.never }), LISTS.keys),

@@ -158,7 +158,8 @@ function Groups({ groups, changes }: { groups: Replay["groups"]; changes?: Chang
 /** Says what the replay has left out, and what it cannot know. */
 function Caveats({ replay }: { replay: Replay }) {
   const { stopped, pruned, uncertain, ungrouped, skipped_rules, not_replayed } = replay;
-  const refused = Object.values(not_replayed).reduce((sum, n) => sum + n, 0);
+  const { summarized, ...lostAccess } = not_replayed;
+  const refused = Object.values(lostAccess).reduce((sum, n) => sum + n, 0);
   const notes: Record<string, ReactNode> = {
     stopped: stopped && (
       <>
@@ -177,6 +178,7 @@ function Caveats({ replay }: { replay: Replay }) {
       `The outcome of ${count(uncertain, "request")} is uncertain: a rule reads details or parts of a URL that no event has.`,
     refused:
       refused > 0 && `Left out: ${count(refused, "request")} of agents or people that have lost this access since.`,
+    summarized: summarized > 0 && `Left out: ${count(summarized, "denial")} that the log has without details.`,
     ungrouped: ungrouped > 0 && `The list has no room for ${count(ungrouped, "changed request")}.`,
   };
   const given = Object.entries(notes).filter(([, note]) => note);

@@ -62,7 +62,7 @@ function ApprovalPage({ approval }: { approval: Approval }) {
         <Name id={answered_by} />, <Time at={answered_at} />
       </>
     ),
-    [status === "expired" ? "Expired" : "Expires"]: status !== "denied" && status !== "consumed" && (
+    [status === "expired" ? "Expired" : "Expires"]: !["denied", "consumed", "canceled"].includes(status) && (
       <Time at={expires_at} />
     ),
     Token: token_id && <Name id={token_id} />,

@@ -47,6 +47,7 @@ const STATUSES = [
   { value: "approved", label: "Approved, not yet collected" },
   { value: "consumed", label: "Token issued" },
   { value: "denied", label: "Denied" },
+  { value: "canceled", label: "Canceled" },
   { value: "expired", label: "Expired" },
 ];
 

@@ -25,13 +25,17 @@ pub(super) use mailbox::{AgentsActor, AgentsMessage};
 
 use std::{sync::Arc, time::Instant};
 
-use authrai_core::{Refusal, id::OrgId, token::TokenRequest};
+use authrai_core::{
+    Refusal,
+    id::OrgId,
+    token::{DenialReason, RecordRejection, TokenRequest},
+};
 
 use super::{
     CommandError, NodeContext, Policies, ProposalResult, RequestContext,
     slot::{Slot, call},
 };
-use crate::limits;
+use crate::{limits, sys::mint};
 
 use admission::TokenPermit;
 use batch::Waiting;
@@ -83,6 +87,19 @@ impl Agents {
             }
         }
         self.attempt(permit, context, request).await
+    }
+
+    /// Records that this node rejected all or part of `request`. A failure does not change the response.
+    pub async fn record_rejection(
+        &self,
+        context: RequestContext,
+        request: TokenRequest,
+        reason: DenialReason,
+    ) {
+        let rejection = RecordRejection { id: mint::ulid().to_be_bytes(), request, reason };
+        if let Err(error) = self.node.proposals.propose(context, rejection).await {
+            tracing::debug!(%error, "a rejected token request was not recorded");
+        }
     }
 
     async fn attempt(

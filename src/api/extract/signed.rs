@@ -15,7 +15,10 @@ use super::{
     body::{check_content_type, read, receive},
     fields::FromFields,
 };
-use crate::api::problem::{Code, Problem};
+use crate::api::{
+    app::App,
+    problem::{Code, Problem},
+};
 
 /// A valid body, and the signature of the request, if there is one.
 #[derive(Debug)]
@@ -86,6 +89,7 @@ fn fields<'a>(uri: &Uri, headers: &'a HeaderMap) -> Vec<(&'a str, String)> {
 /// the log must have reached. Returns the part that the command carries. The state machine checks
 /// the time again, except for a repeated request.
 pub fn verify(
+    app: &App,
     signature: &RequestSignature,
     agent: &Agent,
     now_s: Seconds,
@@ -96,7 +100,10 @@ pub fn verify(
              itself.",
         ));
     }
-    signature.verify(&agent.public_key).map_err(|error| invalid(&error))?;
+    signature
+        .verify(&agent.public_key)
+        .inspect_err(|_| app.wrong_secrets.note(agent))
+        .map_err(|error| invalid(&error))?;
     let is_expired = now_s > signature.created_s.saturating_add(limits::SIGNATURE_WINDOW_S)
         || signature.expires_s.is_some_and(|end| now_s >= end);
     if is_expired {

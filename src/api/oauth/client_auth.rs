@@ -131,7 +131,15 @@ impl Request<'_> {
         if Purpose::of(self.extensions) != Purpose::Introspection || client.signed.is_some() {
             // A caller that is over its rate or suspended must cause no write, so its assertion stays unused.
             let agent = Rated::Agent(&client.agent);
-            caller_rate::count(self.app, agent, refusal.is_none(), self.extensions)?;
+            // Agents that only get denials must not use up the rate that working agents share.
+            let lacks_rights =
+                self.app.views.without_lease().state.asks_without_rights(client.agent.id);
+            caller_rate::count(
+                self.app,
+                agent,
+                refusal.is_none() && !lacks_rights,
+                self.extensions,
+            )?;
         }
         self.check_organization()?;
         let Some(refused) = refusal else { return Ok(client) };
@@ -233,6 +241,7 @@ impl Request<'_> {
             None => Box::pin(checks.run(self.payer(), || is_private_half(secret, &agent))).await?,
         };
         if !is_right {
+            self.app.wrong_secrets.note(&agent);
             return Err(unknown_agent());
         }
         if agent.require_signature || agent.secret_hash.is_none() {
@@ -286,6 +295,7 @@ impl Request<'_> {
         let agent = self.find_agent(&assertion.subject).await?;
         let keys = assertion.keys(&agent.public_key, &agent.client.keys);
         if !proofs::is_signed_by_any(self.app, self.payer(), &assertion.jws, keys).await? {
+            self.app.wrong_secrets.note(&agent);
             return Err(unknown_agent());
         }
         let signed = use_once(self.app, &agent, &assertion, now_s)?;

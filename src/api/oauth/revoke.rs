@@ -135,7 +135,7 @@ fn find_own(request: &Request<'_>, text: &str) -> Answer<Found> {
             Some(_) | None => Found::Nothing,
         });
     }
-    let token = state.tokens.find(&fingerprint);
+    let token = state.revocation_target(&fingerprint);
     let Some(token) = token.filter(|it| state.agents.tenant_of(it.live.agent) == Some(tenant))
     else {
         return Ok(Found::Nothing);

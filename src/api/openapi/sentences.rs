@@ -16,8 +16,10 @@ sentences! {
     "token.issued" issued good "{agent_id} got [{data.scope:code}|a token] at {data.target_service}\
         [{data.grant_id:if} for {data.subject}|{data.identity_provider_id:if} for {data.subject}]\
         [, delegated by {data.request.parent_agent_id}]";
-    "token.denied" denied bad "{agent_id} was denied [{data.scope:code}|a token] at {data.target_service}\
-        [ by {policy_id}|, because no rule allows it][{data.retry_after:if}, for asking too often]";
+    "token.denied" denied bad "{agent_id} was denied [{data.scope:code}|a token][ at {data.target_service}]\
+        [{data.last_at:if} {data.count:count more time}]\
+        [ by {policy_id}|, because it may not use that {data.rejected:words}|{data.scope:if}, because no rule allows it]\
+        [{data.retry_after:if}, for asking too often]";
     "token.revoked" revoked bad "{actor} revoked [a token of {agent_id:other}|one of its tokens]";
     "token.consumed" used neutral "A token of {agent_id} for single use was used up";
 
@@ -25,6 +27,7 @@ sentences! {
     "approval.reviewed" waiting waiting "{actor} approved [{data.scope:code}|a token] for {agent_id}, which needs another approver";
     "approval.approved" approved good "{actor} approved [{data.scope:code}|a token] at {data.target_service} for {agent_id}";
     "approval.denied" denied bad "{actor} denied {agent_id} [{data.scope:code}|a token] at {data.target_service}[: {data.reason:quote}]";
+    "approval.canceled" canceled neutral "A revocation by {actor} canceled an approval for {agent_id}";
     "approval.consumed" collected neutral "{agent_id} collected its approved token for {data.target_service}";
 
     "agent.created" created neutral "{actor} created the agent [{agent_id:named}|{data.name}]";

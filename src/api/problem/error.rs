@@ -3,19 +3,16 @@
 //! Every detail contains the event, its cause and a remedy. This module must not know secrets;
 //! refusals contain none.
 
+mod quotas;
+
 use authrai_core::{
-    EventsSpent, GrantRefusal, LimitReached, PersonRefusal, Refusal, ResourceKind,
-    agent::AgentStatus,
-    approval::ApprovalStatus,
-    billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
-    limits,
-    policy::RuleRef,
-    reply::Throttled,
-    rfc3339,
+    GrantRefusal, LimitReached, PersonRefusal, Refusal, ResourceKind, agent::AgentStatus,
+    approval::ApprovalStatus, limits, policy::RuleRef, reply::Throttled,
 };
 
-use super::{Code, Extension, FieldError, PlanLimit, Problem};
+use super::{Code, Extension, Problem};
 use crate::actors::CommandError;
+use quotas::{approval_backlog, budget_spent, events_spent, plan_limit_reached, plan_too_small};
 
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
@@ -154,7 +151,8 @@ impl From<Refusal> for Problem {
             ),
             Refusal::ApprovalStale(()) => Code::APPROVAL_STALE.problem(
                 "The rule that required this approval, or the agent, has changed since the \
-                 approval was created, or a reviewer has lost the right to approve.",
+                 approval was created, a reviewer has lost the right to approve, or the access \
+                 behind the request has ended.",
             ),
             Refusal::ApprovalNot(status) => approval_not(status),
             Refusal::ApprovalElsewhere(()) => Problem::invalid_field(
@@ -225,6 +223,8 @@ impl From<Refusal> for Problem {
             ),
             Refusal::PlanLimitReached(reached) => plan_limit_reached(reached),
             Refusal::EventsSpent(spent) => events_spent(&spent),
+            Refusal::BudgetSpent(spent) => budget_spent(&spent),
+            Refusal::ApprovalBacklog(whose) => approval_backlog(&whose).retry_after(LIMIT_RETRY_AFTER_S),
             Refusal::PlanTooSmall(too_small) => plan_too_small(&too_small),
             Refusal::PlanNotSelfService(plan) => Code::PLAN_NOT_SELF_SERVICE.problem(format!(
                 "Only an operator can assign the plan {plan}, so nothing was changed. Ask the \
@@ -332,6 +332,7 @@ fn approval_not(status: ApprovalStatus) -> Problem {
         ApprovalStatus::Approved => (Code::APPROVAL_APPROVED, "The request is approved already."),
         ApprovalStatus::Denied => (Code::APPROVAL_DENIED, "A person has denied this request."),
         ApprovalStatus::Expired => (Code::APPROVAL_EXPIRED, "The approval has expired."),
+        ApprovalStatus::Canceled => (Code::APPROVAL_STALE, "A revocation canceled this approval."),
         ApprovalStatus::Consumed => {
             (Code::APPROVAL_CONSUMED, "The token for this approval was issued already.")
         }
@@ -354,73 +355,6 @@ pub fn with_approval_advice(problem: Problem, has_named_it: bool) -> Problem {
     let how = if has_named_it { " without approval_id" } else { "" };
     let detail = format!("{} {until} request{how} asks for a new approval.", problem.detail);
     Problem { detail: detail.into(), ..problem }
-}
-
-fn plan_limit_reached(reached: PlanLimitReached) -> Problem {
-    let PlanLimitReached { quota, limit, usage, plan, upgrade_to } = reached;
-    let (what, instead) = match quota {
-        Quota::Agents => ("agents", "Revoke one"),
-        Quota::TokensPerMonth => ("tokens in a calendar month", "Wait for the next month (UTC)"),
-        Quota::Webhooks => ("webhooks", "Remove one"),
-        Quota::StateBytes => (
-            "bytes of stored data",
-            "Delete policies or webhooks, revoke tokens, or wait until tokens expire",
-        ),
-    };
-    let advice = match &upgrade_to {
-        Some(better) => {
-            format!(
-                "{instead}, or change to the plan {better}: with PUT /v1/billing/plan if the plan \
-                 is self_service, and through the operator otherwise."
-            )
-        }
-        None => format!("{instead}; no available plan allows more."),
-    };
-    let detail = format!("The plan {plan} allows {limit} {what}, and {usage} are in use. {advice}");
-    let reached = PlanLimit { quota: quota.as_str(), limit, usage, plan, upgrade_to };
-    Code::PLAN_LIMIT_REACHED.problem(detail).with(Extension::PlanLimit(reached))
-}
-
-fn events_spent(spent: &EventsSpent) -> Problem {
-    let EventsSpent { limit, usage, plan, retry_after_s } = spent;
-    let detail = format!(
-        "The plan {plan} allows {limit} bytes of audit events in a day (UTC), and today's events \
-         have {usage}. Nothing was done. Wait for the next day, or change to a larger plan. You \
-         can still revoke, delete, disable and pause."
-    );
-    Code::EVENT_QUOTA_REACHED.problem(detail).retry_after(*retry_after_s)
-}
-
-fn plan_too_small(too_small: &PlanTooSmall) -> Problem {
-    let resets_at = rfc3339::seconds(too_small.period_ends_at / 1000);
-    let excess = |excess: &Excess| {
-        let Excess { quota, limit, usage } = *excess;
-        let over = usage.saturating_sub(limit);
-        let message = match quota {
-            Quota::Agents => {
-                format!("{usage} agents are in use and {limit} are allowed: revoke {over}")
-            }
-            Quota::TokensPerMonth => format!(
-                "{usage} tokens were issued in this month and {limit} are allowed: wait until \
-                 {resets_at}"
-            ),
-            Quota::Webhooks => {
-                format!("{usage} webhooks are in use and {limit} are allowed: remove {over}")
-            }
-            Quota::StateBytes => {
-                format!("{usage} bytes of data are stored and {limit} are allowed: remove {over}")
-            }
-        };
-        FieldError { field: quota.as_str().to_owned(), message }
-    };
-    let errors: Vec<FieldError> = too_small.excess.iter().map(excess).collect();
-    let reasons: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
-    let detail = format!(
-        "The current usage exceeds the limits of the plan {}, so nothing was changed: {}.",
-        too_small.plan,
-        reasons.join("; ")
-    );
-    Problem { errors, ..Code::PLAN_TOO_SMALL.problem(detail) }
 }
 
 /// Returns the refusal of a token that a rule denies, or that no rule allows.

@@ -10,7 +10,7 @@ use crate::api::{
     openapi::schema,
     wire::agent::{
         Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
-        filter::AgentFilter,
+        failures::AgentAuthFailures, filter::AgentFilter,
     },
 };
 
@@ -18,6 +18,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(create, list))
         .routes(routes!(get, update, revoke))
+        .routes(routes!(auth_failures))
         .routes(routes!(rotate_key))
         .routes(routes!(revoke_tokens))
 }
@@ -68,6 +69,25 @@ async fn list(
         })
     };
     caller.list(make).await
+}
+
+/// List failed authentications
+///
+/// Returns the agents for which a client sent a wrong secret or signature in the last 24 hours. Anyone
+/// can cause such failures, so they are not audit events: each node counts them in memory, for up to
+/// 100 agents per environment, and loses its counts when it restarts.
+#[utoipa::path(
+    get, path = "/v1/auth-failures", tag = "Agents", operation_id = "listAgentAuthFailures",
+    responses((status = 200, description = "The counts from all voters.", body = AgentAuthFailures)),
+    security(("api_key" = ["agents:read"])),
+)]
+async fn auth_failures(caller: Caller<perm::AgentsRead>) -> Answer<Response> {
+    let app = &caller.app;
+    let report = app.wrong_secrets.report(&app.handle, caller.tenant()).await;
+    let (view, reader) = (app.views.without_lease(), caller.reader());
+    app.pages
+        .render(caller.org(), move || AgentAuthFailures::new(&view.state, &reader, &report))
+        .await
 }
 
 /// Get an agent

@@ -48,7 +48,7 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrSubject<P>>, id: ApprovalId)
 /// List approvals
 ///
 /// Returns the approvals of the environment, newest first, or with `order=asc` in the order of a queue. An approval
-/// is deleted 7 days after its `expires_at`.
+/// is deleted 7 days after its `expires_at`, or earlier if it is closed and its requester needs the space.
 #[utoipa::path(
     get, path = "/v1/approvals", tag = "Approvals", operation_id = "listApprovals",
     params(Page, ApprovalFilter),
@@ -127,9 +127,10 @@ async fn approve(
 /// Deny a token request
 ///
 /// Denies a pending token request, or withdraws an approval whose token has not been collected yet.
+/// A single-use approval can be withdrawn until its token is consumed, which revokes that token.
 /// One denial is enough, and the person on whose behalf the agent asks needs no permission.
 /// A repeated denial succeeds, and keeps the first `reason`.
-/// Fails with 409 if the approval has expired or the token has been issued.
+/// Fails with 409 if the approval has expired, was canceled, or can no longer be withdrawn.
 #[utoipa::path(
     post, path = "/v1/approvals/{id}/deny", tag = "Approvals", operation_id = "denyApproval",
     request_body = Option<DenyApproval>,

@@ -7,7 +7,7 @@ use authrai_core::{
     grant::RevokeRefreshToken,
     id::{ApprovalId, TokenId},
     limits,
-    token::TokenRef,
+    token::{DenialReason, Rejected, TokenRef},
 };
 use axum::{
     extract::FromRequestParts,
@@ -44,7 +44,10 @@ use crate::{
         },
     },
     limits::token_requests::APPROVAL_INTERVAL_S,
-    oauth::grant_secrets::{Binding, GrantSecret},
+    oauth::{
+        grant_secrets::{Binding, GrantSecret},
+        within,
+    },
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -115,15 +118,23 @@ pub(crate) async fn issue(
     let app = &caller.app;
     let agent = caller.find_agent(body.agent_id).await?;
     let now_s = || now_s(app, &app.views.without_lease().state);
-    let signed = signature.map(|it| signed::verify(&it, &agent, now_s())).transpose()?;
+    let signed = signature.map(|it| signed::verify(app, &it, &agent, now_s())).transpose()?;
     let (approval, issuer) = (body.approval_id, issuer_of(app, caller.tenant()));
     let request = body.into_request(issuer.clone(), signed);
     let view = app.views.without_lease();
     request.check_size(&view.state)?;
     check_types(&view.state, caller.tenant(), &request.target_service, request.details.as_deref())?;
     drop(view);
+    let allowed = agent.client.allowed_scope.as_ref();
+    let exceeds = allowed.is_some_and(|it| within(&request.scope, it) != request.scope);
+    let excessive = exceeds.then(|| Box::new(request.clone()));
     let answer = app.requests.agents().request_token(caller.idempotent_context(), request);
-    let completed = match answer.await {
+    let answer = answer.await;
+    if let (Some(request), Err(CommandError::Refused(_))) = (excessive, &answer) {
+        let reason = DenialReason::NotAllowed(Rejected::Scope);
+        Box::pin(app.requests.agents().record_rejection(caller.context(), *request, reason)).await;
+    }
+    let completed = match answer {
         // The approval is still pending.
         Err(CommandError::Refused(Refusal::ApprovalNot(ApprovalStatus::Pending))) => {
             return still_pending(&caller, approval).await;
@@ -208,6 +219,7 @@ async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> Answer<Js
 ///
 /// Revokes a token and all tokens that derive from it. Send either the token itself or its id. Once this
 /// request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
+/// If an approval was collected more than once, revoking any of its tokens revokes them all and cancels it.
 ///
 /// A refresh token or an authorization code ends its whole grant, with all its tokens.
 ///

@@ -119,12 +119,17 @@ impl Source<'_> {
 
     fn add_authentication(&self, object: &mut Value) {
         self.add_session(object);
-        let service = self.get(&["target_service"]).as_str();
+        let service = self.get(&["target_service"]).as_str().filter(|name| !name.is_empty());
         object["service"] = json!({ "name": service.unwrap_or(PRODUCT) });
         if !self.get(&["grant_type"]).is_null() {
             set(object, ["auth_protocol_id", "auth_protocol"], OAUTH);
         }
         if self.mapping.status == Status::Failure {
+            if !self.get(&["last_at"]).is_null() {
+                object["count"] = self.get(&["count"]).clone();
+                object["start_time"] = json!(millis(self.get(&["first_at"])));
+                object["end_time"] = json!(millis(self.get(&["last_at"])));
+            }
             object["status_code"] = self.get(&["reason"]).clone();
             let policy = json!({ "uid": self.event["policy_id"] });
             object["actor"]["authorizations"] = json!([{ "decision": "Denied", "policy": policy }]);

@@ -59,6 +59,7 @@ mappings! {
         "approval.reviewed": Other("Review"), Informational, "reviewed the request {approval_id} of {agent_id}";
         "approval.approved": Other("Approve"), Low, "approved the request {approval_id} of {agent_id}";
         "approval.denied": Other("Deny"), Low, "denied the request {approval_id} of {agent_id}";
+        "approval.canceled": Other("Cancel"), Low, "canceled the request {approval_id} of {agent_id}";
         "approval.consumed": Other("Use"), Informational, "used the approval {approval_id} of {agent_id}";
     }
     EntityManagement(Entity::many("Agent", "agent_id")) => {

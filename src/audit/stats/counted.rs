@@ -13,7 +13,7 @@ use serde_json::from_str;
 pub struct Counts {
     /// The events `token.issued`.
     pub issued: u64,
-    /// The events `token.denied`.
+    /// The sum of `count` over the events `token.denied`.
     pub denied: u64,
     /// The events `token.revoked`, and the tokens that the revocations of agents have counted.
     pub revoked: u64,
@@ -99,6 +99,7 @@ struct Data<'a> {
     #[serde(borrow)]
     target_service: Cow<'a, str>,
     tokens_invalidated: u64,
+    count: Option<u64>,
 }
 
 impl<'a> Counted<'a> {
@@ -110,7 +111,7 @@ impl<'a> Counted<'a> {
             Err(_) if is_never_counted(text) => return Ok(None),
             Err(error) => return Err(format!("it is not an event: {error}")),
         };
-        let counts = counts_of(event, data.tokens_invalidated);
+        let counts = counts_of(event, data.count.unwrap_or(1), data.tokens_invalidated);
         if counts == Counts::default() {
             return Ok(None);
         }
@@ -131,14 +132,15 @@ impl<'a> Counted<'a> {
 }
 
 fn is_never_counted(text: &str) -> bool {
-    from_str::<Event<IgnoredAny>>(text).is_ok_and(|it| counts_of(it.event, 1) == Counts::default())
+    from_str::<Event<IgnoredAny>>(text)
+        .is_ok_and(|it| counts_of(it.event, 1, 1) == Counts::default())
 }
 
-fn counts_of(event: &str, tokens_invalidated: u64) -> Counts {
+fn counts_of(event: &str, denied: u64, tokens_invalidated: u64) -> Counts {
     let none = Counts::default();
     match event {
         "token.issued" => Counts { issued: 1, ..none },
-        "token.denied" => Counts { denied: 1, ..none },
+        "token.denied" => Counts { denied, ..none },
         "token.revoked" => Counts { revoked: 1, ..none },
         "agent.revoked" | "agent.tokens_revoked" => Counts { revoked: tokens_invalidated, ..none },
         _ => none,

@@ -10,7 +10,7 @@ use authrai_core::{
 };
 
 use super::{
-    counted::{Counts, Dimension},
+    counted::{Counted, Counts, Dimension},
     groups::{Groups, Ranking, Tally},
     summaries::Summaries,
     summary::{Row, Summary, counts_of, key_of, stretch_of},
@@ -113,6 +113,7 @@ impl Counter {
         if !is_past && self.next <= self.chain.state.head.seq {
             return Ok(None);
         }
+        self.count_unwritten()?;
         for (_, groups) in &mut self.groups {
             groups.finish_pass(self.query.ranking, self.query.limit);
         }
@@ -141,6 +142,27 @@ impl Counter {
                 dimension.groups(key).for_each(|key| groups.add(key, sum));
             }
         }
+    }
+
+    /// Counts the coalesced denials that the chain does not have yet.
+    fn count_unwritten(&mut self) -> Result<(), AuditError> {
+        let chain = self.chain.clone();
+        for entry in chain.unwritten(self.query.from..self.query.to) {
+            let event = Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;
+            let Some(event) = event else { continue };
+            let key = |dimension: Dimension| event.keys()[dimension as usize];
+            if self.filters.iter().any(|(dimension, wanted)| key(*dimension) != wanted) {
+                continue;
+            }
+            let tally = Tally { counts: event.counts, first_at: event.at, last_at: event.at };
+            if self.is_first_pass {
+                self.fill_series([tally].into_iter());
+            }
+            for (dimension, groups) in self.groups.iter_mut().filter(|(_, it)| !it.is_done()) {
+                dimension.groups(key(*dimension)).for_each(|key| groups.add(key, tally));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the rows in the period that pass the filters; `None` if the summary lacks the key of a filter.

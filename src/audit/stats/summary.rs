@@ -24,7 +24,7 @@ use crate::{
 
 /// Is part of the checksum. It must change with the stored form and with what is counted, so that nodes make
 /// their summaries again.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 /// The column of the counts, which follows those of the dimensions.
 const COUNTS: usize = Dimension::ALL.len();
 const COLUMNS: usize = COUNTS + 1;

@@ -82,6 +82,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     agent "revoke-tokens" revokeAgentTokens [];
     agent "rotate-key" rotateAgentKey [];
     agent "rules" listAgentRules [policy_id rule_index rule];
+    agent "auth-failures" listAgentAuthFailures [agent_id count last_failed_at];
     agent "identities" listAgentIdentities [trusted_issuer_id claims id | created_at];
     agent "add-identity" addAgentIdentity [];
     agent "remove-identity" removeAgentIdentity [];

@@ -36,10 +36,11 @@ const CHANGES: [(&str, &str); 4] = [
 ];
 
 /// The members of `not_replayed`, and their reasons.
-const OBSTACLES: [(&str, &str); 3] = [
+const OBSTACLES: [(&str, &str); 4] = [
     ("agent_inactive", "the agent is revoked, paused or suspended"),
     ("agent_restricted", "the agent's allowed_scope or require_signature refuses them now"),
     ("person_inactive", "the person has lost access"),
+    ("summarized", "a flood of denials was counted without details"),
 ];
 
 /// Returns the flags `--since` and `--no-replay`.

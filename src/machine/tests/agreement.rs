@@ -319,7 +319,14 @@ const OTHER_EVENTS: [&str; 8] = [
 ];
 
 /// Refusals that need a full state, or the delivery of a pruned event. The tests of the core cover them.
-const OTHER_REFUSALS: [&str; 4] = ["EventPruned", "EventsSpent", "PoliciesTooExpensive", "TooMany"];
+const OTHER_REFUSALS: [&str; 6] = [
+    "ApprovalBacklog",
+    "BudgetSpent",
+    "EventPruned",
+    "EventsSpent",
+    "PoliciesTooExpensive",
+    "TooMany",
+];
 
 /// Without this coverage, the test above would prove little.
 #[test]

@@ -150,6 +150,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
             change.client = client_fill::client(fill);
         }
         Action::IssueToken(IssueToken { request, .. })
+        | Action::RecordRejection(RecordRejection { request, .. })
         | Action::DenyToken(DenyToken { request, .. }) => {
             fill.request(&mut request.scope, &mut request.target_service, &mut request.intent);
             client_fill::source(fill, &mut request.source);

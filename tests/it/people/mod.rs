@@ -1,6 +1,7 @@
 //! People: sign-in, roles, MCP hosts, approvals of single actions, and offboarding.
 
-mod actions;
+pub mod actions;
+mod approval_revocation;
 mod approvers;
 mod client_defaults;
 mod clients;

@@ -177,7 +177,8 @@ async fn agents_and_people_are_as_they_are_now() {
         json!({"examined": 2, "changed": 2}),
     );
     api.patch(&sam.path(), &json!({"status": "suspended"})).await.expect(200);
-    let passed = json!({"agent_inactive": 1, "agent_restricted": 2, "person_inactive": 1});
+    let passed =
+        json!({"agent_inactive": 1, "agent_restricted": 2, "person_inactive": 1, "summarized": 0});
     assert_fields(
         &replay(api, rules, json!({})).await,
         json!({"examined": 1, "not_replayed": passed}),

@@ -109,7 +109,7 @@ fn policies(dice: &mut Dice, matchers: &[Value], first: &Value, default: &str) -
 struct Fate {
     /// The decision, and the scopes that the policies have withheld.
     outcome: String,
-    /// A refusal that names `scope` is no event.
+    /// An exchange that needs an approval which no rule requires is not replayed.
     is_logged: bool,
 }
 
@@ -122,10 +122,10 @@ fn seen_scope(wish: &Wish) -> BTreeSet<&str> {
     wish.scope.iter().copied().filter(|scope| *scope != "mail.send").collect()
 }
 
-async fn send_all(clients: &Clients, wishes: &[Wish], round: usize) -> Vec<Fate> {
+async fn send_all(api: &Caller, clients: &Clients, wishes: &[Wish], round: usize) -> Vec<Fate> {
     let mut fates = Vec::new();
     for wish in wishes {
-        // An equal request would join the approval that is still pending.
+        // An equal request would share the approval or the denial event of an earlier one.
         let intent = format!("{} {round}", wish.intent);
         let answer = clients.send(&Wish { intent, ..wish.clone() }).await;
         let (body, mut withheld) = (answer.json(), Vec::new());
@@ -133,11 +133,16 @@ async fn send_all(clients: &Clients, wishes: &[Wish], round: usize) -> Vec<Fate>
             (200 | 201, _) => ("allow", true),
             (202, _) | (_, Some("approval_pending")) => ("require_approval", true),
             (_, Some("policy_denied")) => ("deny", true),
+            _ if answer.text.contains("no scope that the policies allow") => ("deny", true),
             _ if answer.text.contains("polic") => ("deny", false),
             _ => panic!("{wish:?}: {body}"),
         };
         if let (200, Some(granted)) = (answer.status.as_u16(), body["scope"].as_str()) {
             withheld.extend(seen_scope(wish).into_iter().filter(|it| !granted.contains(it)));
+        }
+        if let Some(id) = body["approval_id"].as_str() {
+            // An agent can have only so many open approvals.
+            api.post(&format!("/v1/approvals/{id}/deny"), &json!({})).await.expect(200);
         }
         fates.push(Fate { outcome: outcome(decision, &json!(withheld)), is_logged });
     }
@@ -190,7 +195,7 @@ async fn a_replay_predicts_what_the_same_requests_get_once_the_changes_are_appli
     {
         api.patch("/v1/settings", &json!({"default_effect": default})).await.expect(200);
         round += 1;
-        let mut before = send_all(&clients, &wishes, round).await;
+        let mut before = send_all(api, &clients, &wishes, round).await;
         for first in firsts {
             let changes = replacing(api, &policies(&mut dice, &matchers, first, default)).await;
             let logged = before.iter().filter(|fate| fate.is_logged).count();
@@ -198,7 +203,7 @@ async fn a_replay_predicts_what_the_same_requests_get_once_the_changes_are_appli
             let replay = api.post("/v1/policies/replay", &body).await.expect(200);
             api.post("/v1/policies/apply", &json!({"changes": changes})).await.expect(200);
             round += 1;
-            let after = send_all(&clients, &wishes, round).await;
+            let after = send_all(api, &clients, &wishes, round).await;
             let real = real(&clients, &wishes, &before, &after);
             assert_eq!(predicted(&replay), real, "{body}");
             let numbers = ["examined", "changed", "uncertain"].map(|name| replay[name].as_u64());

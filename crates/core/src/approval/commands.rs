@@ -6,11 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{Approval, ApprovalEvent, ApprovalStatus, Review};
 use crate::{
-    Decide, Decided, Decision, Millis, Party, Permission, Refusal, ResourceKind, State,
+    Decide, Decided, Decision, Event, Millis, Party, Permission, Refusal, ResourceKind, State,
     authority::caller::Caller,
     id::ApprovalId,
     policy::{Approvers, Reviewers},
     text,
+    token::TokenEvent,
 };
 
 /// Approves a token request, or adds one of the reviews that it needs.
@@ -40,11 +41,12 @@ impl Decide for Approve {
             }
             other @ (ApprovalStatus::Denied
             | ApprovalStatus::Expired
+            | ApprovalStatus::Canceled
             | ApprovalStatus::Consumed) => {
                 return Err(Refusal::ApprovalNot(other));
             }
         }
-        if !state.is_approval_agent_same(old) {
+        if !state.is_approval_agent_same(old) || !state.source_holds(old, at) {
             return Err(Refusal::ApprovalStale(()));
         }
         let mut new = Approval::clone(old);
@@ -94,7 +96,8 @@ fn check_reviewer(
     )))
 }
 
-/// Denies a token request, or withdraws an approval whose token was not collected. One denial is enough.
+/// Denies a token request, or withdraws an approval whose token was not collected or, if it is
+/// single-use, not consumed. One denial is enough.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenyApproval {
     pub id: ApprovalId,
@@ -108,10 +111,14 @@ impl Decide for DenyApproval {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let (old, by) = find(state, caller, self.id)?;
         text::reason(self.reason.as_deref())?;
+        let unconsumed = state.unconsumed_token(old, at);
         match old.status_at(at) {
             ApprovalStatus::Pending | ApprovalStatus::Approved => {}
+            ApprovalStatus::Consumed if unconsumed.is_some() => {}
             ApprovalStatus::Denied => return Ok(Decision::unchanged(Arc::clone(old))),
-            other @ (ApprovalStatus::Expired | ApprovalStatus::Consumed) => {
+            other @ (ApprovalStatus::Expired
+            | ApprovalStatus::Canceled
+            | ApprovalStatus::Consumed) => {
                 return Err(Refusal::ApprovalNot(other));
             }
         }
@@ -122,7 +129,11 @@ impl Decide for DenyApproval {
             reason: self.reason.clone(),
             ..Approval::clone(old)
         };
-        Ok(Decision::storing(approval.tenant, approval, ApprovalEvent::Denied))
+        let mut decision = Decision::storing(old.tenant, approval, ApprovalEvent::Denied);
+        // Only a later log entry could consume the token, so no node can accept it after this one.
+        let revoked = unconsumed.map(|token| TokenEvent::Revoked(token.live.id, old.agent, at));
+        decision.events.extend(revoked.map(|event| Event::new(old.tenant, event)));
+        Ok(decision)
     }
 }
 

@@ -28,6 +28,9 @@ events! {
         /// The request was denied.
         Denied(approval: Arc<Approval>) =
             "approval.denied" about resource(approval), denial(approval);
+        /// A revocation ended the approval.
+        Canceled(approval: Arc<Approval>) = "approval.canceled" about resource(approval),
+            object(json!({ "approval_id": approval.id.to_string(), "status": approval.status.as_str() }));
         /// The token was issued.
         Consumed(approval: Arc<Approval>) =
             "approval.consumed" about resource(approval), data(approval);
@@ -87,7 +90,7 @@ impl ApprovalEvent {
             Self::Denied(approval) | Self::Reviewed(approval) | Self::Approved(approval) => {
                 Size::uncounted("reason", approval)
             }
-            Self::Consumed(_) | Self::Expired(_) | Self::Forgotten(_) => None,
+            Self::Consumed(_) | Self::Canceled(_) | Self::Expired(_) | Self::Forgotten(_) => None,
         }
     }
 
@@ -99,6 +102,7 @@ impl ApprovalEvent {
             | Self::Approved(approval)
             | Self::Denied(approval)
             | Self::Consumed(approval)
+            | Self::Canceled(approval)
             | Self::Joined(approval)
             | Self::Expired(approval) => approvals.insert(Arc::clone(approval)),
             Self::Forgotten(id) => approvals.remove(*id),

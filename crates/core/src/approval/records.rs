@@ -8,13 +8,14 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     Backers, Hash, Millis, Party, Seconds, Sponsor,
+    capacity::requester::Requester,
     codec::{self, stored_tags},
-    collections::{Record, Table, deref_to_table},
+    collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
     person::Mandate,
     policy::{Approvers, RuleRef},
-    token::AuthorizationDetails,
+    token::{AuthorizationDetails, TokenFingerprint},
 };
 
 stored_tags! {
@@ -29,6 +30,8 @@ stored_tags! {
         4 => Expired = "expired",
         /// The token was issued.
         5 => Consumed = "consumed",
+        /// A revocation ended the approval before it was used.
+        6 => Canceled = "canceled",
     }
 }
 
@@ -114,6 +117,8 @@ pub struct Approval {
     pub agent_digest: Hash,
     /// The source of the request, if the token would have an origin.
     pub source: Option<ApprovalSource>,
+    /// Earlier tokens that a repeated collection replaced.
+    pub replaced: Vec<TokenFingerprint>,
 }
 
 impl Approval {
@@ -129,6 +134,17 @@ impl Approval {
     pub fn is_on_behalf_of(&self, party: Party) -> bool {
         let mandate = self.source.as_ref().and_then(|source| source.mandate);
         mandate.is_some_and(|mandate| party == Party::Person(mandate.person))
+    }
+
+    /// Returns the requesters whose limits the approval counts against.
+    pub(crate) fn charged_to(&self) -> Vec<Requester> {
+        let mandate = self.source.as_ref().and_then(|source| source.mandate);
+        Requester::all(self.tenant, self.agent, mandate.map(|mandate| mandate.person))
+    }
+
+    /// Returns every token that was issued for the approval.
+    fn tokens(&self) -> impl Iterator<Item = TokenId> {
+        self.replaced.iter().map(|token| token.id).chain(self.token)
     }
 
     /// Returns a party that stands behind both `backers` and a reviewer. A subject who confirms is none.
@@ -196,8 +212,14 @@ pub struct Approvals {
     /// All approvals but those whose token cannot be collected again, by whether they are open, and by [`Approval::digest`].
     by_digest: OrdSet<(bool, Tenant, Hash, ApprovalId)>,
     /// Approvals that are no longer open, in the order in which the state forgets them: those of
-    /// each tenant, and all under `None`.
-    pub(crate) ended: OrdSet<(Option<Tenant>, Millis, ApprovalId)>,
+    /// each requester, and all under `None`.
+    pub(crate) ended: OrdSet<(Option<Requester>, Millis, ApprovalId)>,
+    /// Open approvals by requester, and by whether they have an [`ApprovalSource`].
+    open: OrdSet<(Requester, bool, ApprovalId)>,
+    pub(super) open_counts: Counts<Requester>,
+    /// The state bytes of each requester's approvals, open or not.
+    pub(super) bytes: Counts<Requester>,
+    by_token: OrdSet<(TokenId, ApprovalId)>,
 }
 
 deref_to_table!(Approvals, Approval);
@@ -213,12 +235,23 @@ impl Approvals {
         ApprovalStatus::ALL.iter().map(|status| self.count(&(tenant, *status))).sum()
     }
 
-    /// Returns the approval of a tenant, or of all, that the state forgets first.
-    pub(super) fn oldest_ended(&self, of: Option<Tenant>) -> Option<&Arc<Approval>> {
+    /// Returns the approval for which `token` was issued.
+    pub fn of_token(&self, token: TokenId) -> Option<&Arc<Approval>> {
+        let all = (token, ApprovalId([0; 16]))..=(token, ApprovalId([u8::MAX; 16]));
+        self.by_token.range(all).next_back().and_then(|(_, id)| self.get(id))
+    }
+
+    /// Returns the closed approvals of a requester, or of all, in the order in which the state forgets them.
+    pub(super) fn ended_of(&self, of: Option<Requester>) -> impl Iterator<Item = &Arc<Approval>> {
         let first = (of, 0, ApprovalId([0; 16]));
         let last = (of, Millis::MAX, ApprovalId([u8::MAX; 16]));
-        let (_, _, id) = self.ended.range(first..=last).next()?;
-        self.get(id)
+        self.ended.range(first..=last).filter_map(|(.., id)| self.get(id))
+    }
+
+    /// Returns a requester's open approvals: those with a source first, and the newest first.
+    pub(super) fn open_of(&self, of: Requester) -> impl Iterator<Item = &Arc<Approval>> {
+        let all = (of, false, ApprovalId([0; 16]))..=(of, true, ApprovalId([u8::MAX; 16]));
+        self.open.range(all).rev().filter_map(|(.., id)| self.get(id))
     }
 
     /// Returns the open approvals with the digest of `new`, the oldest first. At most one of each status
@@ -252,8 +285,18 @@ impl Approvals {
         }
         if !approval.status.is_open() {
             self.ended.insert((None, approval.due(), approval.id));
-            self.ended.insert((Some(approval.tenant), approval.due(), approval.id));
         }
+        let (_, bytes) = approval.quota();
+        for requester in approval.charged_to() {
+            self.bytes.add(requester, bytes);
+            if approval.status.is_open() {
+                self.open.insert((requester, approval.source.is_some(), approval.id));
+                self.open_counts.add(requester, 1);
+            } else {
+                self.ended.insert((Some(requester), approval.due(), approval.id));
+            }
+        }
+        self.by_token.extend(approval.tokens().map(|token| (token, approval.id)));
         self.table.insert(approval);
     }
 
@@ -261,7 +304,19 @@ impl Approvals {
         let Some(old) = self.table.remove(&id) else { return };
         self.by_digest.remove(&entry(&old));
         self.ended.remove(&(None, old.due(), id));
-        self.ended.remove(&(Some(old.tenant), old.due(), id));
+        let (_, bytes) = old.quota();
+        for requester in old.charged_to() {
+            self.bytes.subtract(requester, bytes);
+            if old.status.is_open() {
+                self.open.remove(&(requester, old.source.is_some(), id));
+                self.open_counts.subtract(requester, 1);
+            } else {
+                self.ended.remove(&(Some(requester), old.due(), id));
+            }
+        }
+        for token in old.tokens() {
+            self.by_token.remove(&(token, id));
+        }
     }
 }
 

@@ -4,17 +4,16 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::{Approval, ApprovalEvent, ApprovalStatus, Review};
+use super::{Approval, ApprovalEvent, ApprovalStatus, Review, room::make_room};
 use crate::{
     Decided, Decision, Event, Fact, Hash, Millis, Party, Permission, Refusal, ResourceKind, State,
     agent::Agent,
-    capacity::shares::{self, Bound},
     codec,
-    id::{ApprovalId, Tenant, TokenId},
+    id::{ApprovalId, TokenId},
     limits,
     policy::Approvers,
     reply::TokenReply,
-    token::{OriginStatus, Provenance, TokenEvent},
+    token::{OriginStatus, Provenance, TokenEvent, TokenFingerprint},
 };
 
 const KIND: ResourceKind = ResourceKind::Approval(());
@@ -37,9 +36,9 @@ pub(crate) fn request(
     // The node did not know of this answer when it proposed the request. It collects a token at the next one.
     if let Some(known) = answered(state, at, &new).and_then(|id| state.approvals.get(&id)) {
         return match known.status_at(at) {
-            ended @ (ApprovalStatus::Denied | ApprovalStatus::Expired) => {
-                Err(Refusal::ApprovalNot(ended))
-            }
+            ended @ (ApprovalStatus::Denied
+            | ApprovalStatus::Expired
+            | ApprovalStatus::Canceled) => Err(Refusal::ApprovalNot(ended)),
             ApprovalStatus::Pending | ApprovalStatus::Approved | ApprovalStatus::Consumed => {
                 Ok(Decision::unchanged(pending(known)))
             }
@@ -56,48 +55,22 @@ pub(crate) fn request(
         let reply = pending(&joined);
         return Ok(Decision::one(known.tenant, ApprovalEvent::Joined(joined), reply));
     }
-    let forgotten = make_room(state, new.tenant)?;
+    let forgotten = make_room(state, at, &new)?;
     let new = Arc::new(new);
-    let forgotten = forgotten.map(|old| Event::new(old.tenant, ApprovalEvent::Forgotten(old.id)));
     let requested =
         Event::new(new.tenant, ApprovalEvent::Requested(Arc::clone(&new), Arc::clone(from)));
     Ok(Decision::of(forgotten.into_iter().chain([requested]).collect(), pending(&new)))
 }
 
-/// Returns the approval that the state forgets to make room for one more of `tenant`, if it must:
-/// the oldest that is no longer open, of the same tenant if possible. An open approval is never
-/// forgotten.
-///
-/// # Errors
-///
-/// If all approvals that could be forgotten are open.
-fn make_room(state: &State, tenant: Tenant) -> Result<Option<&Arc<Approval>>, Refusal> {
-    let own = Bound {
-        used: state.approvals.count_of(tenant) as u64,
-        most: limits::APPROVALS_PER_TENANT_MAX as u64,
-        what: "approvals in this environment, answered ones included",
-    };
-    let all = Bound {
-        used: state.approvals.len() as u64,
-        most: limits::APPROVALS_MAX as u64,
-        what: "approvals in the cluster, answered ones included",
-    };
-    let Err(full) = shares::check(1, &own, &all) else { return Ok(None) };
-    // The state forgets an approval of another tenant only if the cluster has no room at all.
-    let is_cluster_full = all.used >= all.most && own.used < own.most;
-    let any = || state.approvals.oldest_ended(None).filter(|_| is_cluster_full);
-    state.approvals.oldest_ended(Some(tenant)).or_else(any).map(Some).ok_or(full)
-}
-
 /// Returns the token of an approval for single use, if it is valid and nobody has consumed it. Its response can
 /// have been lost, so the next collection replaces it.
-fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenId> {
-    let id = approval.token.filter(|_| approval.single_use && at < approval.expires_at)?;
-    let token =
-        state.tokens.get(&id).filter(|token| u64::from(token.live.expires_at) > at / 1000)?;
-    let is_unused = !state.tokens.consumed.contains_key(&id);
-    (is_unused && state.standing(token) == OriginStatus::Valid && state.reviews_stand(approval, at))
-        .then_some(id)
+fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenFingerprint> {
+    let token = state.unconsumed_token(approval, at)?;
+    let is_replaceable = at < approval.expires_at
+        && approval.replaced.len() < limits::APPROVAL_REPLACEMENTS_MAX
+        && state.standing(token) == OriginStatus::Valid
+        && state.reviews_stand(approval, at);
+    is_replaceable.then_some(TokenFingerprint { id: token.live.id, hash: token.hash })
 }
 
 /// Returns the approval that answers `new`, because an earlier request was equal: one that a person gave,
@@ -117,7 +90,8 @@ pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<Appr
     if let Some(collected) = ended.filter(|known| replaceable(state, at, known).is_some()) {
         return Some(collected.id);
     }
-    let refused = ended.filter(|known| known.status != ApprovalStatus::Consumed);
+    let refused = ended
+        .filter(|known| matches!(known.status, ApprovalStatus::Denied | ApprovalStatus::Expired));
     // One that has expired is open until the next tick.
     let refused = with(ApprovalStatus::Expired).or(refused);
     let stands = |known: &&Arc<Approval>| {
@@ -161,8 +135,10 @@ pub(crate) fn collect(
         return Err(Refusal::ApprovalStale(()));
     }
     let (status, token) = (ApprovalStatus::Consumed, Some(token));
-    let new = Arc::new(Approval { status, token, ..Approval::clone(approval) });
-    let revoked = replaced.map(|old| TokenEvent::Revoked(old, approval.agent, at).into());
+    let mut new = Approval { status, token, ..Approval::clone(approval) };
+    new.replaced.extend(replaced);
+    let new = Arc::new(new);
+    let revoked = replaced.map(|old| TokenEvent::Revoked(old.id, approval.agent, at).into());
     let facts = revoked.into_iter().chain([ApprovalEvent::Consumed(Arc::clone(&new)).into()]);
     Ok((new, facts.collect()))
 }

@@ -1,6 +1,7 @@
 //! Tests of those who can approve a request. The tests of policies cover the life of an approval.
 
 mod actions;
+mod floods;
 
 use crate::{
     agent::*,

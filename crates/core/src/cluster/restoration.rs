@@ -193,6 +193,7 @@ impl State {
             organizations: _,
             plans: _,
             usage: _,
+            budgets: _,
             retired_secrets: _,
             policies: _,
             denials: _,

@@ -40,7 +40,7 @@ fn second_agent() -> Action {
 #[test]
 fn a_throttle_counts_tokens_for_each_agent_owner_or_organization() {
     for (per, other_agent_gets_token) in
-        [(Per::Agent, true), (Per::Owner, true), (Per::Organization, false)]
+        [(Per::Agent, true), (Per::Owner, true), (Per::Person, true), (Per::Organization, false)]
     {
         let mut world = World::new();
         world.events(ALICE, second_agent());
@@ -92,7 +92,7 @@ fn a_repeated_denial_has_the_same_reply_and_no_second_event() {
     let first = world.run_as(ALICE, denied.clone()).expect("an outcome");
     assert_eq!(first.0, Outcome::TokenDenied(Some(rule_ref(1, 0))));
     assert_eq!(world.run_as(ALICE, denied), Ok((first.0, vec![])));
-    let mut world = world.at(T0 + limits::DENIAL_MEMORY_S * 1000);
+    let mut world = world.at(T0 + limits::DENIAL_SERIES_IDLE_S * 1000);
     world.events(NODE, Tick.into());
     assert_eq!(world.state.denials, Denials::default());
 }

@@ -15,6 +15,7 @@ use crate::{
     approval::Approval,
     audit::{ChainState, LogKeys, Retention},
     billing::{EventDay, Plan, TokenCount},
+    capacity::budgets::Budget,
     cluster::{Restoration, TrustAnchor},
     codec::stored_enum,
     collections::Record as _,
@@ -32,7 +33,7 @@ use crate::{
     scim_user::ScimUser,
     session::Session,
     signing_key::SigningKey,
-    token::{DenialReason, Origin, RequestId, TokenBlock},
+    token::{DenialReason, DenialSeries, Origin, RequestId, TokenBlock},
     trust::{Identity, TrustedIssuer},
     webhook::{Delivery, OpenRetry, Outbox, Progress, Webhook},
 };
@@ -210,6 +211,13 @@ contents! { state, no_other;
     25 Denied((id, reason, tenant, until) => (RequestId, DenialReason, Tenant, Millis)):
         state.denials.reasons.iter().map(|(id, ((why, of), until))| (*id, *why, *of, *until)),
         id, state.denials.insert(id, reason, tenant, until);
+    26 DenialSeries(series => Arc<DenialSeries>):
+        state.denials.series.iter().map(|(_, series)| Arc::clone(series)),
+        [series.tenant.chain_key().as_slice(), &series.key].concat(),
+        state.denials.insert_series(series);
+    27 Budget((budget, drained_at) => (Budget, Millis)):
+        state.budgets.iter().map(|(budget, drained_at)| (*budget, *drained_at)),
+        crate::codec::encode(budget), state.budgets.insert(budget, drained_at);
     30 Webhook(webhook => Arc<Webhook>): state.webhooks.values().cloned(),
         webhook.id.0, state.webhooks.insert(webhook),
         needs state.organizations.contains(&webhook.tenant.org),

@@ -11,6 +11,7 @@ use crate::{
         tests::{a_chain, some_log_keys},
     },
     billing::{EventDay, Plans},
+    capacity::{budgets::Budget, requester::Requester},
     cluster::TrustAnchor,
     id::{Tenant, WebhookId},
     limits,
@@ -24,7 +25,7 @@ use crate::{
         golden::*, golden_clients::*, golden_people::*, golden_plans::*, golden_policy::*,
         golden_webhook::*,
     },
-    token::{DenialReason, LiveToken, TokenBlock, TokenDetails},
+    token::{DenialReason, DenialSeries, LiveToken, TokenBlock, TokenDetails},
     webhook::OpenRetry,
 };
 
@@ -201,6 +202,32 @@ fn every_snapshot_record_keeps_its_meaning() {
         (
             Record::Settings((ALICE_TENANT, some_settings())),
             "014c0000000000000000000000000000000101020100010101610000",
+        ),
+    ]);
+}
+
+#[test]
+fn denial_series_and_budgets_keep_their_meaning() {
+    let series = DenialSeries {
+        tenant: ALICE_TENANT,
+        key: hash(2),
+        agent: agent(3),
+        policy: None,
+        data: "{}".into(),
+        first_seq: Some(4),
+        opened_at: 5,
+        count: 6,
+        first_at: 7,
+        last_at: 8,
+    };
+    check(&[
+        (
+            Record::DenialSeries(Arc::new(series)),
+            "011a000000000000000000000000000000010102020202020202020202020202020202020202020202020202020202020202020000000000000000000000000000000300027b7d010405060708",
+        ),
+        (
+            Record::Budget((Budget::Approvals(Requester::Delegate(agent(1))), 4)),
+            "011b02030000000000000000000000000000000104",
         ),
     ]);
 }

@@ -138,3 +138,9 @@ pub fn a_domain() -> DnsDomain {
         lost_at: None,
     }
 }
+
+/// Returns the command that records rejection `n` of a request by agent `of`.
+pub fn rejection(n: u128, of: u128) -> RecordRejection {
+    let reason = DenialReason::NotAllowed(Rejected::Scope);
+    RecordRejection { id: n.to_be_bytes(), request: new_request(of, 300), reason }
+}

@@ -124,5 +124,8 @@ fn remembered_denials_are_limited_for_each_tenant() {
     assert_eq!(world.state.denials.of_tenant.get(&ALICE_TENANT), 1);
     let mut world = world.at(T0 + limits::DENIAL_MEMORY_S * 1000);
     world.events(NODE, Tick.into());
+    assert!(world.state.denials.reasons.is_empty());
+    let mut world = world.at(T0 + limits::DENIAL_SERIES_IDLE_S * 1000);
+    world.events(NODE, Tick.into());
     assert_eq!(world.state.denials, Denials::default());
 }

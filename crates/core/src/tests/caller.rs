@@ -95,6 +95,7 @@ fn rows() -> Vec<Row> {
             &[],
             &[NODE],
         ),
+        row(rejection(1, 1), &[TokensIssue], &[AGENT]),
         row(UseAssertion(signed(1, S0)), &[], &[AGENT]),
         row(new_resource(1), &[ResourcesWrite], &[]),
         row(update_resource(1), &[ResourcesWrite], &[]),

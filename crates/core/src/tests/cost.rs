@@ -115,9 +115,9 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
     })
 }
 
-/// Returns a pending approval for the same request as in [`commands`], but for the agent before a
+/// Returns a denied approval for the same request as in [`commands`], but for the agent before a
 /// change.
-fn pending_for_old_agent(n: u128) -> Arc<Approval> {
+fn denied_for_old_agent(n: u128) -> Arc<Approval> {
     Arc::new(Approval {
         scope: new_token(9, 1, S0, 300).request.scope,
         ttl_s: 300,
@@ -125,7 +125,7 @@ fn pending_for_old_agent(n: u128) -> Arc<Approval> {
         intent: None,
         agent_digest: hash_of(n),
         rule: RuleRef { policy: pol(1), rule: limits::THROTTLES_PER_EVALUATION_MAX as u16 },
-        ..Approval::clone(&pending(n, agent(1)))
+        ..Approval::clone(&denied(n, agent(1)))
     })
 }
 
@@ -155,8 +155,8 @@ fn large() -> World {
     for n in 0..MANY {
         let id = agent(new_id(n));
         state.agents.insert(Arc::new(Agent { id, ..Agent::clone(&sample_agent) }));
-        state.approvals.insert(pending_for_old_agent(new_id(n)));
-        state.approvals.insert(denied(new_id(n + MANY), id));
+        state.approvals.insert(pending(new_id(n), id));
+        state.approvals.insert(denied_for_old_agent(new_id(n + MANY)));
         let hash = hash_of(n);
         let record = LiveToken {
             id: tok(new_id(n)),

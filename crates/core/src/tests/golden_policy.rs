@@ -88,6 +88,7 @@ pub(crate) fn an_approval() -> Approval {
         token: Some(tok(1)),
         reason: None,
         agent_digest: hash(7),
+        replaced: Vec::new(),
         source: None,
     }
 }
@@ -178,6 +179,7 @@ fn every_stored_action_on_policies_keeps_its_meaning() {
             "01040102000101010001000101010161",
         ),
         (Approve(ApprovalId::from_ulid(1)).into(), "015000000000000000000000000000000001"),
+        (rejection(1, 1).into(), "f1"),
         (
             DenyApproval { id: ApprovalId::from_ulid(1), reason: Some("a".into()) }.into(),
             "015100000000000000000000000000000001010161",
@@ -223,6 +225,10 @@ fn every_stored_outcome_of_policies_keeps_its_meaning() {
         (Refusal::ApprovalNot(ApprovalStatus::Pending), "011201"),
         (Refusal::ApprovalNot(ApprovalStatus::Approved), "011202"),
         (Refusal::ApprovalNot(ApprovalStatus::Denied), "011203"),
+        (Refusal::ApprovalNot(ApprovalStatus::Canceled), "011206"),
+        (Refusal::ExpiredInFlight(()), "0119"),
+        (Refusal::BudgetSpent(BudgetSpent { what: "a".into(), retry_after_s: 2 }), "01c9016102"),
+        (Refusal::ApprovalBacklog("a".into()), "01ca0161"),
         (Refusal::ApprovalNot(ApprovalStatus::Expired), "011204"),
         (Refusal::ApprovalElsewhere(()), "0113"),
         (Refusal::PolicyChanged(pol(1)), "011500000000000000000000000000000001"),

@@ -98,7 +98,7 @@ impl TokenRequest {
     }
 
     /// Returns what the event of the request records for a replay.
-    fn asked(&self, state: &State, exchange: Option<&Exchange<'_>>) -> Asked {
+    pub(super) fn asked(&self, state: &State, exchange: Option<&Exchange<'_>>) -> Asked {
         let (source, target) = (&self.source, &self.target_service);
         let provider = match source.person.as_deref() {
             Some(PersonProof::Assertion(it)) => state.identity_providers.get(&it.provider),

@@ -304,6 +304,8 @@ stored_enum! {
 }
 
 /// Revokes a token. A token that was revoked earlier keeps the time of that revocation.
+///
+/// Revoking any token of an approval also revokes the newest one, and cancels the approval unless it was used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeToken(pub TokenRef);
 
@@ -315,16 +317,20 @@ impl Decide for RevokeToken {
         if let Caller::Agent(agent) = caller {
             check_active(state, agent)?;
         }
+        let (TokenRef::Id(id) | TokenRef::Text(TokenFingerprint { id, .. })) = self.0;
+        let approval = state.approvals.of_token(id);
         let token = match &self.0 {
-            TokenRef::Id(id) => state.tokens.get(id),
-            TokenRef::Text(fingerprint) => state.tokens.find(fingerprint),
+            TokenRef::Id(_) => approval
+                .and_then(|it| state.tokens.get(&it.token?))
+                .or_else(|| state.tokens.get(&id)),
+            TokenRef::Text(fingerprint) => state.revocation_target(fingerprint),
         };
         let token = token
             .filter(|token| state.agents.tenant_of(token.live.agent) == Some(tenant))
             .ok_or(Refusal::NotFound(KIND))?;
-        let (record, id) = (&token.live, token.live.id);
+        let record = &token.live;
         let unchanged = || {
-            let at = state.tokens.revoked_at.get(&id).copied().unwrap_or(at);
+            let at = state.tokens.revoked_at.get(&record.id).copied().unwrap_or(at);
             Ok(Decision::unchanged(TokenRevoked { id, at }))
         };
         // An agent can revoke its own tokens and all that derive from them, but never their ancestors.
@@ -339,7 +345,10 @@ impl Decide for RevokeToken {
         if record.revoked {
             return unchanged();
         }
-        let event = TokenEvent::Revoked(id, record.agent, at);
-        Ok(Decision::one(tenant, event, TokenRevoked { id, at }))
+        let event = TokenEvent::Revoked(record.id, record.agent, at);
+        let mut decision = Decision::one(tenant, event, TokenRevoked { id, at });
+        let unused = approval.filter(|it| state.unconsumed_token(it, at).is_some());
+        decision.events.extend(unused.map(|it| approval::cancel(it)));
+        Ok(decision)
     }
 }

@@ -4,9 +4,12 @@
 //! then, and only one audit event, so the state remembers it longer than any proposal lives. At the
 //! limit a request is refused without a denial, since a forgotten denial could be repeated.
 
+use std::sync::Arc;
+
+use super::DenialSeries;
 use crate::{
-    Millis,
-    codec::stored_enum,
+    Hash, Millis,
+    codec::{stored_enum, stored_tags},
     collections::{Counts, Expiring},
     id::Tenant,
     policy::RuleRef,
@@ -16,6 +19,15 @@ use crate::{
 /// The id that a node generated for a token request.
 pub type RequestId = [u8; 16];
 
+stored_tags! {
+    /// The part of a request that exceeds what the agent can have under any policy.
+    pub enum Rejected {
+        1 => Scope = "scope",
+        2 => Target = "target",
+        3 => SubjectToken = "subject_token",
+    }
+}
+
 stored_enum! {
     /// The reason for a denial.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +36,8 @@ stored_enum! {
         1 => Policy(Option<RuleRef>),
         /// A throttle was exceeded.
         2 => Throttled(Throttled),
+        /// The request was rejected regardless of the policies.
+        3 => NotAllowed(Rejected),
     }
 }
 
@@ -33,6 +47,7 @@ impl DenialReason {
         match self {
             Self::Policy(rule) => rule,
             Self::Throttled(throttled) => Some(throttled.rule),
+            Self::NotAllowed(_) => None,
         }
     }
 }
@@ -42,6 +57,7 @@ impl From<DenialReason> for TokenReply {
         match reason {
             DenialReason::Policy(rule) => Self::Denied(rule),
             DenialReason::Throttled(by) => Self::Throttled(by),
+            DenialReason::NotAllowed(_) => Self::Denied(None),
         }
     }
 }
@@ -52,9 +68,21 @@ pub struct Denials {
     /// The reason and the tenant of each denial, until the time given.
     pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant), Millis)>,
     pub(crate) of_tenant: Counts<Tenant>,
+    /// Open series by [`DenialSeries::key`]. The budgets that pay for them bound their size.
+    pub(crate) series: Expiring<(Tenant, Hash), Arc<DenialSeries>>,
 }
 
 impl Denials {
+    /// Returns the series in `tenant` with denials that no audit event includes yet.
+    pub fn unwritten(&self, tenant: Tenant) -> impl Iterator<Item = &Arc<DenialSeries>> {
+        let all = self.series.range((tenant, [0; 32]), (tenant, [u8::MAX; 32]));
+        all.map(|(_, series)| series).filter(|series| series.count > 0)
+    }
+
+    pub(crate) fn insert_series(&mut self, series: Arc<DenialSeries>) {
+        self.series.insert((series.tenant, series.key), series);
+    }
+
     /// Returns the reply to a request that was denied recently.
     pub(super) fn reply_to(&self, request: &RequestId) -> Option<TokenReply> {
         self.reasons.get(request).map(|((reason, _), _)| (*reason).into())

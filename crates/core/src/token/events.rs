@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    Asked, DenialReason, LiveToken, Origin, OriginStatus, Provenance, RequestId, TokenDetails,
-    TokenRecord,
+    Asked, Denial, DenialSeries, LiveToken, Origin, OriginStatus, Provenance, RequestId,
+    TokenDetails, TokenRecord,
 };
 use crate::{
     Data, Hash, Millis, Seconds, State, Subject,
@@ -16,30 +16,8 @@ use crate::{
     billing::TokenCount,
     capacity::stored::Size,
     id::{AgentId, GrantId, ProviderId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
-    rfc3339,
+    limits, rfc3339,
 };
-
-/// A denied token request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Denial {
-    /// The agent for which the token was requested.
-    pub agent: AgentId,
-    /// The requested scopes.
-    pub scope: Vec<String>,
-    /// The requested lifetime.
-    pub ttl_s: Seconds,
-    /// The requested target.
-    pub target_service: String,
-    /// The stated purpose.
-    pub intent: Option<String>,
-    /// How the token was requested.
-    pub provenance: Arc<Provenance>,
-    /// The reason for the denial.
-    pub reason: DenialReason,
-    pub request: RequestId,
-    /// The end of the state's memory of the denial.
-    pub remembered_until: Millis,
-}
 
 events! {
     /// An event of a token or of a token request.
@@ -59,8 +37,12 @@ events! {
         /// This attempt has used up the token for single use of this agent.
         Consumed(id: TokenId, agent: AgentId, attempt: Hash) =
             "token.consumed" about token(*id, *agent), Data::new();
-        /// The policies denied a request.
-        Denied(denial: Arc<Denial>) = "token.denied" about denied(denial), denial_data(denial);
+        /// A request was denied. Its repeats are counted in this new series.
+        Denied(denial: Arc<Denial>, series: Arc<DenialSeries>) =
+            "token.denied" about series.subject(), denial.first_data();
+        /// The denials that a series has counted since its last event.
+        DenialsCoalesced(series: Arc<DenialSeries>) =
+            "token.denied" about series.subject(), series.event_data();
     }
     bookkeeping {
         /// A signed request used up the agent's nonce, which the state remembers until the time
@@ -68,6 +50,10 @@ events! {
         NonceUsed(AgentId, Hash, Millis);
         /// The state no longer needs the nonce.
         NonceForgotten(AgentId, Hash);
+        /// A request was denied, and is included in the count of this series.
+        DenialCounted(Arc<Denial>, Arc<DenialSeries>);
+        /// The series has been idle.
+        SeriesForgotten(Tenant, Hash);
         /// The state no longer needs the denial.
         DenialForgotten(RequestId);
         /// The token has expired and leaves its list.
@@ -147,39 +133,19 @@ impl<'a> IssuedData<'a> {
     }
 }
 
-fn denied(denial: &Denial) -> Subject {
-    let policy = denial.reason.rule().map(|rule| rule.policy);
-    Subject { agent: Some(denial.agent), token: None, policy }
-}
-
-fn denial_data(denial: &Denial) -> Data {
-    let mut data = object(json!({
-        "scope": denial.scope,
-        "ttl": denial.ttl_s,
-        "target_service": without_secrets(&denial.target_service),
-        "intent": denial.intent,
-        "rule": denial.reason.rule().map(|rule| rule.rule),
-    }));
-    data.extend(denial.provenance.data(denial.ttl_s));
-    data.extend(object(match denial.reason {
-        DenialReason::Policy(_) => json!({ "reason": "policy_denied" }),
-        DenialReason::Throttled(by) => {
-            json!({ "reason": "policy_throttled", "retry_after": by.retry_after_s })
-        }
-    }));
-    data
-}
-
 impl TokenEvent {
     /// Returns how a token was requested, if the event answers a request.
     pub(crate) fn provenance(&self) -> Option<&Provenance> {
         match self {
             Self::Issued(.., provenance) => Some(provenance),
-            Self::Denied(denial) => Some(&denial.provenance),
+            Self::Denied(denial, _) => Some(&denial.provenance),
             Self::Revoked(..)
             | Self::Consumed(..)
             | Self::NonceUsed(..)
             | Self::NonceForgotten(..)
+            | Self::DenialsCoalesced(_)
+            | Self::DenialCounted(..)
+            | Self::SeriesForgotten(..)
             | Self::DenialForgotten(_)
             | Self::Expired(_)
             | Self::Forgotten(_) => None,
@@ -189,14 +155,14 @@ impl TokenEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Issued(details, _, _, origin, _) => Size::new("scope", &(details, origin)),
-            Self::Denied(denial) => {
-                let kept = (&denial.scope, &denial.target_service, &denial.intent);
-                Size::uncounted("scope", &kept)
-            }
+            Self::Denied(_, series) => Size::uncounted("scope", series),
             Self::Revoked(..)
             | Self::Consumed(..)
             | Self::NonceUsed(..)
             | Self::NonceForgotten(..)
+            | Self::DenialsCoalesced(_)
+            | Self::DenialCounted(..)
+            | Self::SeriesForgotten(..)
             | Self::DenialForgotten(_)
             | Self::Expired(_)
             | Self::Forgotten(_) => None,
@@ -218,11 +184,16 @@ impl TokenEvent {
                     state.tokens.consumed.insert(*id, *attempt);
                 }
             }
-            Self::Denied(denial) => {
-                if let Some(tenant) = state.agents.tenant_of(denial.agent) {
-                    let Denial { request, reason, remembered_until, .. } = **denial;
-                    state.denials.insert(request, reason, tenant, remembered_until);
-                }
+            Self::Denied(denial, series) | Self::DenialCounted(denial, series) => {
+                let until = denial.at.saturating_add(limits::DENIAL_MEMORY_S * 1000);
+                state.denials.insert(denial.request, denial.reason, denial.tenant, until);
+                state.denials.insert_series(Arc::clone(series));
+            }
+            Self::DenialsCoalesced(series) => {
+                state.denials.insert_series(Arc::new(series.written(state.clock)));
+            }
+            Self::SeriesForgotten(tenant, key) => {
+                state.denials.series.remove(&(*tenant, *key));
             }
             Self::NonceUsed(agent, nonce, until) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {

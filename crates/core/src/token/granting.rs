@@ -6,15 +6,14 @@ use authrai_token::scope;
 
 use super::{
     AuthorizationDetails, Denial, DenialReason, RequestId, TokenEvent, TokenRequest,
-    checked::Checked, signatures,
+    checked::Checked, denying, signatures,
 };
 use crate::{
     Decided, Decision, Event, Fact, Millis, Refusal, Seconds, State,
     agent::{Agent, check_active},
     approval::{self, Approval, ApprovalStatus},
     authority::caller::Caller,
-    capacity::shares::{self, Bound},
-    id::{ApprovalId, Tenant, TokenId},
+    id::{ApprovalId, TokenId},
     limits,
     policy::{
         Approvers, Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck,
@@ -129,6 +128,7 @@ impl Granting<'_> {
             answered_at: None,
             reason: None,
             token: None,
+            replaced: Vec::new(),
             agent_digest: state.approval_digest(self.agent),
             source: checked.approval_source(),
         })
@@ -229,8 +229,9 @@ impl Granting<'_> {
         checked: &Checked<'_>,
         reason: DenialReason,
     ) -> Decided<TokenReply> {
-        check_room_for_denial(state, self.agent.tenant)?;
-        let event = TokenEvent::Denied(Arc::new(Denial {
+        let denial = Denial {
+            tenant: self.agent.tenant,
+            caller: self.caller.party(),
             agent: self.agent.id,
             scope: self.request.scope.clone(),
             ttl_s: self.request.ttl_s,
@@ -239,13 +240,13 @@ impl Granting<'_> {
             provenance: Arc::clone(&checked.provenance),
             reason,
             request: self.id,
-            remembered_until: at.saturating_add(limits::DENIAL_MEMORY_S * 1000),
-        }));
-        Ok(Decision::one(self.agent.tenant, event, reason.into()))
+            at,
+        };
+        Ok(Decision::one(self.agent.tenant, denying::record(state, denial)?, reason.into()))
     }
 }
 
-fn check_scope(scope: &[String]) -> Result<(), Refusal> {
+pub(super) fn check_scope(scope: &[String]) -> Result<(), Refusal> {
     if scope.is_empty() || scope.len() > limits::SCOPES_MAX {
         return Err(invalid("scope", format!("must hold 1 to {} scopes", limits::SCOPES_MAX)));
     }
@@ -271,19 +272,4 @@ pub(super) fn check_ttl(ttl: Seconds) -> Result<(), Refusal> {
         1..=limits::TTL_MAX_S => Ok(()),
         _ => Err(Refusal::TtlTooLong(limits::TTL_MAX_S)),
     }
-}
-
-/// Refuses to deny one more request of `tenant` at the limit.
-fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Refusal> {
-    let own = Bound {
-        used: state.denials.of_tenant.get(&tenant),
-        most: limits::DENIALS_PER_TENANT_MAX,
-        what: "token requests of this environment that policies declined in the last 30 seconds",
-    };
-    let all = Bound {
-        used: state.denials.reasons.len() as u64,
-        most: limits::DENIALS_MAX,
-        what: "token requests in the cluster that policies declined in the last 30 seconds",
-    };
-    shares::check(1, &own, &all)
 }

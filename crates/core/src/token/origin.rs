@@ -141,7 +141,7 @@ impl State {
     ///
     /// Replicas can differ in the origin and the access of such a token, because a snapshot has them only for
     /// listed tokens. So a decision must rule this case out before it reads either.
-    pub(super) fn has_ended(&self, token: &TokenRecord, now: Seconds) -> bool {
+    pub(crate) fn has_ended(&self, token: &TokenRecord, now: Seconds) -> bool {
         u64::from(token.live.expires_at) <= now || self.standing(token) == OriginStatus::Ended
     }
 }

@@ -145,7 +145,7 @@ impl TokenRequest {
     }
 
     /// Returns the right to act for a person on which the request relies, without checking it.
-    fn mandate(&self, state: &State) -> Option<Mandate> {
+    pub(super) fn mandate(&self, state: &State) -> Option<Mandate> {
         match self.source.person.as_deref() {
             Some(PersonProof::Assertion(it)) => {
                 Some(Mandate { person: it.person, epoch: it.epoch, grant: None })

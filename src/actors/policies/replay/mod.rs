@@ -34,7 +34,7 @@ use crate::{
 };
 
 use comparison::{Comparison, Side};
-use past::{Obstacle, Past};
+use past::{Obstacle, Past, Recorded};
 
 const TURN: Duration = Duration::from_millis(REPLAY_TURN_MS);
 /// The cost of a [`TURN`] in the queue for the policy threads.
@@ -105,11 +105,13 @@ impl Policies {
     ) -> Result<Replayed, ReplayError> {
         let _permit = self.replays.enter(tenant.org).map_err(ReplayError::Busy)?;
         // The walk ends before the view, which therefore has the agent of every request.
-        let mut walk = audit.backwards(tenant, past::EVENTS, (extent.from, extent.to)).await?;
+        let (mut walk, unwritten) =
+            audit.backwards(tenant, past::EVENTS, (extent.from, extent.to)).await?;
         let current = self.views.load_full();
         let proposed = self.preview(Arc::clone(&current), tenant, changes).await?;
         let sides = [self.side(current, tenant).await?, self.side(proposed, tenant).await?];
         let mut replay = Box::new(Replay::new(tenant, sides, extent));
+        replay.entries = unwritten.into_iter();
         let mut cost = TURN_COST;
         while replay.stopped.is_none() {
             if replay.is_idle() {
@@ -191,18 +193,25 @@ impl Replay {
     /// Opens the comparison of the request that `entry` records, if there is one and it can be replayed.
     fn begin(&mut self, entry: &Entry) -> Result<(), AuditError> {
         let damaged = |what| AuditError::Damaged { chain: self.tenant, seq: entry.seq, what };
-        let Some(past) = Past::read(entry).map_err(damaged)? else { return Ok(()) };
+        let past = match Past::read(entry).map_err(damaged)? {
+            Recorded::Request(past) => *past,
+            Recorded::Summary(count) => {
+                self.tally.summarized += count;
+                return Ok(());
+            }
+            Recorded::Nothing => return Ok(()),
+        };
         let Some(left) = self.requests_left.checked_sub(1) else {
             self.stopped = Some(Bound::Requests);
             return Ok(());
         };
         self.requests_left = left;
-        let at = past.at;
+        let (at, count) = (past.at, past.count);
         match self.resolve(past) {
             Ok(open) => self.open = Some(open),
             Err(obstacle) => {
                 self.reached = at;
-                self.tally.pass_over(obstacle);
+                self.tally.pass_over(obstacle, count);
             }
         }
         Ok(())
@@ -211,11 +220,11 @@ impl Replay {
     fn resolve(&self, mut past: Past) -> Result<(Example, Comparison), Obstacle> {
         let view = &self.sides[0].view;
         let parties = past.meet(&view.state)?;
-        let Past { seq, at, request, origin, unknown, .. } = past;
+        let Past { seq, at, count, request, origin, unknown, .. } = past;
         let request = Arc::new(request);
         let resolved = ResolvedRequest::new(Arc::clone(view), Arc::clone(&request), parties);
         let resolved = ResolvedRequest { origin, at: Some(at), ..resolved };
-        Ok((Example { seq, at, request }, Comparison::new(resolved, unknown)))
+        Ok((Example { seq, at, count, request }, Comparison::new(resolved, unknown)))
     }
 
     fn finish(self, pruned: Option<KeptFrom>) -> Replayed {

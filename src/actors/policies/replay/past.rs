@@ -44,6 +44,12 @@ struct Data {
     subject: String,
     /// Only a denial has one.
     reason: Option<String>,
+    /// Set if the request was rejected regardless of the policies.
+    rejected: Option<String>,
+    /// The number of coalesced denials.
+    count: Option<u64>,
+    /// When the last of them happened.
+    last_at: Option<String>,
     #[serde(default)]
     request: Asked,
 }
@@ -54,6 +60,8 @@ pub struct Past {
     pub seq: u64,
     /// The time of its event.
     pub at: Millis,
+    /// The number of identical requests that the event stands for.
+    pub count: u64,
     /// The request as the policies have seen it.
     pub request: TokenRequest,
     /// How it arrived, and on whose behalf.
@@ -61,6 +69,15 @@ pub struct Past {
     /// The parts of it that the event lacks.
     pub unknown: Unknown,
     person: Option<PersonId>,
+}
+
+/// What an event contributes to a replay.
+pub enum Recorded {
+    Request(Box<Past>),
+    /// This many denials were counted without their requests.
+    Summary(u64),
+    /// A request that no policy decided, or one that already had its `approval.requested`.
+    Nothing,
 }
 
 /// Why a request would now be refused before any policy sees it.
@@ -75,14 +92,19 @@ pub enum Obstacle {
 }
 
 impl Past {
-    /// Reads one of the [`EVENTS`]. Returns `None` if it collects the token of an approval, or is throttled in the
-    /// attempt, because that request has had its `approval.requested`. The error says what the event lacks.
-    pub fn read(entry: &Entry) -> Result<Option<Self>, String> {
+    /// Reads one of the [`EVENTS`]. The error says what the event lacks.
+    pub fn read(entry: &Entry) -> Result<Recorded, String> {
         let Event { at, agent_id, data } =
             serde_json::from_str(&entry.text).map_err(|error| error.to_string())?;
-        if data.request.approval_id.is_some() && data.reason.as_deref() != Some("policy_denied") {
-            return Ok(None);
+        let (reason, count) = (data.reason.as_deref(), data.count.unwrap_or(1));
+        if reason == Some("summarized") {
+            return Ok(Recorded::Summary(count));
         }
+        let is_collection = data.request.approval_id.is_some() && reason != Some("policy_denied");
+        if is_collection || data.rejected.is_some() {
+            return Ok(Recorded::Nothing);
+        }
+        let at = data.last_at.clone().unwrap_or(at);
         let agent: AgentId = agent_id.parse().map_err(|_| "it names no agent")?;
         let (source, person) = (data.source()?, data.subject.parse().ok());
         let Data { scope, ttl, target_service, intent, subject, request: asked, .. } = data;
@@ -111,7 +133,8 @@ impl Past {
         };
         let unknown = Unknown { details: asked.has_details, target: asked.is_target_shortened };
         let at = rfc3339::parse_ms(&at).ok_or("it has no time")?;
-        Ok(Some(Self { seq: entry.seq, at, request, origin, unknown, person }))
+        let past = Self { seq: entry.seq, at, count, request, origin, unknown, person };
+        Ok(Recorded::Request(Box::new(past)))
     }
 
     /// Returns the parties as they are in `state`, and leaves out the scopes that the agent can no longer have.

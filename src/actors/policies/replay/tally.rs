@@ -33,6 +33,8 @@ pub struct Tally {
     pub agent_restricted: u64,
     /// See `agent_inactive`.
     pub person_inactive: u64,
+    /// Denials that were counted without their requests.
+    pub summarized: u64,
     /// The first groups that occur, as many as fit.
     pub groups: BTreeMap<Change, Group>,
     text_bytes: usize,
@@ -67,6 +69,8 @@ pub struct Example {
     pub seq: u64,
     /// The time of its event.
     pub at: Millis,
+    /// The number of identical requests that it stands for.
+    pub count: u64,
     /// What it has asked for.
     pub request: Arc<TokenRequest>,
 }
@@ -77,17 +81,17 @@ impl Tally {
         self.allowed + self.denied + self.need_approval + self.other_scopes
     }
 
-    pub(super) fn pass_over(&mut self, obstacle: Obstacle) {
+    pub(super) fn pass_over(&mut self, obstacle: Obstacle, count: u64) {
         *match obstacle {
             Obstacle::AgentInactive => &mut self.agent_inactive,
             Obstacle::AgentRestricted => &mut self.agent_restricted,
             Obstacle::PersonInactive => &mut self.person_inactive,
-        } += 1;
+        } += count;
     }
 
     pub(super) fn add(&mut self, example: Example, Compared { outcomes, is_uncertain }: Compared) {
-        self.examined += 1;
-        self.uncertain += u64::from(is_uncertain);
+        self.examined += example.count;
+        self.uncertain += example.count * u64::from(is_uncertain);
         let [current, proposed] = &outcomes;
         *match (current.decision == proposed.decision, proposed.decision) {
             (true, _) if current.withheld == proposed.withheld => return,
@@ -95,7 +99,7 @@ impl Tally {
             (false, Decision::Allow) => &mut self.allowed,
             (false, Decision::Deny) => &mut self.denied,
             (false, Decision::RequireApproval) => &mut self.need_approval,
-        } += 1;
+        } += example.count;
         let mut scope = example.request.scope.clone();
         scope.sort_unstable();
         self.group(Change { agent: example.request.agent, scope, outcomes }, example, is_uncertain);
@@ -112,8 +116,8 @@ impl Tally {
             self.text_bytes += change.scope.iter().chain(withheld).map(String::len).sum::<usize>();
         }
         let group = self.groups.entry(change).or_default();
-        group.requests += 1;
-        group.uncertain += u64::from(is_uncertain);
+        group.requests += example.count;
+        group.uncertain += example.count * u64::from(is_uncertain);
         if has_room && group.examples.len() < REPLAY_GROUP_MAX_EXAMPLES {
             let TokenRequest { target_service, intent, .. } = &*example.request;
             self.text_bytes += target_service.len() + intent.as_ref().map_or(0, String::len);
@@ -141,7 +145,7 @@ mod tests {
                     withheld: Vec::new(),
                 });
                 let compared = Compared { outcomes, is_uncertain: false };
-                tally.add(Example { seq: 1, at: 0, request }, compared);
+                tally.add(Example { seq: 1, at: 0, count: 1, request }, compared);
             }
             let room = REPLAY_MAX_GROUPS.min(REPLAY_GROUP_TEXTS_MAX_BYTES / scope_bytes);
             assert_eq!((tally.changed(), tally.groups.len()), (1200, room));

@@ -2,14 +2,14 @@
 
 use authrai_core::token::{GrantType, TokenRequest};
 
-use super::parameters;
+use super::{parameters, rejections};
 use crate::api::{
     extract::Answer,
     oauth::{client_auth::AgentClient, request::Request},
 };
 
 /// Returns the request for the token. The authentication of the client is the whole grant.
-pub(super) fn read(request: &Request<'_>, client: &AgentClient) -> Answer<TokenRequest> {
+pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> Answer<TokenRequest> {
     let source = parameters::source(request, client, GrantType::ClientCredentials);
-    parameters::read(request, client, source, None)
+    rejections::read_or_record(request, client, source, None).await
 }

@@ -11,12 +11,12 @@ use authrai_core::{
     agent::Agent,
     grant::{Grant, GrantUse, Presented, ReportReuse},
     policy::PolicyDecision,
-    token::{GrantType, PersonProof, TokenRequest, TokenSource},
+    token::{DenialReason, GrantType, PersonProof, TokenRequest, TokenSource},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use sha2::{Digest, Sha256};
 
-use super::parameters;
+use super::{parameters, rejections};
 use crate::{
     actors::{CommandError, RequestContext},
     api::{
@@ -155,23 +155,30 @@ impl Consented {
         };
         let person = Some(Box::new(PersonProof::Grant(self.used)));
         let source = TokenSource { person, ..parameters::source(request, client, kind) };
-        let token = parameters::read(request, client, source, Some(&bounds))?;
+        let token = rejections::read_or_record(request, client, source, Some(&bounds)).await?;
         let wanted_s = request.form.get("ttl").map_or(u64::MAX, |_| token.ttl_s);
         let token = TokenRequest { ttl_s: wanted_s.min(resource.token_ttl_s), ..token };
-        allowed_part(request, token).await
+        allowed_part(request, client, token).await
     }
 }
 
 /// Leaves out the scopes that the policies deny, or for which they want an approval.
-async fn allowed_part(request: &Request<'_>, token: TokenRequest) -> Answer<TokenRequest> {
+async fn allowed_part(
+    request: &Request<'_>,
+    client: &AgentClient,
+    token: TokenRequest,
+) -> Answer<TokenRequest> {
     if !token.is_decided_by_scope() {
         return Ok(token);
     }
     let parties = token.parties(&request.app.views.without_lease().state)?;
-    let decisions = decide_scopes(request.app, &token, &parties).await?.into_iter();
-    let allowed = decisions.filter(|(_, decision)| matches!(decision, PolicyDecision::Allow(_)));
+    let decisions = decide_scopes(request.app, &token, &parties).await?;
+    let rule = decisions.first().and_then(|(_, decision)| decision.rule());
+    let allowed =
+        decisions.into_iter().filter(|(_, decision)| matches!(decision, PolicyDecision::Allow(_)));
     let scope: Vec<String> = allowed.map(|(scope, _)| scope).collect();
     if scope.is_empty() {
+        Box::pin(rejections::record(request, client, token, DenialReason::Policy(rule))).await;
         let message = "has no scope that the policies allow this client for this person without an approval; \
                        an administrator can change the policies";
         return Err(Problem::invalid_field("scope", message));

@@ -3,7 +3,7 @@
 
 use authrai_core::token::{GrantType, PersonProof, TokenRequest, TokenSource};
 
-use super::parameters;
+use super::{parameters, rejections};
 use crate::{
     api::{
         extract::Answer,
@@ -26,13 +26,13 @@ pub(super) async fn read(
 ) -> Answer<TokenRequest> {
     let source = parameters::source(request, client, GrantType::JwtBearer);
     if jws.typ.as_deref() != Some(ID_JAG) {
-        return parameters::read(request, client, source, None);
+        return rejections::read_or_record(request, client, source, None).await;
     }
     let (bounds, proof) = Box::pin(identify_person(request, jws, client)).await?;
     let has_asserted_scope = bounds.scope.is_some();
     let person = Some(Box::new(PersonProof::Assertion(proof)));
     let source = TokenSource { person, has_asserted_scope, ..source };
-    parameters::read(request, client, source, Some(&bounds))
+    rejections::read_or_record(request, client, source, Some(&bounds)).await
 }
 
 /// Reads the assertion that is the grant, without checking it.

@@ -5,6 +5,7 @@ mod client_credentials;
 pub(super) mod consented;
 mod jwt_bearer;
 mod parameters;
+mod rejections;
 mod token_exchange;
 
 use authrai_core::token::{GrantType, TokenRequest};
@@ -68,7 +69,7 @@ impl<'a> PresentedGrant<'a> {
         client: &AgentClient,
     ) -> Answer<TokenRequest> {
         match self {
-            Self::ClientCredentials => client_credentials::read(request, client),
+            Self::ClientCredentials => client_credentials::read(request, client).await,
             Self::TokenExchange => token_exchange::read(request, client).await,
             Self::JwtBearer(jws) => jwt_bearer::read(request, client, jws).await,
             Self::Consented(consented) => Box::pin(consented.read(request, client)).await,

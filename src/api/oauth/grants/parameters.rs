@@ -64,7 +64,7 @@ pub(super) fn read(
     Ok(token)
 }
 
-fn read_ttl(text: Option<&str>) -> Answer<u64> {
+pub(super) fn read_ttl(text: Option<&str>) -> Answer<u64> {
     match text.map(str::parse) {
         None => Ok(limits::TTL_DEFAULT_S),
         Some(Ok(ttl)) if (1..=limits::TTL_MAX_S).contains(&ttl) => Ok(ttl),
@@ -80,7 +80,7 @@ fn read_single_use(text: Option<&str>) -> Answer<bool> {
     read.map_err(|_| Problem::invalid_field("single_use", "must be true or false"))
 }
 
-fn read_intent(text: &str) -> Answer<String> {
+pub(super) fn read_intent(text: &str) -> Answer<String> {
     rules::lines(0..=limits::INTENT_MAX_CHARS)(text.into()).map_err(|Faults(faults)| {
         Problem::invalid_field("intent", faults.into_iter().map(|(_, why)| why).collect::<String>())
     })

@@ -6,7 +6,7 @@ use authrai_core::{
     token::{Exchange, GrantType, OriginStatus, TokenFingerprint, TokenRequest, TokenSource},
 };
 
-use super::parameters;
+use super::{parameters, rejections};
 use crate::api::{
     extract::Answer,
     freshness::{catch_up::catch_up, serving::serve},
@@ -21,7 +21,7 @@ const TYPES: [&str; 2] =
 pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> Answer<TokenRequest> {
     let parent = Some(read_subject(request, &client.agent).await?);
     let source = parameters::source(request, client, GrantType::TokenExchange);
-    parameters::read(request, client, TokenSource { parent, ..source }, None)
+    rejections::read_or_record(request, client, TokenSource { parent, ..source }, None).await
 }
 
 /// Returns the id of the token that `client` presents for the exchange.

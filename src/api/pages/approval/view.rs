@@ -52,6 +52,7 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Choices
         ApprovalStatus::Pending => ("Approve this access?", "You allow this"),
         ApprovalStatus::Approved | ApprovalStatus::Consumed => ("Approved", "Allowed"),
         ApprovalStatus::Denied => ("Denied", "Requested"),
+        ApprovalStatus::Canceled => ("This request was canceled", "Requested"),
         ApprovalStatus::Expired => ("This request has expired", "Requested"),
     };
     let is_relevant = choices.can_read && status == ApprovalStatus::Pending;
@@ -72,7 +73,10 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Choices
             "expires in {}",
             roughly(approval.expires_at.saturating_sub(at) / 1000)
         )),
-        ApprovalStatus::Denied | ApprovalStatus::Expired | ApprovalStatus::Consumed => page,
+        ApprovalStatus::Denied
+        | ApprovalStatus::Expired
+        | ApprovalStatus::Canceled
+        | ApprovalStatus::Consumed => page,
     }
 }
 
@@ -129,10 +133,11 @@ fn outcome(state: &State, approval: &Approval, status: ApprovalStatus) -> Markup
             ApprovalStatus::Pending => {}
             ApprovalStatus::Approved => p.notice.good role="status" { "The agent can now collect its token." }
             ApprovalStatus::Consumed => p.notice.good role="status" { "The agent has collected its token." }
+            ApprovalStatus::Canceled => p.notice.warn role="status" { "Its token, or the access behind the request, was revoked." }
             ApprovalStatus::Expired => p.notice.warn role="status" { "No token was issued. The agent has to ask again." }
             ApprovalStatus::Denied => p.notice.danger role="status" {
                 @if let Some(by) = approval.answered_by { (name(name_of(state, by), &by)) " has denied the request. " }
-                "No token is issued."
+                @if approval.token.is_some() { "Its token was revoked before use." } @else { "No token is issued." }
                 @if let Some(reason) = &approval.reason { br; (words(reason)) }
             }
         }

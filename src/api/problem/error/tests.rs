@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::id::{DomainId, PolicyId};
+use authrai_core::{
+    BudgetSpent, EventsSpent,
+    billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
+    id::{DomainId, PolicyId},
+};
 
 use super::*;
 
@@ -22,6 +26,13 @@ fn every_refusal_has_a_status() {
         (Refusal::ExpiredInFlight(()), 503, "overloaded"),
         (Refusal::IssuedAtOff(1), 503, "not_ready"),
         (Refusal::TtlTooLong(300), 422, "validation_failed"),
+        (
+            Refusal::BudgetSpent(BudgetSpent { what: "consents".into(), retry_after_s: 9 }),
+            429,
+            "limit_reached",
+        ),
+        (Refusal::ApprovalBacklog("for this agent".into()), 429, "limit_reached"),
+        (Refusal::ApprovalNot(ApprovalStatus::Canceled), 409, "approval_stale"),
         (Refusal::TooMany(reached), 429, "limit_reached"),
         (Refusal::LastOne(ResourceKind::OperatorKey(())), 409, "last_one"),
         (Refusal::Invalid(("scope".into(), "is wrong".into())), 422, "validation_failed"),

@@ -1,5 +1,6 @@
 //! DTOs of agents.
 
+pub mod failures;
 pub mod filter;
 
 use std::{collections::BTreeMap, sync::Arc};

@@ -137,6 +137,8 @@ pub struct NotReplayed {
     pub agent_restricted: u64,
     /// Those on behalf of a person who is erased or suspended, or has no role.
     pub person_inactive: u64,
+    /// Denials beyond a requester's audit budget, which were counted without their details.
+    pub summarized: u64,
 }
 
 /// The requests of one agent for the same scopes, whose outcome changes in the same way.
@@ -254,6 +256,7 @@ impl Replay {
                 agent_inactive: tally.agent_inactive,
                 agent_restricted: tally.agent_restricted,
                 person_inactive: tally.person_inactive,
+                summarized: tally.summarized,
             },
             ungrouped: tally.changed() - groups.iter().map(|group| group.requests).sum::<u64>(),
             groups,
@@ -267,7 +270,7 @@ impl ReplayGroup {
     fn new(change: &Change, group: &Group, states: [&State; 2]) -> Self {
         let [current, proposed] =
             [0, 1].map(|side| ReplayOutcome::new(&change.outcomes[side], states[side]));
-        let example = |Example { seq, at, request }: &Example| ReplayExample {
+        let example = |Example { seq, at, request, .. }: &Example| ReplayExample {
             seq: *seq,
             at: precise(*at),
             ttl: request.ttl_s,

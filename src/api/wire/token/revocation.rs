@@ -86,7 +86,7 @@ impl TokenName {
         }
         let with = |prefix: Prefix| TokenFingerprint::of(&format!("{}{text}", prefix.as_str()));
         let mut prefixed = [Prefix::Live, Prefix::Test].into_iter().map(with);
-        let issued = prefixed.find(|it| state.tokens.find(it).is_some());
+        let issued = prefixed.find(|it| state.revocation_target(it).is_some());
         TokenRef::Text(issued.unwrap_or_else(|| TokenFingerprint::of(text)))
     }
 }

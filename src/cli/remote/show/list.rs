@@ -135,6 +135,7 @@ fn first_step(list: &str) -> (&'static str, &'static str, &'static str) {
             "Its allowed scopes and the default effect decide:",
             "settings show",
         ),
+        "listAgentAuthFailures" => ("failed authentications in the last 24 hours", "", ""),
         "listTokens" => ("active tokens", "Issue one:", "token issue AGENT --scope SCOPE"),
         "listPolicies" => (
             "policies",

@@ -160,13 +160,46 @@ fn collecting_again_replaces_the_token_until_it_is_consumed_or_revoked() {
     let mut revoked = world.clone();
     revoked.events(ALICE, RevokeToken(TokenRef::Id(tok(3))).into());
     assert_eq!([2, 3].map(|n| consume(&mut world, n, 1).0), [false, true]);
-    for world in [world, revoked] {
-        assert_eq!(
-            world.refusal(&again(&world, 4)),
-            Some(Refusal::ApprovalNot(ApprovalStatus::Consumed))
-        );
+    for (world, status) in [(world, ApprovalStatus::Consumed), (revoked, ApprovalStatus::Canceled)]
+    {
+        assert_eq!(world.refusal(&again(&world, 4)), Some(Refusal::ApprovalNot(status)));
         assert_eq!(answered(&world), None);
     }
+}
+
+fn collect_again(world: &World, n: u8) -> Command {
+    by_holder(collect(world, payment(world, n, Some(FIVE), false)))
+}
+
+#[test]
+fn a_replaced_token_ends_its_approval_even_after_its_record_is_gone() {
+    let mut world = approved();
+    let first = payment(&world, 2, Some(FIVE), false).fingerprint();
+    world.accepts(&collect_again(&world, 2));
+    let mut world = world.at(T0 + 290_000);
+    world.accepts(&collect_again(&world, 3));
+    let mut world = world.at(T0 + 400_000);
+    world.events(NODE, Tick.into());
+    assert_eq!(world.state.tokens.get(&tok(2)), None);
+    let forged = TokenRef::Text(TokenFingerprint { hash: hash(1), ..first });
+    for (actor, token) in [(ALICE, forged), (BOB, TokenRef::Text(first))] {
+        let unknown = Refusal::NotFound(ResourceKind::Token(()));
+        world.refuses("not theirs", actor, RevokeToken(token).into(), unknown);
+    }
+    for token in [TokenRef::Id(tok(2)), TokenRef::Text(first)] {
+        let mut world = world.clone();
+        let events = world.events(ALICE, RevokeToken(token).into());
+        assert_eq!(events, ["token.revoked", "approval.canceled"]);
+        assert!(!consume(&mut world, 3, 1).0);
+    }
+    assert!(consume(&mut world, 3, 1).0);
+}
+
+#[test]
+fn one_approval_yields_a_limited_number_of_tokens() {
+    let mut world = approved();
+    let collected = (2..99).take_while(|n| world.run(&collect_again(&world, *n)).is_ok());
+    assert_eq!(collected.count(), 1 + limits::APPROVAL_REPLACEMENTS_MAX);
 }
 
 proptest! {

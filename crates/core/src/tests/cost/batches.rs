@@ -49,6 +49,15 @@ fn with_large_due_items() -> World {
     world
 }
 
+/// Returns a state in which revoking agent 1 cancels as many approvals as an agent can have open.
+fn with_most_open_approvals() -> World {
+    let mut world = small();
+    for n in 0..limits::OPEN_APPROVALS_PER_REQUESTER_MAX + limits::OPEN_APPROVALS_PER_DELEGATE_MAX {
+        world.state.approvals.insert(pending(1_000 + u128::from(n), agent(1)));
+    }
+    world
+}
+
 #[test]
 fn the_cost_of_a_command_that_changes_many_records_is_limited() {
     let median = median_time(&small());
@@ -59,6 +68,8 @@ fn the_cost_of_a_command_that_changes_many_records_is_limited() {
     assert!(due > 40 * limits::PRUNE_BATCH_MAX, "{due} records are due, more than a tick removes");
     let mut all: Vec<_> = batches(&large).into_iter().map(|batch| (&large, batch)).collect();
     all.push((&large_items, (NODE, Tick.into(), 1_500)));
+    let backlog = with_most_open_approvals();
+    all.push((&backlog, (ALICE, RevokeAgent(agent(1)).into(), 3_000)));
     for (world, (actor, action, most)) in all {
         let time = time(world, &command(actor, action.clone()));
         let name = action.variant();

@@ -68,6 +68,7 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
         (ALICE, token.with(|it| it.source = source.clone()).into()),
         (ALICE, request.with(|it| it.source = source).into()),
         (Actor::Agent(agent(1)), UseAssertion(signed(9, S0)).into()),
+        (ALICE, rejection(9, 1).into()),
         (ALICE, new_resource(9).into()),
         (ALICE, UpdateResource { name: Some("x".into()), ..update_resource(1) }.into()),
         (ALICE, DeleteResource(res(1)).into()),

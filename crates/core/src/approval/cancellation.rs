@@ -1,0 +1,77 @@
+//! Cancels the approvals that would otherwise outlive a revocation.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use super::{Approval, ApprovalEvent, ApprovalStatus};
+use crate::{
+    Event, Millis, State,
+    capacity::requester::Requester,
+    id::{AgentId, OrgId},
+    limits,
+    token::{TokenFingerprint, TokenRecord},
+};
+
+pub(crate) fn cancel(approval: &Approval) -> Event {
+    let canceled = Approval { status: ApprovalStatus::Canceled, ..approval.clone() };
+    Event::new(approval.tenant, ApprovalEvent::Canceled(Arc::new(canceled)))
+}
+
+/// Cancels the open approvals that depend on access which `events` revoke, and all those of `agent`.
+pub(crate) fn canceled_by(
+    state: &State,
+    at: Millis,
+    agent: Option<AgentId>,
+    events: &[Event],
+) -> Vec<Event> {
+    let requesters =
+        agent.into_iter().flat_map(|id| [Requester::Agent(id), Requester::Delegate(id)]);
+    let own = requesters.flat_map(|requester| state.approvals.open_of(requester));
+    let all: BTreeMap<_, _> =
+        own.chain(orphaned_by(state, at, events)).map(|it| (it.id, it)).collect();
+    all.into_values().filter(|it| it.status_at(at).is_open()).map(|it| cancel(it)).collect()
+}
+
+/// Compares the state before and after `events`, so it covers every way to revoke a person, a grant
+/// or a token. An approval beyond the limit stays listed, but cannot be approved or collected.
+fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Arc<Approval>> {
+    let orgs: BTreeSet<_> = events.iter().map(|event| event.chain.org).collect();
+    let with_source = orgs.into_iter().flat_map(OrgId::tenants).flat_map(|tenant| {
+        let open = state.approvals.open_of(Requester::Tenant(tenant));
+        open.take_while(|it| it.source.is_some()).take(limits::APPROVALS_RECHECKED_MAX)
+    });
+    let mut approvals: Vec<_> = with_source.collect();
+    if !approvals.is_empty() {
+        let mut after = state.clone();
+        events.iter().for_each(|event| after.apply(event));
+        approvals.retain(|it| !after.source_holds(it, at) && state.source_holds(it, at));
+    }
+    approvals
+}
+
+impl State {
+    /// Whether the person, the grant and the subject token behind `approval` are still valid.
+    pub(super) fn source_holds(&self, approval: &Approval, at: Millis) -> bool {
+        let is_live = |id| self.tokens.get(&id).is_some_and(|it| !self.has_ended(it, at / 1000));
+        approval.source.as_ref().is_none_or(|source| {
+            source.mandate.is_none_or(|it| self.holds(&it)) && source.parent.is_none_or(is_live)
+        })
+    }
+
+    /// Returns the approval's single-use token if it was collected and could still be consumed.
+    pub fn unconsumed_token(&self, approval: &Approval, at: Millis) -> Option<&TokenRecord> {
+        let is_collected = approval.single_use && approval.status == ApprovalStatus::Consumed;
+        let id =
+            approval.token.filter(|id| is_collected && !self.tokens.consumed.contains_key(id))?;
+        self.tokens.get(&id).filter(|token| !self.has_ended(token, at / 1000))
+    }
+
+    /// Returns the record that a revocation of `token` applies to. A token that was replaced by
+    /// collecting its approval again stands for the newest one, even after it has expired.
+    pub fn revocation_target(&self, token: &TokenFingerprint) -> Option<&TokenRecord> {
+        let approval = self.approvals.of_token(token.id).filter(|it| it.replaced.contains(token));
+        approval.and_then(|it| self.tokens.get(&it.token?)).or_else(|| self.tokens.find(token))
+    }
+}

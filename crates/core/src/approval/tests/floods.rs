@@ -1,0 +1,154 @@
+//! Tests that a requester without rights cannot exhaust its organization's quotas.
+
+use super::*;
+use crate::{organization::UpdateOrganization, person::RevokePersonTokens, reply::Outcome};
+
+const DAY_MS: Millis = 86_400_000;
+
+/// Returns a world on the smallest quotas, in which approvals expire after ten minutes.
+fn small_world() -> World {
+    let mut world = world(reviewers(1, false), false);
+    let plan = Some("small".into());
+    world.events(
+        OPERATOR,
+        UpdateOrganization { id: org(1), name: None, suspended: None, plan }.into(),
+    );
+    world
+}
+
+/// Returns a large request that differs for each `n`.
+fn large(world: &World, n: u128) -> DenyToken {
+    ask(world, n, world.service_token(n, 1)).with(|it| {
+        it.scope = (0..40).map(|place| format!("s{place}.{n:0>100}")).collect();
+        it.details = details(&"x".repeat(limits::DETAILS_MAX_BYTES), 1);
+    })
+}
+
+fn for_person(world: &World, n: u128, person: u128) -> Command {
+    let request = ask(world, n, world.asserted_token(n, person));
+    command(Actor::Agent(agent(1)), request.with(|it| it.intent = Some(n.to_string())).into())
+}
+
+/// Runs an action, and returns the `count` of each `token.denied` event.
+fn counts(world: &mut World, actor: Actor, action: Action) -> Vec<u64> {
+    let command = command(actor, action);
+    let events = world.state.decide(world.state.clock, &command).expect("accepted").events;
+    world.accepts(&command);
+    events.iter().filter_map(|event| data_of(&event.fact)["count"].as_u64()).collect()
+}
+
+fn advance(world: &mut World, ms: Millis) -> Vec<u64> {
+    world.state.clock += ms;
+    counts(world, NODE, Tick.into())
+}
+
+#[test]
+fn repeats_become_one_event_and_a_retried_command_counts_once() {
+    let mut world = World::new();
+    let written =
+        (1..=20).chain(1..=20).flat_map(|n| counts(&mut world, ALICE, rejection(n, 1).into()));
+    assert_eq!(written.collect::<Vec<_>>(), [1]);
+    assert_eq!(advance(&mut world, 5_000), [19]);
+    assert!(advance(&mut world, 60_000).is_empty());
+    assert_eq!(world.state.denials, Denials::default());
+}
+
+#[test]
+fn denials_at_any_pace_are_all_counted_and_use_a_small_share_of_the_quota() {
+    for (pause_ms, variants) in [(1, 500), (6_000, 1), (6_000, 7), (61_000, 1), (61_000, 500)] {
+        let (mut world, mut written) = (small_world(), Vec::new());
+        for n in 0..500 {
+            let mut request = DenyToken { id: apr(n), ..large(&world, n % variants) };
+            request.evaluation.result.decision = PolicyDecision::Deny(None);
+            written.extend(counts(&mut world, ALICE, request.into()));
+            written.extend(advance(&mut world, pause_ms));
+        }
+        let used = world.state.usage_of(org(1), world.state.clock).event_bytes_today;
+        assert!(used < limits::EVENT_BYTES_PER_DAY_BASE / 64, "{pause_ms} ms: {used} bytes");
+        assert_eq!(counts(&mut world, ALICE_TEST, rejection(999, 2).into()), [1]);
+        written.extend(advance(&mut world, DAY_MS));
+        assert_eq!(written.iter().sum::<u64>(), 500);
+    }
+}
+
+#[test]
+fn a_week_of_expiring_approvals_stays_within_the_share_of_their_agent() {
+    let (mut world, mut ids) = (small_world(), 1..);
+    let quota = world.state.plan_of(org(1)).expect("a plan").limits.state_bytes();
+    for _ in 0..7 {
+        let mut results = ids.by_ref().map(|n| world.run_as(ALICE, large(&world, n).into()));
+        assert!(results.by_ref().take(40).all(|result| result.is_ok()));
+        assert!(matches!(results.take(60).find_map(Result::err), Some(Refusal::BudgetSpent(_))));
+        assert!(world.state.approvals.bytes_of(org(1)) <= quota / 16);
+        advance(&mut world, DAY_MS);
+    }
+}
+
+#[test]
+fn one_person_cannot_fill_the_approvals_of_a_shared_agent() {
+    let mut world = small_world();
+    let refusal = (1..=101).find_map(|n| world.run(&for_person(&world, n, 2)).err());
+    assert_eq!(refusal, Some(Refusal::ApprovalBacklog("for this person".into())));
+    assert!(world.accepts(&for_person(&world, 1, 2)).is_empty(), "polling still works");
+    assert_eq!(world.accepts(&for_person(&world, 200, 3)), ["approval.requested"]);
+}
+
+#[test]
+fn a_revocation_cancels_exactly_the_approvals_that_depend_on_it() {
+    let mut world = small_world();
+    world.accepts(&for_person(&world, 1, 2));
+    world.accepts(&for_person(&world, 2, 3));
+    world.accepts(&by_holder(world.service_token(8, 1)));
+    world.events(ALICE, ask(&world, 3, exchanged(world.service_token(9, 1), tok(8))).into());
+    world.events(ALICE, large(&world, 4).into());
+    world.accepts(&approve(4));
+    for (revocation, expected) in [
+        (suspend_person(2, true), vec![1]),
+        (RevokePersonTokens(usr(3)).into(), vec![2]),
+        (identity_provider::DeleteIdentityProvider(idp(1)).into(), vec![1, 2]),
+        (RevokeToken(TokenRef::Id(tok(8))).into(), vec![3]),
+        (RevokeToken(TokenRef::Id(tok(1))).into(), vec![]),
+        (RevokeAgentTokens(agent(1)).into(), vec![1, 2, 3, 4]),
+        (RevokeAgent(agent(1)).into(), vec![1, 2, 3, 4]),
+    ] {
+        let mut world = world.clone();
+        world.events(ALICE, revocation.clone());
+        let is_canceled =
+            |n: &u128| world.state.approvals[&apr(*n)].status == ApprovalStatus::Canceled;
+        assert_eq!((1..=4).filter(is_canceled).collect::<Vec<_>>(), expected, "{revocation:?}");
+    }
+}
+
+#[test]
+fn consents_and_sign_ins_have_separate_budgets_per_person_that_refill() {
+    let mut world = small_world();
+    let consent: fn(&World, u128, u128) -> Command =
+        |_, person, n| by_person(person, new_consent(n));
+    let sign_in: fn(&World, u128, u128) -> Command =
+        |world, person, n| world.sign_in(person, n, &["admin", "other"]);
+    for action in [consent, sign_in] {
+        let refusal = (10..900).find_map(|n| world.run(&action(&world, 2, n)).err());
+        let Some(Refusal::BudgetSpent(spent)) = refusal else { panic!("{refusal:?}") };
+        world.accepts(&action(&world, 3, 900));
+        advance(&mut world, spent.retry_after_s * 1000);
+        world.accepts(&action(&world, 2, 901));
+    }
+    assert!(world.refusal(&sign_in(&world, 2, 902)).is_some());
+    assert!(world.accepts(&world.sign_in(2, 902, &["other"])).contains(&"person.updated"));
+}
+
+#[test]
+fn a_throttle_per_person_separates_the_users_of_one_agent() {
+    let mut world = world(reviewers(1, false), false);
+    world.events(ALICE, new_policy(2, vec![throttle(1, Per::Person)]).into());
+    let issued = [(10, 2), (11, 2), (12, 3)].map(|(n, person)| {
+        let mut token = world.asserted_token(n, person);
+        token.evaluation.result.throttles = vec![RuleRef { policy: pol(2), rule: 0 }];
+        token.evaluation.person = person_digest(&world.state, &token.request);
+        matches!(world.run(&by_holder(token)), Ok((Outcome::TokenIssued(_), _)))
+    });
+    assert_eq!(issued, [true, false, true]);
+    world.events(ALICE, DeletePolicy(pol(2)).into());
+    advance(&mut world, 0);
+    assert_eq!(world.state.policies.windows().count(), 0);
+}

@@ -1,0 +1,47 @@
+//! Budgets for audit events that an agent or a person can cause without any rights.
+//!
+//! Each budget is a leaky bucket, stored as the time at which it has drained. Half of a share is
+//! available as a burst and half refills over a day, so no 24 hours can use more than the share.
+
+use crate::{Millis, codec::stored_enum, collections::Expiring, id::PersonId, limits};
+
+use super::requester::Requester;
+
+stored_enum! {
+    /// Activities have separate budgets, so a flood of one never blocks another.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Budget {
+        1 => Denials(Requester),
+        2 => Approvals(Requester),
+        3 => SignIns(PersonId),
+        4 => Consents(PersonId),
+    }
+}
+
+/// The time at which each budget in use is fully available again.
+pub type Budgets = Expiring<Budget, Millis>;
+
+impl Budget {
+    /// Returns the budget's share of a daily event quota, in bytes.
+    pub(super) fn share(self, quota: u64) -> u64 {
+        let of = |base: u64, requester| match requester {
+            Requester::Agent(_) | Requester::Person(_) => base / 32,
+            Requester::Delegate(_) => base / 8,
+            Requester::Tenant(_) => base / 4,
+        };
+        match self {
+            Self::Denials(by) => of(quota.min(limits::DENIAL_BUDGET_BASE_MAX_BYTES) / 2, by),
+            Self::Approvals(by) => of(quota, by),
+            Self::SignIns(_) | Self::Consents(_) => quota / 64,
+        }
+    }
+
+    pub(super) fn describe(self) -> String {
+        match self {
+            Self::Denials(by) => format!("denials {}", by.phrase()),
+            Self::Approvals(by) => format!("approval requests {}", by.phrase()),
+            Self::SignIns(_) => "sign-ins by this person".into(),
+            Self::Consents(_) => "consents by this person".into(),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Which events are charged to which [`Budget`].
+//!
+//! Events that end a session, a grant or an approval are free: a revocation always gets through,
+//! and each one follows an event that was charged.
+
+use super::{budgets::Budget, requester::Requester};
+use crate::{
+    BudgetSpent, Event, Fact, Millis, Refusal, State,
+    approval::ApprovalEvent,
+    grant::GrantEvent,
+    id::{AgentId, OrgId},
+    limits,
+    person::PersonEvent,
+    session::SessionEvent,
+    token::TokenEvent,
+};
+
+const DAY_MS: u64 = 86_400_000;
+
+impl Budget {
+    /// Checks that the budget can pay for one more event at `at`.
+    pub(crate) fn check(self, state: &State, at: Millis) -> Result<(), Refusal> {
+        let drained_at = state.budgets.get(&self).copied().unwrap_or(0);
+        match drained_at.saturating_sub(at).saturating_sub(DAY_MS) {
+            0 => Ok(()),
+            wait_ms => Err(Refusal::BudgetSpent(BudgetSpent {
+                what: self.describe(),
+                retry_after_s: wait_ms.div_ceil(1000),
+            })),
+        }
+    }
+
+    fn charge(self, state: &mut State, org: OrgId, bytes: u64) {
+        let Some(plan) = state.plan_of(org) else { return };
+        let refill_per_day = self.share(plan.limits.event_bytes_per_day()) / 2;
+        let cost_ms = bytes.saturating_mul(DAY_MS).div_ceil(refill_per_day);
+        let drained_at = state.budgets.get(&self).copied().unwrap_or(0).max(state.clock);
+        state.budgets.insert(self, drained_at.saturating_add(cost_ms));
+        // Each charge adds at most one entry and removes up to two drained ones, so no tick is needed.
+        for drained in state.budgets.expired(state.clock).take(2).copied().collect::<Vec<_>>() {
+            state.budgets.remove(&drained);
+        }
+    }
+}
+
+/// Returns the budgets that pay for `fact`, and the size of its data.
+fn charge_for(fact: &Fact) -> Option<(Vec<Budget>, usize)> {
+    if let Fact::Token(
+        TokenEvent::Denied(denial, series) | TokenEvent::DenialCounted(denial, series),
+    ) = fact
+    {
+        return series.is_charged().then(|| (denial.budgets(), series.data.len()));
+    }
+    let budgets = if let Fact::Approval(ApprovalEvent::Requested(approval, _)) = fact {
+        approval.charged_to().into_iter().map(Budget::Approvals).collect()
+    } else if let Fact::Session(SessionEvent::Started(session)) = fact {
+        vec![Budget::SignIns(session.person)]
+    } else if let Fact::Grant(GrantEvent::Created(grant)) = fact {
+        vec![Budget::Consents(grant.person)]
+    } else {
+        return None;
+    };
+    Some((budgets, fact.data().get().len()))
+}
+
+/// Rejects `events` if a budget that would pay for them is exhausted.
+pub(crate) fn check(state: &State, at: Millis, events: &[Event]) -> Result<(), Refusal> {
+    // A sign-in with different groups can revoke access, and only the provider can cause one.
+    if events.iter().any(|event| matches!(event.fact, Fact::Person(PersonEvent::Updated(..)))) {
+        return Ok(());
+    }
+    let charges = events.iter().filter_map(|event| charge_for(&event.fact));
+    charges.flat_map(|(budgets, _)| budgets).try_for_each(|budget| budget.check(state, at))
+}
+
+impl State {
+    /// Applies an event, and charges it to its budgets. Checks no rules, and does not panic if the
+    /// event does not fit the state.
+    pub fn apply(&mut self, event: &Event) {
+        event.fact.apply(self);
+        let Some((budgets, bytes)) = charge_for(&event.fact) else { return };
+        for budget in budgets {
+            budget.charge(self, event.chain.org, bytes as u64 + limits::EVENT_ENVELOPE_BYTES);
+        }
+    }
+
+    /// Whether `agent` holds no token and was recently denied one, or held for approval.
+    pub fn asks_without_rights(&self, agent: AgentId) -> bool {
+        let budgets = [Budget::Denials, Budget::Approvals].map(|of| of(Requester::Agent(agent)));
+        budgets.iter().any(|it| self.budgets.get(it).is_some_and(|until| *until > self.clock))
+            && self.tokens.lists.live_of_agent(agent) == 0
+    }
+}

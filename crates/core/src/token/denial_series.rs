@@ -1,0 +1,86 @@
+//! A series of denials that share audit events.
+//!
+//! The first denial is written at once. Identical ones are counted in the state, and a tick writes
+//! the count after a delay that grows with the age of the series.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{
+    Data, Hash, Millis, Subject,
+    audited::object,
+    collections::Expires,
+    id::{AgentId, PolicyId, Tenant},
+    limits, rfc3339,
+};
+
+/// Identical denials, or the summary of an agent's denials that exceed a budget.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DenialSeries {
+    pub tenant: Tenant,
+    /// A digest of everything that the denials have in common.
+    pub key: Hash,
+    pub agent: AgentId,
+    pub policy: Option<PolicyId>,
+    /// The event data that they share, as a JSON object.
+    pub data: Arc<str>,
+    /// The sequence number of the first denial's event; `None` for a summary.
+    pub first_seq: Option<u64>,
+    pub opened_at: Millis,
+    /// The number of denials that no event includes yet.
+    pub count: u64,
+    /// When the first of those happened. If there are none, when the last event was written.
+    pub first_at: Millis,
+    /// When the latest denial happened.
+    pub last_at: Millis,
+}
+
+impl DenialSeries {
+    /// Returns the series with one more denial.
+    pub(super) fn counted(&self, at: Millis) -> Self {
+        let first_at = if self.count == 0 { at } else { self.first_at };
+        Self { count: self.count.saturating_add(1), first_at, last_at: at, ..self.clone() }
+    }
+
+    /// Returns the series after its count was written.
+    pub(super) fn written(&self, at: Millis) -> Self {
+        Self { count: 0, first_at: at, ..self.clone() }
+    }
+
+    /// Whether the latest denial costs a detailed event: its own, or the one that will carry the count.
+    pub(crate) const fn is_charged(&self) -> bool {
+        self.first_seq.is_some() && self.count <= 1
+    }
+
+    pub(super) const fn subject(&self) -> Subject {
+        Subject { agent: Some(self.agent), token: None, policy: self.policy }
+    }
+
+    /// Returns the data of the event that will carry the count.
+    pub fn event_data(&self) -> Data {
+        let mut data: Data = serde_json::from_str(&self.data).unwrap_or_default();
+        data.extend(object(json!({
+            "count": self.count,
+            "first_at": rfc3339::millis(self.first_at),
+            "last_at": rfc3339::millis(self.last_at),
+        })));
+        data.extend(self.first_seq.map(|seq| ("repeat_of".into(), seq.into())));
+        data
+    }
+}
+
+impl Expires for DenialSeries {
+    /// Returns when a tick writes the count, or forgets an idle series.
+    fn expires_at(&self) -> Millis {
+        let age_s = self.first_at.saturating_sub(self.opened_at) / 1000;
+        let (shortest, longest) = limits::DENIAL_DELAY_S.into_inner();
+        let wait_s = match (self.count, self.first_seq) {
+            (0, Some(_)) => limits::DENIAL_SERIES_IDLE_S,
+            (0, None) => limits::DENIAL_SUMMARY_IDLE_S,
+            (1.., _) => (age_s / 4).clamp(shortest, longest),
+        };
+        self.first_at.saturating_add(wait_s * 1000)
+    }
+}

@@ -1,0 +1,74 @@
+//! A denied token request, and what its audit event shows.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::{DenialReason, Provenance, RequestId};
+use crate::{
+    Data, Millis, Party, Seconds,
+    audited::{object, without_secrets},
+    capacity::{budgets::Budget, requester::Requester},
+    id::{AgentId, Tenant},
+};
+
+/// A denied token request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Denial {
+    pub tenant: Tenant,
+    /// The agent for which the token was requested.
+    pub agent: AgentId,
+    /// The caller, unless it is the agent itself.
+    pub caller: Option<Party>,
+    /// The requested scopes.
+    pub scope: Vec<String>,
+    /// The requested lifetime.
+    pub ttl_s: Seconds,
+    /// The requested target.
+    pub target_service: String,
+    /// The stated purpose.
+    pub intent: Option<String>,
+    /// How the token was requested.
+    pub provenance: Arc<Provenance>,
+    pub reason: DenialReason,
+    pub request: RequestId,
+    pub at: Millis,
+}
+
+impl Denial {
+    /// Returns the budgets that pay for recording the request in detail.
+    pub(crate) fn budgets(&self) -> Vec<Budget> {
+        let person = self.provenance.lineage.mandate.map(|mandate| mandate.person);
+        Requester::all(self.tenant, self.agent, person).into_iter().map(Budget::Denials).collect()
+    }
+
+    /// Returns the event data that all repeats have in common.
+    pub(super) fn shared_data(&self) -> Data {
+        let mut data = object(json!({
+            "scope": self.scope,
+            "ttl": self.ttl_s,
+            "target_service": without_secrets(&self.target_service),
+            "intent": self.intent,
+            "rule": self.reason.rule().map(|rule| rule.rule),
+        }));
+        data.extend(self.provenance.data(self.ttl_s));
+        data.extend(object(match self.reason {
+            DenialReason::Policy(_) => json!({ "reason": "policy_denied" }),
+            DenialReason::Throttled(_) => json!({ "reason": "policy_throttled" }),
+            DenialReason::NotAllowed(part) => {
+                json!({ "reason": format!("{}_not_allowed", part.as_str()), "rejected": part.as_str() })
+            }
+        }));
+        data
+    }
+
+    /// Returns the data for the first event in a series.
+    pub(super) fn first_data(&self) -> Data {
+        let mut data = self.shared_data();
+        data.insert("count".into(), 1.into());
+        if let DenialReason::Throttled(by) = self.reason {
+            data.insert("retry_after".into(), by.retry_after_s.into());
+        }
+        data
+    }
+}

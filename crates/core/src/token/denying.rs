@@ -1,0 +1,94 @@
+//! Records a denial as a new event, as a repeat, or in its agent's summary.
+//!
+//! The caller gets the same response in all three cases, and every denial is counted.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::{Denial, DenialSeries, TokenEvent};
+use crate::{
+    Event, Millis, Refusal, State,
+    capacity::shares::{self, Bound},
+    codec,
+    id::Tenant,
+    limits,
+};
+
+/// Returns the event that records `denial`. It must be the first audited event of its command.
+pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Refusal> {
+    check_room_for_denial(state, denial.tenant)?;
+    let (at, denial) = (denial.at, Arc::new(denial));
+    let known = |new: &DenialSeries| state.denials.series.get(&(new.tenant, new.key));
+    let is_affordable = denial.budgets().iter().all(|budget| budget.check(state, at).is_ok());
+    let new = series_of(&denial, state.chain_end(denial.tenant).saturating_add(1));
+    let series = match known(&new) {
+        Some(series) if is_affordable || series.count > 0 => series.counted(at),
+        None if is_affordable => return Ok(TokenEvent::Denied(denial, Arc::new(new))),
+        Some(_) | None => {
+            let summary = summary_for(&new);
+            known(&summary).map_or(&summary, Arc::as_ref).counted(at)
+        }
+    };
+    Ok(TokenEvent::DenialCounted(denial, Arc::new(series)))
+}
+
+fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
+    let Denial { tenant, agent, caller, at, .. } = *denial;
+    let policy = denial.reason.rule().map(|rule| rule.policy);
+    let data = Value::Object(denial.shared_data()).to_string();
+    let from = &denial.provenance;
+    let identity = (agent, caller, policy, from.lineage.grant(), &from.workload, &data);
+    DenialSeries {
+        tenant,
+        key: Sha256::digest(codec::encode(&identity)).into(),
+        agent,
+        policy,
+        data: data.into(),
+        first_seq: Some(seq),
+        opened_at: at,
+        count: 0,
+        first_at: at,
+        last_at: at,
+    }
+}
+
+/// Returns an empty summary for the agent of `series`. A requester controls none of its content.
+fn summary_for(series: &DenialSeries) -> DenialSeries {
+    let data = json!({
+        "reason": "summarized", "subject": series.agent.to_string(), "scope": [], "target_service": "",
+        "ttl": 0, "intent": null, "rule": null, "client_auth": "", "grant_type": null,
+    });
+    let key = Sha256::digest(series.agent.0).into();
+    DenialSeries { key, policy: None, data: data.to_string().into(), first_seq: None, ..*series }
+}
+
+/// Refuses to deny one more request of `tenant` at the limit.
+fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Refusal> {
+    let own = Bound {
+        used: state.denials.of_tenant.get(&tenant),
+        most: limits::DENIALS_PER_TENANT_MAX,
+        what: "token requests of this environment that policies declined in the last 30 seconds",
+    };
+    let all = Bound {
+        used: state.denials.reasons.len() as u64,
+        most: limits::DENIALS_MAX,
+        what: "token requests in the cluster that policies declined in the last 30 seconds",
+    };
+    shares::check(1, &own, &all)
+}
+
+impl State {
+    /// Returns the events that write the counts due at `at`, and that forget idle series.
+    pub(crate) fn due_denial_series(&self, at: Millis) -> impl Iterator<Item = Event> {
+        let all = &self.denials.series;
+        all.expired(at).filter_map(|key| all.get(key)).map(|series| {
+            let event = match series.count {
+                0 => TokenEvent::SeriesForgotten(series.tenant, series.key),
+                1.. => TokenEvent::DenialsCoalesced(Arc::clone(series)),
+            };
+            Event::new(series.tenant, event)
+        })
+    }
+}

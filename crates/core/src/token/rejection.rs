@@ -1,0 +1,93 @@
+//! Records token requests that a node rejected itself, so that a probing agent leaves a trace.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Denial, DenialReason, Lineage, Provenance, RequestId, TokenRequest, denying,
+    granting::{check_scope, check_ttl},
+};
+use crate::{
+    Decide, Decided, Decision, Millis, State,
+    agent::{self, Agent, check_active},
+    authority::caller::Caller,
+    text,
+};
+
+/// Records a rejected request as `token.denied`, within the same budgets as policy denials.
+/// It grants nothing and consumes no nonce.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordRejection {
+    /// A new id, so that a retried command counts once.
+    pub id: RequestId,
+    /// The request, with the scopes that were rejected. It can have none.
+    pub request: TokenRequest,
+    pub reason: DenialReason,
+}
+
+impl Decide for RecordRejection {
+    type Reply = ();
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
+        let request = &self.request;
+        let agent = agent::find(state, caller, request.agent)?;
+        caller.check_acts_for(agent.id)?;
+        if state.denials.reply_to(&self.id).is_some() {
+            return Ok(Decision::unchanged(()));
+        }
+        check_active(state, agent)?;
+        if !request.scope.is_empty() {
+            check_scope(&request.scope)?;
+        }
+        if !request.source.asked_scope.is_empty() {
+            check_scope(&request.source.asked_scope)?;
+        }
+        check_ttl(request.ttl_s)?;
+        text::target_service(&request.target_service)?;
+        text::intent(request.intent.as_deref())?;
+        let denial = Denial {
+            tenant: agent.tenant,
+            agent: agent.id,
+            caller: caller.party(),
+            scope: request.scope.clone(),
+            ttl_s: request.ttl_s,
+            target_service: request.target_service.clone(),
+            intent: request.intent.clone(),
+            provenance: Arc::new(self.provenance(state, at, agent)),
+            reason: self.reason,
+            request: self.id,
+            at,
+        };
+        Ok(Decision::one(agent.tenant, denying::record(state, denial)?, ()))
+    }
+}
+
+impl RecordRejection {
+    /// A subject token that the agent cannot exchange is ignored: it can belong to another tenant,
+    /// and its person must not pay for the attempt.
+    fn provenance(&self, state: &State, at: Millis, agent: &Agent) -> Provenance {
+        let source = &self.request.source;
+        let exchange = source.parent.and_then(|id| state.exchange(at / 1000, agent, &id).ok());
+        let mut lineage = Lineage::of_agent(agent.id);
+        if let Some(exchange) = &exchange {
+            lineage = exchange.lineage.clone().extended(exchange.token.live.id, agent.id);
+        } else if source.person.is_some() {
+            let org = |id| state.people.get(&id).map(|person| person.org);
+            let mandate = self.request.mandate(state);
+            lineage.mandate = mandate.filter(|it| org(it.person) == Some(agent.tenant.org));
+        }
+        let mut asked = self.request.asked(state, exchange.as_ref());
+        asked.on_approval.clear();
+        Provenance {
+            grant: source.grant,
+            client_auth: source.client_auth,
+            issuer: source.issuer.clone(),
+            workload: source.workload.as_ref().map(|it| (it.issuer, it.subject.clone())),
+            provider: None,
+            lineage,
+            may_act: None,
+            asked,
+        }
+    }
+}

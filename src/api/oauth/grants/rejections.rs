@@ -1,0 +1,99 @@
+//! Records what an authenticated client requested beyond its limits. No policy sees such a request,
+//! so a hijacked agent could otherwise probe without leaving a trace.
+
+use std::slice;
+
+use authrai_core::{
+    limits,
+    token::{ANY_TARGET, DenialReason, Rejected, TokenRequest, TokenSource},
+};
+use authrai_token::scope;
+
+use super::parameters::{self, read_intent, read_ttl};
+use crate::{
+    api::{
+        extract::{Answer, rules::check_line},
+        oauth::{client_auth::AgentClient, request::Request},
+        problem::Problem,
+    },
+    oauth::{Bounds, Form, read_scope_list, within},
+};
+
+/// Calls [`parameters::read`], and records a denial if it rejects the requested access or drops
+/// scopes that are outside the agent's `allowed_scope`.
+pub(super) async fn read_or_record(
+    request: &Request<'_>,
+    client: &AgentClient,
+    source: TokenSource,
+    of_person: Option<&Bounds>,
+) -> Answer<TokenRequest> {
+    let result = parameters::read(request, client, source.clone(), of_person);
+    let (part, scope) = match &result {
+        Ok(_) => (Some(Rejected::Scope), dropped_scopes(request.form, client)),
+        Err(problem) => (rejected_part(problem), named_scopes(request.form)),
+    };
+    // A missing or malformed scope is a mistake, not a request for access.
+    if let Some(part) = part.filter(|part| *part != Rejected::Scope || !scope.is_empty()) {
+        let attempt = attempt(request.form, client, source, scope);
+        Box::pin(record(request, client, attempt, DenialReason::NotAllowed(part))).await;
+    }
+    result
+}
+
+pub(super) async fn record(
+    request: &Request<'_>,
+    client: &AgentClient,
+    attempt: TokenRequest,
+    reason: DenialReason,
+) {
+    let context = request.context(client.agent.id, client.credential.clone());
+    request.app.requests.agents().record_rejection(context, attempt, reason).await;
+}
+
+fn rejected_part(problem: &Problem) -> Option<Rejected> {
+    match problem.errors.first()?.field.as_str() {
+        "scope" => Some(Rejected::Scope),
+        "resource" | "target_service" => Some(Rejected::Target),
+        "subject_token" => Some(Rejected::SubjectToken),
+        _ => None,
+    }
+}
+
+fn named_scopes(form: &Form) -> Vec<String> {
+    let mut named = read_scope_list(form.get("scope").unwrap_or_default()).unwrap_or_default();
+    named.retain(|one| scope::is_valid(one) && one != "offline_access");
+    named
+}
+
+fn dropped_scopes(form: &Form, client: &AgentClient) -> Vec<String> {
+    let Some(allowed) = &client.agent.client.allowed_scope else { return Vec::new() };
+    let mut named = named_scopes(form);
+    named.retain(|one| within(slice::from_ref(one), allowed).is_empty());
+    named
+}
+
+/// Malformed parameters fall back to their defaults, so a client cannot use them to suppress the record.
+fn attempt(
+    form: &Form,
+    client: &AgentClient,
+    source: TokenSource,
+    mut scope: Vec<String>,
+) -> TokenRequest {
+    scope.truncate(limits::SCOPES_MAX);
+    let target = form.get("resource").or(form.get("audience"));
+    let target =
+        target.filter(|it| check_line(it, &(1..=limits::TARGET_SERVICE_MAX_CHARS)).is_ok());
+    TokenRequest {
+        agent: client.agent.id,
+        scope,
+        ttl_s: read_ttl(form.get("ttl")).unwrap_or(limits::TTL_DEFAULT_S),
+        target_service: target.unwrap_or(ANY_TARGET).to_owned(),
+        intent: form.get("intent").and_then(|text| read_intent(text).ok()),
+        details: None,
+        single_use: false,
+        approval: None,
+        signed: client.signed,
+        has_prefix: false,
+        source,
+    }
+}
