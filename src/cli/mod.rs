@@ -9,6 +9,7 @@ mod backup;
 mod cluster;
 mod completions;
 mod config;
+mod confirm;
 mod exit;
 mod explain;
 mod flag;

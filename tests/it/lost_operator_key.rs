@@ -8,7 +8,7 @@ use crate::harness::{text, until_true};
 use crate::process::{Node, authrai, output_of, word_in};
 
 async fn replace(node: &[&str]) -> Output {
-    output_of(authrai(&[&["cluster", "replace-operator-key"][..], node].concat())).await
+    output_of(authrai(&[&["cluster", "replace-operator-key", "--yes"][..], node].concat())).await
 }
 
 #[track_caller]

@@ -47,7 +47,7 @@ AUTHRAI_KEY=$NARROW_KEY authrai token issue crawler --scope a | 1 | With an id, 
 AUTHRAI_KEY=$NARROW_KEY authrai token issue "$AGENT" --scope a --target-service b -q | 0 | rai_live_
 authrai agent create --name twin --owner y -q | 0 | already belongs to another agent
 authrai agent revoke twin | 64 | Use the id of one of these 2
-authrai agent revoke "$TWIN" -q && authrai agent get twin -o json | 0 | "status": "active"
+authrai agent revoke "$TWIN" --yes -q && authrai agent get twin -o json | 0 | "status": "active"
 authrai token issue --agent crawler --scopes 'a b' --scope c --ttl 1h -o json | 0 | "c"
 authrai token issue crawler --scope a --ttl soon | 64 | such as 90s
 authrai token issue crawler --scope a --ttl 2d | 1 | --ttl: must
@@ -96,7 +96,7 @@ authrai explain POLICY_DENIED | 0 | 403 policy_denied
 AUTHRAI_KEY=$AGENT authrai agent list | 64 | is only an id
 authrai key get rai_pk_live_…abcd | 64 | only a part of a secret
 authrai person create Bob --email bob --roles member | 1 | --email: must be an email address
-AUTHRAI_KEY=$(authrai key create own --environment live -q) authrai key delete own | 0 | no longer works
+AUTHRAI_KEY=$(authrai key create own --environment live -q) authrai key delete own --yes | 0 | no longer works
 authrai agent create bot --owner y --allowed-scope a,b -q > "$XDG_CONFIG_HOME/bot" && eval "$AS_BOT"; authrai token --scope a --may-act crawler --format env | 0 | AUTHRAI_TOKEN=
 eval "$AS_BOT"; authrai token --scope a --resource Files | 64 | the whole URL
 eval "$AS_BOT"; authrai policy create no --rules '[{"effect":"deny"}]' -q; authrai token --scope b | 1 | `authrai policy simulate`

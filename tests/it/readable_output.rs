@@ -72,7 +72,7 @@ async fn a_secret_is_shown_once_alone_and_last_behind_a_warning() {
     let agent = node.api.agent("a").await;
     for (words, start) in [
         (&["agent", "create", "b", "--owner", "o"][..], "sk_live_"),
-        (&["agent", "rotate-key", &agent], "sk_live_"),
+        (&["agent", "rotate-key", &agent, "--yes"], "sk_live_"),
         (&["token", "issue", &agent, "--scope", "a"], "rai_live_"),
         (&["key", "create", "k", "--environment", "live"], "rai_pk_live_"),
         (&["person", "create", "Grace", "--roles", "member"], "http"),
@@ -96,7 +96,7 @@ async fn a_pasted_token_leads_to_its_agent_and_the_tail_tells_its_end_by_name() 
     let issued = node.api.post("/v1/tokens", &request).await.expect(201);
     let found = user.get(&["search", &text(&issued, "token")]).await;
     assert!(found.contains(&text(&issued, "token_id")) && found.contains("mailer"), "{found}");
-    let said = user.get(&["agent", "revoke", &agent]).await;
+    let said = user.get(&["agent", "revoke", &agent, "--yes"]).await;
     assert!(
         said.contains(&format!("mailer ({agent}) and its 1 active token. Every node")),
         "{said}"

@@ -78,7 +78,7 @@ async fn an_agent_gets_and_loses_a_token_from_the_command_line() {
     let verdict = user.get(&["token", "verify", &token, "-o", "json"]).await;
     let verdict: Value = serde_json::from_str(&verdict).expect("JSON");
     assert_eq!(verdict["scope"], json!(["db.read", "files.*"]));
-    user.get(&["agent", "revoke", &agent]).await;
+    user.get(&["agent", "revoke", &agent, "--yes"]).await;
     let refused = user.run(&["token", "verify", &token]).await;
     assert_eq!(refused.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("agent_revoked"));
@@ -111,7 +111,7 @@ async fn the_commands_of_operators_use_the_stored_key() {
     let organization = user.get(&["org", "create", "Acme", "-q"]).await;
     let log = user.get(&["audit", "checkpoint", "--organization-id", "Acme"]).await;
     assert!(log.contains(&organization), "{log}");
-    user.get(&["org", "delete", &organization]).await;
+    user.get(&["org", "delete", &organization, "--yes"]).await;
     assert!(user.get(&["org", "get", &organization]).await.contains("deleted"));
     node.stop().await;
 }
@@ -132,14 +132,15 @@ async fn a_file_of_policies_is_applied_once_and_leaves_others_alone() {
     assert!(user.get(&["policy", "plan", "-f", &file]).await.contains("as the file says"));
     // A new name deletes the old policy, which must stay if the new one is refused.
     write("\n  - name: renamed\n    rules: [{effect: deny, scope: [x]}]");
-    for verb in ["plan", "apply"] {
-        let refused = user.run(&["policy", verb, "-f", &file]).await;
+    for command in [&["policy", "plan"][..], &["policy", "apply", "--yes"]] {
+        let refused = user.run(&[command, &["-f", &file]].concat()).await;
         let said = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(65), "{said}");
         assert!(said.contains(r#"policy "renamed", rules[0].scope"#), "{said}");
     }
     write(" []");
-    assert!(user.get(&["policy", "apply", "-f", &file]).await.contains("- slow"));
+    assert_eq!(user.run(&["policy", "apply", "-f", &file]).await.status.code(), Some(64));
+    assert!(user.get(&["policy", "apply", "-f", &file, "-y"]).await.contains("- slow"));
     let left = node.api.get("/v1/policies").await.expect(200);
     assert_eq!((&left["total"], &left["data"][0]["name"]), (&json!(1), &json!("by hand")));
     node.stop().await;

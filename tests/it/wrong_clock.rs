@@ -44,7 +44,7 @@ async fn until_clock_jumped(api: &Caller) {
 }
 
 async fn confirm_clock(node: Node, operator: &str) -> Node {
-    let confirmed = operate(&node.caller(operator), &["cluster", "confirm-clock"]).await;
+    let confirmed = operate(&node.caller(operator), &["cluster", "confirm-clock", "--yes"]).await;
     assert!(confirmed.status.success(), "{}", String::from_utf8_lossy(&confirmed.stderr));
     node.ready().await
 }

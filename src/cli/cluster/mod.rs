@@ -12,7 +12,9 @@ use clap::Subcommand;
 use tracing::info;
 
 use super::{
-    Exit, Failure, NodeFlags, invocation,
+    Exit, Failure, NodeFlags,
+    confirm::Confirm,
+    invocation,
     output::print_once,
     run::{
         logging,
@@ -65,6 +67,8 @@ Example:
         #[arg(long, value_name = "ID")]
         lost: Option<OperatorKeyId>,
         #[command(flatten)]
+        confirm: Confirm,
+        #[command(flatten)]
         node: NodeFlags,
     },
 }
@@ -91,7 +95,9 @@ pub async fn run(command: Command) -> Result<(), Failure> {
         Command::Certs(args) => certs::run(&args),
         Command::Join { members, serve } => Box::pin(join(members, serve)).await,
         Command::Operator(command) => operator::run(command).await,
-        Command::ReplaceOperatorKey { lost, node } => Box::pin(operator_key::run(lost, node)).await,
+        Command::ReplaceOperatorKey { lost, confirm, node } => {
+            Box::pin(operator_key::run(lost, confirm, node)).await
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::{
     cli::{
         Exit, Failure, Overrides,
+        confirm::Confirm,
         flag::CA_FILE,
         print,
         remote::{Access, Client, Contexts, Request, text},
@@ -102,17 +103,32 @@ pub enum Command {
     },
     /// Remove a node from the cluster permanently
     #[command(after_help = OPERATOR_KEY)]
-    Remove(Member),
+    Remove {
+        #[command(flatten)]
+        member: Member,
+        #[command(flatten)]
+        confirm: Confirm,
+    },
     /// Make a node the leader
     #[command(after_help = OPERATOR_KEY)]
     TransferLeader(Member),
     /// Activate the new version's behaviour once every node has been upgraded
     #[command(after_help = OPERATOR_KEY)]
-    RaiseVersion(Target),
+    RaiseVersion {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        confirm: Confirm,
+    },
     /// Confirm that a node's clock is right although it has jumped
     #[command(after_help = "\
 The operator key is that of AUTHRAI_OPERATOR_KEY or of `authrai login`. The command applies to the node that it is sent to.")]
-    ConfirmClock(Target),
+    ConfirmClock {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        confirm: Confirm,
+    },
 }
 
 const OPERATOR_KEY: &str = "\
@@ -141,7 +157,8 @@ pub async fn run(command: Command) -> Result<(), Failure> {
             connect(&target)?.send(&Request::post("/v1/cluster/nodes", body)).await?;
             print(&format!("Node {node} is admitted as a {role}.\n"))
         }
-        Command::Remove(Member { node, target }) => {
+        Command::Remove { member: Member { node, target }, confirm } => {
+            confirm.ask(&format!("This removes node {node}, whose id can never be reused."))?;
             let request = Request::new(Method::DELETE, &format!("/v1/cluster/nodes/{node}"));
             connect(&target)?.send(&request).await?;
             print(&format!("Node {node} was removed. Do not use its id again.\n"))
@@ -151,12 +168,13 @@ pub async fn run(command: Command) -> Result<(), Failure> {
             connect(&target)?.send(&request).await?;
             print(&format!("Node {node} is the leader.\n"))
         }
-        Command::RaiseVersion(target) => {
+        Command::RaiseVersion { target, confirm } => {
+            confirm.ask("This activates the new version, so older releases no longer start.")?;
             let request = Request::new(Method::POST, "/v1/cluster/version");
             let answer = connect(&target)?.send(&request).await?;
             print(&format!("The cluster is at version {}.\n", text(&answer["version"])))
         }
-        Command::ConfirmClock(target) => confirm_clock(target).await,
+        Command::ConfirmClock { target, confirm } => confirm_clock(target, confirm).await,
     }
 }
 
@@ -235,13 +253,17 @@ pub(crate) fn suspensions(answer: &Value, prefix: &str) -> String {
 }
 
 /// Confirms the clock of the node that `target` names.
-async fn confirm_clock(target: Target) -> Result<(), Failure> {
+async fn confirm_clock(target: Target, confirm: Confirm) -> Result<(), Failure> {
     let node = connect(&target)?;
     if node.url.contains(',') {
         let message =
             "this command applies to one node, and there are several URLs. Name it with --url";
         return Err(Failure::new(Exit::Usage, message));
     }
+    confirm.ask(
+        "This accepts the node's clock. If it is ahead, tokens expire and audit events are pruned \
+         early.",
+    )?;
     let answer = node.send(&Request::new(Method::POST, "/v1/cluster/clock")).await?;
     let status = node.send(&Request::get("/v1/cluster")).await?;
     let said = format!("The clock of the node is confirmed: {}.\n", text(&answer["now"]));

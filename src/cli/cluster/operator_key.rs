@@ -13,6 +13,7 @@ use authrai_core::{id::OperatorKeyId, operator_key::OperatorKey};
 use crate::{
     cli::{
         Exit, Failure, NodeFlags,
+        confirm::Confirm,
         output::print_once,
         run::{logging, serve::has_no_node},
         styled::{joined, shown_once},
@@ -29,7 +30,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 ///
 /// # Errors
 /// If the node is running, has no vote or no quorum, or if the lost key is ambiguous.
-pub async fn run(lost: Option<OperatorKeyId>, node: NodeFlags) -> Result<(), Failure> {
+pub async fn run(
+    lost: Option<OperatorKeyId>,
+    confirm: Confirm,
+    node: NodeFlags,
+) -> Result<(), Failure> {
     let mut config = node.config()?;
     let _log = logging::start(&config)?;
     if has_no_node(&config.data_dir) {
@@ -40,6 +45,7 @@ pub async fn run(lost: Option<OperatorKeyId>, node: NodeFlags) -> Result<(), Fai
         let message = "this node has no vote. Run the command on a node that has one";
         return Err(Failure::new(Exit::Config, message));
     }
+    confirm.ask("This deletes the lost operator key and creates a new one.")?;
     // No client is served.
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     config.metrics.listen = None;

@@ -16,7 +16,7 @@ use super::{
     values::Kind,
 };
 use crate::{
-    cli::{Exit, Failure, flag, output, pasted},
+    cli::{Exit, Failure, confirm::Confirm, flag, output, pasted},
     untrusted::word,
 };
 
@@ -221,7 +221,8 @@ pub fn command(operation: &Operation) -> Command {
              its fields",
         ));
     }
-    with_flags(command)
+    // Every write accepts the flag, so a script need not know which ones ask.
+    with_flags(if described.method == "get" { command } else { Confirm::add_to(command) })
 }
 
 /// Reads the request from the flags of its command. It asks the node for the ids of names.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{
     arguments,
     client::Client,
-    lookup,
+    irreversible, lookup,
     operations::Operation,
     refusal,
     render::{self, Format},
@@ -38,6 +38,7 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         return Err(Failure::new(Exit::Usage, mistake));
     }
     let client = Client::new(flags, request.by_operator)?;
+    irreversible::confirm(&client, operation, &request, flags).await?;
     let answer = match operation.has_pages() && flags.get_flag("all") {
         true => client.all(request.clone()).await,
         false => client.send(&request).await,

@@ -16,6 +16,7 @@ mod flags;
 mod follow;
 mod help;
 mod ids;
+mod irreversible;
 mod login;
 mod lookup;
 mod nouns;

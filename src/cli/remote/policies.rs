@@ -17,7 +17,9 @@ use super::{
     show::{rule, value::Reader},
 };
 use crate::cli::{
-    Exit, Failure, print,
+    Exit, Failure,
+    confirm::Confirm,
+    print,
     styled::{self, Look, Text},
 };
 
@@ -39,7 +41,7 @@ pub fn plan_command() -> Command {
 
 /// `authrai policy apply`
 pub fn apply_command() -> Command {
-    Command::new("apply")
+    Confirm::add_to(Command::new("apply"))
         .about("Change the policies as a file says")
         .after_help(EXAMPLE)
         .arg(file())
@@ -110,6 +112,9 @@ async fn send(flags: &ArgMatches, dry_run: bool) -> Result<usize, Failure> {
     if changes.is_empty() {
         return Ok(0);
     }
+    if !dry_run {
+        confirm_deletions(&changes, flags)?;
+    }
     let all: Vec<Value> = changes.iter().map(Change::body).collect();
     let body = json!({"changes": all, "dry_run": dry_run});
     let sent = client.send(&Request::post("/v1/policies/apply", body)).await;
@@ -120,6 +125,16 @@ async fn send(flags: &ArgMatches, dry_run: bool) -> Result<usize, Failure> {
         styled::show(&replay::show(&client, flags, &all).await)?;
     }
     Ok(changes.len())
+}
+
+fn confirm_deletions(changes: &[Change], flags: &ArgMatches) -> Result<(), Failure> {
+    let deleted = changes.iter().filter(|change| matches!(change, Change::Delete { .. }));
+    let names: Vec<_> = deleted.map(|change| text(change.name())).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    let names = names.join(", ");
+    Confirm::of(flags).ask(&format!("This deletes the policies missing from the file: {names}."))
 }
 
 /// Names the policies in a refusal as the file does. Its exit code differs from that of a plan with

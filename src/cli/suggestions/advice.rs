@@ -105,7 +105,7 @@ const WORDS: Table = &[
         "The key decides the organisation. --context NAME uses another key of `authrai login`.",
     ),
     ("all", "It acts on one object. For several, pipe a list with -q into xargs -n 1."),
-    ("y yes force confirm", "This command asks no question, so leave the flag out."),
+    ("y yes force confirm", "Only irreversible commands ask for confirmation, which --yes skips."),
     ("dry-run", "This command has no dry run. Without the flag, it takes effect."),
     (
         "f follow watch w",

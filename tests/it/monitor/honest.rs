@@ -36,7 +36,7 @@ async fn the_monitor_follows_growth_a_new_key_and_a_restore_without_loss() {
     until_true("the first round", async || !state().is_empty()).await;
     tenant.monitor(&api.url, &[], TRY_AGAIN).await;
     api.agent("a").await;
-    ended(&operate(&node.operator, &["cluster", "rotate-log-key"]).await, 0);
+    ended(&operate(&node.operator, &["cluster", "rotate-log-key", "--yes"]).await, 0);
     let keys = api.get("/.well-known/audit-keys").await.text;
     let new_key = keys.lines().next().filter(|key| *key != old_key.trim()).expect("a new key");
     until_true("the new key", async || state().contains(new_key)).await;
