@@ -25,8 +25,8 @@ def per_token(session: Session) -> list[Row]:
     archive = session.directory / "sizes-archive"
     archive.mkdir()
     node = session.node("sizes")
-    settings = f"AUTHRAI_AUDIT__ARCHIVE_URL={archive.as_uri()}", f"AUTHRAI_AUDIT__ARCHIVE_EVERY={ARCHIVE_EVERY_S}s"
-    node.start(wrapper=["env", *settings])
+    node.start(wrapper=["env", f"AUTHRAI_AUDIT__ARCHIVE_EVERY={ARCHIVE_EVERY_S}s"])
+    node.operator.call("PATCH", "/v1/cluster/settings", {"archive_url": archive.as_uri()})
     tenant = Tenant(node, session.client)
     empty = _sizes(node, archive)
     say("issuing tokens, and waiting until their records are gone")

@@ -107,6 +107,26 @@ test("an operator creates an organisation with a key, which can change the plan"
   await expect(usage).toContainText(/Agents\s*0 of 500/);
 });
 
+test("a shorter retention shows what it deletes, and needs confirmation", async ({ page, visit }) => {
+  await visit("/organizations", "operator");
+  await button(page, "New organisation").click();
+  await page.getByRole("textbox", { name: "Name" }).fill("Forgetful");
+  await page.keyboard.press("Enter");
+  await expect(button(page, "Create key")).toBeVisible();
+  await page.keyboard.press("Escape");
+  await page.getByRole("button", { name: /^Edit/ }).click();
+  const confirm = page.getByRole("checkbox", { name: "Shorten the retention" });
+  for (const period of ["90d", "30d"]) {
+    await page.getByLabel("Retention of its audit log").fill(period);
+    await expect(confirm).toBeHidden();
+    await button(page, "Save").click();
+    await expect(page.getByRole("dialog")).toContainText(`from forever to ${period}. 0 of 0 audit events`);
+    await confirm.check();
+  }
+  await button(page, "Save").click();
+  await expect(page.getByText(/Kept .*30 days/)).toBeVisible();
+});
+
 test("an operator sees the health of the cluster, and rotates a signing key", async ({ page, visit }) => {
   await visit("/", "operator");
   await expect(page.getByText("1 of 1 node ready")).toBeVisible();

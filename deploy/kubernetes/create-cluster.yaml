@@ -16,6 +16,7 @@ data:
   AUTHRAI_LOG__FORMAT: "json"
   # Longer than Kubernetes needs to take a stopping node out of the service.
   AUTHRAI_SERVER__DRAIN_MS: "10000"
+  # The retention and the archive only seed the cluster. Later, use `authrai cluster update-settings`.
   # Audit events older than this are DELETED FOR GOOD, unless you name an archive below. Seven days fit the volumes of
   # 20Gi up to 50 tokens a second: see docs/sizing.md. `authrai doctor` says if your rate needs more.
   AUTHRAI_AUDIT__RETENTION: "7d"

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use authrai_cluster::Handle;
-use authrai_core::{Action, Decide, audit::SetAuditSettings, billing::Plan, verify::Views};
+use authrai_core::{Action, Decide, verify::Views};
 
 use super::{KeyStore, ProposalResult, Proposals, RequestContext};
 use crate::{
@@ -49,14 +49,10 @@ pub struct NodeContext {
     pub recheck_domains_every: Duration,
     /// The URL at which people reach the cluster.
     pub public_url: Arc<str>,
-    /// The configured plans.
-    pub plans: Vec<Plan>,
 }
 
-/// What a node's configuration says about the archive and the retention.
+/// What a node's configuration says about the archive.
 pub struct ArchiveConfig {
-    /// The part that applies to the whole cluster.
-    pub settings: SetAuditSettings,
     /// The longest time for which an event waits for its upload.
     pub every: Duration,
     /// Sends the requests to an S3 store.

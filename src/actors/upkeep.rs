@@ -2,13 +2,12 @@
 //!
 //! - Expired records leave the state by a command, so that every replica removes the same ones.
 //!   Only the leader proposes it, because further commands would delay the log for nothing.
-//! - Each node applies its configured plans once after its start.
 //! - Each node reports once a minute when its API keys were last used.
 
 use std::{sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
-use authrai_core::{Millis, Tick, api_key::TouchApiKeys, billing::SetPlans, id::ApiKeyId, limits};
+use authrai_core::{Millis, Tick, api_key::TouchApiKeys, id::ApiKeyId, limits};
 use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tracing::warn;
@@ -49,7 +48,6 @@ pub(super) struct UpkeepState {
     node: Arc<NodeContext>,
     key_use: KeyUse,
     rounds: u32,
-    plans_are_due: bool,
 }
 
 pub(super) struct UpkeepActor;
@@ -65,7 +63,7 @@ impl Actor for UpkeepActor {
         (node, key_use): (Arc<NodeContext>, KeyUse),
     ) -> Result<UpkeepState, ActorProcessingErr> {
         myself.send_interval(ROUND_EVERY, || RunRound);
-        Ok(UpkeepState { node, key_use, rounds: 0, plans_are_due: true })
+        Ok(UpkeepState { node, key_use, rounds: 0 })
     }
 
     async fn handle(
@@ -81,13 +79,6 @@ impl Actor for UpkeepActor {
         if !state.node.can_serve() {
             return Ok(());
         }
-        // Only once after a start. Otherwise nodes with different plans would overwrite each other.
-        if state.plans_are_due {
-            match state.set_plans().await {
-                Ok(()) => state.plans_are_due = false,
-                Err(error) => warn!(%error, "the configured plans do not apply yet"),
-            }
-        }
         if state.rounds.is_multiple_of(ROUNDS_PER_REPORT)
             && let Err(error) = state.report_key_use().await
         {
@@ -98,13 +89,6 @@ impl Actor for UpkeepActor {
 }
 
 impl UpkeepState {
-    async fn set_plans(&self) -> Result<(), CommandError> {
-        if self.node.views.load().state.plans.are_offered(&self.node.plans) {
-            return Ok(());
-        }
-        self.node.propose(SetPlans(self.node.plans.clone())).await.map(drop)
-    }
-
     async fn report_key_use(&self) -> Result<(), CommandError> {
         for uses in self.key_use.drain().chunks(limits::KEY_USES_A_COMMAND_MAX) {
             self.node.propose(TouchApiKeys(uses.to_vec())).await?;

@@ -128,6 +128,4 @@ pub struct Parts {
     pub key_file: Arc<KeyFile>,
     /// The machine of this node.
     pub host: Host,
-    /// The plan of a new organisation that names none.
-    pub default_plan: Arc<str>,
 }

@@ -21,6 +21,7 @@ mod openapi;
 mod pages;
 mod problem;
 mod providers;
+mod retention;
 mod routes;
 mod scim;
 mod search;
@@ -123,6 +124,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::identity_providers::router())
         .merge(routes::scim_secret::router())
         .merge(routes::organizations::router())
+        .merge(routes::cluster_settings::router())
         .merge(routes::cluster::router())
         .merge(routes::key_file::router())
         .merge(routes::backup::router())

@@ -6,6 +6,7 @@
 pub mod archive;
 mod backwards;
 mod check;
+mod expiry;
 mod export;
 mod format;
 mod growth;
@@ -28,6 +29,7 @@ mod tests;
 
 pub use backwards::{Backwards, KeptFrom};
 pub use check::Verdict;
+pub use expiry::Expired;
 pub use export::Export;
 pub use format::Format;
 pub use growth::growths;

@@ -83,6 +83,9 @@ impl fmt::Display for Origin {
 pub trait Values {
     /// Returns the value of the key `name`. Records an error and returns `None` if it is not valid.
     fn read<T: Setting>(&mut self, name: &'static str) -> Option<T>;
+
+    /// Returns the keys that a file, a variable or a flag sets, and where.
+    fn explicit(&self) -> Vec<(&'static str, Origin)>;
 }
 
 /// Declares the configuration's structs, their functions `read`, and `KEYS`, the list of all keys.
@@ -108,6 +111,8 @@ macro_rules! settings {
         pub struct $config {
             $( $(#[doc = $top_doc])+ pub $top: $top_ty, )+
             $( $(#[doc = $section_doc])+ pub $section: $section_ty, )+
+            /// The keys that are not left at their defaults, and where each is set.
+            pub(super) explicit: Vec<(&'static str, $crate::config::key::Origin)>,
         }
 
         $(
@@ -133,7 +138,8 @@ macro_rules! settings {
             pub(super) fn read(values: &mut impl Values) -> Option<Self> {
                 $( let $top = values.read(stringify!($top)); )+
                 $( let $section = $section_ty::read(values); )+
-                Some(Self { $( $top: $top?, )+ $( $section: $section?, )+ })
+                let explicit = values.explicit();
+                Some(Self { $( $top: $top?, )+ $( $section: $section?, )+ explicit })
             }
         }
 

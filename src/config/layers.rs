@@ -316,6 +316,12 @@ impl Values for Layers {
         }
         value
     }
+
+    fn explicit(&self) -> Vec<(&'static str, Origin)> {
+        let all = self.given.iter().map(|(name, given)| (*name, given.origin.clone()));
+        all.filter(|(_, it)| matches!(it, Origin::File(..) | Origin::Env(_) | Origin::Flag(_)))
+            .collect()
+    }
 }
 
 fn find(name: &str) -> Option<&'static Key> {

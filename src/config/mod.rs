@@ -11,14 +11,16 @@ mod key;
 mod layers;
 mod plans;
 mod schema;
+mod seed;
 mod setting;
 mod show;
 pub mod spelling;
 
 pub use addresses::{Hosts, ProxyUrl};
-pub use audit::{Period, RETENTION_PATTERN};
+pub use audit::{ArchiveUrl, Period, RETENTION_PATTERN};
 pub use key::{Initial, Key, Origin};
 pub use layers::{ConfigError, Flag, Profile, Resolved, Sources};
+pub use plans::OfferedPlans;
 pub use schema::{Audit, Config, KEYS, Lease, Outbound, Peers, Server, Tls};
 pub use setting::{ForwardedHeader, LogFormat, Setting};
 pub use show::{as_json, as_toml, reference};

@@ -1,7 +1,9 @@
 //! Plans in the configuration: one text, with the smallest plan first.
 
+use std::fmt;
+
 use authrai_core::{
-    billing::{Plan, PlanLimits},
+    billing::{Plan, PlanLimits, Plans, Quota},
     limits,
 };
 
@@ -10,6 +12,29 @@ use super::setting::Setting;
 /// The available plans, each ranked above the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OfferedPlans(pub Vec<Plan>);
+
+impl From<&Plans> for OfferedPlans {
+    fn from(plans: &Plans) -> Self {
+        Self(plans.all_offered().into_iter().map(|plan| Plan::clone(plan)).collect())
+    }
+}
+
+/// Writes the syntax that [`Setting::parse`] reads.
+impl fmt::Display for OfferedPlans {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, Plan { name, self_service, limits, price, .. }) in self.0.iter().enumerate() {
+            let separator = if index == 0 { "" } else { ", " };
+            write!(f, "{separator}{name}{}", if *self_service { " self_service" } else { "" })?;
+            for quota in [Quota::Agents, Quota::TokensPerMonth, Quota::Webhooks] {
+                if let Some(limit) = limits.of(quota) {
+                    write!(f, " {}={limit}", quota.as_str())?;
+                }
+            }
+            write!(f, " requests_per_second={} price={price}", limits.requests_per_second)?;
+        }
+        Ok(())
+    }
+}
 
 impl Setting for OfferedPlans {
     const EXPECTED: &'static str = "plans separated by commas, the smallest first, each in the \
@@ -32,7 +57,15 @@ fn plan(text: &str, rank: u16) -> Option<Plan> {
     let price = price.trim().to_owned();
     let limits =
         PlanLimits { agents: None, tokens_per_month: None, webhooks: None, requests_per_second: 0 };
-    let mut plan = Plan { name, price, rank, limits, is_offered: true, self_service: false };
+    let mut plan = Plan {
+        name,
+        price,
+        rank,
+        limits,
+        is_offered: true,
+        is_default: false,
+        self_service: false,
+    };
     for word in words {
         if word == "self_service" {
             plan.self_service = true;
@@ -89,6 +122,7 @@ mod tests {
                 requests_per_second: 5,
             },
             is_offered: true,
+            is_default: false,
             self_service: true,
         };
         let big = Plan {
@@ -102,9 +136,11 @@ mod tests {
                 requests_per_second: 1_000_000,
             },
             is_offered: true,
+            is_default: false,
             self_service: false,
         };
         assert_eq!(plans, OfferedPlans(vec![free, big]));
+        assert_eq!(OfferedPlans::parse(&plans.to_string()), Some(plans));
     }
 
     #[test]

@@ -128,15 +128,13 @@ settings! {
             renew_ms: u64, in (10..=1_000) = "250";
         }
 
-        /// The archive and the retention of the audit log: see docs/audit-retention.md. A voter applies
-        /// `audit.archive_url` and `audit.retention` to the whole cluster when it starts, so use the
-        /// same values on all nodes.
+        /// The archive and the retention of the audit log: see docs/audit-retention.md.
         section audit: Audit {
             /// The store to which the leader copies all audit events: `s3://BUCKET/PREFIX` for S3 and
             /// compatible stores, or `file:///DIRECTORY` for one node or a mount that all voters share.
             /// The bucket or directory must exist. Endpoint, region and credentials come from the
-            /// variables `AWS_…` or from the role of the machine. A node without this key leaves the
-            /// cluster's archive as it is; `none` turns it off.
+            /// variables `AWS_…` or from the role of the machine.
+            /// Only seeds a new cluster; later, use `authrai cluster update-settings --archive-url`.
             archive_url: Option<ArchiveUrl> = "";
 
             /// The longest time for which an event waits for its upload. Half of the retention
@@ -146,6 +144,7 @@ settings! {
             /// How long the nodes keep an audit event. An event stays longer while the archive lacks
             /// it or an active webhook needs it. Without an archive, it is then deleted for good. An
             /// operator can give an organisation a retention of its own.
+            /// Only seeds a new cluster; later, use `authrai cluster update-settings --audit-retention`.
             retention: Retention = "forever";
         }
 
@@ -295,15 +294,16 @@ settings! {
             /// `requests_per_second` holds on each node, for each API key and for all keys of an
             /// environment together, and apart from them for its agents in the same way.
             /// An organisation can change to a plan with `self_service`
-            /// itself, and only an operator can assign the others. A node applies this setting to
-            /// the whole cluster when it starts, so use the same value on all nodes. An
+            /// itself, and only an operator can assign the others. An
             /// organisation keeps its plan even if that is no longer available. These limits also
             /// determine the number of bytes that an organisation can store, and write to its audit
             /// log in a day: see docs/plans.md.
+            /// Only seeds a new cluster; later, use `authrai cluster update-settings --plans`.
             offered: OfferedPlans = "free self_service agents=25 tokens_per_month=10000 webhooks=2 requests_per_second=20 price=Free, team self_service agents=500 tokens_per_month=1000000 webhooks=20 requests_per_second=200 price=49 USD a month, enterprise agents=100000 tokens_per_month=100000000 webhooks=500 requests_per_second=2000 price=On request, unlimited requests_per_second=1000000 price=Self-hosted";
 
             /// The plan of a new organisation that names none. The default of `authrai dev` is the
             /// value of `dev.plan`, or else `unlimited`.
+            /// Only seeds a new cluster; later, use `authrai cluster update-settings --default-plan`.
             default: PlanName = "free";
         }
 

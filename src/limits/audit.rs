@@ -55,3 +55,5 @@ pub const AUDIT_EVENT_INDEX_BYTES: u64 = 30;
 /// How long after the end of its retention an event can wait for the archive or for a webhook, before
 /// the forecast of the disk assumes that the chain is no longer pruned. Uploads are hourly.
 pub const AUDIT_PRUNING_OVERDUE_S: u64 = 3 * 3_600;
+/// Time limit for counting the events that a shorter retention would prune.
+pub const AUDIT_EXPIRY_COUNT_MAX_S: u64 = 3;

@@ -1,4 +1,4 @@
-//! The setup of a new cluster: its first keys, and its configured plans. Also replaces a lost
+//! The setup of a new cluster: its first keys, and its initial settings. Also replaces a lost
 //! operator key.
 //!
 //! No caller can authenticate before the first key exists, so the node itself proposes these
@@ -9,7 +9,8 @@ use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
     Actor, Permissions, Role,
-    billing::{ChangePlan, Plan, SetPlans},
+    audit::SetAuditSettings,
+    billing::{ChangePlan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
     operator_key::ReplaceOperatorKey,
     organization::CreateOrganization,
@@ -69,10 +70,14 @@ pub async fn replace_operator_key(
     Ok(())
 }
 
-/// Applies the configured plans, unless they apply already.
-pub async fn plans(requests: &Requests, plans: &[Plan]) -> Result<(), CommandError> {
-    if !requests.views().load().state.plans.are_offered(plans) {
-        when_ready(requests.propose(context(), SetPlans(plans.to_vec()))).await?;
+/// Gives a new cluster its configured settings. Does nothing to a cluster that is already set up.
+pub async fn seed_settings(
+    requests: &Requests,
+    (audit, plans): (SetAuditSettings, SetPlans),
+) -> Result<(), CommandError> {
+    if !requests.views().load().state.is_set_up() {
+        when_ready(requests.propose(context(), plans)).await?;
+        when_ready(requests.propose(context(), audit)).await?;
     }
     Ok(())
 }
@@ -84,12 +89,10 @@ pub struct DevSetup<'a> {
     pub organization: &'a str,
     /// A live API key to create if it does not exist.
     pub api_key: Option<Secret>,
-    /// The configured plans.
-    pub plans: &'a [Plan],
+    /// The settings of a new cluster.
+    pub seed: (SetAuditSettings, SetPlans),
     /// The plan of the organisation. `None` keeps the plan of an existing one.
     pub plan: Option<&'a str>,
-    /// The plan of a new organisation if `plan` is `None`.
-    pub default_plan: &'a str,
 }
 
 /// Creates an organisation, an API key and an operator key for a development node, unless they
@@ -98,16 +101,16 @@ pub async fn development(
     requests: &Requests,
     setup: DevSetup<'_>,
 ) -> Result<DevKeys, CommandError> {
-    let DevSetup { organization: name, api_key: fixed, plans: configured, plan, default_plan } =
-        setup;
-    plans(requests, configured).await?;
+    let DevSetup { organization: name, api_key: fixed, seed, plan } = setup;
+    seed_settings(requests, seed).await?;
     let operator_key = first_operator_key(requests, |_| Ok(())).await?;
     let existing = requests.views().load().state.organizations.values().next().cloned();
     let is_new = existing.is_none();
     let organization = match existing {
         Some(organization) => organization,
         None => {
-            let plan = plan.unwrap_or(default_plan).to_owned();
+            let view = requests.views().load_full();
+            let plan = plan.unwrap_or(view.state.plans.default_name()).to_owned();
             let name = name.to_owned();
             let create = CreateOrganization { id: OrgId::from_ulid(mint::ulid()), name, plan };
             when_ready(requests.propose(context(), create)).await?

@@ -69,10 +69,12 @@ pub fn restore(
         let command = command(contents, cluster, &operator_key);
         match state.decide(clock::now_ms().max(state.clock), &command) {
             Ok(_) => {
+                let longer = config.longer_retention(state);
+                let longer = longer.map(|it| Command { action: it.into(), ..command.clone() });
                 let activation = activate_newest_key(&key_file, &signer, state)?;
                 let activation =
                     activation.map(|it| Command { action: it.into(), ..command.clone() });
-                Ok(std::iter::once(command).chain(activation).collect())
+                Ok(std::iter::once(command).chain(activation).chain(longer).collect())
             }
             Err(refusal) => Err(format!("the state of the backup cannot be restored: {refusal:?}")),
         }

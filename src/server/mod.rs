@@ -36,7 +36,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 pub use self::start_error::StartError;
-use authrai_core::{audit::SetAuditSettings, verify::Views};
+use authrai_core::verify::Views;
 
 use self::{
     connection::Transport, connection_limiter::ConnectionLimiter, forwarded::TrustedProxies,
@@ -199,7 +199,6 @@ impl Server {
             resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
             recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
             public_url: config.public_url.0.as_str().into(),
-            plans: config.plans.offered.0.clone(),
         })
         .await
         .map_err(|error| StartError::Actors(error.to_string()))?;
@@ -240,7 +239,6 @@ impl Server {
             backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
             key_file: sessions,
             host,
-            default_plan: config.plans.default.0.as_str().into(),
         });
         let mut server = Self {
             app,
@@ -355,10 +353,8 @@ impl Server {
 }
 
 fn archive_config(audit: &config::Audit, network: &Network) -> ArchiveConfig {
-    let archive_url = audit.archive_url.clone().map(|url| url.0);
     let connect_within = Duration::from_secs(limits::archive::ARCHIVE_CONNECT_MAX_S);
     ArchiveConfig {
-        settings: SetAuditSettings { archive_url, retention: audit.retention },
         every: Duration::from_secs(audit.archive_every.0),
         client: network.unguarded_client(connect_within),
     }

@@ -49,6 +49,7 @@ const ORDER: &[(&str, &str)] = &[
     ("rotateWebhookSecret", "createWebhook"),
     ("createDomain", ""),
     ("changePlan", ""),
+    ("updateClusterSettings", ""),
     ("createOperatorKey", ""),
     ("liftSuspensions", ""),
     ("transferLeader", ""),

@@ -142,9 +142,8 @@ async fn a_damaged_object_stops_only_its_chain_until_it_is_deleted() {
     std::fs::create_dir_all(&folder).expect("created");
     std::fs::write(&file, "damaged").expect("written");
 
-    let node = node
-        .restart_with(&[("audit.archive_url", &place.url), ("audit.archive_every", "1s")])
-        .await;
+    let node = node.restart_with(&[("audit.archive_every", "1s")]).await;
+    node.update_settings(json!({"archive_url": place.url})).await;
     until_failure(&node.operator, ".jsonl.zst in the archive is damaged").await;
     new_event(&node.api).await;
     until_true("the other chain", async || other_folder.exists()).await;
@@ -157,7 +156,7 @@ async fn a_damaged_object_stops_only_its_chain_until_it_is_deleted() {
     assert!(file.exists());
     assert_eq!(lines_in(&folder), node.api.get("/v1/audit/export?format=jsonl").await.text);
 
-    let node = node.restart_with(&[("audit.archive_url", "none")]).await;
+    node.update_settings(json!({"archive_url": "none"})).await;
     until_true("no archive", async || status(&node.operator).await["archive_url"].is_null()).await;
     node.stop().await;
 }
@@ -170,7 +169,9 @@ async fn an_organisation_has_its_own_retention_which_a_webhook_visibly_holds_bac
     let (webhook, _) = register(&api, &receiver.url(), &["agent.created"]).await;
     let seq = new_event(&api).await;
     let path = format!("/v1/organizations/{org}");
-    let set = async |to: Value| node.operator.patch(&path, &json!({"audit_retention": to})).await;
+    let set = async |to: Value| {
+        node.operator.patch(&path, &json!({"audit_retention": to, "confirm": true})).await
+    };
     set(json!("1 week")).await.expect(422);
     assert_eq!(set(json!("1s")).await.expect(200)["audit_retention"], "1s");
     assert_eq!(api.get("/v1/settings").await.expect(200)["audit_retention"], "1s");

@@ -50,11 +50,8 @@ async fn pruned_node() -> TestNode {
         node.api.agent("pruned").await;
     }
     until_true("the pruning", async || first_seq(&node.api).await > 20).await;
-    let node = node.restart_with(&[("audit.retention", "forever")]).await;
-    until_true("the end of the retention", async || {
-        node.operator.get("/v1/cluster").await.expect(200)["audit"]["retention"] == "forever"
-    })
-    .await;
+    node.update_settings(serde_json::json!({"audit_retention": "forever"})).await;
+    let node = node.restart().await;
     for _ in 0..35 {
         node.api.agent("kept").await;
     }

@@ -177,18 +177,17 @@ async fn a_new_organisation_gets_the_default_plan_unless_it_names_another() {
     let unknown = node.operator.post("/v1/organizations", &unknown).await;
     assert_eq!(unknown.expect_problem(422, "validation_failed")["errors"][0]["field"], "plan");
 
-    let node = node.restart_with(&[("plans.default", "team")]).await;
+    node.update_settings(json!({"default_plan": "team"})).await;
     assert_eq!(plan(&node.operator, json!({"name": "d"})).await, "team");
     node.stop().await;
 }
 
 #[tokio::test]
-async fn changed_plans_apply_to_every_organisation_after_a_restart() {
+async fn changed_plans_apply_to_every_organisation() {
     let node = node_on("tiny").await;
     node.api.agent("a").await;
     let changed = PLANS.replace("agents=2 ", "agents=1 ");
-    let node =
-        node.restart_with(&[("plans.offered", changed.as_str()), ("plans.default", "free")]).await;
+    node.update_settings(json!({"plans": changed})).await;
     until_true("the new limit", async || {
         node.api.get("/v1/billing").await.expect(200)["limits"]["agents"] == 1
     })
@@ -197,7 +196,9 @@ async fn changed_plans_apply_to_every_organisation_after_a_restart() {
     assert_eq!(over.expect_problem(402, "plan_limit_reached")["limit"], 1);
 
     let without = PLANS.split_once(", ").expect("plans").1;
-    let node = node.restart_with(&[("plans.offered", without), ("plans.default", "free")]).await;
+    let no_default = node.operator.patch("/v1/cluster/settings", &json!({"plans": without})).await;
+    assert_eq!(no_default.expect(422)["errors"][0]["field"], "default_plan");
+    node.update_settings(json!({"plans": without, "default_plan": "free"})).await;
     until_true("the new catalogue", async || {
         node.api.get("/v1/billing/plans").await.expect(200)["total"] == 2
     })

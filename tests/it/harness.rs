@@ -295,9 +295,8 @@ impl TestNode {
         let options = DevSetup {
             organization: "development",
             api_key: None,
-            plans: &config.plans.offered.0,
+            seed: config.seed(),
             plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
-            default_plan: config.plans.default.0.as_str(),
         };
         let keys = setup::development(&server.app().requests, options).await.expect("set up");
         let api_key = keys.api_key.expect("fresh").expose().to_owned();
@@ -332,6 +331,12 @@ impl TestNode {
         let (server, _) = open(folder.path(), settings).await;
         let (api_key, operator_key) = (api.key.expect("a key"), operator.key.expect("a key"));
         Self::serve(server, folder, api_key, operator_key).await
+    }
+
+    /// Changes cluster-wide settings, and confirms the change.
+    pub async fn update_settings(&self, mut changes: Value) {
+        changes["confirm"] = true.into();
+        self.operator.patch("/v1/cluster/settings", &changes).await.expect(200);
     }
 
     pub async fn stop(self) {

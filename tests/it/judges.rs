@@ -152,7 +152,7 @@ async fn the_proofs_of_a_node_hold_for_every_small_size_a_new_key_and_a_pruned_l
         auditor.consistency(size, SMALL_SIZE_MAX).await;
     }
 
-    operator.patch(&path, &json!({"audit_retention": "1s"})).await.expect(200);
+    operator.patch(&path, &json!({"audit_retention": "1s", "confirm": true})).await.expect(200);
     until("pruning", || async { (auditor.first_seq().await > 1).then_some(()) }).await;
     operator.patch(&path, &json!({"audit_retention": null})).await.expect(200);
     let first = auditor.first_seq().await;

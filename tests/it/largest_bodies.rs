@@ -118,6 +118,10 @@ fn case(route: &str) -> Option<Case> {
         }
         "POST /v1/organizations/{id}/api-keys" => Case { of: Some(Kind::Organization), ..OPERATOR },
         "POST /v1/cluster/operator-keys" | "POST /v1/cluster/nodes" => OPERATOR,
+        // The rest of the test needs the plans, and no archive exists.
+        "PATCH /v1/cluster/settings" => {
+            Case { without: &["plans", "default_plan", "archive_url"], ..OPERATOR }
+        }
         // The node does not exist, and nothing was restored.
         "POST /v1/cluster/leader" => Case { accepted: false, ..OPERATOR },
         "POST /v1/cluster/suspensions/lift" => {

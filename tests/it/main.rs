@@ -20,6 +20,7 @@ mod chains;
 mod cli;
 mod client;
 mod cluster;
+mod cluster_settings;
 mod connections;
 mod crash;
 mod demo;

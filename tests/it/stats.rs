@@ -167,7 +167,7 @@ async fn counts_equal_the_log_after_a_restart_and_after_pruning_which_last_token
     .await;
     assert_equal_to_log(&node.api).await;
 
-    let node = node.restart_with(&[("audit.retention", "1s")]).await;
+    node.update_settings(json!({"audit_retention": "1s"})).await;
     let api = &node.api;
     until_true("the pruning", async || counts(&stats(api, "").await["totals"]) == [0; 3]).await;
     assert!(stats(api, "").await["complete_from"].is_string());

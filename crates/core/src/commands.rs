@@ -302,7 +302,7 @@ commands! { command;
     121 DeleteDomain: &[Key(DomainsWrite)], Committed,
             Deletes(Resource::Domain(command.0)), Never;
     122 RecordDomainCheck: &[Key(DomainsWrite), Node], Committed, Harmless, AtQuota;
-    130 SetPlans: &[Node, Setup], Committed, Harmless, Never;
+    130 SetPlans: &[Operator, Setup], Committed, Harmless, Never;
     // A higher plan is the way out of a full quota.
     131 ChangePlan: &[Key(BillingWrite), Operator, Setup], Committed, Harmless, AtDouble;
     150 Restore: &[Setup], Committed, Harmless, Never;
@@ -368,7 +368,7 @@ commands! { command;
             Committed, Harmless, Never;
 
     230 RegisterLogKey: &[Operator, Node], Committed, Harmless, Never;
-    231 SetAuditSettings: &[Node], Committed, Harmless, Never;
+    231 SetAuditSettings: &[Operator, Setup], Committed, Harmless, Never;
     232 SetRetention: &[Operator], Committed, Harmless, Never;
     233 BeginUpload: &[Node], Committed, Harmless, Never;
     234 FinishUpload: &[Node], Committed, Harmless, Never;

@@ -278,7 +278,7 @@ shapes! {
     /// The names of the old and the new plan of an organisation, and its new limits.
     PlanChanged for "billing.plan_upgraded" "billing.plan_downgraded" { changes: Changes(&OrganizationCreated), limits: Record(&Limits) }
     /// A plan of the cluster.
-    Plan { name: Text, price: Text, is_offered: Boolean, self_service: Boolean, limits: Record(&Limits) }
+    Plan { name: Text, price: Text, is_offered: Boolean, self_service: Boolean, is_default: Boolean, limits: Record(&Limits) }
     /// All plans of the cluster.
     Plans { plans: List(&Record(&Plan)) }
     /// The old and the new plans of the cluster.
@@ -315,8 +315,8 @@ shapes! {
     AuditSettingsChanged for "audit.settings_changed" { changes: Changes(&AuditSettings) }
     /// The old and the new `audit_retention` of an organisation.
     AuditRetention for "audit.retention_changed" { organization_id: Text, changes: Changes(&Settings) }
-    /// The events that have left the nodes, whether the archive has them, and the root (base64) of the tree up to the last.
-    AuditPruned for "audit.pruned" { from_seq: Integer, through_seq: Integer, root: Text, archived: Boolean }
+    /// The events that have left the nodes, the time of the last one, whether the archive has them, and the root (base64) of the tree up to the last.
+    AuditPruned for "audit.pruned" { from_seq: Integer, through_seq: Integer, through_at: Time, root: Text, archived: Boolean }
     /// The backup of a restore, and the tree (root in base64) from which the chain continues. Only the cluster's own chain has the optional members.
     ClusterRestored for "cluster.restored" {
         origin: Text, size: Integer, root: Text,

@@ -91,4 +91,9 @@ impl State {
     pub fn retention(&self, org: OrgId) -> Retention {
         self.audit.retention_of.get(&org).copied().unwrap_or(self.audit.retention)
     }
+
+    /// Returns whether the cluster has its initial settings, and an operator who can change them.
+    pub fn is_set_up(&self) -> bool {
+        !self.operator_keys.is_empty() && !self.plans.by_name.is_empty()
+    }
 }

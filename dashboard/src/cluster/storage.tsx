@@ -51,7 +51,7 @@ export function Archive({ cluster: { audit } }: { cluster: Cluster }) {
   const { archive_url, backlog_events, backlog_since, held_by, failure } = audit;
   const without =
     audit.retention === "forever"
-      ? "None. The setting audit.archive_url turns it on."
+      ? "None. Turn it on with authrai cluster update-settings."
       : "None, so older events are deleted for good";
   const backlog = (
     <>

@@ -1,12 +1,12 @@
 // The forms with which an operator creates an organisation, and changes one.
 
-import { Alert, TextInput } from "@mantine/core";
+import { Alert, Checkbox, TextInput } from "@mantine/core";
 import { useForm } from "@mantine/form";
 import { useNavigate } from "@tanstack/react-router";
-import type { Action, Schema } from "../api/client";
+import { useState } from "react";
+import type { Action, Problem, Schema } from "../api/client";
 import { createKeyFor } from "../api-keys/form";
 import { ApiForm, changed, closeDialog, openDialog, orNull, tell } from "../ui/form";
-import { retention } from "../ui/format";
 
 export type Organization = Schema<"Organization">;
 
@@ -22,7 +22,7 @@ export const editOrganization = (organization: Organization) =>
 
 /** Only tenants can list the plans. The node names them if this one is wrong. */
 const PlanField = (props: TextInput.Props) => (
-  <TextInput label="Plan" description="One that the setting plans.offered names, such as free." {...props} />
+  <TextInput label="Plan" description="One that the cluster offers, such as free." {...props} />
 );
 
 function CreateForm() {
@@ -51,21 +51,26 @@ function CreateForm() {
 function EditForm({ organization }: { organization: Organization }) {
   const { name, plan, audit_retention, status } = organization;
   const initialValues = { name, plan, audit_retention };
-  const form = useForm({ initialValues });
-  const typed = form.values.audit_retention;
+  const form = useForm({ initialValues: { ...initialValues, confirm: false } });
+  // What the node says a shorter retention would delete. A confirmation applies only to that value.
+  const [effect, setEffect] = useState<string>();
+  form.watch("audit_retention", () => {
+    setEffect(undefined);
+    form.setFieldValue("confirm", false);
+  });
   return (
     <ApiForm
       form={form}
       submit="Save"
-      action={(values) =>
-        patch(
-          organization,
-          changed<Schema<"PatchOrganization">>(initialValues, {
-            ...values,
-            audit_retention: orNull(values.audit_retention),
-          }),
-        )
-      }
+      action={(values) => async (api) => {
+        const now = { ...values, audit_retention: orNull(values.audit_retention) };
+        const body = changed<Schema<"PatchOrganization">>({ ...initialValues, confirm: false }, now);
+        const result = await patch(organization, body)(api);
+        const problem = result.error as Problem | undefined;
+        const isCurrent = values.audit_retention === form.getValues().audit_retention;
+        if (problem?.code === "confirmation_required" && isCurrent) setEffect(problem.detail);
+        return result;
+      }}
       onDone={() => {
         closeDialog();
         tell("The organisation is saved.");
@@ -79,10 +84,15 @@ function EditForm({ organization }: { organization: Organization }) {
         description="For example 90d, 12h or forever. Leave it empty for that of the cluster."
         {...form.getInputProps("audit_retention")}
       />
-      {typed !== audit_retention && /^(\d+[dhms])?$/.test(typed) && (
-        <Alert color="yellow" role="status">
-          The nodes will keep its events {typed ? retention(typed) : "as long as the cluster's retention says"}. Without
-          an archive, older ones are deleted for good.
+      {effect && (
+        <Alert color="red" title="This cannot be undone">
+          {effect}
+          <Checkbox
+            mt="sm"
+            label="Shorten the retention"
+            required
+            {...form.getInputProps("confirm", { type: "checkbox", withError: false })}
+          />
         </Alert>
       )}
     </ApiForm>

@@ -1,7 +1,6 @@
 //! The archive actor owns the way of old audit events: into the archive, and off the nodes.
 //!
-//! - Each voter applies its configuration once after its start, and checks its access to the archive
-//!   (`access`).
+//! - Each voter checks its access to the archive (`access`).
 //! - The leader uploads new events (`upload`), and prunes old ones (`pruning`). The two run side by
 //!   side, so a store that hangs delays no pruning of what it has. In each, chains take turns
 //!   (`turns`).
@@ -19,7 +18,6 @@ use std::{sync::Arc, time::Duration};
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::time::{Instant, sleep_until};
-use tracing::warn;
 
 use self::{access::Access, pruning::Pruning, turns::Turns, upload::Upload};
 use super::NodeContext;
@@ -34,7 +32,6 @@ pub(super) struct RunRound;
 pub(super) struct ArchiveState {
     node: Arc<NodeContext>,
     reports: ArchiveReports,
-    settings_are_due: bool,
     /// Exists while the cluster has an archive.
     access: Option<Access>,
     /// Exists while this node leads and can use the archive.
@@ -59,7 +56,7 @@ impl Actor for ArchiveActor {
             myself.send_message(RunRound)?;
         }
         let (access, uploads, prunings) = (None, None, None);
-        Ok(ArchiveState { node, reports, settings_are_due: true, access, uploads, prunings })
+        Ok(ArchiveState { node, reports, access, uploads, prunings })
     }
 
     async fn handle(
@@ -69,10 +66,7 @@ impl Actor for ArchiveActor {
         state: &mut ArchiveState,
     ) -> Result<(), ActorProcessingErr> {
         let end = Instant::now() + ROUND;
-        // The old settings could prune what the operator has just decided to keep.
-        if state.apply_settings().await {
-            state.follow_cluster();
-        }
+        state.follow_cluster();
         let (uploaded, pruned, ()) = tokio::join!(
             work_until(state.uploads.as_mut(), end),
             work_until(state.prunings.as_mut(), end),
@@ -95,19 +89,6 @@ async fn work_until<D: turns::Duty>(
 }
 
 impl ArchiveState {
-    /// Applies the configuration, and returns whether that has happened since the start. It happens only
-    /// once. Otherwise nodes with different settings would overwrite each other.
-    async fn apply_settings(&mut self) -> bool {
-        let (node, settings) = (&self.node, &self.node.archive.settings);
-        if self.settings_are_due && node.can_serve() {
-            let is_applied = settings.is_applied(&node.views.load().state);
-            let not_yet = |error: &_| warn!(%error, "the settings in [audit] do not apply yet");
-            self.settings_are_due =
-                !is_applied && node.propose(settings.clone()).await.inspect_err(not_yet).is_err();
-        }
-        !self.settings_are_due
-    }
-
     /// Starts and cancels work, according to the cluster's archive and to the role of this node.
     fn follow_cluster(&mut self) {
         let node = &self.node;

@@ -188,7 +188,7 @@ impl From<ArchiveError> for TurnError {
             ),
             ArchiveError::Damaged { .. } => format!(
                 "{error}. The nodes have these events, but overwrite nothing: delete both files of \
-                 the object, or give audit.archive_url a new prefix"
+                 the object, or choose a new prefix with `authrai cluster update-settings --archive-url`"
             ),
         })
     }

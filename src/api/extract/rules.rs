@@ -124,6 +124,11 @@ pub fn one_of<T: Copy, const N: usize>(
     }
 }
 
+/// A string in the syntax of a configuration value.
+pub fn setting<T: crate::config::Setting>(value: Value) -> Checked<T> {
+    Ok(T::parse(&string(value)?).ok_or_else(|| format!("must be {}", T::EXPECTED))?)
+}
+
 /// A rule: text that parses as a `T`. `expected` completes the message "must be …".
 pub fn parsed<T: std::str::FromStr>(expected: impl fmt::Display) -> impl Fn(Value) -> Checked<T> {
     move |value| string(value)?.parse().map_err(|_| format!("must be {expected}").into())

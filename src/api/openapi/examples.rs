@@ -81,6 +81,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
         "updateWebhook" => json!({"events": ["token.denied"]}),
         "createDomain" => json!({"domain": "acme.example"}),
         "changePlan" => json!({"plan": "team"}),
+        "updateClusterSettings" => json!({"audit_retention": "forever"}),
         "createOrganization" => json!({"name": "Acme"}),
         "updateOrganization" => json!({"name": "Acme Corporation"}),
         "createOrganizationApiKey" => json!({"name": "first", "environment": "live"}),

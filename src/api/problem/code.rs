@@ -146,6 +146,9 @@ codes! {
         "Change the existing resource, or delete it first.";
     409 CONFLICT = "conflict", "The request conflicts with the current state",
         "Read the resource again, and repeat the request if it still makes sense.";
+    409 CONFIRMATION_REQUIRED = "confirmation_required", "The change can delete audit events",
+        "Nothing was changed. If you accept the effect that `detail` describes, repeat the request \
+         with `confirm` set to true.";
     409 PLAN_TOO_SMALL = "plan_too_small", "The current usage exceeds the plan",
         "Reduce the usage that `detail` names, or choose a larger plan.";
     409 IDEMPOTENCY_UNRECOVERABLE = "idempotency_unrecoverable", "The secret cannot be returned again",

@@ -299,7 +299,7 @@ impl From<AuditError> for Problem {
                         "The archive {url} keeps events under the prefix {origin}/. Proofs can be \
                          made from it: `authrai audit proof SEQ --archive {url}`."
                     ),
-                    None => "The cluster has no archive (audit.archive_url), so only an earlier \
+                    None => "The cluster has no archive, so only an earlier \
                              export or backup has them."
                         .to_owned(),
                 };

@@ -8,6 +8,7 @@ pub mod audit_stream;
 pub mod backup;
 pub mod billing;
 pub mod cluster;
+pub mod cluster_settings;
 pub mod domains;
 pub mod forward_auth;
 pub mod grants;

@@ -10,8 +10,10 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     api::{
         App,
-        extract::{Answer, Id, Json, List, Operator, Page, PathId, Query, Reply, Written},
+        extract::{Answer, Client, Id, Json, List, Operator, Page, PathId, Query, Reply, Written},
+        freshness::catch_up::catch_up,
         openapi::schema,
+        retention::check_organization,
         wire::{
             Deleted,
             api_key::{ApiKey, CreateApiKey},
@@ -38,7 +40,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 )]
 async fn create(operator: Operator, Json(body): Json<CreateOrganization>) -> Written<Organization> {
     let CreateOrganization { name, plan } = body;
-    let plan = plan.unwrap_or_else(|| operator.app.default_plan.to_string());
+    let plan = plan
+        .unwrap_or_else(|| operator.app.views.without_lease().state.plans.default_name().into());
     let id = OrgId::from_ulid(mint::ulid());
     let completed =
         operator.propose_once(organization::CreateOrganization { id, name, plan }).await?;
@@ -90,7 +93,9 @@ async fn find(operator: &Operator, id: OrgId) -> Answer<Organization> {
 ///
 /// Of a deleted organisation, only `audit_retention` can change.
 ///
-/// Fails with 409 `plan_too_small` if the current usage exceeds the new plan.
+/// Fails with 409 `plan_too_small` if the current usage exceeds the new plan, and with 409
+/// `confirmation_required` if an unconfirmed request would shorten the retention; `detail` then says how
+/// many events that removes.
 #[utoipa::path(
     patch, path = "/v1/organizations/{id}", tag = "Organizations",
     operation_id = "updateOrganization",
@@ -103,7 +108,7 @@ async fn update(
     Id(id): Id<OrgId>,
     Json(body): Json<PatchOrganization>,
 ) -> Written<Organization> {
-    let PatchOrganization { name, status, plan, audit_retention } = body;
+    let PatchOrganization { name, status, plan, audit_retention, confirm } = body;
     let changes_record = name.is_some() || status.is_some() || plan.is_some();
     let suspended = status.map(|status| status == organization::OrganizationStatus::Suspended);
     let update = organization::UpdateOrganization { id, name, suspended, plan };
@@ -112,11 +117,15 @@ async fn update(
         let state = &operator.app.views.without_lease().state;
         return Ok(Reply::ok(updated.map(|updated| Organization::new(&updated, state))));
     };
+    let change = SetRetention { org: id, retention, confirmed: confirm == Some(true) };
+    let app = &operator.app;
+    catch_up(app, Client::Organization(operator.org())).await?;
+    check_organization(app, &app.views.without_lease().state, change).await?;
     // This comes first, because it can be refused.
     if changes_record {
         operator.propose(update).await?;
     }
-    let set = operator.propose(SetRetention { org: id, retention }).await?;
+    let set = operator.propose(change).await?;
     let organization = find(&operator, id).await?;
     Ok(Reply::ok(set.map(|()| organization)))
 }

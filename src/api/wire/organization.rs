@@ -5,17 +5,14 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{billing::plan_name, name, schema, time};
-use crate::{
-    api::extract::{Checked, request_body, rules},
-    config::Setting,
-};
+use crate::api::extract::{request_body, rules};
 
 request_body! {
     /// The fields with which an organisation is created.
     pub struct CreateOrganization {
         /// A label for people. It need not be unique.
         required name: String as schema::Name = name,
-        /// The name of an available plan. Defaults to the plan in the node's configuration.
+        /// The name of an available plan. Defaults to the cluster's `default_plan`.
         optional plan: String as schema::PlanName = plan_name,
     }
 }
@@ -33,13 +30,10 @@ request_body! {
         changeable plan: String as schema::PlanName = plan_name,
         /// How long the nodes keep the organisation's audit events. Without an archive, older events
         /// are deleted for good. Null restores the retention of the cluster.
-        clearable audit_retention: Retention as schema::Retention = retention,
+        clearable audit_retention: Retention as schema::Retention = rules::setting,
+        /// Must be true if the change shortens the retention.
+        optional confirm: bool,
     }
-}
-
-fn retention(value: serde_json::Value) -> Checked<Retention> {
-    let text = rules::string(value)?;
-    Ok(Retention::parse(&text).ok_or_else(|| format!("must be {}", Retention::EXPECTED))?)
 }
 
 /// A customer of the cluster, with its own plan, keys, agents and policies.

@@ -114,6 +114,7 @@ async fn join(members: Vec<JoinTarget>, serve: Serve) -> Result<(), Failure> {
         }
     };
     info!(address = %server.address(), node = config.node_id, "joined, and serving");
+    node::warn_of_ignored_keys(&config, &server);
     node::run(server, signals).await
 }
 
@@ -140,7 +141,7 @@ async fn init(node: NodeFlags) -> Result<(), Failure> {
     let server = Server::start(&config, Founding::Allowed).await?;
     let app = server.app();
     let operator_key = async {
-        setup::plans(&app.requests, &config.plans.offered.0).await?;
+        setup::seed_settings(&app.requests, config.seed()).await?;
         let show = |key: &Secret| print_once(&next_steps(&config, &url, key));
         setup::first_operator_key(&app.requests, show).await
     };

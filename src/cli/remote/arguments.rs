@@ -130,6 +130,8 @@ impl<'a> Described<'a> {
         };
         let fields =
             forms.iter().flat_map(|form| form["properties"].as_object().into_iter().flatten());
+        // The prompt or --yes sets this field.
+        let fields = fields.filter(|(name, _)| *name != "confirm");
         let in_body = fields.map(|(name, schema)| Input {
             name,
             help: schema["description"]

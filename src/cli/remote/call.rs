@@ -41,7 +41,7 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     irreversible::confirm(&client, operation, &request, flags).await?;
     let answer = match operation.has_pages() && flags.get_flag("all") {
         true => client.all(request.clone()).await,
-        false => client.send(&request).await,
+        false => irreversible::send(&client, &request, flags).await,
     };
     let answer = match answer {
         Err(Failure { exit, message })

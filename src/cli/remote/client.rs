@@ -2,7 +2,7 @@
 
 use authrai_client::Transport;
 use clap::ArgMatches;
-use reqwest::{Method, Response};
+use reqwest::{Method, Response, StatusCode};
 use secrecy::ExposeSecret;
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
@@ -13,6 +13,14 @@ use super::{
     request::Request,
 };
 use crate::cli::{Exit, Failure, http, pasted};
+
+/// The result of a request that the node may want confirmed.
+pub enum Outcome {
+    /// The body of a successful response.
+    Done(Value),
+    /// Nothing was changed; the string describes what the request would do.
+    NeedsConfirmation(String),
+}
 
 /// Calls the API of one cluster with one key.
 pub struct Client {
@@ -84,6 +92,22 @@ impl Client {
         http::json_of(&self.url, self.successful(self.prepare(request)).await?).await
     }
 
+    /// Like [`Client::send`], but does not treat `confirmation_required` as a failure.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn send_unconfirmed(&self, request: &Request) -> Result<Outcome, Failure> {
+        let response = self.exchange(self.prepare(request)).await?;
+        let (status, body) = (response.status(), http::json_of(&self.url, response).await?);
+        if status.is_success() {
+            Ok(Outcome::Done(body))
+        } else if body["code"] == "confirmation_required" {
+            Ok(Outcome::NeedsConfirmation(render::text(&body["detail"])))
+        } else {
+            Err(self.rejection(status, &body))
+        }
+    }
+
     /// Sends a request, and returns the text of a successful response.
     ///
     /// # Errors
@@ -110,20 +134,24 @@ impl Client {
     }
 
     async fn successful(&self, request: authrai_client::Request) -> Result<Response, Failure> {
-        let answer = self.transport.send(request).await.map_err(|error| {
-            let Failure { exit, message } = error.into();
-            Failure::new(exit, message + &access::misnamed(access::URL))
-        })?;
+        let answer = self.exchange(request).await?;
         let status = answer.status();
         if status.is_success() {
             return Ok(answer);
         }
-        let problem = http::json_of(&self.url, answer).await?;
+        Err(self.rejection(status, &http::json_of(&self.url, answer).await?))
+    }
+
+    async fn exchange(&self, request: authrai_client::Request) -> Result<Response, Failure> {
+        self.transport.send(request).await.map_err(|error| {
+            let Failure { exit, message } = error.into();
+            Failure::new(exit, message + &access::misnamed(access::URL))
+        })
+    }
+
+    fn rejection(&self, status: StatusCode, problem: &Value) -> Failure {
         let exit = if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
-        Err(Failure::new(
-            exit,
-            refusal::message(&problem, status.as_u16(), &self.url, self.source()),
-        ))
+        Failure::new(exit, refusal::message(problem, status.as_u16(), &self.url, self.source()))
     }
 
     /// Returns a page of a list, and makes `request` that for the next page, or `None` after the last

@@ -179,7 +179,8 @@ fn forecast(forecast: &Value) -> Check {
     let Some(days) = forecast["full_in_seconds"].as_f64().map(|seconds| seconds / 86_400.0) else {
         return Check::new(what, format!("{rate}; the audit log levels off within the disk"), None);
     };
-    let remedy = "Enlarge the disk, or shorten audit.retention. A failing archive or an active webhook \
+    let remedy = "Enlarge the disk, or run `authrai cluster update-settings --audit-retention` \
+                  with a shorter period. A failing archive or an active webhook \
                   that lags keeps old events on the disk. See docs/runbooks/full-disk.md.";
     let remedy = (days < DISK_LEFT_MIN_DAYS).then(|| remedy.to_owned());
     Check::new(what, format!("{rate}; the disk will be full in {days:.1} days"), remedy)

@@ -2,10 +2,17 @@
 
 use clap::ArgMatches;
 use percent_encoding::percent_decode_str;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{client::Client, nouns, operations::Operation, render, request::Request, show::names};
-use crate::cli::{Failure, confirm::Confirm};
+use super::{
+    client::{Client, Outcome},
+    nouns,
+    operations::Operation,
+    render,
+    request::Request,
+    show::names,
+};
+use crate::cli::{Failure, confirm::Confirm, output};
 
 /// Returns what an irreversible operation does, with `{}` in place of its object.
 fn effect(operation: &Operation) -> Option<&'static str> {
@@ -51,6 +58,30 @@ pub async fn confirm(
     let Some(effect) = effect(operation).filter(|_| !Confirm::of(flags).yes) else { return Ok(()) };
     let effect = effect.replace("{}", &object(client, request).await);
     Confirm::of(flags).ask(&format!("This {effect}."))
+}
+
+/// Sends a request. If the node wants it confirmed, shows the effect that the node reports, asks, and
+/// sends it again.
+///
+/// # Errors
+/// As [`Client::send`] and [`Confirm::ask`].
+pub async fn send(
+    client: &Client,
+    request: &Request,
+    flags: &ArgMatches,
+) -> Result<Value, Failure> {
+    let Some(mut body) = request.body.clone() else { return client.send(request).await };
+    let effect = match client.send_unconfirmed(request).await? {
+        Outcome::Done(response) => return Ok(response),
+        Outcome::NeedsConfirmation(effect) => effect,
+    };
+    let confirm = Confirm::of(flags);
+    if confirm.yes {
+        output::note(&effect);
+    }
+    confirm.ask(&effect)?;
+    body["confirm"] = true.into();
+    client.send(&Request { body: Some(body), ..request.clone() }).await
 }
 
 /// Describes the last object in the request's path, by name if the key can look that up.

@@ -172,6 +172,8 @@ pub const OPERATIONS: &[Operation] = operations! {
     org "update" updateOrganization [];
     org "delete" deleteOrganization [];
     org "create-key" createOrganizationApiKey [];
+    cluster "settings" getClusterSettings [];
+    cluster "update-settings" updateClusterSettings [];
     cluster "keys" listSigningKeys [kid status node_id created_at | last_token_expires_at];
     cluster "rotate-key" rotateSigningKey [];
     cluster "revoke-key" revokeSigningKey [];

@@ -79,9 +79,8 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     let wishes = DevSetup {
         organization: if dev.demo { COMPANY } else { "development" },
         api_key: fixed,
-        plans: &config.plans.offered.0,
+        seed: config.seed(),
         plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
-        default_plan: config.plans.default.0.as_str(),
     };
     let set_up = async {
         let keys = setup::development(&app.requests, wishes).await?;
@@ -102,6 +101,7 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         Ok(secret) => sign_in_url(&app.public_url, &secret),
         Err(error) => format!("no link: {error}"),
     });
+    node::warn_of_ignored_keys(&config, &server);
     let url = config.local_url(server.address());
     show("the keys", welcome(&url, &config, &keys, sign_in.as_deref()));
     let Some(demo) = demo else { return node::run(server, signals).await };

@@ -1,12 +1,17 @@
 //! Runs a node until a signal or a fatal error stops it.
 
+use std::time::Duration;
+
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::logging;
 use crate::{
     cli::{Exit, Failure},
+    config::Config,
     server::Server,
 };
+
+const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The signals that stop a node. They are caught from the start, so that an early one counts.
 pub struct StopSignals {
@@ -61,4 +66,18 @@ pub async fn run(mut server: Server, mut signals: StopSignals) -> Result<(), Fai
             Err(Failure::new(Exit::Interrupted, "stopped at once: requests in flight were cut off"))
         }
     }
+}
+
+/// Logs the configuration keys that differ from the cluster's settings, once the node has caught up.
+pub fn warn_of_ignored_keys(config: &Config, server: &Server) {
+    let (config, handle) = (config.clone(), server.app().handle.clone());
+    let views = server.app().requests.views().clone();
+    tokio::spawn(async move {
+        while !handle.may_serve() {
+            tokio::time::sleep(LEASE_POLL_INTERVAL).await;
+        }
+        for warning in config.ignored_keys(&views.load().state) {
+            tracing::warn!("{warning}");
+        }
+    });
 }

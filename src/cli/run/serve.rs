@@ -73,6 +73,7 @@ pub async fn run(serve: Serve) -> Result<(), Failure> {
         version = env!("CARGO_PKG_VERSION"),
         "serving"
     );
+    node::warn_of_ignored_keys(&config, &server);
     node::run(server, signals).await
 }
 

@@ -19,7 +19,7 @@ pub(super) fn audit() -> impl Strategy<Value = Action> {
         1 => (1u8..4).prop_map(|n| new_log_key(n).into()),
         3 => any::<bool>().prop_map(|has_archive| audit_settings(has_archive).into()),
         1 => (1u128..4, option::of(retention))
-            .prop_map(|(id, retention)| SetRetention { org: org(id), retention }.into()),
+            .prop_map(|(id, retention)| SetRetention { org: org(id), retention, confirmed: true }.into()),
         2 => (chain(), 1u64..4, 1u64..4)
             .prop_map(|(chain, first, last)| BeginUpload { chain, first, last }.into()),
         2 => (chain(), 1u64..4, 1u64..4)

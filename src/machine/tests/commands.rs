@@ -347,6 +347,8 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
         | Action::ActivateKeyVersion(_)
         | Action::CreateOperatorKey(_)
         | Action::DeleteOperatorKey(_)
+        | Action::SetPlans(_)
+        | Action::SetAuditSettings(_)
         | Action::SetRetention(_)
         | Action::LiftSuspension(_) => vec![OPERATOR],
         Action::RecordClusterOperation(_) | Action::RegisterLogKey(_) => vec![OPERATOR, NODE],
@@ -366,8 +368,6 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
         | Action::RetireSigningKey(_)
         | Action::ResealSecrets(_)
         | Action::RecordDeliveries(_)
-        | Action::SetPlans(_)
-        | Action::SetAuditSettings(_)
         | Action::BeginUpload(_)
         | Action::FinishUpload(_)
         | Action::PruneAudit(_)

@@ -393,7 +393,7 @@ fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {
         ("identity", run(ALICE, new_identity(1, 9, 1).into())),
         ("settings", run(ALICE, deny_by_default().into())),
         // One event shows all plans.
-        ("plans", run(NODE, SetPlans(plans).into())),
+        ("plans", run(OPERATOR, SetPlans(plans).into())),
     ]
 }
 

@@ -72,7 +72,7 @@ async fn pruned_node(archive: &str) -> (TestNode, Tenant) {
     node.api.agent("seen").await;
     tenant.monitor(&node.api.url, &["--events"], 0).await;
     let url = format!("file://{archive}");
-    let node = node.restart_with(&[("audit.archive_url", &url), ("audit.retention", "1s")]).await;
+    node.update_settings(json!({"archive_url": url, "audit_retention": "1s"})).await;
     for _object in 0..3 {
         for _ in 0..3 {
             node.api.agent("pruned").await;
@@ -81,11 +81,8 @@ async fn pruned_node(archive: &str) -> (TestNode, Tenant) {
         let end = Checkpoint::unverified(&end).expect("a checkpoint").size;
         until_true("the pruning", async || first_seq(&node.api).await > end).await;
     }
-    let node = node.restart_with(&[("audit.archive_url", "none")]).await;
-    until_true("the end of the retention", async || {
-        node.operator.get("/v1/cluster").await.expect(200)["audit"]["retention"] == "forever"
-    })
-    .await;
+    node.update_settings(json!({"archive_url": null, "audit_retention": "forever"})).await;
+    let node = node.restart().await;
     node.api.agent("kept").await;
     (node, tenant)
 }

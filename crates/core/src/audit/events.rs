@@ -7,10 +7,11 @@ use serde_json::json;
 
 use super::{Head, LogKeys, Retention};
 use crate::{
-    Data, State,
+    Data, Millis, State,
     audited::{change, events, marked, object, without_secrets},
     capacity::stored::Size,
     id::{OrgId, Tenant},
+    rfc3339,
 };
 
 events! {
@@ -24,10 +25,11 @@ events! {
         RetentionChanged(org: OrgId, own: Option<Retention>, effective: Retention, old: Retention) =
             "audit.retention_changed", retention_change(*org, *old, *effective);
         /// The events of a chain from `first` up to the head `through` leave the nodes.
-        Pruned(chain: Tenant, first: u64, through: Head, is_archived: bool) =
+        Pruned(chain: Tenant, first: u64, through: Head, through_at: Millis, is_archived: bool) =
             "audit.pruned", object(json!({
                 "from_seq": first,
                 "through_seq": through.seq,
+                "through_at": rfc3339::millis(*through_at),
                 "root": STANDARD.encode(through.root()),
                 "archived": is_archived,
             }));
@@ -81,7 +83,7 @@ impl AuditEvent {
             Self::RetentionChanged(org, None, ..) => {
                 state.audit.retention_of.remove(org);
             }
-            Self::Pruned(tenant, _, through, _) => {
+            Self::Pruned(tenant, _, through, ..) => {
                 let chain = state.chain_mut(*tenant);
                 // Only without an archive. A later one must get every event that the nodes still have,
                 // even if the object that was begun exists.

@@ -67,6 +67,11 @@ impl Retention {
             Self::Seconds(seconds) => Some(seconds),
         }
     }
+
+    /// Returns whether events expire earlier than under `other`.
+    pub fn is_shorter_than(self, other: Self) -> bool {
+        self.seconds().is_some_and(|own| other.seconds().is_none_or(|other| own < other))
+    }
 }
 
 /// The spelling of the configuration and the API: `forever`, or a number of the largest unit that is exact.

@@ -24,38 +24,55 @@ fn check_retention(retention: Retention) -> Result<(), Refusal> {
     }
 }
 
-/// Applies the configuration of a node to the cluster.
+/// Rejects a change that can delete events, unless the operator has confirmed it.
+fn check_confirmed(is_destructive: bool, confirmed: bool) -> Result<(), Refusal> {
+    if is_destructive && !confirmed {
+        return Err(text::invalid("confirm", "must be true, because the change can delete events"));
+    }
+    Ok(())
+}
+
+/// Changes the cluster's archive and retention. `None` leaves a setting unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetAuditSettings {
-    /// `None` leaves the archive as it is, so that a node with an incomplete configuration never has
-    /// events pruned that are not archived. `Some(None)` turns the archive off.
+    /// `Some(None)` turns the archive off.
     pub archive_url: Option<Option<String>>,
-    pub retention: Retention,
+    pub retention: Option<Retention>,
+    /// Whether the operator accepts a shorter retention, or the end of archiving.
+    pub confirmed: bool,
 }
 
 impl SetAuditSettings {
-    /// Returns whether the command would change nothing in `state`.
-    pub fn is_applied(&self, state: &State) -> bool {
-        self.retention == state.audit.retention
-            && self.archive_url.as_ref().is_none_or(|url| *url == state.audit.archive_url)
+    /// Returns the new retention if it is shorter than the current one.
+    pub fn shortens_to(&self, state: &State) -> Option<Retention> {
+        self.retention.filter(|new| new.is_shorter_than(state.audit.retention))
+    }
+
+    /// Returns whether the command turns an existing archive off.
+    pub fn stops_archiving(&self, state: &State) -> bool {
+        self.archive_url == Some(None) && state.audit.archive_url.is_some()
     }
 }
 
 impl Decide for SetAuditSettings {
     type Reply = ();
 
-    fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        if self.is_applied(state) {
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<()> {
+        let old = (state.audit.archive_url.clone(), state.audit.retention);
+        let url = self.archive_url.as_ref().unwrap_or(&old.0);
+        let new = (url.clone(), self.retention.unwrap_or(old.1));
+        if new == old {
             return Ok(Decision::unchanged(()));
         }
-        check_retention(self.retention)?;
-        let url = self.archive_url.as_ref().unwrap_or(&state.audit.archive_url);
+        check_retention(new.1)?;
         if let Some(url) = url {
             text::filled("archive_url", url, limits::ARCHIVE_URL_MAX_CHARS)?;
         }
-        let old = (state.audit.archive_url.clone(), state.audit.retention);
-        let event = AuditEvent::SettingsChanged((url.clone(), self.retention), old);
-        Ok(Decision::one(Tenant::SYSTEM, event, ()))
+        // A configuration file can only decide for a cluster that has no history yet.
+        let is_seed = matches!(caller, Caller::Setup) && !state.is_set_up();
+        let is_destructive = self.shortens_to(state).is_some() || self.stops_archiving(state);
+        check_confirmed(is_destructive, self.confirmed || is_seed)?;
+        Ok(Decision::one(Tenant::SYSTEM, AuditEvent::SettingsChanged(new, old), ()))
     }
 }
 
@@ -66,6 +83,16 @@ pub struct SetRetention {
     pub org: OrgId,
     /// `None` returns to the retention of the cluster.
     pub retention: Option<Retention>,
+    /// Whether the operator accepts a shorter retention.
+    pub confirmed: bool,
+}
+
+impl SetRetention {
+    /// Returns the organization's new effective retention if it is shorter than the current one.
+    pub fn shortens_to(&self, state: &State) -> Option<Retention> {
+        let new = self.retention.unwrap_or(state.audit.retention);
+        new.is_shorter_than(state.retention(self.org)).then_some(new)
+    }
 }
 
 impl Decide for SetRetention {
@@ -79,6 +106,7 @@ impl Decide for SetRetention {
             return Ok(Decision::unchanged(()));
         }
         self.retention.map_or(Ok(()), check_retention)?;
+        check_confirmed(self.shortens_to(state).is_some(), self.confirmed)?;
         let effective = self.retention.unwrap_or(state.audit.retention);
         let old = state.retention(self.org);
         let event = AuditEvent::RetentionChanged(self.org, self.retention, effective, old);
@@ -160,7 +188,13 @@ impl Decide for PruneAudit {
             return Err(Refusal::Stale(()));
         }
         let is_archived = state.audit.archive_url.is_some();
-        let event = AuditEvent::Pruned(self.chain, first, self.through.clone(), is_archived);
+        let event = AuditEvent::Pruned(
+            self.chain,
+            first,
+            self.through.clone(),
+            self.newest_at,
+            is_archived,
+        );
         Ok(Decision::one(self.chain, event, ()))
     }
 }

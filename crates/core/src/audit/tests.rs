@@ -18,7 +18,10 @@ const STALE: Refusal = Refusal::Stale(());
 /// Returns a state with a retention of ten seconds, whose chain has at least five events.
 fn world(has_archive: bool) -> World {
     let mut world = World::new();
-    assert_eq!(world.events(NODE, audit_settings(has_archive).into()), ["audit.settings_changed"]);
+    assert_eq!(
+        world.events(OPERATOR, audit_settings(has_archive).into()),
+        ["audit.settings_changed"]
+    );
     assert!(world.state.chain_end(CHAIN) >= 5);
     world
 }
@@ -45,12 +48,34 @@ fn no_event_is_pruned_before_the_archive_was_read_back() {
 }
 
 #[test]
-fn a_node_without_an_archive_in_its_configuration_leaves_the_archive_on() {
+fn every_change_that_can_delete_events_needs_confirmation() {
     let mut world = world(true);
-    let forgetful = SetAuditSettings { archive_url: None, retention: Retention::Seconds(5) };
-    world.events(NODE, forgetful.into());
+    let cluster = |archive_url, seconds| {
+        let retention = Some(Retention::Seconds(seconds));
+        Action::from(SetAuditSettings { archive_url, retention, confirmed: false })
+    };
+    let own = |retention| Action::from(SetRetention { org: org(1), retention, confirmed: false });
+    assert_eq!(world.events(OPERATOR, cluster(None, 11)), ["audit.settings_changed"]);
+    world.events(OPERATOR, own(Some(Retention::Forever(()))));
+    for (actor, action) in [
+        (OPERATOR, cluster(None, 10)),
+        (SETUP, cluster(None, 10)),
+        (OPERATOR, cluster(Some(None), 11)),
+        (OPERATOR, own(Some(Retention::Seconds(99)))),
+        (OPERATOR, own(None)),
+    ] {
+        assert_eq!(invalid_field(world.state.decide(T0, &command(actor, action))), "confirm");
+    }
+}
+
+#[test]
+fn a_change_of_the_retention_leaves_the_archive_on() {
+    let mut world = world(true);
+    let retention = Some(Retention::Seconds(5));
+    let shorter = SetAuditSettings { archive_url: None, retention, confirmed: true };
+    world.events(OPERATOR, shorter.into());
     world.refuses("the archive is on", NODE, prune(CHAIN, 1).into(), STALE);
-    world.events(NODE, audit_settings(false).into());
+    world.events(OPERATOR, audit_settings(false).into());
     assert_eq!(world.events(NODE, prune(CHAIN, 1).into()), ["audit.pruned"]);
 }
 
@@ -72,9 +97,9 @@ fn objects_are_disjoint_and_a_begun_one_keeps_its_range() {
 fn an_archive_that_returns_gets_every_event_that_the_nodes_still_have() {
     let mut world = world(true);
     world.events(NODE, begin(1, 3));
-    world.events(NODE, audit_settings(false).into());
+    world.events(OPERATOR, audit_settings(false).into());
     world.events(NODE, prune(CHAIN, 1).into());
-    world.events(NODE, audit_settings(true).into());
+    world.events(OPERATOR, audit_settings(true).into());
     world.refuses("a gap", NODE, begin(4, 4), STALE);
     assert_eq!(world.events(NODE, begin(2, 4)), ["-"]);
 }
@@ -84,7 +109,7 @@ fn only_events_older_than_the_present_retention_are_pruned() {
     let mut world = world(false);
     let aged = |ms: u64| Action::from(PruneAudit { newest_at: T0 - ms, ..prune(CHAIN, 2) });
     world.refuses("too young", NODE, aged(9_999), STALE);
-    let own = |retention| Action::from(SetRetention { org: org(1), retention });
+    let own = |retention| Action::from(SetRetention { org: org(1), retention, confirmed: true });
     for longer in [Retention::Seconds(11), Retention::Forever(())] {
         assert_eq!(world.events(OPERATOR, own(Some(longer))), ["audit.retention_changed"]);
         world.refuses("the organisation keeps it", NODE, aged(10_000), STALE);
@@ -160,10 +185,11 @@ fn the_stored_forms_do_not_change() {
             new_log_key(2).into(),
             "01e609090909090909090909090909090909020202020202020202020202020202020202020202020202020202020202020203020202010101010101010101010101010101010101010101010101010101010101010101",
         ),
-        (audit_settings(true).into(), "01e701010a73333a2f2f6175646974020a"),
+        (audit_settings(true).into(), "01e701010a73333a2f2f617564697401020a01"),
         (
-            SetRetention { org: org(1), retention: Some(Retention::Forever(())) }.into(),
-            "01e8000000000000000000000000000000010101",
+            SetRetention { org: org(1), retention: Some(Retention::Forever(())), confirmed: true }
+                .into(),
+            "01e800000000000000000000000000000001010101",
         ),
         (begin(1, 2), "01e900000000000000000000000000000001010102"),
         (finish(1, 2), "01ea00000000000000000000000000000001010102"),

@@ -19,10 +19,22 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetPlans(pub Vec<Plan>);
 
+impl SetPlans {
+    /// Offers `plans`, and makes the one named `default` the plan for new organizations.
+    pub fn with_default(plans: &[Plan], default: &str) -> Self {
+        let marked = |plan: &Plan| Plan { is_default: plan.name == default, ..plan.clone() };
+        Self(plans.iter().map(marked).collect())
+    }
+}
+
 impl Decide for SetPlans {
     type Reply = ();
 
-    fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
+    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<()> {
+        // A configuration file only seeds the plans.
+        if matches!(caller, Caller::Setup) && state.is_set_up() {
+            return Ok(Decision::unchanged(()));
+        }
         let mut plans: BTreeMap<String, Arc<Plan>> = BTreeMap::new();
         for plan in &self.0 {
             check(plan)?;
@@ -33,7 +45,7 @@ impl Decide for SetPlans {
         }
         for (name, old) in &state.plans.by_name {
             if !plans.contains_key(name) && state.organizations.on_plan.get(name) > 0 {
-                let kept = Plan { is_offered: false, ..Plan::clone(old) };
+                let kept = Plan { is_offered: false, is_default: false, ..Plan::clone(old) };
                 plans.insert(name.clone(), Arc::new(kept));
             }
         }

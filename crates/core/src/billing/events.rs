@@ -38,6 +38,7 @@ fn catalogue(plans: &OrdMap<String, Arc<Plan>>) -> Data {
             "price": plan.price,
             "is_offered": plan.is_offered,
             "self_service": plan.self_service,
+            "is_default": plan.is_default,
             "limits": limits(&plan.limits),
         })
     };

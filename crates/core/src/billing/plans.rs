@@ -81,6 +81,8 @@ pub struct Plan {
     pub is_offered: bool,
     /// Whether an organisation can choose the plan itself. Otherwise only an operator can assign it.
     pub self_service: bool,
+    /// Whether a new organization gets this plan unless it names another.
+    pub is_default: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -106,11 +108,9 @@ impl Plans {
         plans
     }
 
-    /// Returns whether exactly these plans are offered.
-    pub fn are_offered(&self, plans: &[Plan]) -> bool {
-        let is_offered =
-            |plan: &Plan| self.offered(&plan.name).is_some_and(|known| **known == *plan);
-        self.all_offered().len() == plans.len() && plans.iter().all(is_offered)
+    /// Returns the name of the plan for new organizations; empty before the cluster is set up.
+    pub fn default_name(&self) -> &str {
+        self.by_name.values().find(|plan| plan.is_default).map_or("", |plan| &plan.name)
     }
 }
 

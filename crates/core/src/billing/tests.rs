@@ -82,7 +82,7 @@ fn a_refusal_names_the_lowest_plan_that_is_sufficient() {
     }
     let mut world = world_on("tiny");
     let only = vec![new_plan("tiny", 0, Some(2)), new_plan("same", 1, Some(2))];
-    world.run_as(NODE, SetPlans(only).into()).expect("accepted");
+    world.run_as(OPERATOR, SetPlans(only).into()).expect("accepted");
     let refusal = limit_reached(Quota::Agents, 2, "tiny", None);
     world.refuses("no plan is sufficient", ALICE, Action::CreateAgent(new_agent(50)), refusal);
 }
@@ -142,10 +142,11 @@ fn a_plan_below_the_usage_is_refused_with_every_excess() {
 fn the_newest_configuration_determines_the_offered_plans() {
     let mut world = world_on("tiny");
     let same = SetPlans(new_plans()).into();
-    assert!(world.events(NODE, same).is_empty());
+    assert!(world.events(OPERATOR, same).is_empty());
     let larger = vec![new_plan("big", 0, None), new_plan("huge", 1, None)];
-    assert_eq!(world.events(NODE, SetPlans(larger.clone()).into()), ["plans.updated"]);
-    assert!(world.state.plans.are_offered(&larger));
+    assert_eq!(world.events(OPERATOR, SetPlans(larger.clone()).into()), ["plans.updated"]);
+    assert!(world.state.plans.all_offered().into_iter().map(|plan| &**plan).eq(&larger));
+    assert!(world.events(SETUP, SetPlans(new_plans()).into()).is_empty(), "a file only seeds");
     // Organisation 1 stays on a plan that is no longer offered.
     let names: Vec<_> = world.state.plans.by_name.keys().map(String::as_str).collect();
     assert_eq!(names, ["big", "huge", "tiny"]);
@@ -159,7 +160,7 @@ fn the_newest_configuration_determines_the_offered_plans() {
     assert_eq!(invalid_field(result), "plan");
     // Once no organisation is on the plan, the next command removes it.
     world.run_as(ALICE, change("huge")).expect("accepted");
-    world.run_as(NODE, SetPlans(larger).into()).expect("accepted");
+    world.run_as(OPERATOR, SetPlans(larger).into()).expect("accepted");
     assert_eq!(world.state.plans.by_name.len(), 2);
 }
 
@@ -171,8 +172,8 @@ fn only_an_operator_can_change_an_organization_to_an_operator_plan() {
         plans[2].self_service = self_service;
         Action::from(SetPlans(plans))
     };
-    assert_eq!(world.events(NODE, plans(false)), ["plans.updated"]);
-    assert!(world.events(NODE, plans(false)).is_empty(), "the same plans");
+    assert_eq!(world.events(OPERATOR, plans(false)), ["plans.updated"]);
+    assert!(world.events(OPERATOR, plans(false)).is_empty(), "the same plans");
     world.assert_refused(vec![
         ("by an API key", ALICE, change("big"), Refusal::PlanNotSelfService("big".into())),
         (
@@ -185,7 +186,7 @@ fn only_an_operator_can_change_an_organization_to_an_operator_plan() {
     world.run_as(ALICE, change("small")).expect("a self-service plan");
     world.run_as(OPERATOR, change("big")).expect("an operator");
     world.run_as(ALICE, change("big")).expect("no change");
-    world.run_as(NODE, plans(true)).expect("accepted");
+    world.run_as(OPERATOR, plans(true)).expect("accepted");
     world.run_as(ALICE, change("small")).expect("accepted");
     world.run_as(ALICE, change("big")).expect("a self-service plan");
 }
@@ -195,7 +196,7 @@ fn a_new_limit_applies_at_once() {
     let mut world = world_on("tiny");
     let mut plans = new_plans();
     plans[0].limits.agents = Some(1);
-    world.run_as(NODE, SetPlans(plans.clone()).into()).expect("accepted");
+    world.run_as(OPERATOR, SetPlans(plans.clone()).into()).expect("accepted");
     let over = PlanLimitReached {
         quota: Quota::Agents,
         limit: 1,
@@ -210,7 +211,7 @@ fn a_new_limit_applies_at_once() {
         Refusal::PlanLimitReached(over),
     );
     plans[0].limits.agents = None;
-    world.run_as(NODE, SetPlans(plans).into()).expect("accepted");
+    world.run_as(OPERATOR, SetPlans(plans).into()).expect("accepted");
     world.run_as(ALICE, Action::CreateAgent(new_agent(5))).expect("no limit");
 }
 
@@ -232,14 +233,14 @@ fn invalid_plans_are_refused() {
         ("no requests", vec![rated(0)]),
         ("too many requests", vec![rated(crate::limits::REQUESTS_PER_SECOND_MAX + 1)]),
     ] {
-        let result = world.state.decide(T0, &command(NODE, SetPlans(plans).into()));
+        let result = world.state.decide(T0, &command(OPERATOR, SetPlans(plans).into()));
         assert_eq!(invalid_field(result), "plans", "{case}");
     }
     let many = (0..=crate::limits::PLANS_MAX).map(|n| named(&format!("p{n}"))).collect();
     let most = crate::limits::PLANS_MAX as u64;
     let by_a_tenant = "an API key cannot do this".to_owned();
     world.assert_refused(vec![
-        ("too many", NODE, SetPlans(many).into(), Refusal::too_many("plans", most)),
+        ("too many", OPERATOR, SetPlans(many).into(), Refusal::too_many("plans", most)),
         ("by a tenant", ALICE, SetPlans(new_plans()).into(), Refusal::Forbidden(by_a_tenant)),
     ]);
 }

@@ -23,7 +23,7 @@ pub fn resealing(n: u8, new: u8) -> ResealSecrets {
 /// Returns settings with a retention of ten seconds, and with or without an archive.
 pub fn audit_settings(has_archive: bool) -> SetAuditSettings {
     let archive_url = Some(has_archive.then(|| "s3://audit".to_owned()));
-    SetAuditSettings { archive_url, retention: Retention::Seconds(10) }
+    SetAuditSettings { archive_url, retention: Some(Retention::Seconds(10)), confirmed: true }
 }
 
 /// Returns a head with `seq` events and arbitrary hashes.

@@ -83,6 +83,7 @@ pub fn new_plan(name: &str, rank: u16, most: Option<u64>) -> Plan {
             requests_per_second: 10 + u32::from(rank),
         },
         is_offered: true,
+        is_default: false,
         self_service: true,
     }
 }

@@ -64,7 +64,7 @@ fn small() -> World {
     let mut plans = new_plans();
     plans.push(new_plan("huge", 3, None));
     for (actor, action) in [
-        (NODE, SetPlans(plans).into()),
+        (OPERATOR, SetPlans(plans).into()),
         (ALICE, Action::CreateApiKey(new_key(5, 1, Environment::Live))),
         (ALICE, Action::CreatePolicy(new_policy(1, rules()))),
         (ALICE, Action::CreateWebhook(new_webhook(1))),
@@ -76,7 +76,7 @@ fn small() -> World {
         (OPERATOR, Action::CreateOperatorKey(new_operator(2))),
         (NODE, Action::RegisterSigningKey(new_signing_key(2))),
         (NODE, Action::RegisterSigningKey(new_signing_key(3))),
-        (NODE, audit_settings(true).into()),
+        (OPERATOR, audit_settings(true).into()),
         (NODE, BeginUpload { chain: Tenant::SYSTEM, first: 1, last: 1 }.into()),
         (NODE, FinishUpload { chain: Tenant::SYSTEM, first: 1, last: 1 }.into()),
         (NODE, BeginUpload { chain: Tenant::SYSTEM, first: 2, last: 2 }.into()),
@@ -322,15 +322,19 @@ fn commands(world: &World) -> Vec<Command> {
         (ALICE, new_domain(9, "b.example")),
         (ALICE, DeleteDomain(dom(1)).into()),
         (ALICE, Action::RecordDomainCheck(check)),
-        (NODE, SetPlans(vec![new_plan("other", 7, None)]).into()),
+        (OPERATOR, SetPlans(vec![new_plan("other", 7, None)]).into()),
         (ALICE, Action::ChangePlan(ChangePlan { org: org(1), plan: "huge".into() })),
         (OPERATOR, LiftSuspension(Suspension::All(())).into()),
         (OPERATOR, key_file::ReserveKeyVersion { above: 1 }.into()),
         (OPERATOR, activation(2, 1).into()),
         (NODE, resealing(1, 2).into()),
         (NODE, new_log_key(1).into()),
-        (NODE, audit_settings(false).into()),
-        (OPERATOR, SetRetention { org: org(1), retention: Some(Retention::Seconds(1)) }.into()),
+        (OPERATOR, audit_settings(false).into()),
+        (
+            OPERATOR,
+            SetRetention { org: org(1), retention: Some(Retention::Seconds(1)), confirmed: true }
+                .into(),
+        ),
         (NODE, BeginUpload { chain: ALICE_TENANT, first: 1, last: 1 }.into()),
         (NODE, FinishUpload { chain: Tenant::SYSTEM, first: 2, last: 2 }.into()),
         (NODE, prune(Tenant::SYSTEM, 1).into()),

@@ -23,6 +23,7 @@ pub(crate) fn a_plan() -> Plan {
             requests_per_second: 4,
         },
         is_offered: true,
+        is_default: false,
         self_service: false,
     }
 }
@@ -39,7 +40,7 @@ pub(crate) fn a_token_count() -> TokenCount {
 #[test]
 fn every_stored_action_on_plans_keeps_its_meaning() {
     check(&[
-        (SetPlans(vec![a_plan()]).into(), "01820101610162010102000103040100"),
+        (SetPlans(vec![a_plan()]).into(), "0182010161016201010200010304010000"),
         (DeleteOrganization(org(1)).into(), "010300000000000000000000000000000001"),
         (
             Action::RecordClusterOperation(an_operation(ClusterOperation::KeyFileGiven(2))),

@@ -1,6 +1,7 @@
 //! DTOs of the cluster, its signing keys and its operator keys.
 
 pub mod archive;
+pub mod settings;
 pub mod suspension;
 
 use authrai_cluster::{Admission, Handle, MemberStatus, WaitingNode};

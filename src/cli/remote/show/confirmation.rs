@@ -196,7 +196,7 @@ fn change(operation: &Operation, answer: &Value) -> Option<String> {
         ("createScimSecret", _) => "Created a SCIM secret for {}.",
         ("createSignInLink", _) => "Created a sign-in link for {}. It works once.",
         ("retryDelivery", _) => "Retried the delivery {}.",
-        ("updateSettings", _) => "Updated the settings.",
+        ("updateSettings" | "updateClusterSettings", _) => "Updated the settings.",
         ("updateAgent", "paused") => {
             "{} is paused. It gets no tokens, and every node refuses those that it has."
         }

@@ -22,7 +22,7 @@ fn batches(world: &World) -> Vec<(Actor, Action, u32)> {
     vec![
         (NODE, TouchApiKeys(keys).into(), 150),
         (NODE, Action::RecordDeliveries(report), 50),
-        (NODE, SetPlans(plans).into(), 150),
+        (OPERATOR, SetPlans(plans).into(), 150),
         (ALICE, Action::CreatePolicy(throttles), 100),
         (ALICE, Action::CreatePolicy(large_items::policy_with_most_patterns(9)), 1_000),
         (NODE, Tick.into(), 1_500),

@@ -1,0 +1,57 @@
+//! DTOs of the cluster-wide settings.
+
+use authrai_core::{State, audit::Retention};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{
+    api::{
+        extract::{request_body, rules},
+        wire::{billing::plan_name, schema},
+    },
+    config::{ArchiveUrl, OfferedPlans},
+};
+
+request_body! {
+    /// Changes to the cluster-wide settings. Omitted fields keep their values.
+    pub struct PatchClusterSettings {
+        /// How long the nodes keep audit events, such as `30d` or `forever`, unless an organization has
+        /// its own retention.
+        changeable audit_retention: Retention as schema::Retention = rules::setting,
+        /// Where audit events are archived: `s3://BUCKET/PREFIX`, `file:///DIRECTORY`, or `none` to
+        /// turn the archive off.
+        clearable archive_url: ArchiveUrl as schema::ArchiveUrl = rules::setting,
+        /// All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
+        /// keep a plan that is no longer offered.
+        changeable plans: OfferedPlans as schema::PlanList = rules::setting,
+        /// The plan of a new organization that names none.
+        changeable default_plan: String as schema::PlanName = plan_name,
+        /// Must be true if the change shortens the retention or turns the archive off.
+        optional confirm: bool,
+    }
+}
+
+/// The settings that all nodes share.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ClusterSettings {
+    /// How long the nodes keep audit events, unless an organization has its own retention.
+    pub audit_retention: schema::Retention,
+    /// Where audit events are archived, or null if there is no archive.
+    #[schema(required, examples("s3://acme-audit/authrai"))]
+    pub archive_url: Option<String>,
+    /// All offered plans, in the syntax of the configuration key `plans.offered`.
+    pub plans: schema::PlanList,
+    /// The plan of a new organization that names none.
+    pub default_plan: schema::PlanName,
+}
+
+impl From<&State> for ClusterSettings {
+    fn from(state: &State) -> Self {
+        Self {
+            audit_retention: schema::Retention(state.audit.retention.to_string()),
+            archive_url: state.audit.archive_url.clone(),
+            plans: schema::PlanList(OfferedPlans::from(&state.plans).to_string()),
+            default_plan: schema::PlanName(state.plans.default_name().to_owned()),
+        }
+    }
+}
