@@ -19,3 +19,9 @@ pub const MONITOR_OWED_MAX: usize = 256;
 pub const MONITOR_KEYS_MAX: usize = 64;
 /// Characters of a node's own error message that an alarm quotes.
 pub const MONITOR_DETAIL_MAX_CHARS: usize = 600;
+/// How far the monitor's clock can be behind the cluster's before pruning looks early.
+pub const MONITOR_CLOCK_SKEW_MAX_MS: u64 = 60_000;
+/// How long after an event a node can still serve a checkpoint without it.
+pub const MONITOR_LAG_MAX_MS: u64 = 60_000;
+/// Sizes of the log that the state file records per retention period.
+pub const MONITOR_SIZES_MAX: u64 = 256;

@@ -3,6 +3,7 @@
 mod dishonest;
 mod forger;
 mod honest;
+mod retention;
 
 use std::process::Command;
 
@@ -44,6 +45,19 @@ impl Tenant {
     /// Runs a command that must end with `code`, and returns all that it has printed.
     async fn run(&self, arguments: &[&str], code: i32) -> String {
         ended(&output_of(self.command(arguments)).await, code)
+    }
+
+    /// Checks the monitor's copy in `directory` offline, and returns its events.
+    async fn verified_copy(&self, url: &str, directory: &str) -> String {
+        let key = self.run(&["audit", "keys", "--url", url], 0).await;
+        let files = std::fs::read_dir(self.path(directory)).expect("a directory").flatten();
+        let mut files: Vec<_> = files.map(|file| file.path().display().to_string()).collect();
+        files.sort();
+        let mut verify =
+            vec!["audit", "verify", &files[0], "--checkpoint", &files[1], "--key", key.trim()];
+        verify.extend(files.get(2).into_iter().flat_map(|file| ["--receipt", file.as_str()]));
+        self.run(&verify, 0).await;
+        std::fs::read_to_string(&files[0]).expect("a copy")
     }
 
     /// Runs the monitor once, with the state file `state`.

@@ -137,7 +137,7 @@ async fn query(
     let found = app.audit.page(tenant, filter, order, span).await?;
     let make = move || {
         let state = &app.views.without_lease().state;
-        AuditPage::new(state, &reader, order, span, &found).map_err(|error| {
+        AuditPage::new(state, tenant.org, &reader, order, span, &found).map_err(|error| {
             tracing::error!(%error, ?tenant, "the audit log is damaged: an event is not JSON");
             Code::AUDIT_DAMAGED.problem("An event on this page is damaged: it is not JSON.")
         })

@@ -129,12 +129,15 @@ pub struct AuditPage {
     /// neither the page nor `total` includes them.
     #[schema(minimum = 1)]
     pub first_seq: u64,
+    /// How long the nodes keep the events of this log.
+    pub retention: schema::Retention,
 }
 
 impl AuditPage {
     /// Returns the result of a query for `span`.
     pub fn new(
         state: &State,
+        org: OrgId,
         reader: &Reader,
         order: Order,
         span: Span<u64>,
@@ -154,6 +157,7 @@ impl AuditPage {
             next_starting_after: found.next_seq,
             next_after_seq: found.next_seq.filter(|_| order == Order::Ascending),
             first_seq: found.first_seq,
+            retention: schema::Retention(state.retention(org).to_string()),
         })
     }
 }

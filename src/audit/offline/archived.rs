@@ -125,14 +125,26 @@ impl ArchivedChain {
         Ok((tree::consistency_proof(from, to, root_of)?, tree::root(to, root_of)?))
     }
 
-    /// Continues `head` with the archived events up to `seq`.
-    pub async fn advance(&self, head: &mut Head, seq: u64) -> Result<(), Flaw> {
+    /// Continues `head` with the archived events up to `seq`, and passes them to `keep` as JSON Lines.
+    pub async fn advance(
+        &self,
+        head: &mut Head,
+        seq: u64,
+        mut keep: impl FnMut(&[u8]),
+    ) -> Result<(), Flaw> {
         while head.seq < seq {
             let object = self.object_of(head.seq + 1)?;
-            let (checked, hashes) = self.read(object).await?;
+            let (mut hashes, mut lines) = (Vec::new(), String::new());
+            let checked = self.archive.fetch(object).await?.check(&self.keys, |event| {
+                hashes.push(event.hash);
+                if (head.seq + 1..=seq).contains(&event.seq) {
+                    lines.extend([event.json().as_str(), "\n"]);
+                }
+            })?;
             if head_at(checked.before.clone(), &hashes, head.seq) != *head {
                 return Err(Flaw::Forked(object.lines_file()));
             }
+            keep(lines.as_bytes());
             *head = head_at(checked.before, &hashes, seq);
         }
         Ok(())

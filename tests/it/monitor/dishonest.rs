@@ -121,6 +121,9 @@ async fn an_operator_cannot_hide_behind_errors_old_checkpoints_or_another_key() 
     // The checkpoint whose proof was withheld is still owed when the nodes are honest again.
     scene.next(&[&log.grown(3)], &[], 1, "FORK").await;
 
+    // The node has erased events, and claims to have them all.
+    scene.first(&[&log.playing("proof", Trick::Status(410))], &[], 1, "claims to keep").await;
+
     // A new monitor starts from a receipt if the log is pruned. One from the future would skip events.
     fs::remove_file(scene.tenant.path("state")).expect("removed");
     let future = Trick::Text(log.grown(5).receipt(14).to_string());

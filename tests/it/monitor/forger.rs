@@ -187,7 +187,8 @@ impl Forgery {
             }
             (_, None) => {
                 let last = self.events.iter().rposition(|it| it["event"] == *query["event"]);
-                json!({"data": Vec::from_iter(last.map(|at| json!({"seq": at + 1})))}).to_string()
+                let data = Vec::from_iter(last.map(|at| json!({"seq": at + 1})));
+                json!({"data": data, "first_seq": 1, "retention": "forever"}).to_string()
             }
         };
         text.into_response()

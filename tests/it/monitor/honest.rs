@@ -70,7 +70,7 @@ async fn pruned_node(archive: &str) -> (TestNode, Tenant) {
     let node = TestNode::start().await;
     let tenant = Tenant::of(&node.api);
     node.api.agent("seen").await;
-    tenant.monitor(&node.api.url, &["--events"], 0).await;
+    tenant.monitor(&node.api.url, &["--events", "--copy", "copy"], 0).await;
     let url = format!("file://{archive}");
     node.update_settings(json!({"archive_url": url, "audit_retention": "1s"})).await;
     for _object in 0..3 {
@@ -92,7 +92,7 @@ async fn assert_all_proofs(chain: &ArchivedChain) {
     let mut heads = vec![Head::START];
     for seq in 1..=chain.end() {
         let mut head = heads[seq as usize - 1].clone();
-        chain.advance(&mut head, seq).await.expect("an event");
+        chain.advance(&mut head, seq, |_| {}).await.expect("an event");
         let receipt = chain.receipt(seq).await.expect("a receipt");
         let before = authrai::audit::offline::receipt::head_before(&receipt);
         assert_eq!(before.as_ref(), Ok(&heads[seq as usize - 1]));
@@ -118,7 +118,9 @@ async fn what_the_nodes_have_pruned_is_proved_by_the_archive_or_not_at_all() {
 
     assert!(tenant.monitor(url, &[], 1).await.contains("--archive"));
     fs::write(tenant.path("state"), seen.to_string()).expect("written");
-    tenant.monitor(url, &["--events", "--archive", archive], 0).await;
+    let flags = ["--events", "--archive", archive, "--copy", "copy", "--accept-retention"];
+    tenant.monitor(url, &flags, 0).await;
+    assert_eq!(tenant.verified_copy(url, "copy").await.matches(r#""name":"pruned""#).count(), 9);
     fs::remove_file(tenant.path("state")).expect("removed");
     tenant.monitor(url, &["--events"], 0).await;
 

@@ -11,6 +11,9 @@ pub enum Alarm {
     /// The log has a new origin, which is not proved to have all events of the old one.
     #[error("RESTORED: {0}")]
     Restored(String),
+    /// The retention is shorter than the pinned one, or events were pruned before it ended.
+    #[error("RETENTION: {0}")]
+    Retention(String),
     /// The nodes no longer have what a proof needs.
     #[error("NOT PROVED: {0}")]
     Pruned(String),
@@ -29,9 +32,11 @@ impl Alarm {
     /// Returns the code with which a single run ends; `None` if it waits.
     pub const fn exit(&self) -> Option<Exit> {
         match self {
-            Self::Fork(_) | Self::Restored(_) | Self::Pruned(_) | Self::Unproved(_) => {
-                Some(Exit::Negative)
-            }
+            Self::Fork(_)
+            | Self::Restored(_)
+            | Self::Retention(_)
+            | Self::Pruned(_)
+            | Self::Unproved(_) => Some(Exit::Negative),
             Self::Unreachable(_) => Some(Exit::Unavailable),
             Self::Behind(_) => None,
         }

@@ -10,8 +10,18 @@ use crate::{
     limits::{audit::AUDIT_ROW_MAX_BYTES, monitor::MONITOR_ATTEMPTS_MAX},
 };
 
-/// Continues `head` with the events of `node` up to `tree`. A head without events skips to the newest
-/// event if the first was pruned.
+/// What to do if a head without events finds that the first event was pruned.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum IfPruned {
+    SkipToNewest,
+    /// Fail, unless the archive has the events.
+    Fail,
+}
+
+/// Receives events as JSON Lines.
+type Sink<'a> = &'a mut dyn FnMut(&[u8]);
+
+/// Continues `head` with the events of `node` up to `tree`, and passes them to `keep`.
 ///
 /// If the node stops answering, `head` keeps the events so far, so that even the longest log is read in
 /// the end. After any other failure it is worthless.
@@ -20,8 +30,10 @@ pub async fn follow(
     prover: &Prover,
     node: &Node,
     tree: &Checkpoint,
+    if_pruned: IfPruned,
+    keep: Sink<'_>,
 ) -> Result<(), Alarm> {
-    fetch_all(head, prover, node, tree).await?;
+    fetch_all(head, prover, node, tree, if_pruned, keep).await?;
     let why = format!("its events are not those that its checkpoint at {} signs", tree.size);
     if (head.seq, head.root()) == (tree.size, tree.root) {
         Ok(())
@@ -35,11 +47,13 @@ async fn fetch_all(
     prover: &Prover,
     node: &Node,
     tree: &Checkpoint,
+    if_pruned: IfPruned,
+    keep: Sink<'_>,
 ) -> Result<(), Alarm> {
     // The node can prune again while the archive is read.
     for _ in 0..MONITOR_ATTEMPTS_MAX {
-        match fetch(head, node, tree.size).await {
-            Err(Alarm::Pruned(_)) if head.seq == 0 => {
+        match fetch(head, node, tree.size, keep).await {
+            Err(Alarm::Pruned(_)) if head.seq == 0 && if_pruned == IfPruned::SkipToNewest => {
                 let what = "the receipt of its newest event";
                 let before = receipt::head_before(&node.receipt(tree.size).await?);
                 *head = before.map_err(|why| node.wrong(what, &why))?;
@@ -50,15 +64,15 @@ async fn fetch_all(
             Err(pruned @ Alarm::Pruned(_)) => {
                 let chain = prover.archived(node, &tree.origin).await?.ok_or(pruned)?;
                 let end = chain.end().clamp(head.seq + 1, tree.size);
-                chain.advance(head, end).await.map_err(Alarm::of_archive)?;
+                chain.advance(head, end, &mut *keep).await.map_err(Alarm::of_archive)?;
             }
             fetched => return fetched,
         }
     }
-    fetch(head, node, tree.size).await
+    fetch(head, node, tree.size, keep).await
 }
 
-async fn fetch(head: &mut Head, node: &Node, size: u64) -> Result<(), Alarm> {
+async fn fetch(head: &mut Head, node: &Node, size: u64, keep: Sink<'_>) -> Result<(), Alarm> {
     if head.seq >= size {
         return Ok(());
     }
@@ -66,7 +80,7 @@ async fn fetch(head: &mut Head, node: &Node, size: u64) -> Result<(), Alarm> {
     let expected =
         Expected { after_seq: head.seq, edge: Some(head.clone()), ..Expected::default() };
     let mut checker = ChainChecker::new(expected);
-    let read = read(answer, &mut checker, node, size).await;
+    let read = read(answer, &mut checker, node, size, keep).await;
     *head = checker.head().unwrap_or(head).clone();
     read
 }
@@ -77,14 +91,20 @@ async fn read(
     checker: &mut ChainChecker,
     node: &Node,
     size: u64,
+    keep: Sink<'_>,
 ) -> Result<(), Alarm> {
     let mut line = Vec::new();
     while let Some(piece) = answer.chunk().await.map_err(|error| node.silent(&error))? {
         for part in piece.split_inclusive(|byte| *byte == b'\n') {
             line.extend_from_slice(part);
             if line.ends_with(b"\n") || line.len() > AUDIT_ROW_MAX_BYTES {
-                offline::read_lines(std::mem::take(&mut line).as_slice(), checker)
+                let row = checker.next_row();
+                offline::read_lines(line.as_slice(), checker)
                     .map_err(|why| node.wrong("the export", &why))?;
+                if checker.next_row() > row {
+                    keep(&line);
+                }
+                line.clear();
             }
             if checker.head().is_some_and(|head| head.seq >= size) {
                 return Ok(());

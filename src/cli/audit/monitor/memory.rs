@@ -11,6 +11,7 @@ use authrai_token::tlog::{self, Checkpoint, VerifierKey};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::retention::PinnedRetention;
 use crate::{
     cli::{Exit, Failure, output, stopped::folder_of},
     limits::monitor::MONITOR_KEYS_MAX,
@@ -53,6 +54,15 @@ pub struct Owed {
     pub since_ms: u64,
 }
 
+/// The end of the copy that `--copy` keeps.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Copied {
+    pub origin: String,
+    pub head: Head,
+    /// The length of the file at `head`.
+    pub bytes: u64,
+}
+
 /// The content of the state file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
@@ -68,13 +78,25 @@ pub struct Memory {
     pub owed: Vec<Owed>,
     /// The head of the events that were fetched.
     pub events: Head,
+    /// `None` until a node has reported the retention.
+    pub retention: Option<PinnedRetention>,
+    pub copied: Option<Copied>,
 }
 
 impl Memory {
     /// Begins with a checkpoint that `key` has signed.
     pub fn new(key: VerifierKey, checkpoint: Signed) -> Self {
         let (replaced_keys, earlier, owed) = (Vec::new(), Vec::new(), Vec::new());
-        Self { key, replaced_keys, checkpoint, earlier, owed, events: Head::START }
+        Self {
+            key,
+            replaced_keys,
+            checkpoint,
+            earlier,
+            owed,
+            events: Head::START,
+            retention: None,
+            copied: None,
+        }
     }
 
     /// Returns the pinned key, and those before it.

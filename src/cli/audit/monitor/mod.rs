@@ -4,12 +4,14 @@
 //! whatever it cannot prove into an [`alarm`]. This file decides when to ask again, and when to give up.
 
 mod alarm;
+mod copy;
 mod events;
 mod keys;
 mod memory;
 mod node;
 mod prover;
 mod restore;
+mod retention;
 mod round;
 
 use std::{
@@ -18,6 +20,7 @@ use std::{
     time::Duration,
 };
 
+use authrai_core::audit::Retention;
 use clap::{ArgMatches, Args, value_parser};
 use tokio::time::{Instant, sleep};
 
@@ -31,6 +34,7 @@ use self::{
 use super::inputs::{Keys, open_archive, read_note};
 use crate::{
     cli::{Exit, Failure, output::counted, print, times},
+    config::Setting,
     limits::monitor::{MONITOR_PATIENCE_S, MONITOR_RETRY_MAX_S},
     untrusted,
 };
@@ -39,10 +43,10 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Run it on a machine that the operator does not control, with a key that has audit:read, and name every node \
-in --url. The first run pins the log key and remembers a checkpoint. Every later one demands a consistency \
+in --url. The first run pins the log key and the retention, and remembers a checkpoint. Every later one demands a consistency \
 proof from each node. While all nodes are behind the remembered checkpoint, a run waits for them.
 
-Exit codes: 0 all is proved, 1 a fork, a restore, or something else that is not proved, 69 a node does not \
+Exit codes: 0 all is proved, 1 a fork, a restore, early pruning, or something else that is not proved, 69 a node does not \
 answer, 75 another monitor uses the state file.
 
 Examples:
@@ -58,6 +62,15 @@ pub struct Monitor {
     /// Also fetch the new events, and recompute their hashes
     #[arg(long)]
     events: bool,
+    /// Keep a verified copy of the events in this directory, as JSON Lines
+    #[arg(long, value_name = "DIR")]
+    copy: Option<PathBuf>,
+    /// Demand this retention, such as 400d or forever [default: the longest that the nodes have reported]
+    #[arg(long, value_name = "PERIOD", value_parser = |text: &str| Retention::parse(text).ok_or(Retention::EXPECTED))]
+    retention: Option<Retention>,
+    /// Pin the current retention, although it is shorter or events were pruned early
+    #[arg(long, conflicts_with = "every")]
+    accept_retention: bool,
     /// Keep running, with this pause between checks
     #[arg(long, value_name = "DURATION", value_parser = times::positive_seconds)]
     every: Option<u64>,
@@ -78,7 +91,7 @@ pub struct Monitor {
         value_parser = value_parser!(u64).range(..=MONITOR_PATIENCE_S)
     )]
     patience: u64,
-    /// Print only failures, and changes of the key or the origin
+    /// Print only failures, and changes of the key, the retention or the origin
     #[arg(long, short)]
     quiet: bool,
 }
@@ -132,6 +145,9 @@ impl Monitor {
             keys: self.key.clone().map(|Keys(keys)| keys),
             reads_events: self.events,
             accepts_restore: self.accept_restore,
+            retention: self.retention,
+            accepts_retention: self.accept_retention,
+            copy: self.copy.clone(),
             patience_s: self.patience,
         };
         let notes = self.checkpoint.iter().map(|path| read_note(path)).collect::<Result<_, _>>()?;

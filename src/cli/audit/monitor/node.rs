@@ -9,7 +9,7 @@ use reqwest::{Response, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
-use super::alarm::Alarm;
+use super::{alarm::Alarm, retention::Retained};
 use crate::{
     cli::{
         Failure,
@@ -78,6 +78,29 @@ impl Node {
         let path = "/v1/audit?event=cluster.restored&order=desc&limit=1";
         let page = self.text(path, NOTE_MAX_BYTES).await?;
         Ok(serde_json::from_str::<Value>(&page).ok().and_then(|it| it["data"][0]["seq"].as_u64()))
+    }
+
+    /// Returns what the node reports to keep. If the log `has_events`, also returns the unchecked receipt
+    /// of the oldest one, which shows that the node still has it.
+    pub async fn retained(&self, has_events: bool) -> Result<(Retained, Option<Receipt>), Alarm> {
+        let wrong = |why: &str| self.wrong("its report on the retention", &why);
+        // The node can prune between the two requests.
+        for _ in 0..MONITOR_ATTEMPTS_MAX {
+            let page = self.text("/v1/audit?event=audit.pruned&order=desc&limit=1", NOTE_MAX_BYTES);
+            let page = serde_json::from_str(&page.await?).unwrap_or_default();
+            let report = Retained::from_page(&page).ok_or_else(|| wrong("it is incomplete"))?;
+            if !has_events {
+                return Ok((report, None));
+            }
+            match self.receipt(report.first_seq).await {
+                Ok(first) if first.index == report.first_seq - 1 => {
+                    return Ok((report, Some(first)));
+                }
+                Ok(_) | Err(Alarm::Pruned(_)) => {}
+                Err(alarm) => return Err(alarm),
+            }
+        }
+        Err(wrong("the node does not serve the oldest event that it claims to keep"))
     }
 
     /// Starts the export of the events after `seq`, as JSON Lines.

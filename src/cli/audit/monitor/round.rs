@@ -1,21 +1,28 @@
 //! One round of the monitor: every checkpoint that a node shows is a debt, until a proof ties it to the
 //! remembered one. So all nodes are tied to one tree, and thereby to each other.
 
-use std::cmp::{Ordering, Reverse};
+use std::{
+    cmp::{Ordering, Reverse},
+    path::PathBuf,
+};
 
-use authrai_core::Head;
+use authrai_core::{Head, Millis, audit::Retention};
 use authrai_token::tlog::{Checkpoint, VerifierKey};
 use futures_util::future::join_all;
 
 use super::{
     alarm::Alarm,
-    events, keys,
+    copy::EventCopy,
+    events::{self, IfPruned},
+    keys,
     memory::{Memory, Owed, Signed, StateFile},
     node::Node,
     prover::{Prover, Verdict},
     restore::{self, Restore},
+    retention::{PinnedRetention, Retained},
 };
 use crate::{
+    audit::offline::receipt,
     cli::{Failure, print},
     limits::monitor::MONITOR_OWED_MAX,
     sys::clock,
@@ -27,6 +34,11 @@ pub struct Rules {
     pub keys: Option<Vec<VerifierKey>>,
     pub reads_events: bool,
     pub accepts_restore: bool,
+    /// The retention of `--retention`.
+    pub retention: Option<Retention>,
+    pub accepts_retention: bool,
+    /// The directory of `--copy`.
+    pub copy: Option<PathBuf>,
     /// How long a proof can be owed.
     pub patience_s: u64,
 }
@@ -47,7 +59,7 @@ impl Watch {
     /// # Errors
     /// If the state file cannot be read or written.
     pub async fn round(&mut self) -> Result<Result<Checkpoint, Vec<Alarm>>, Failure> {
-        let stored = self.file.load()?;
+        let (stored, started) = (self.file.load()?, clock::now_ms());
         let answers = join_all(self.nodes.iter().map(Node::checkpoint)).await;
         let (mut notes, mut alarms) = (Vec::new(), Vec::new());
         for (node, answer) in self.nodes.iter().zip(answers) {
@@ -66,7 +78,7 @@ impl Watch {
             Err(alarm) => return Ok(Err(alarms.into_iter().chain([alarm]).collect())),
         };
         let mut round = Round { watch: self, memory, stored, shown: Vec::new(), alarms };
-        round.run(&notes).await?;
+        round.run(&notes, started).await?;
         let Round { memory, alarms, .. } = round;
         self.notes.clear();
         Ok(if alarms.is_empty() { Ok(memory.checkpoint.tree) } else { Err(alarms) })
@@ -95,6 +107,10 @@ impl Watch {
     }
 }
 
+const fn is_doubt(alarm: &Alarm) -> bool {
+    !matches!(alarm, Alarm::Unreachable(_))
+}
+
 struct Round<'a> {
     watch: &'a Watch,
     memory: Memory,
@@ -106,7 +122,7 @@ struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    async fn run(&mut self, notes: &[(&'a Node, String)]) -> Result<(), Failure> {
+    async fn run(&mut self, notes: &[(&'a Node, String)], started: Millis) -> Result<(), Failure> {
         for (node, note) in notes {
             match keys::open(&self.memory, note, self.watch.rules.accepts_restore) {
                 Ok(signed) => self.shown.push((*node, signed)),
@@ -123,18 +139,25 @@ impl<'a> Round<'a> {
         self.report_debts();
         self.follow_key().await;
         self.follow_events().await;
+        self.copy_events().await?;
+        self.check_retention(started).await;
         self.save()
     }
 
-    /// Writes the state file if the memory has changed, and announces a new key.
+    /// Writes the state file if the memory has changed, and announces a new key or retention.
     fn save(&mut self) -> Result<(), Failure> {
         if self.stored.as_ref() == Some(&self.memory) {
             return Ok(());
         }
         self.watch.file.save(&self.memory)?;
-        match self.stored.replace(self.memory.clone()) {
-            Some(before) if before.key == self.memory.key => Ok(()),
-            _ => print(&format!("Pinned the key {}\n", self.memory.key)),
+        let before = self.stored.replace(self.memory.clone());
+        if before.as_ref().is_none_or(|before| before.key != self.memory.key) {
+            print(&format!("Pinned the key {}\n", self.memory.key))?;
+        }
+        let pinned = |memory: &Memory| memory.retention.as_ref().map(PinnedRetention::retention);
+        match pinned(&self.memory).filter(|now| Some(*now) != before.as_ref().and_then(pinned)) {
+            Some(retention) => print(&format!("Pinned the retention: {retention}\n")),
+            None => Ok(()),
         }
     }
 
@@ -328,7 +351,6 @@ impl<'a> Round<'a> {
             self.memory.events = Head::START;
             return;
         }
-        let is_doubt = |alarm: &Alarm| !matches!(alarm, Alarm::Unreachable(_));
         if self.alarms.iter().any(is_doubt) {
             return;
         }
@@ -336,12 +358,87 @@ impl<'a> Round<'a> {
         for (node, Signed { tree, .. }) in self.shown.iter().filter(|it| it.1.tree.size > start.seq)
         {
             let mut head = start.clone();
-            let followed = events::follow(&mut head, &self.watch.prover, node, tree).await;
+            let (prover, skip) = (&self.watch.prover, IfPruned::SkipToNewest);
+            let followed = events::follow(&mut head, prover, node, tree, skip, &mut |_| {}).await;
             if !followed.as_ref().is_err_and(is_doubt) && head.seq > self.memory.events.seq {
                 self.memory.events = head;
             }
             self.alarms.extend(followed.err());
         }
+    }
+
+    /// Extends the copy up to the remembered checkpoint.
+    async fn copy_events(&mut self) -> Result<(), Failure> {
+        let signed = self.memory.checkpoint.clone();
+        let node = self.showing(&signed.tree).map(|(node, _)| *node).next();
+        let (Some(directory), Some(node), 1..) = (&self.watch.rules.copy, node, signed.tree.size)
+        else {
+            return Ok(());
+        };
+        let copy = EventCopy::open(directory, &signed.tree.origin)?;
+        let position = match copy.position(self.memory.copied.as_ref())? {
+            Some(position) => Ok(position),
+            None => copy.start(node).await?,
+        };
+        let Ok(mut position) = position.map_err(|alarm| self.alarms.push(alarm)) else {
+            return Ok(());
+        };
+        // The state file must know the copy before the copy has any content.
+        self.memory.copied = Some(position.clone());
+        self.save()?;
+        if position.head.seq < signed.tree.size {
+            self.alarms
+                .extend(copy.extend(&mut position, &self.watch.prover, node, &signed).await?);
+            self.memory.copied = Some(position);
+        }
+        Ok(())
+    }
+
+    /// Holds every node to the pinned retention. A longer one is pinned once all nodes report it.
+    async fn check_retention(&mut self, started: Millis) {
+        let reports = self.retention_reports().await;
+        let all = || reports.iter().map(|(_, report)| report);
+        let shortest =
+            all().map(|it| it.retention).min_by_key(|it| it.seconds().unwrap_or(u64::MAX));
+        let Some((shortest, first_seq)) = shortest.zip(all().map(|it| it.first_seq).max()) else {
+            return;
+        };
+        let Rules { retention: demanded, accepts_retention, .. } = self.watch.rules;
+        let known = self.memory.retention.take().filter(|_| !accepts_retention);
+        let known = known.unwrap_or(PinnedRetention::new(shortest, first_seq));
+        let period = demanded.unwrap_or(known.retention());
+        let pinned = self.memory.retention.insert(known.with(period));
+        let violation = reports.iter().find_map(|(node, report)| {
+            Some((&node.url, pinned.violation(report, clock::now_ms())?))
+        });
+        match violation {
+            Some((url, what)) => self.alarms.push(Alarm::Retention(format!(
+                "{url}: {what}. If you agree to this, run once with --accept-retention{}",
+                if demanded.is_some() { " and a matching --retention" } else { "" }
+            ))),
+            None => pinned.accept(demanded.unwrap_or(shortest), first_seq),
+        }
+        let largest = self.shown.first().map_or(0, |(_, signed)| signed.tree.size);
+        pinned.observe(largest.max(self.memory.checkpoint.tree.size), started);
+    }
+
+    /// Returns the report of each node that proves that it has its oldest event.
+    async fn retention_reports(&mut self) -> Vec<(&'a Node, Retained)> {
+        let (keys, mut reports) = (self.memory.keys(), Vec::new());
+        for (node, Signed { tree, .. }) in &self.shown {
+            let report = node.retained(tree.size > 0).await.and_then(|(report, first)| {
+                let checked = first.map(|first| receipt::check(&first, &keys, &tree.origin));
+                checked
+                    .transpose()
+                    .map(|_| report)
+                    .map_err(|why| node.wrong("its oldest event", &why))
+            });
+            match report {
+                Ok(report) => reports.push((*node, report)),
+                Err(alarm) => self.alarms.push(alarm),
+            }
+        }
+        reports
     }
 
     /// Returns the nodes that have shown `tree` in this round.
