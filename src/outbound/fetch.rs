@@ -55,9 +55,10 @@ impl FetchError {
     /// Returns the error for a response with an unwanted status.
     pub fn of_status(status: StatusCode, headers: &HeaderMap) -> Self {
         match shown(headers, &header::LOCATION).filter(|_| status.is_redirection()) {
-            // A query can contain a secret.
+            // The query and the user can contain a secret.
             Some(to) => {
-                let to = to.split(['?', '#']).next().unwrap_or_default().to_owned();
+                let to =
+                    authrai_core::without_secrets(to.split(['?', '#']).next().unwrap_or_default());
                 Self::Redirect { status: status.as_u16(), to }
             }
             None => Self::Status(status),

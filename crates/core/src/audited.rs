@@ -210,6 +210,15 @@ pub fn without_secrets(text: &str) -> String {
     format!("{scheme}://{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
 }
 
+/// Returns only the scheme, host and port of a URL. For many webhook receivers, such as Slack, the path is
+/// the secret.
+pub fn origin_only(url: &str) -> String {
+    let (scheme, rest) = url.split_once(':').unwrap_or_default();
+    // URL parsers accept any number of slashes after the scheme, in either direction.
+    let authority = rest.trim_start_matches(['/', '\\']).split(['/', '\\', '?', '#']).next();
+    format!("{scheme}://{}", authority.and_then(|it| it.rsplit('@').next()).unwrap_or_default())
+}
+
 pub(super) fn time(at: Millis) -> String {
     rfc3339::seconds(at / 1000)
 }
@@ -220,6 +229,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn an_origin_has_no_secret_however_its_url_is_spelled() {
+        for rest in
+            ["//a:1/secret", "a:1/x@secret", "///u:secret@a:1", r"\\a:1\secret", "//a:1?secret"]
+        {
+            assert_eq!(origin_only(&format!("https:{rest}")), "https://a:1");
+        }
+    }
 
     proptest! {
         /// The chain covers the texts, so both libraries must write the same.

@@ -68,7 +68,7 @@ pub use crate::authority::credential::Credential;
 pub use crate::authority::permission::{Permission, Permissions};
 pub use crate::authority::role::{Role, Roles};
 pub(crate) use audited::Text;
-pub use audited::{Data, Subject, without_secrets};
+pub use audited::{Data, Subject, origin_only, without_secrets};
 pub use commands::{Action, Command, Repeat, Resource, Visible};
 pub use decision::{Decide, Decided, Decision};
 pub use events::{Event, Fact, event_names, is_event_name};

@@ -14,12 +14,12 @@ use authrai_core::{
     identity_provider::IdentityProvider,
     operator_key::OperatorKey,
     organization::Organization,
+    origin_only,
     person::Person,
     policy::Policy,
     protected_resource::ProtectedResource,
     trust::TrustedIssuer,
     webhook::Webhook,
-    without_secrets,
 };
 use ulid::Ulid;
 use url::Url;
@@ -117,7 +117,7 @@ impl<'a> Object<'a> {
             Self::Agent(it) => it.client.metadata_url.as_deref().map(Cow::from),
             Self::Person(it) => it.email.as_deref().map(Cow::from),
             Self::Resource(it) => Some(Cow::from(&*it.identifier)),
-            Self::Webhook(it) => Some(without_secrets(&it.url).into()),
+            Self::Webhook(it) => Some(origin_only(&it.url).into()),
             Self::IdentityProvider(it) => Some(Cow::from(&it.issuer)),
             Self::TrustedIssuer(it) => Some(Cow::from(&it.issuer)),
             Self::ApiKey(_)

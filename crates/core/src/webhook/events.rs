@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::{Outbox, SealedSecret, Webhook};
 use crate::{
     Data, Hash, Millis, State,
-    audited::{change, events, object, time, without_secrets},
+    audited::{change, events, object, origin_only, time},
     capacity::stored::Size,
     cluster::TrustAnchor,
     id::WebhookId,
@@ -43,7 +43,7 @@ events! {
 fn data(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
-        "url": without_secrets(&webhook.url),
+        "url": origin_only(&webhook.url),
         "events": webhook.events,
         "description": webhook.description,
     }))
@@ -52,7 +52,7 @@ fn data(webhook: &Webhook) -> Data {
 fn status(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
-        "url": without_secrets(&webhook.url),
+        "url": origin_only(&webhook.url),
         "enabled": webhook.disabled.is_none(),
         "reason": webhook.disabled.map(|(reason, _)| reason.as_str()),
     }))
@@ -61,7 +61,7 @@ fn status(webhook: &Webhook) -> Data {
 fn rotation(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
-        "url": without_secrets(&webhook.url),
+        "url": origin_only(&webhook.url),
         "old_secret_works_until": webhook.previous.as_ref().map(|old| time(old.works_until)),
     }))
 }

@@ -161,7 +161,7 @@ fn an_endpoint_with_too_many_past_choices_receives_too_many_events_rather_than_t
 }
 
 #[test]
-fn events_of_an_endpoint_show_neither_its_secret_nor_the_query_of_its_url() {
+fn events_of_an_endpoint_show_neither_its_secret_nor_the_path_or_query_of_its_url() {
     let world = with_webhook();
     let webhook = world.state.webhooks[&wh(1)].clone();
     let outbox = world.state.webhooks.outboxes[&wh(1)].clone();
@@ -176,6 +176,7 @@ fn events_of_an_endpoint_show_neither_its_secret_nor_the_query_of_its_url() {
         let text = fact.data().expect("JSON").to_string();
         assert!(text.contains(&wh(1).to_string()), "{text}");
         assert!(!text.contains("secret\"") && !text.contains("token="), "{text}");
+        assert!(!text.contains("/hook"), "{text}");
     }
 }
 
