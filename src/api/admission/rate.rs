@@ -8,7 +8,6 @@
 use std::{
     collections::BTreeMap,
     hash::Hash,
-    net::{IpAddr, SocketAddr},
     num::NonZeroU32,
     sync::{
         Arc,
@@ -19,7 +18,7 @@ use std::{
 use arc_swap::ArcSwap;
 use authrai_core::id::Tenant;
 use axum::{
-    extract::{ConnectInfo, Request, State},
+    extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue},
     middleware::Next,
     response::{IntoResponse, Response},
@@ -34,7 +33,7 @@ use governor::{
 use super::purpose::Purpose;
 use crate::{
     api::{
-        extract::{Client, client::network},
+        extract::Client,
         problem::{Code, Problem},
     },
     limits,
@@ -217,7 +216,7 @@ pub fn too_many_of(callers: &str, purpose: Purpose, status: RateStatus) -> Probl
 }
 
 /// The rate limits of addresses that verify tokens.
-pub struct AddressRates(Buckets<IpAddr>);
+pub struct AddressRates(Buckets<Client>);
 
 impl AddressRates {
     /// Returns the limits; `None` if `per_second` is 0, which means no limit.
@@ -232,19 +231,19 @@ impl AddressRates {
     ///
     /// [`Code::RATE_LIMITED`].
     pub(crate) fn check(&self, client: Client) -> Result<(), Problem> {
-        let Client::Anonymous(address) = client else { return Ok(()) };
-        self.take(address).transpose().map(drop).map_err(too_many_of_address)
+        let (Client::Anonymous(_) | Client::Node(_)) = client else { return Ok(()) };
+        self.take(client).transpose().map(drop).map_err(too_many_of_address)
     }
 
-    /// Counts a request from `address`. `None` if the table is full: an attacker with that many
+    /// Counts a request from `client`. `None` if the table is full: an attacker with that many
     /// addresses is not slowed by a limit for each, and the refusal of new addresses would hit
     /// innocent clients.
-    fn take(&self, address: IpAddr) -> Option<Result<RateStatus, RateStatus>> {
+    fn take(&self, client: Client) -> Option<Result<RateStatus, RateStatus>> {
         if self.0.limiter.len() >= limits::RATED_ADDRESSES_MAX {
             self.0.sweep();
             return None;
         }
-        Some(self.0.take(&network(address)))
+        Some(self.0.take(&client))
     }
 }
 
@@ -254,8 +253,7 @@ pub async fn limit_address(
     request: Request,
     next: Next,
 ) -> Response {
-    let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
-    let taken = peer.and_then(|ConnectInfo(peer)| rates.take(peer.ip()));
+    let taken = rates.take(Client::anonymous(request.extensions()));
     let (status, mut response) = match taken {
         None => return next.run(request).await,
         Some(Ok(status)) => (status, next.run(request).await),
@@ -328,7 +326,7 @@ mod tests {
     fn zero_means_no_limit_for_addresses() {
         assert!(AddressRates::new(0).is_none());
         let rates = AddressRates::new(1).expect("a limit");
-        let [a, b] = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2])];
+        let [a, b] = [1, 2].map(|last| Client::Anonymous([192, 0, 2, last].into()));
         assert!(matches!(rates.take(a), Some(Ok(_))));
         assert!(matches!(rates.take(a), Some(Err(_))));
         assert!(matches!(rates.take(b), Some(Ok(_))));

@@ -4,7 +4,7 @@
 //! with refusals. While the client waits for one, it costs nothing. This module must not know the
 //! reason of a refusal.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 
@@ -32,7 +32,7 @@ pub(crate) fn counts(status: StatusCode) -> bool {
 #[derive(Clone)]
 pub struct Refusals {
     at_once: Option<Arc<AddressRates>>,
-    delayed: Limiter<IpAddr>,
+    delayed: Limiter<Client>,
 }
 
 impl Refusals {
@@ -48,9 +48,8 @@ impl Refusals {
 
     /// Counts a refusal of `client`, and waits until it can be sent.
     pub(crate) async fn delay(&self, client: Client) {
-        let Client::Anonymous(network) = client else { return };
         if self.at_once.as_ref().is_some_and(|rates| rates.check(client).is_err())
-            && let Ok(_waiting) = self.delayed.enter(network)
+            && let Ok(_waiting) = self.delayed.enter(client)
         {
             tokio::time::sleep(Duration::from_millis(limits::admission::REFUSAL_DELAY_MS)).await;
         }
@@ -65,7 +64,7 @@ mod tests {
     #[tokio::test]
     async fn only_a_flood_is_delayed_and_only_on_a_quarter_of_its_connections() {
         let refusals = Refusals::new(40);
-        let client = |last| Client::Anonymous(IpAddr::from([192, 0, 2, last]));
+        let client = |last| Client::Anonymous([192, 0, 2, last].into());
         let mut flood: Vec<_> = (0..10_000).map(|_| Box::pin(refusals.delay(client(1)))).collect();
         let sent: Vec<bool> = flood.iter_mut().map(|one| poll(one.as_mut()).is_some()).collect();
         assert!(

@@ -24,7 +24,9 @@ impl FromRequestParts<App> for Anyone {
                 let _ = Notes::of(&parts.extensions).client.set(client);
                 wait_for_min_index(app, client, &parts.headers).await?;
             }
-            Client::Anonymous(_) => catch_up_for_min_index(app, client, &parts.headers).await?,
+            Client::Anonymous(_) | Client::Node(_) => {
+                catch_up_for_min_index(app, client, &parts.headers).await?
+            }
         }
         Ok(Self(client))
     }

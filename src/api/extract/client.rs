@@ -20,7 +20,13 @@ pub enum Client {
     Urgent(OrgId),
     /// The network of a client without a valid key, see [`network`].
     Anonymous(IpAddr),
+    /// A learner that forwards requests without a valid key.
+    Node(u64),
 }
+
+/// Marks a request that this learner forwarded over mutual TLS. No address or header can imitate it.
+#[derive(Debug, Clone, Copy)]
+pub struct ForwardedBy(pub u64);
 
 /// The party that is charged for checking a credential or reading a body, before the work begins.
 ///
@@ -45,9 +51,11 @@ impl Client {
     /// Returns the client that sent the request with these extensions, without regard to its key. A
     /// request that another node forwarded belongs to that node.
     pub fn anonymous(extensions: &Extensions) -> Self {
-        let peer = extensions.get::<ConnectInfo<SocketAddr>>();
-        let unknown = Ipv6Addr::UNSPECIFIED.into();
-        Self::Anonymous(peer.map_or(unknown, |ConnectInfo(peer)| network(peer.ip())))
+        if let Some(ConnectInfo(peer)) = extensions.get::<ConnectInfo<SocketAddr>>() {
+            return Self::Anonymous(network(peer.ip()));
+        }
+        let unknown = Self::Anonymous(Ipv6Addr::UNSPECIFIED.into());
+        extensions.get::<ForwardedBy>().map_or(unknown, |ForwardedBy(node)| Self::Node(*node))
     }
 
     /// Does the same, but returns the client behind a learner. Use it only for a limit that protects another
@@ -60,23 +68,16 @@ impl Client {
 
     /// Returns whether this is a node that forwards the requests of others.
     pub fn is_node(self) -> bool {
-        let Self::Anonymous(IpAddr::V6(address)) = self else { return false };
-        (1..1 << 32).contains(&(address.to_bits() >> 64))
+        matches!(self, Self::Node(_))
     }
 
     /// Returns the value for clients of this kind.
     pub fn choose<T>(self, organization: T, anonymous: T) -> T {
         match self {
             Self::Organization(_) | Self::Urgent(_) => organization,
-            Self::Anonymous(_) => anonymous,
+            Self::Anonymous(_) | Self::Node(_) => anonymous,
         }
     }
-}
-
-/// Returns the client address of the requests that a node forwards without a key: a /64 network for each
-/// node, in the reserved range 0000::/32.
-pub fn address_of_node(node: u64) -> SocketAddr {
-    SocketAddr::new(Ipv6Addr::from_bits(u128::from(node) << 64).into(), 0)
 }
 
 /// The prefix with which a translator writes an IPv4 client as IPv6 (RFC 6052, section 2.1).
@@ -91,6 +92,11 @@ pub fn network(address: IpAddr) -> IpAddr {
             let [.., a, b, c, d] = address.octets();
             [a, b, c, d].into()
         }
+        // 6to4 gives every IPv4 address a whole /48 (RFC 3056).
+        IpAddr::V6(address) if address.segments()[0] == 0x2002 => {
+            let [_, _, a, b, c, d, ..] = address.octets();
+            [a, b, c, d].into()
+        }
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
     }
 }
@@ -100,13 +106,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_address_of_a_node_is_one() {
-        let client = |address: IpAddr| Client::Anonymous(network(address));
-        assert!(client(address_of_node(1).ip()).is_node());
-        for other in
-            ["::1", "192.0.2.7", "::ffff:192.0.2.7", "64:ff9b:1::7", "2001:db8::1", "fe80::1"]
-        {
-            assert!(!client(other.parse().unwrap()).is_node(), "{other}");
+    fn no_address_makes_a_client_a_node() {
+        for address in ["0:0:0:1::", "::1", "192.0.2.7", "64:ff9b:1::7", "2001:db8::1", "fe80::1"] {
+            let mut extensions = Extensions::new();
+            extensions.insert(ConnectInfo(SocketAddr::new(address.parse().unwrap(), 0)));
+            assert!(!Client::anonymous(&extensions).is_node(), "{address}");
         }
     }
 
@@ -117,6 +121,7 @@ mod tests {
             ("::ffff:192.0.2.7", "192.0.2.7"),
             ("64:ff9b::192.0.2.7", "192.0.2.7"),
             ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2::"),
+            ("2002:c000:207:9::1", "192.0.2.7"),
             ("::1", "::"),
         ] {
             assert_eq!(network(address.parse().unwrap()), expected.parse::<IpAddr>().unwrap());

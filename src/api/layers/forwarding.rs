@@ -11,7 +11,7 @@ use authrai_core::codec;
 use axum::{
     Router,
     body::{Body, Bytes, to_bytes},
-    extract::{ConnectInfo, Request, State},
+    extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
     middleware::Next,
     response::Response,
@@ -36,7 +36,7 @@ use crate::{
         extract::{
             Client, LOG_INDEX, Payer, auth,
             body::receive,
-            client::{FORWARDED_FOR, address_of_node},
+            client::{FORWARDED_FOR, ForwardedBy},
         },
         handover::FORWARDED_REQUEST,
         oauth,
@@ -354,7 +354,7 @@ impl ForwardedRequests {
         *request.method_mut() = head.method.parse().ok()?;
         *request.uri_mut() = head.target.parse::<Uri>().ok()?;
         *request.headers_mut() = from_fields(head.headers)?;
-        request.extensions_mut().insert(ConnectInfo(address_of_node(from)));
+        request.extensions_mut().insert(ForwardedBy(from));
         let Ok(response) = self.router.oneshot(request).await;
         let (parts, body) = response.into_parts();
         let mut head = Head {
