@@ -1,6 +1,6 @@
 //! Limits on connections and on their memory.
 
-/// Longest time from the end of a response in HTTP/1.1 until the headers of the next request have arrived.
+/// Longest time from the first byte of a later HTTP/1.1 request until its headers have arrived.
 pub const HEADER_READ_TIMEOUT_S: u64 = 10;
 /// Longest time until the first request of a connection has begun: its first byte, the preface of
 /// HTTP/2 and the headers.
@@ -9,8 +9,9 @@ pub const FIRST_REQUEST_TIMEOUT_S: u64 = 10;
 pub const TLS_FILES_LOOK_EVERY_S: u64 = 2;
 /// Most networks of trusted proxies.
 pub const TRUSTED_PROXIES_MAX: usize = 100;
-/// Longest idle time between two requests. For HTTP/1.1, [`HEADER_READ_TIMEOUT_S`] applies.
-pub const CONNECTION_IDLE_MAX_S: u64 = 120;
+/// Longest idle time between two requests. It exceeds that of load balancers (60 s at AWS, 600 s at
+/// Google), which return a 502 if a node closes a connection just as they reuse it.
+pub const CONNECTION_IDLE_MAX_S: u64 = 620;
 /// How often a connection is checked for a client that reads nothing.
 pub const CONNECTION_LOOK_EVERY_S: u64 = 5;
 /// How long a client can read nothing of a response.
@@ -46,8 +47,8 @@ pub const HTTP1_BUFFER_MAX_BYTES: usize = 64 * 1024;
 pub const HTTP2_PROBE_S: u64 = 20;
 /// Concurrent requests on one connection.
 pub const HTTP2_STREAMS_MAX: u32 = 128;
-/// Largest headers of an HTTP/2 request.
-pub const HTTP2_HEADERS_MAX_BYTES: u32 = 16 * 1024;
+/// Largest headers of an HTTP/2 request: as much as cloud load balancers pass on.
+pub const HTTP2_HEADERS_MAX_BYTES: u32 = 64 * 1024;
 /// Most header fields of a request. For HTTP/1.1, the HTTP library has the same limit.
 pub const HEADER_FIELDS_MAX: usize = 100;
 /// Concurrent requests of each connection that do not count towards the limit of its address, so

@@ -11,8 +11,13 @@ pub const FORM_FIELDS_MAX: usize = 300;
 pub const ATTEMPT_TTL_S: u64 = 600;
 /// Most sign-ins that one browser has in progress. A further one replaces the oldest.
 pub const ATTEMPTS_PER_BROWSER_MAX: usize = 3;
-/// Longest path to return to after a sign-in. It must fit into a cookie of 4 KiB.
+/// Longest path to return to after a sign-in.
 pub const RETURN_TO_MAX_BYTES: usize = 2_800;
+/// Largest compressed form of that path. Its cookie and the redirect to the provider must together fit into
+/// the 4 KiB that nginx allows for a response's headers by default.
+pub const RETURN_TO_PACKED_MAX_BYTES: usize = 2_100;
+/// Longest `Location` header, for the same reason.
+pub const LOCATION_MAX_BYTES: usize = 3_400;
 /// Longest ID token.
 pub const ID_TOKEN_MAX_BYTES: usize = 64 * 1024;
 /// Longest client secret of an identity provider.

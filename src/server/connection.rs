@@ -13,7 +13,7 @@ use std::{
 };
 
 use axum::{
-    body::Body,
+    body::{Body, HttpBody},
     extract::ConnectInfo,
     http::{HeaderValue, Request, Response, Version, header},
 };
@@ -281,6 +281,7 @@ impl Connection {
     ) -> Result<Response<ResponseBody>, Full> {
         let Self { handler, state, peer, .. } = &*self;
         let is_http2 = request.version() == Version::HTTP_2;
+        let is_http10 = request.version() == Version::HTTP_10;
         let active = ActiveRequest::new(state, is_http2, &handler.limiter)?;
         let mut request = request.map(|body| Body::new(RequestBody::new(body, state)));
         let client = handler.transport.proxies.client(*peer, request.headers());
@@ -291,6 +292,9 @@ impl Connection {
         let mut response = self.answer(request, active.refused()).await;
         if !is_http2 && (state.must_close() || handler.is_draining.load(Ordering::Relaxed)) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        if is_http10 && response.body().size_hint().exact().is_none() {
+            state.note_close_delimited();
         }
         Ok(response.map(|body| active.respond(body)))
     }

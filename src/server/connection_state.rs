@@ -68,6 +68,9 @@ pub struct ConnectionState {
     /// The number of the request whose end is ambiguous; 0 if there is none.
     ambiguous: AtomicU64,
     has_unread_body: AtomicBool,
+    /// When an incomplete header section began, in milliseconds after `opened`, plus one; 0 if there is none.
+    head_ms: AtomicU64,
+    is_close_delimited: AtomicBool,
 }
 
 impl ConnectionState {
@@ -86,6 +89,8 @@ impl ConnectionState {
             blocked_ms: AtomicU64::new(0),
             ambiguous: AtomicU64::new(0),
             has_unread_body: AtomicBool::new(false),
+            head_ms: AtomicU64::new(0),
+            is_close_delimited: AtomicBool::new(false),
         }
     }
 
@@ -112,6 +117,23 @@ impl ConnectionState {
     /// connection.
     pub fn must_close(&self) -> bool {
         self.is_ambiguous() || self.has_unread_body.load(Ordering::Relaxed)
+    }
+
+    /// Records whether the client is in the middle of sending a request's headers.
+    pub fn note_partial_head(&self, is_partial: bool) {
+        if is_partial != (self.head_ms.load(Ordering::Relaxed) != 0) {
+            let since = if is_partial { self.elapsed_ms() + 1 } else { 0 };
+            self.head_ms.store(since, Ordering::Relaxed);
+        }
+    }
+
+    /// Records that only the end of the connection marks the end of the current response.
+    pub fn note_close_delimited(&self) {
+        self.is_close_delimited.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_close_delimited(&self) -> bool {
+        self.is_close_delimited.load(Ordering::Relaxed)
     }
 
     pub fn note_blocked(&self, is_blocked: bool) {
@@ -225,13 +247,18 @@ impl ConnectionState {
         if !self.is_idle() {
             return Liveness::Open(LOOK);
         }
+        let mut since = self.at(&self.changed_ms);
         let (most, over) = match self.is_new() {
             true => (FIRST_REQUEST, Liveness::Silent),
-            false if self.is_http2() => (IDLE, Liveness::Idle),
-            false => (NEXT_HEADERS, Liveness::Idle),
+            false if self.head_ms.load(Ordering::Relaxed) == 0 => (IDLE, Liveness::Idle),
+            false => {
+                since = since.max(self.at(&self.head_ms));
+                (NEXT_HEADERS, Liveness::Idle)
+            }
         };
-        match most.checked_sub(now.saturating_duration_since(self.at(&self.changed_ms))) {
-            Some(left) if !left.is_zero() => Liveness::Open(left),
+        match most.checked_sub(now.saturating_duration_since(since)) {
+            // A request can begin, and stall, long before the idle time is over.
+            Some(left) if !left.is_zero() => Liveness::Open(left.min(NEXT_HEADERS)),
             _ => over,
         }
     }
@@ -257,12 +284,22 @@ mod tests {
         assert_eq!(used.waiting_since(), None);
         used.end();
         assert_eq!(used.liveness(), Liveness::Open(NEXT_HEADERS));
-        tokio::time::advance(NEXT_HEADERS).await;
+        tokio::time::advance(IDLE).await;
         assert_eq!(used.liveness(), Liveness::Idle);
-        let multiplexed = state();
-        multiplexed.begin(true);
-        multiplexed.end();
-        assert_eq!(multiplexed.liveness(), Liveness::Open(IDLE));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_connection_outlasts_a_load_balancer_but_slow_headers_do_not() {
+        let state = state();
+        state.begin(false);
+        state.end();
+        tokio::time::advance(Duration::from_secs(601)).await;
+        for _byte in 0..2 {
+            assert!(matches!(state.liveness(), Liveness::Open(_)));
+            state.note_partial_head(true);
+            tokio::time::advance(NEXT_HEADERS * 6 / 10).await;
+        }
+        assert_eq!(state.liveness(), Liveness::Idle);
     }
 
     #[tokio::test(start_paused = true)]

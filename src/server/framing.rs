@@ -89,6 +89,11 @@ impl Framing {
         None
     }
 
+    /// Returns whether part of a request's header section has arrived, but not its end.
+    pub fn is_in_head(&self) -> bool {
+        self.state == State::Headers || (self.state == State::Between && !self.line.is_empty())
+    }
+
     fn keep(&mut self, bytes: &[u8]) {
         let room = LINE_KEPT_BYTES - self.line.len();
         self.line_is_cut |= bytes.len() > room;

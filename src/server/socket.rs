@@ -76,6 +76,21 @@ impl Socket {
     }
 }
 
+/// nginx speaks HTTP/1.0 to its upstreams by default, where closing the connection ends the body. Only a
+/// reset tells it that an export or a backup was cut short.
+impl Drop for Socket {
+    fn drop(&mut self) {
+        if !self.has_ended && self.state.is_close_delimited() {
+            let tcp = match &self.stream {
+                Either::Left(tcp) => tcp,
+                Either::Right(tls) => tls.get_ref().0,
+            };
+            // Fails only if the connection is already gone.
+            let _ = socket2::SockRef::from(tcp).set_linger(Some(Duration::ZERO));
+        }
+    }
+}
+
 impl AsyncRead for Socket {
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -88,6 +103,7 @@ impl AsyncRead for Socket {
         if let Some(number) = self.framing.read(read) {
             self.state.note_ambiguous(number);
         }
+        self.state.note_partial_head(self.framing.is_in_head());
         Poll::Ready(Ok(()))
     }
 }
@@ -138,6 +154,33 @@ impl AsyncWrite for Socket {
                 Poll::Ready(_) => return Poll::Ready(Ok(())),
                 Poll::Pending => return self.poll_timer(cx, LINGER).map(Ok),
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_aborted_close_delimited_response_does_not_look_complete() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        for is_complete in [true, false] {
+            let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let (stream, peer) = listener.accept().await.unwrap();
+            let state = Arc::new(ConnectionState::new(peer.ip()));
+            state.note_close_delimited();
+            let mut socket = Socket::new(Either::Left(stream), state);
+            if is_complete {
+                socket.shutdown().await.unwrap();
+            }
+            drop(socket);
+            assert_eq!(client.read_to_end(&mut Vec::new()).await.is_ok(), is_complete);
         }
     }
 }

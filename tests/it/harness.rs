@@ -61,9 +61,7 @@ pub fn client_builder() -> reqwest::ClientBuilder {
 
 /// Returns an HTTP client with the settings of a typical service.
 pub fn client() -> Client {
-    // A request would fail on an idle connection that the node is just closing.
-    let idle = Duration::from_secs(authrai::limits::connections::HEADER_READ_TIMEOUT_S / 2);
-    client_builder().pool_idle_timeout(idle).build().expect("a client")
+    client_builder().build().expect("a client")
 }
 
 /// A response.

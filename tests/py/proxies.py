@@ -46,11 +46,16 @@ def configuration(language, authrai, service, resource):
 
 def nginx(folder, authrai, service, resource, address=None, changes=()):
     """Runs nginx with the configuration of the page, and with changes such as `("old", "new")`."""
-    address = address or f"127.0.0.1:{free_port()}"
     config = configuration("nginx", authrai, service, resource)
     for old, new in changes:
         assert old in config
         config = config.replace(old, new)
+    return nginx_with(folder, config, address)
+
+
+def nginx_with(folder, config, address=None):
+    """Runs nginx with these directives in its server block, and its defaults otherwise."""
+    address = address or f"127.0.0.1:{free_port()}"
     paths = "".join(
         f"{name}_temp_path {folder}/{name}; " for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     )

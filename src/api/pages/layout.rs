@@ -197,8 +197,15 @@ pub fn sign_in_first(app: &App, org: OrgId, return_to: &str) -> Response {
     see_other(&sign_in_url(app, org, return_to))
 }
 
-/// Returns a 303 that no cache keeps.
+/// Returns a 303 that no cache keeps, or a page that redirects if the header would be too long for a proxy.
 pub fn see_other(location: &str) -> Response {
+    if location.len() > limits::sign_in::LOCATION_MAX_BYTES {
+        let body = html! {
+            meta http-equiv="refresh" content={ "0;url=" (location) };
+            div.actions { a.button href=(location) { "Continue" } }
+        };
+        return Page::new("Redirecting", body).into_response();
+    }
     ([(header::CACHE_CONTROL, "no-store")], Redirect::to(location)).into_response()
 }
 

@@ -5,7 +5,7 @@
 //! client reads them, and an error closes the connection, so that an incomplete document never
 //! looks complete.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
     collections::Span,
@@ -265,8 +265,22 @@ async fn verify(auditor: Auditor, Query(chain): Query<ChainQuery>) -> Answer<Res
         let body = serde_json::to_vec(&AuditVerified::from(verdict));
         body.map(Bytes::from).map_err(|error| AuditError::Disk(error.to_string()))
     };
-    let headers = [(header::CONTENT_TYPE, "application/json")];
-    Ok((headers, Body::from_stream(stream::once(check))).into_response())
+    let headers = [("content-type", "application/json"), ("x-accel-buffering", "no")];
+    Ok((headers, Body::from_stream(with_keep_alive(check))).into_response())
+}
+
+/// Yields whitespace until the JSON is ready, so that a proxy does not time the response out.
+fn with_keep_alive<E>(
+    json: impl Future<Output = Result<Bytes, E>>,
+) -> impl Stream<Item = Result<Bytes, E>> {
+    let interval = Duration::from_secs(limits::audit::AUDIT_STREAM_KEEP_ALIVE_S);
+    stream::unfold(Some(Box::pin(json)), move |json| async move {
+        let mut json = json?;
+        Some(match tokio::time::timeout(interval, &mut json).await {
+            Ok(ready) => (ready, None),
+            Err(_) => (Ok(Bytes::from_static(b" ")), Some(json)),
+        })
+    })
 }
 
 /// Returns the refusal of one more of these long `operations`.
@@ -337,5 +351,22 @@ impl From<QueryError> for Problem {
                  next_starting_after of the previous page as starting_after instead",
             ),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::TryStreamExt;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_check_is_never_silent_long_enough_for_a_proxy_to_give_up() {
+        let check = async {
+            tokio::time::sleep(Duration::from_secs(61)).await;
+            Ok::<_, ()>(Bytes::from_static(b"{}"))
+        };
+        let pieces: Vec<_> = with_keep_alive(check).try_collect().await.unwrap();
+        assert_eq!(pieces.concat(), b"    {}");
     }
 }

@@ -98,7 +98,9 @@ async fn follow(
     let events = stream::unfold(follower, |mut follower| async {
         follower.next().await.map(|event| (Ok::<_, std::convert::Infallible>(event), follower))
     });
-    Ok(Sse::new(events).into_response())
+    // nginx buffers responses by default, and so do proxies that compress them.
+    let unbuffered = [("x-accel-buffering", "no"), ("cache-control", "no-store, no-transform")];
+    Ok((unbuffered, Sse::new(events)).into_response())
 }
 
 struct LastEventId(Option<u64>);

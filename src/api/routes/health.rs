@@ -4,9 +4,9 @@
 use authrai_cluster::NotReady;
 use axum::{
     extract::State,
-    http::header,
+    http::{HeaderMap, header},
     middleware::from_fn,
-    response::{IntoResponse, Redirect},
+    response::{IntoResponse, Redirect, Response},
     routing::get,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -32,7 +32,17 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(readyz))
         .routes(routes!(can_verify))
         .merge(OpenApiRouter::new().routes(routes!(jwks)).layer(from_fn(oauth::allow_browsers)))
-        .route("/", get(|| async { Redirect::temporary("/docs/") }))
+        .route("/", get(root))
+}
+
+/// Sends browsers to the documentation. Cloud load balancers check `/` by default and expect a 200, so
+/// other clients get the response of `/readyz/verify`.
+async fn root(app: State<App>, headers: HeaderMap) -> Response {
+    let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
+    if accept.is_some_and(|types| types.contains("text/html")) {
+        return Redirect::temporary("/docs/").into_response();
+    }
+    can_verify(app).await.into_response()
 }
 
 /// The health of a node.

@@ -74,8 +74,8 @@ impl Attempt {
 
     /// Returns the `Set-Cookie` with which the browser keeps the sign-in.
     pub(super) fn keep(&self, app: &App) -> Answer<HeaderValue> {
-        let (time, path) = (self.started_at_ms.to_be_bytes(), self.return_to.as_str().as_bytes());
-        let plain = Zeroizing::new([&self.provider.0[..], &*self.seed, &time, path].concat());
+        let (time, path) = (self.started_at_ms.to_be_bytes(), self.return_to.pack());
+        let plain = Zeroizing::new([&self.provider.0[..], &*self.seed, &time, &path].concat());
         let sealed = URL_SAFE_NO_PAD.encode(app.key_file.active()?.seal(PURPOSE, &plain));
         Ok(cookies::set_for_sign_in(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S))
     }
@@ -94,7 +94,7 @@ impl Attempt {
         let (seed, rest) = rest.split_first_chunk()?;
         let (time, path) = rest.split_first_chunk()?;
         let started_at_ms = u64::from_be_bytes(*time);
-        let return_to = ReturnTo::read(std::str::from_utf8(path).ok());
+        let return_to = ReturnTo::unpack(path);
         let (provider, seed) = (ProviderId(*provider), Zeroizing::new(*seed));
         let is_recent = clock::now_ms().abs_diff(started_at_ms) < ATTEMPT_TTL_S * 1000;
         is_recent.then_some(Self { slot, provider, seed, started_at_ms, return_to })

@@ -27,6 +27,18 @@ impl ReturnTo {
     /// Returns whether the path fits into the cookie of a sign-in.
     pub(super) fn fits_cookie(&self) -> bool {
         self.0.len() <= limits::sign_in::RETURN_TO_MAX_BYTES
+            && self.pack().len() <= limits::sign_in::RETURN_TO_PACKED_MAX_BYTES
+    }
+
+    /// Compresses the path for that cookie.
+    pub(super) fn pack(&self) -> Vec<u8> {
+        zstd::bulk::compress(self.0.as_bytes(), 1).unwrap_or_default()
+    }
+
+    /// Reverses [`Self::pack`].
+    pub(super) fn unpack(packed: &[u8]) -> Self {
+        let path = zstd::bulk::decompress(packed, limits::sign_in::RETURN_TO_MAX_BYTES);
+        Self::read(str::from_utf8(&path.unwrap_or_default()).ok())
     }
 }
 
@@ -42,6 +54,18 @@ fn is_own_path(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_with_the_longest_random_state_fits_the_cookie() {
+        use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+        use sha2::{Digest, Sha256};
+
+        let random: Vec<u8> = (0..56u8).flat_map(|n| Sha256::digest([n])).collect();
+        let query = URL_SAFE_NO_PAD.encode(random);
+        assert!(query.len() > limits::oauth::STATE_MAX_BYTES + 300);
+        let path = ReturnTo::read(Some(&format!("/oauth/authorize?state={query}")));
+        assert!(path.fits_cookie() && ReturnTo::unpack(&path.pack()) == path);
+    }
 
     #[test]
     fn only_a_path_of_this_server_is_returned_to() {
