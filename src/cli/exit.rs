@@ -10,6 +10,7 @@ use crate::actors::{CommandError, KeyStoreError};
 use crate::config::ConfigError;
 use crate::secrets::KeyFileError;
 use crate::server::StartError;
+use crate::sys::variables::InvalidVariables;
 
 /// Exit codes other than 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +62,12 @@ impl From<ConfigError> for Failure {
     }
 }
 
+impl From<InvalidVariables> for Failure {
+    fn from(error: InvalidVariables) -> Self {
+        Self::new(Exit::Config, error.to_string())
+    }
+}
+
 impl From<StartError> for Failure {
     fn from(error: StartError) -> Self {
         use authrai_cluster::StartError as Store;
@@ -72,6 +79,7 @@ impl From<StartError> for Failure {
             StartError::Config(_)
             | StartError::KeyFile(_)
             | StartError::CaFile(_)
+            | StartError::Variables(_)
             | StartError::Lease(_) => Exit::Config,
             StartError::KeyStore(KeyStoreError::Io { .. }) => Exit::Io,
             StartError::KeyStore(KeyStoreError::Sealed { .. }) => Exit::Data,

@@ -18,6 +18,7 @@ use url::Url;
 use super::{Exit, Failure, output::unreadable, pasted};
 use crate::{
     outbound::{Fault, FetchError, fault},
+    sys::variables,
     untrusted,
 };
 
@@ -97,7 +98,16 @@ pub fn client_with(
         // To add http:// could send the key over a network in plain text.
         return Err(wrong("must begin with http:// or https://"));
     }
-    Url::parse(url).map_err(|error| wrong(&format!("is not valid: {error}")))?;
+    let parsed = Url::parse(url).map_err(|error| wrong(&format!("is not valid: {error}")))?;
+    // The library ignores an invalid proxy, and would connect directly.
+    if let Err(invalid) = variables::check(variables::PROXIES)
+        && !is_local(&parsed)
+    {
+        return Err(invalid.into());
+    }
+    if parsed.scheme() == "https" {
+        variables::check(variables::CERTIFICATES)?;
+    }
     // Following a redirect could send a secret to another server.
     let mut http = Client::builder().redirect(Policy::none());
     http = http.connect_timeout(CONNECT_MAX).read_timeout(PAUSE_MAX);
@@ -123,8 +133,11 @@ fn certificates(path: &str) -> Result<Vec<Certificate>, Failure> {
 fn uses_proxy(url: &str) -> bool {
     let Ok(url) = Url::parse(url) else { return false };
     let origin = url.origin().ascii_serialization().parse();
-    origin.is_ok_and(|origin| Matcher::from_env().intercept(&origin).is_some())
-        && !url.socket_addrs(|| None).is_ok_and(|addresses| addresses.iter().any(is_this_machine))
+    origin.is_ok_and(|origin| Matcher::from_env().intercept(&origin).is_some()) && !is_local(&url)
+}
+
+fn is_local(url: &Url) -> bool {
+    url.socket_addrs(|| None).is_ok_and(|addresses| addresses.iter().any(is_this_machine))
 }
 
 /// Returns whether the system would send to `address` from the same address. No packet is sent.

@@ -37,6 +37,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::{CompleteEnv, Shell};
 
+use crate::sys::variables;
 use output::print;
 use overrides::{NodeFlags, Overrides};
 use suggestions::Stop;
@@ -212,6 +213,7 @@ fn report(result: Result<(), Failure>) -> ExitCode {
 }
 
 fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    variables::check(variables::RUNTIME)?;
     crate::server::install_crypto_provider();
     // Before there are threads. A refusal only costs memory.
     let _ = crate::platform::refuse_huge_pages();

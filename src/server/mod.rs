@@ -59,7 +59,7 @@ use crate::{
     outbound::{Fetcher, Guard, Network},
     requests::Requests,
     secrets::KeyFile,
-    sys::{descriptors, host::Host},
+    sys::{descriptors, host::Host, variables},
     webhooks::Deliverer,
 };
 
@@ -111,6 +111,8 @@ impl Server {
         founding: Founding,
         skip_entries: Vec<SkipEntry>,
     ) -> Result<Self, StartError> {
+        // An operator can turn the archive on at any time.
+        variables::check(variables::AWS).and(variables::check(variables::CERTIFICATES))?;
         api::install_metrics();
         descriptors::raise_limit();
         permissions::restrict(&config.data_dir)?;

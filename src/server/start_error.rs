@@ -5,7 +5,8 @@ use std::{io, net::SocketAddr, path::PathBuf};
 use authrai_cluster::lease::InvalidParams;
 
 use crate::{
-    actors::KeyStoreError, api::handover::HandoverError, outbound::BadCaFile, secrets::KeyFileError,
+    actors::KeyStoreError, api::handover::HandoverError, outbound::BadCaFile,
+    secrets::KeyFileError, sys::variables::InvalidVariables,
 };
 
 /// Why a node cannot start. Each message contains the cause and a remedy.
@@ -55,6 +56,9 @@ pub enum StartError {
     /// The CAs for outbound requests cannot be used.
     #[error(transparent)]
     CaFile(#[from] BadCaFile),
+    /// Environment variables have invalid values.
+    #[error(transparent)]
+    Variables(#[from] InvalidVariables),
     /// An actor cannot be started.
     #[error("cannot start the actors of the node: {0}")]
     Actors(String),

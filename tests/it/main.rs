@@ -78,6 +78,7 @@ mod shutdown;
 mod signatures;
 mod slow_clients;
 mod staleness;
+mod startup;
 mod stats;
 mod stopped_node;
 mod tenants;

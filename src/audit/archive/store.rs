@@ -19,6 +19,7 @@ use crate::limits::archive::{
     ARCHIVE_OPERATION_MAX_S, ARCHIVE_OPERATIONS_MAX, ARCHIVE_RETRIES_FOR_S, ARCHIVE_RETRIES_MAX,
     OBJECT_MAX_BYTES,
 };
+use crate::sys::variables;
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
@@ -53,7 +54,7 @@ impl Archive {
     ///
     /// If the URL or a variable `AWS_…` is not valid.
     pub fn open(url: &str) -> Result<Self, ArchiveError> {
-        Self::open_with(url, AmazonS3Builder::from_env().with_allow_http(true))
+        Self::open_with(url, s3_from_env().with_allow_http(true))
     }
 
     /// As [`Archive::open`], but with the proxy, the CAs and the timeouts of `client`.
@@ -62,7 +63,7 @@ impl Archive {
     ///
     /// As [`Archive::open`].
     pub fn open_through(url: &str, client: reqwest::Client) -> Result<Self, ArchiveError> {
-        Self::open_with(url, AmazonS3Builder::from_env().with_http_connector(Connector(client)))
+        Self::open_with(url, s3_from_env().with_http_connector(Connector(client)))
     }
 
     fn open_with(url: &str, s3: AmazonS3Builder) -> Result<Self, ArchiveError> {
@@ -214,6 +215,15 @@ impl Archive {
     }
 }
 
+/// Like [`AmazonS3Builder::from_env`], but skips empty variables, which templates produce for unset ones.
+fn s3_from_env() -> AmazonS3Builder {
+    let settings = std::env::vars_os().filter_map(|(name, value)| {
+        let name = name.to_str().filter(|name| name.starts_with("AWS_") && !value.is_empty())?;
+        Some((name.to_ascii_lowercase().parse().ok()?, value.into_string().ok()?))
+    });
+    settings.fold(AmazonS3Builder::new(), |s3, (key, value)| s3.with_config(key, value))
+}
+
 /// Returns the store below `url`, and its directory if it has one.
 fn connect(
     url: &str,
@@ -227,6 +237,7 @@ fn connect(
             Ok((Arc::new(PrefixStore::new(disk, prefix)), Some(directory)))
         }
         ("s3", Some(bucket), _) => {
+            variables::check(variables::AWS)?;
             let retry = RetryConfig {
                 max_retries: ARCHIVE_RETRIES_MAX,
                 retry_timeout: Duration::from_secs(ARCHIVE_RETRIES_FOR_S),

@@ -15,7 +15,10 @@ use opentelemetry_sdk::{
 use tracing::{Level, Metadata, Subscriber};
 use tracing_subscriber::{Layer, filter::filter_fn, registry::LookupSpan};
 
-use crate::cli::{Exit, Failure};
+use crate::{
+    cli::{Exit, Failure},
+    sys::variables,
+};
 
 /// The variables that name a collector.
 const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
@@ -35,6 +38,7 @@ pub fn provider(node: u64) -> Result<Option<SdkTracerProvider>, Failure> {
     if is_off {
         return Ok(None);
     }
+    variables::check(variables::OTEL).and(variables::check(variables::PROXIES))?;
     let protocol = PROTOCOLS.into_iter().find(|name| !value(name).is_empty());
     if let Some(name) = protocol.filter(|name| value(name) != "http/protobuf") {
         let message = format!(

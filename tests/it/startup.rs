@@ -1,0 +1,52 @@
+//! Starting in real environments: mistyped variables, and data directories that are not empty.
+
+use crate::{
+    backup::ended,
+    harness::until_true,
+    process::{Node, authrai, output_of},
+};
+
+const CONFIG: i32 = 78;
+
+#[tokio::test]
+async fn an_invalid_environment_variable_is_named_at_startup_without_its_value() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (name, value) in [
+        ("AWS_ENDPOINT_URL", "s3.example.com"),
+        ("AWS_ENDPOINT_URL_S3", "http://minio:99999"),
+        ("AWS_ENDPOINT_URL", "https://key:hush@s3.example.com"),
+        ("AWS_REGION", "eu west"),
+        ("AWS_SESSION_TOKEN", "hush\n"),
+        ("AWS_ACCESS_KEY_ID", "alone"),
+        ("AWS_ALLOW_HTTP", "maybe"),
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "collector:4318"),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "Authorization: Basic hush=="),
+        ("OTEL_EXPORTER_OTLP_TIMEOUT", "10s"),
+        ("OTEL_TRACES_SAMPLER_ARG", "5%"),
+        ("HTTPS_PROXY", "htp://user:hush@proxy"),
+        ("SSL_CERT_FILE", "/no/such/file"),
+        ("TOKIO_WORKER_THREADS", "auto"),
+    ] {
+        let mut init = authrai(&["cluster", "init", "--data-dir"]);
+        init.arg(folder.path()).env("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1");
+        init.env_remove("AWS_SECRET_ACCESS_KEY").env(name, value);
+        let printed = ended(&output_of(init).await, CONFIG);
+        assert!(printed.contains(name) && !printed.contains(value.trim()), "{printed}");
+    }
+    let mut client = authrai(&["version", "--url", "https://192.0.2.1"]);
+    client.env("https_proxy", "htp://proxy");
+    assert!(ended(&output_of(client).await, CONFIG).contains("https_proxy"));
+}
+
+#[tokio::test]
+async fn an_empty_environment_variable_counts_as_unset() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut dev = authrai(&["dev", "--set", "audit.archive_url=s3://audit", "--data-dir"]);
+    dev.arg(folder.path())
+        .env("AWS_ENDPOINT_URL", "http://127.0.0.1:1")
+        .env("AWS_ENDPOINT_URL_S3", "");
+    dev.env("AWS_ACCESS_KEY_ID", "a").env("AWS_SECRET_ACCESS_KEY", "b");
+    let node = Node::spawn(dev).ready().await;
+    until_true("the first probe", async || node.log().contains("the archive fails")).await;
+    assert!(node.log().contains("the connection was refused"), "{}", node.log());
+}
