@@ -28,11 +28,12 @@ ENV RUSTFLAGS="--remap-path-prefix=/src=/authrai --remap-path-prefix=/usr/local/
 RUN cargo build --locked --profile dist --bin authrai
 
 FROM debian:bookworm-slim
-RUN useradd --system --uid 10001 --home-dir /var/lib/authrai --create-home authrai \
- && install -d -o authrai -m 0700 /etc/authrai
+RUN useradd --system --user-group --uid 10001 --home-dir /var/lib/authrai --no-create-home authrai \
+ && install -d -o authrai -g authrai -m 0700 /var/lib/authrai /etc/authrai
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /src/target/dist/authrai /usr/local/bin/authrai
-USER authrai
+# Numeric, so that Kubernetes can check runAsNonRoot.
+USER 10001
 VOLUME /var/lib/authrai
 ENV AUTHRAI__LISTEN=0.0.0.0:8080 \
     AUTHRAI_METRICS__LISTEN=127.0.0.1:9464 \

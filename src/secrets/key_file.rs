@@ -222,12 +222,6 @@ impl KeyFile {
         Ok(())
     }
 
-    /// Whether the file at `path` is a temporary key file of an interrupted start.
-    pub fn is_draft(path: &Path) -> bool {
-        let name = path.file_name().map(|name| name.to_string_lossy());
-        name.is_some_and(|name| name.starts_with(DRAFT))
-    }
-
     /// Returns the text of the key file, for another voter.
     pub fn text(&self) -> Zeroizing<String> {
         render(&self.keys.load())

@@ -64,7 +64,7 @@ use crate::{
 };
 
 /// Directory of the private signing keys, below the data directory.
-const SIGNING_KEYS: &str = "signing-keys";
+pub const SIGNING_KEYS: &str = "signing-keys";
 
 /// The action for an empty data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]

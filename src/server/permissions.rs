@@ -77,7 +77,11 @@ fn close(dir: &Path) -> io::Result<()> {
             }
         }
         if found.is_dir() {
-            close(&entry.path())?;
+            match close(&entry.path()) {
+                // A volume's `lost+found` belongs to root.
+                Err(error) if error.kind() == PermissionDenied => {}
+                closed => closed?,
+            }
         }
     }
     Ok(())

@@ -1,5 +1,10 @@
 //! Starting in real environments: mistyped variables, and data directories that are not empty.
 
+use std::{
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt,
+};
+
 use crate::{
     backup::ended,
     harness::until_true,
@@ -49,4 +54,26 @@ async fn an_empty_environment_variable_counts_as_unset() {
     let node = Node::spawn(dev).ready().await;
     until_true("the first probe", async || node.log().contains("the archive fails")).await;
     assert!(node.log().contains("the connection was refused"), "{}", node.log());
+}
+
+#[tokio::test]
+async fn a_home_directory_or_a_fresh_volume_can_be_the_data_directory() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = |name: &str| folder.path().join(name);
+    let chmod = |name, mode| fs::set_permissions(path(name), Permissions::from_mode(mode)).unwrap();
+    fs::write(path(".bashrc"), "").expect("written");
+    fs::create_dir(path("lost+found")).expect("created");
+    chmod("lost+found", 0o000);
+    chmod("", 0o755);
+    let command = |words: &[&str]| {
+        let mut command = authrai(words);
+        command.args(["--set", "metrics.listen=", "--data-dir"]).arg(folder.path());
+        command
+    };
+    assert!(ended(&output_of(command(&["serve"])).await, CONFIG).contains("holds no node"));
+    ended(&output_of(command(&["cluster", "init"])).await, 0);
+    drop(Node::spawn(command(&["serve"])).ready().await);
+    fs::remove_file(path("secrets.key")).expect("removed");
+    assert!(ended(&output_of(command(&["cluster", "init"])).await, CONFIG).contains("is missing"));
+    chmod("lost+found", 0o700);
 }

@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import time
+import tomllib
 from pathlib import Path
 
 import requests
@@ -141,3 +142,5 @@ def test_every_source_of_the_image_exists_and_is_not_ignored():
     for name in names:
         assert (ROOT / name).exists(), f"{name} does not exist"
         assert name in sent, f"{name} is ignored by .dockerignore"
+    for member in tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["members"]:
+        assert any(Path(member).is_relative_to(name) for name in names), f"cargo needs {member}"

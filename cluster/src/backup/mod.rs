@@ -20,7 +20,7 @@ use crate::base::ids::ClusterId;
 
 pub use check::{check, check_frames};
 pub use create::{Backup, BackupAborted};
-pub use restore::{RestoreError, Restored, restore};
+pub use restore::{RestoreError, Restored, is_node_file, restore};
 pub use stopped::{Findings, StoppedError, StoppedNode};
 
 /// The origin of a backup.

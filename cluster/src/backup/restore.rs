@@ -144,6 +144,11 @@ pub fn restore<M: Machine>(
     Ok(restored)
 }
 
+/// Returns whether a node or a restore creates an entry with this name in its data directory.
+pub fn is_node_file(name: &str) -> bool {
+    name == RESTORING || NODE_FILES.contains(&name)
+}
+
 /// Removes the files of an earlier attempt, the marker last.
 fn remove_files(dir: &DataDir) -> io::Result<()> {
     for name in NODE_FILES {

@@ -125,7 +125,7 @@ async fn init(node: NodeFlags) -> Result<(), Failure> {
         return Err(Failure::new(
             Exit::Config,
             format!(
-                "the data directory {} is not empty, but its key file {} is missing. Restore the key \
+                "the data directory {} holds a node, but its key file {} is missing. Restore the key \
                  file, or choose an empty data directory",
                 config.data_dir.display(),
                 config.secrets.key_file.display(),

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use authrai_cluster::SkipEntry;
+use authrai_cluster::{SkipEntry, backup::is_node_file};
 use clap::Args;
 use tracing::info;
 
@@ -13,8 +13,7 @@ use super::{
 use crate::{
     cli::{Exit, Failure, Overrides, invocation, overrides::require_linux},
     config::{Config, Profile},
-    secrets::KeyFile,
-    server::{Founding, Server},
+    server::{Founding, SIGNING_KEYS, Server},
 };
 
 /// `authrai serve`
@@ -77,11 +76,15 @@ pub async fn run(serve: Serve) -> Result<(), Failure> {
     node::run(server, signals).await
 }
 
-/// Returns whether the data directory is missing, or holds at most the key file of an interrupted
-/// setup. Returns false for a directory that cannot be read: opening the store then explains why.
+/// Returns whether the data directory is missing, or holds none of a node's data. Other entries, such
+/// as `lost+found` or `.bashrc`, do not count. Returns false for a directory that cannot be read:
+/// opening the store then explains why.
 pub(crate) fn has_no_node(data_dir: &Path) -> bool {
+    let is_data = |name: &str| name == SIGNING_KEYS || is_node_file(name);
     match std::fs::read_dir(data_dir) {
-        Ok(entries) => entries.flatten().all(|entry| KeyFile::is_draft(&entry.path())),
+        Ok(entries) => {
+            !entries.flatten().any(|entry| is_data(&entry.file_name().to_string_lossy()))
+        }
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
     }
 }
