@@ -1,4 +1,4 @@
-//! Starting in real environments: mistyped variables, and data directories that are not empty.
+//! Starting in real environments: mistyped variables and addresses, and data directories that are not empty.
 
 use std::{
     fs::{self, Permissions},
@@ -7,7 +7,7 @@ use std::{
 
 use crate::{
     backup::ended,
-    harness::until_true,
+    harness::{free_address, until_true},
     process::{Node, authrai, output_of},
 };
 
@@ -76,4 +76,47 @@ async fn a_home_directory_or_a_fresh_volume_can_be_the_data_directory() {
     fs::remove_file(path("secrets.key")).expect("removed");
     assert!(ended(&output_of(command(&["cluster", "init"])).await, CONFIG).contains("is missing"));
     chmod("lost+found", 0o700);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failing_join_names_the_cause_for_each_member() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    for ca in ["ours", "theirs"] {
+        let certs = authrai(&["cluster", "certs", "--nodes", "2", "--out", &path(ca)]);
+        ended(&output_of(certs).await, 0);
+    }
+    let start = |words: &str, ca: &str, id: u64| {
+        let (ca, address) = (path(ca), free_address());
+        let mut command = authrai(&words.split(' ').collect::<Vec<_>>());
+        for setting in [
+            format!("node_id={id}"),
+            format!("data_dir={ca}/data-{id}"),
+            format!("peers.listen={address}"),
+            format!("peers.ca_file={ca}/ca.pem"),
+            format!("peers.certificate_file={ca}/node-{id}.pem"),
+            format!("peers.key_file={ca}/node-{id}.key"),
+        ] {
+            command.args(["--set", &setting]);
+        }
+        (Node::spawn(command), address)
+    };
+    let (member, peer) = start("dev", "ours", 1);
+    let member = member.ready().await;
+    let (api, closed) = (member.address(), free_address());
+    let join = "cluster join --set metrics.listen=";
+    let (lost, _) =
+        start(&format!("{join} 3@nowhere.invalid:1 4@{closed} 5@{api} 6@{peer}"), "ours", 2);
+    let (foreign, _) = start(&format!("{join} 1@{peer}"), "theirs", 2);
+    for (node, cause) in [
+        (&lost, "nowhere.invalid:1: DNS cannot resolve"),
+        (&lost, "Connection refused"),
+        (&lost, "and not its API"),
+        (&lost, "another node id"),
+        (&foreign, "not from the CA in peers.ca_file"),
+        (&foreign, "not ready"),
+    ] {
+        until_true(cause, async || node.log().contains(cause)).await;
+        assert!(!node.log().contains("majority"), "{}", node.log());
+    }
 }

@@ -128,7 +128,7 @@ pub enum StartError {
         detail: String,
     },
     /// The cluster did not admit the node.
-    #[error("the cluster did not admit this node: {detail}")]
+    #[error("this node cannot join the cluster: {detail}")]
     NotAdmitted {
         /// The reason, and the remedy.
         detail: String,

@@ -33,6 +33,9 @@ use crate::base::limits;
 use crate::base::trace;
 use crate::base::types::Member;
 
+const NO_RESPONSE: &str =
+    "the connection timed out. Check the address, and any firewall in between";
+
 /// The connection that a request uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum ConnectionKind {
@@ -187,14 +190,14 @@ impl Links {
             }
         };
         let mut sender = self.connection(credentials, target, kind).await?;
-        sender.ready().await.map_err(|e| CallError::NotSent(e.to_string()))?;
+        sender.ready().await.map_err(|e| CallError::NotSent(closed(&e)))?;
         sent.store(true, Ordering::Relaxed);
         if let Some(count) = self.0.sent.get(rpc as usize) {
             count.fetch_add(1, Ordering::Relaxed);
         }
         let answer = sender.try_send_request(request).await.map_err(|mut e| {
             let unsent = e.take_message().is_some();
-            let why = e.into_error().to_string();
+            let why = closed(&e.into_error());
             if unsent { CallError::NotSent(why) } else { CallError::Unanswered(why) }
         })?;
         if answer.status() == REMOVED {
@@ -232,7 +235,7 @@ impl Links {
         let (credentials, target) = (credentials.clone(), target.clone());
         let connecting = tokio::spawn(async move {
             let sender = timeout(limits::PEER_CONNECT_MAX, connect(&credentials, &target)).await;
-            let sender = sender.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+            let sender = sender.unwrap_or_else(|_| Err(io::Error::other(NO_RESPONSE)));
             *connection = sender.as_ref().ok().cloned();
             sender
         });
@@ -262,7 +265,7 @@ pub(super) async fn connect(
     let stream = dial(&target.address, credentials.connect_from).await?;
     stream.set_nodelay(true)?;
     let connector = TlsConnector::from(credentials.client.clone());
-    let stream = TokioIo::new(connector.connect(name, stream).await?);
+    let stream = TokioIo::new(connector.connect(name, stream).await.map_err(|e| tls_failed(&e))?);
     let (sender, connection) = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(limits::PEER_IDLE_PROBE)
@@ -272,7 +275,7 @@ pub(super) async fn connect(
         .initial_connection_window_size(limits::PEER_WINDOW_BYTES)
         .handshake(stream)
         .await
-        .map_err(io::Error::other)?;
+        .map_err(|e| io::Error::other(closed(&e)))?;
     let node = target.node;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
@@ -284,15 +287,54 @@ pub(super) async fn connect(
 
 /// Opens a TCP connection to the first address of `host:port` that accepts it.
 async fn dial(address: &str, from: Option<IpAddr>) -> io::Result<TcpStream> {
-    let Some(from) = from else { return TcpStream::connect(address).await };
-    let mut last = io::ErrorKind::NotFound.into();
-    for to in lookup_host(address).await?.filter(|to| to.is_ipv4() == from.is_ipv4()) {
-        let socket = if from.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        socket.bind(SocketAddr::new(from, 0))?;
-        match socket.connect(to).await {
+    let mut last = io::Error::other("the host has no address that peers.connect_from can reach");
+    let is_reachable = |to: &SocketAddr| from.is_none_or(|from| to.is_ipv4() == from.is_ipv4());
+    for to in resolve(address).await?.filter(is_reachable) {
+        match dial_one(to, from).await {
             Ok(stream) => return Ok(stream),
             Err(error) => last = error,
         }
     }
-    Err(last)
+    let advice = "Check that the node is running, and that this is its address for peers";
+    Err(io::Error::new(last.kind(), format!("cannot connect: {last}. {advice}")))
+}
+
+async fn dial_one(to: SocketAddr, from: Option<IpAddr>) -> io::Result<TcpStream> {
+    let socket = if to.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    if let Some(from) = from {
+        socket.bind(SocketAddr::new(from, 0))?;
+    }
+    socket.connect(to).await
+}
+
+async fn resolve(address: &str) -> io::Result<impl Iterator<Item = SocketAddr>> {
+    // Ends before the whole attempt does, so that a silent DNS server is named as the cause.
+    let found = timeout(limits::PEER_CONNECT_MAX * 9 / 10, lookup_host(address)).await;
+    found.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(|error| {
+        io::Error::other(format!("DNS cannot resolve the host: {error}. Check its name"))
+    })
+}
+
+fn tls_failed(error: &io::Error) -> io::Error {
+    use rustls::{CertificateError as Certificate, Error::InvalidCertificate};
+    let advice = match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+        Some(InvalidCertificate(
+            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
+        )) => "The peer has another node id, or belongs to another cluster",
+        Some(InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature)) => {
+            "The peer's certificate is not from the CA in peers.ca_file"
+        }
+        Some(InvalidCertificate(_)) => "Check the peer's certificate, and this machine's clock",
+        _ => "Check that this is the port in the peer's peers.listen, and not its API",
+    };
+    io::Error::new(error.kind(), format!("the TLS handshake failed: {error}. {advice}"))
+}
+
+/// In TLS 1.3, a client learns only after the handshake that the server rejected its certificate.
+fn closed(error: &hyper::Error) -> String {
+    let cause = std::error::Error::source(error).unwrap_or(error);
+    format!(
+        "the peer dropped the request: {cause}. If that persists, check that this node has its own \
+         id, and a TLS certificate that is valid under the peer's peers.ca_file"
+    )
 }

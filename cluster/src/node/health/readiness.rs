@@ -132,6 +132,15 @@ pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
         let name = reason.as_ref().map(NotReady::name);
         if name != logged {
             match &reason {
+                // A joining node knows no voters, so it cannot tell whether they are down.
+                Some(NotReady::NoLeader)
+                    if core.members.state().member(core.identity.node).is_none() =>
+                {
+                    let address = &core.desired.address;
+                    tracing::info!(
+                        "not ready: this node has not joined yet; the leader must reach it at {address}"
+                    );
+                }
                 Some(reason) => tracing::warn!(reason = reason.name(), "not ready: {reason}"),
                 None => tracing::info!("ready"),
             }

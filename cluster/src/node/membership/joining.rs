@@ -18,6 +18,9 @@ use crate::peer::link::Target;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{Join, JoinAnswer, Refusal, WaitingNode};
 
+const NO_LEADER: &str = "it knows no leader. Check that a majority of the voters is running";
+const BUSY: &str = "the leader cannot change the membership now. Check `authrai cluster status`";
+
 /// A member of the cluster that receives the join request of a new node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinTarget {
@@ -36,28 +39,29 @@ pub(crate) async fn wait_until_member<M: Machine>(
 ) -> Result<(), StartError> {
     let mut on_waiting = Some(on_waiting);
     let mut last_answer = Instant::now();
-    let no_answer = || StartError::NotAdmitted {
-        detail: "none of the named members admitted it: check their addresses and ids, that the \
-             cluster has a leader, that all certificates are of the same cluster and CA, and that \
-             this node's id was not removed before"
-            .into(),
-    };
+    let mut last_warning = None::<Instant>;
     loop {
         match send_join(core, join_targets).await {
-            Some(JoinAnswer::Learner | JoinAnswer::Voter) => return Ok(()),
-            Some(JoinAnswer::Refused(refusal)) => {
+            Ok(JoinAnswer::Learner | JoinAnswer::Voter) => return Ok(()),
+            Ok(JoinAnswer::Refused(refusal)) => {
                 return Err(StartError::NotAdmitted { detail: refusal.to_string() });
             }
             // The wait for an operator has no limit.
-            Some(JoinAnswer::Waiting) => {
+            Ok(JoinAnswer::Waiting) => {
                 last_answer = Instant::now();
                 if let Some(on_waiting) = on_waiting.take() {
                     on_waiting(&core.desired);
                 }
             }
-            Some(JoinAnswer::NotLeader(_) | JoinAnswer::Busy) | None => {
+            failed @ (Ok(JoinAnswer::NotLeader(_) | JoinAnswer::Busy) | Err(_)) => {
+                let detail = failed.err().unwrap_or_else(|| BUSY.to_owned());
+                // Names and peers can appear a little later, as when containers start together.
                 if last_answer.elapsed() > JOIN_MAX {
-                    return Err(no_answer());
+                    return Err(StartError::NotAdmitted { detail });
+                }
+                if last_warning.is_none_or(|at| at.elapsed() > JOIN_MAX / 3) {
+                    tracing::warn!("cannot join yet, and will retry: {detail}");
+                    last_warning = Some(Instant::now());
                 }
             }
         }
@@ -80,7 +84,7 @@ pub(crate) async fn keep_membership<M: Machine>(core: Arc<Core<M>>, join_targets
         if fits {
             return;
         }
-        if let Some(JoinAnswer::Refused(refusal)) = send_join(&core, &join_targets).await
+        if let Ok(JoinAnswer::Refused(refusal)) = send_join(&core, &join_targets).await
             && !std::mem::replace(&mut refused, true)
         {
             tracing::warn!(%refusal, "the cluster rejected a request for membership");
@@ -117,40 +121,53 @@ fn request_targets<M: Machine>(core: &Core<M>, join_targets: &[JoinTarget]) -> V
     core.leader_elsewhere().into_iter().chain(join_targets).chain(core.voters()).collect()
 }
 
-/// Sends the join request to the leader, or to nodes that can name the leader.
-async fn send_join<M: Machine>(core: &Core<M>, join_targets: &[JoinTarget]) -> Option<JoinAnswer> {
+/// Sends the join request to the leader, or to nodes that can name the leader. If no leader responds,
+/// the error gives the cause for each node.
+async fn send_join<M: Machine>(
+    core: &Core<M>,
+    join_targets: &[JoinTarget],
+) -> Result<JoinAnswer, String> {
     let WaitingNode { id: node, directory, address, fingerprint, voter } = core.desired.clone();
     let join = Join { node, directory, address, voter, version: core.newest_version };
     if core.is_leader() {
-        return Some(core.handle_join(&join, fingerprint).await);
+        return Ok(core.handle_join(&join, fingerprint).await);
     }
-    let mut last = None;
-    for target in request_targets(core, join_targets) {
-        last = match send_to(core, &target, &join).await {
-            Some(JoinAnswer::NotLeader(Some((node, address)))) if node != core.identity.node => {
-                send_to(core, &target_of(node, &address), &join).await
-            }
-            answer => answer,
-        };
-        if !matches!(last, None | Some(JoinAnswer::NotLeader(_))) {
-            break;
+    let mut causes = Vec::new();
+    for mut target in request_targets(core, join_targets) {
+        let mut response = send_to(core, &target, &join).await;
+        if let Ok(JoinAnswer::NotLeader(Some((leader, address)))) = &response
+            && *leader != core.identity.node
+        {
+            target = target_of(*leader, address);
+            response = send_to(core, &target, &join).await;
         }
+        let cause = match response {
+            Ok(JoinAnswer::NotLeader(_)) => NO_LEADER.to_owned(),
+            Ok(answer) => return Ok(answer),
+            Err(CallError::NotSent(cause) | CallError::Unanswered(cause)) => cause,
+            Err(error @ (CallError::TimedOut | CallError::Removed)) => error.to_string(),
+        };
+        causes.push(format!("node {} at {}: {cause}", target.node, target.address));
     }
-    last
+    Err(causes.join("; "))
 }
 
 fn target_of(node: u64, address: &str) -> Target {
     Target { node, address: address.to_owned(), directory: None }
 }
 
-async fn send_to<M: Machine>(core: &Core<M>, target: &Target, join: &Join) -> Option<JoinAnswer> {
+async fn send_to<M: Machine>(
+    core: &Core<M>,
+    target: &Target,
+    join: &Join,
+) -> Result<JoinAnswer, CallError> {
     // A change takes some time to commit. After a timeout, the request is repeated.
     let until = Instant::now() + CHANGE_MAX;
     let answer = core.ask(target, Rpc::Join, join, until).await;
     let answer = answer.inspect_err(|error| tracing::debug!(node = target.node, %error, "joining"));
     // The certificate proves the identity of the peer, so this answer can be trusted.
     if matches!(answer, Err(CallError::Removed)) {
-        return Some(JoinAnswer::Refused(Refusal::Removed));
+        return Ok(JoinAnswer::Refused(Refusal::Removed));
     }
     // Only join targets, voters, and the leaders that they named get requests, so their answers are
     // trusted.
@@ -160,5 +177,5 @@ async fn send_to<M: Machine>(core: &Core<M>, target: &Target, join: &Join) -> Op
         // Only a leader returns these answers.
         Ok(_) => core.members.note_named_leader(target.node),
     }
-    answer.ok()
+    answer
 }
