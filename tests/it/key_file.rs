@@ -106,7 +106,8 @@ async fn after_a_rotation_the_old_file_opens_nothing_and_clients_keep_working() 
     let ciphertexts = exposed(node, &stolen);
     assert_eq!(ciphertexts.len(), 6, "a log key, a client secret, and two webhook secrets twice");
 
-    let printed = ended(&operate(&node.operator, &["cluster", "rotate-key-file"]).await, 0);
+    let printed =
+        ended(&operate(&node.operator, &["cluster", "rotate-key-file", "--yes"]).await, 0);
     assert!(printed.contains("Save a copy"), "{printed}");
     assert_eq!(exposed(node, &stolen).len(), 0);
     let state = format!("{:?}", node.server().app().views.without_lease().state);

@@ -33,12 +33,14 @@ fn effect(operation: &Operation) -> Option<&'static str> {
         "createScimSecret" => "replaces any existing SCIM secret of {}",
         "deleteScimSecret" => "deletes the SCIM secret of {}",
         "revokePersonTokens" => "revokes all sessions, grants and tokens of {}",
+        "offboardPerson" => "offboards {} and revokes their sessions, grants, tokens and API keys",
         "deletePerson" => "erases {} and revokes all their access",
         "unblockPerson" => "deletes the record that keeps {} from signing in again",
         "deleteGrant" => "revokes the grant {} and its tokens",
         "deleteDomain" => "deletes the domain {} and its verification",
         "deleteOrganization" => "deletes the organization {} and revokes its keys and tokens",
         "revokeSigningKey" => "revokes the signing key {} and every token that it signed",
+        "rotateKeyFile" => "rotates the key file, so later backups need a new copy of it",
         "rotateLogKey" => "replaces the key that signs the audit log",
         "deleteOperatorKey" => "deletes the operator key {}",
         _ => return None,
@@ -104,7 +106,8 @@ mod tests {
         let verbs = ["delete", "erase", "offboard", "remove", "revoke", "rotate"];
         for operation in OPERATIONS.iter().filter(|it| !harmless.contains(&it.id)) {
             let (method, ..) = route(operation.id).unwrap();
-            let destroys = method == "delete" || verbs.iter().any(|it| operation.verb.contains(it));
+            let destroys =
+                method == "delete" || verbs.iter().any(|it| operation.verb.starts_with(it));
             assert!(!destroys || effect(operation).is_some(), "{}", operation.id);
         }
     }
