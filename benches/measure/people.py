@@ -34,6 +34,8 @@ def delegated_tokens(node: Node, tenant: Tenant, client: Client, count: int) -> 
     urls = [f"https://service-{number}.example/mcp" for number in range(DEPTH)]
     for url, (agent, _) in zip(urls, services, strict=True):
         tenant.register(url, agent)
+    rule = {"effect": "allow", "target_services": [*urls[1:], TARGET]}
+    policy = tenant.api.call("POST", "/v1/policies", {"name": "exchanges", "rules": [rule]})["id"]
     tokens = [_consented_token(node, tenant, urls[0])] * count
     for service, url in zip(services, [*urls[1:], TARGET], strict=True):
         forms = ({**EXCHANGE, "subject_token": token, "resource": url} for token in tokens)
@@ -41,6 +43,7 @@ def delegated_tokens(node: Node, tenant: Tenant, client: Client, count: int) -> 
         file = RequestFile.write(node.directory / "exchanges", requests)
         answers = client.answers(node.port, file, count, node.directory / "answers")
         tokens = [json.loads(answer)["access_token"] for answer in answers[:count]]
+    tenant.api.call("DELETE", f"/v1/policies/{policy}")
     return tokens
 
 

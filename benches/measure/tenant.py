@@ -66,7 +66,7 @@ class Tenant:
         """Registers a service that `agent` runs, and returns its id."""
         scopes = [{"name": scope} for scope in SCOPE]
         body = {"identifier": url, "name": url, "agent_id": agent, "scopes": scopes, "token_ttl": LONG_TTL_S}
-        return str(self.api.call("POST", "/v1/resources", body)["id"])
+        return str(self.api.call("POST", "/v1/resources", {**body, "allowed_people": "everyone"})["id"])
 
     def fill(self, count: int) -> None:
         """Issues tokens with a long life until there are `count`.

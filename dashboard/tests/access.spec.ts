@@ -45,7 +45,7 @@ async function connect(page: Page, api: Api, name: string, resource: string) {
 
 async function newService(api: Api, name: string): Promise<string> {
   const identifier = `https://${name}.example/api`;
-  await api.post("/resources", { name, identifier, scopes: [{ name: "notes.read" }] });
+  await api.post("/resources", { name, identifier, scopes: [{ name: "notes.read" }], allowed_people: "everyone" });
   return identifier;
 }
 

@@ -24,14 +24,12 @@ use authrai_core::{
     Millis, Refusal,
     agent::Agent,
     id::{OrgId, PolicyId, Tenant},
-    organization::DefaultEffect,
-    person::PersonFacts,
     policy::{ApplyPolicies, Evaluation, Policy, PolicyResult},
     token::{Parties, TokenRequest},
     verify::{View, Views},
 };
 use authrai_policy::{
-    CompiledPolicy, Explanation, FieldFault, PolicyInput, PolicySet, RequestOrigin,
+    Baseline, CompiledPolicy, Explanation, FieldFault, PolicyInput, PolicySet, RequestOrigin,
 };
 use authrai_token::target;
 use imbl::OrdMap;
@@ -82,24 +80,19 @@ struct ResolvedRequest {
     at: Option<Millis>,
     /// The normal form of the target, if the request has another one.
     normal_target: Option<String>,
-    default: DefaultEffect,
+    baseline: Baseline,
 }
 
 impl ResolvedRequest {
     fn new(view: Arc<View>, request: Arc<TokenRequest>, parties: Parties) -> Self {
-        let Agent { tenant, client, .. } = parties.agent.as_ref();
-        // Otherwise, anyone with the key of an agent could choose any scope.
-        let default =
-            match request.source.lets_agent_choose_scope() && client.allowed_scope.is_none() {
-                true => DefaultEffect::Deny,
-                false => view.state.organizations.settings(*tenant).default_effect,
-            };
+        let baseline = Baseline::of(&view.state, &request, &parties);
         let normal_target = match target::normalised(&request.target_service) {
             Cow::Borrowed(_) => None,
             Cow::Owned(normal) => Some(normal),
         };
-        let (tenant, origin) = (*tenant, RequestOrigin::new(&request.source, &parties));
-        Self { request, tenant, view, parties, origin, at: None, normal_target, default }
+        let (tenant, origin) =
+            (parties.agent.tenant, RequestOrigin::new(&request.source, &parties));
+        Self { request, tenant, view, parties, origin, at: None, normal_target, baseline }
     }
 
     /// Refuses a target that is larger than those for which the cost of a condition is calculated.
@@ -198,7 +191,7 @@ impl Policies {
         let resolved = self.resolve(request)?;
         let state = &resolved.view.state;
         let tenant = resolved.tenant;
-        let decision = authrai_policy::default_decision(resolved.default);
+        let decision = authrai_policy::default_decision(resolved.baseline.effect());
         let evaluation = Evaluation {
             result: PolicyResult { throttles: Vec::new(), decision },
             policy_epoch: state.policies.epoch(tenant),
@@ -219,7 +212,7 @@ impl Policies {
         Ok((Evaluation { result, at: now_ms(), ..evaluation }, parties))
     }
 
-    /// Evaluates the tenant's policies as they would be after `changes`, on behalf of `person`, lists the rules that match,
+    /// Evaluates the tenant's policies as they would be after `changes`, for these `parties`, lists the rules that match,
     /// and converts the result with `show`. Many rules can match, so `show` runs on a policy thread too.
     ///
     /// # Errors
@@ -228,16 +221,12 @@ impl Policies {
     pub async fn explain<T: Send + 'static>(
         &self,
         request: TokenRequest,
-        person: Option<PersonFacts>,
+        parties: Parties,
         changes: ApplyPolicies,
         show: impl FnOnce(&Explained) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        let mut resolved = self.resolve(Arc::new(request))?;
-        if let Some(person) = person {
-            let Parties { agent, details, .. } = resolved.parties;
-            let parties = Parties { details, ..Parties::of_consent(agent, person) };
-            resolved = ResolvedRequest::new(resolved.view, resolved.request, parties);
-        }
+        let resolved =
+            ResolvedRequest::new(self.views.load_full(), Arc::new(request), parties).checked()?;
         let org = resolved.tenant.org;
         let explained = if changes.0.is_empty() {
             let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.parties.agent));
@@ -430,13 +419,13 @@ fn compiled(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<Compile
 }
 
 fn evaluate(set: &PolicySet, resolved: &ResolvedRequest, lists_rules: bool) -> Explanation {
-    let (input, default) = (resolved.input(), resolved.default);
-    if lists_rules {
-        set.explain(&input, default)
-    } else {
-        let result = set.decide(&input, default);
-        Explanation { result, matched: Vec::new(), more: 0 }
-    }
+    let (input, default) = (resolved.input(), resolved.baseline.effect());
+    let mut explanation = match lists_rules {
+        true => set.explain(&input, default),
+        false => Explanation { result: set.decide(&input, default), matched: Vec::new(), more: 0 },
+    };
+    resolved.baseline.enforce(&mut explanation.result);
+    explanation
 }
 
 impl CompiledPolicies {

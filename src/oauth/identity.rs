@@ -2,8 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use authrai_core::trust::ClaimValue;
-use authrai_policy::Glob;
+use authrai_core::{glob::Glob, trust::ClaimValue};
 use serde_json::{Map, Value};
 
 use crate::limits;
@@ -54,10 +53,26 @@ pub fn type_mismatch(
     })
 }
 
-/// Returns the claim with this name, or at this JSON pointer (RFC 6901).
+/// Returns the claim with this name, or at this JSON pointer (RFC 6901). An unverified claim counts as absent.
 pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     let (first, rest) = split(name);
-    claims.get(&*first)?.pointer(rest)
+    claims.get(&*first).filter(|_| !is_unverified(claims, &first))?.pointer(rest)
+}
+
+/// Returns whether the issuer marks the claim `name` as unverified, so the user could have entered any value.
+pub(super) fn is_unverified(claims: &Map<String, Value>, name: &str) -> bool {
+    let flags: &[&str] = match name {
+        // `xms_edov` is Entra's "email domain owner verified".
+        "email" => &["email_verified", "xms_edov"],
+        "phone_number" => &["phone_number_verified"],
+        _ => &[],
+    };
+    // Cognito and Apple send booleans as strings.
+    let is_true = |flag: &Value| {
+        *flag == true
+            || flag.as_str().is_some_and(|it| it.eq_ignore_ascii_case("true") || it == "1")
+    };
+    flags.iter().filter_map(|flag| claims.get(*flag)).any(|flag| !is_true(flag))
 }
 
 /// Splits a name or a JSON pointer into the name of a claim, and a pointer into its value. So `sub` and `/sub`

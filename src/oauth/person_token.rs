@@ -3,8 +3,6 @@
 //! An ID token signs a person in (OpenID Connect Core 1.0, section 3.1.3.7), and an ID-JAG lets an agent act
 //! for one. This module must not know keys.
 
-use std::collections::BTreeSet;
-
 use authrai_core::{
     identity_provider::{IdentityProvider, ProviderSettings},
     limits::{EMAIL_MAX_CHARS, NAME_MAX_CHARS, SINGLE_USE_TTL_MAX_S},
@@ -13,9 +11,9 @@ use authrai_token::Algorithm;
 use serde_json::{Map, Value};
 
 use super::{
-    Jws, ProviderMetadata,
+    GroupsClaim, Jws, ProviderMetadata,
     foreign::{Expected, check_subject},
-    identity::{claim, has_claim},
+    identity::{claim, has_claim, is_unverified},
 };
 use crate::limits;
 
@@ -103,8 +101,9 @@ pub fn missing_claims<'a>(
 pub struct Profile {
     pub name: Option<String>,
     pub email: Option<String>,
-    /// The groups that the provider's record names.
-    pub groups: Option<BTreeSet<String>>,
+    /// Whether the provider marks the address as unverified. `email` is then `None`.
+    pub is_email_unverified: bool,
+    pub groups: Option<GroupsClaim>,
     /// Whether a link stands in place of the groups (OpenID Connect Core 1.0, section 5.6.2).
     pub has_linked_groups: bool,
 }
@@ -112,7 +111,7 @@ pub struct Profile {
 impl Profile {
     /// Reads the claims. A person must not be refused for a name, so it is cleaned and shortened.
     pub fn read(claims: &Claims, settings: &ProviderSettings) -> Self {
-        let text = |name: &str, most| cleaned(claims.get(name)?.as_str()?, most);
+        let text = |name: &str, most| cleaned(claim(claims, name)?.as_str()?, most);
         let parts =
             ["given_name", "family_name"].map(|it| text(it, NAME_MAX_CHARS).unwrap_or_default());
         let name = text("name", NAME_MAX_CHARS)
@@ -120,13 +119,8 @@ impl Profile {
             .or_else(|| text("preferred_username", NAME_MAX_CHARS));
         // A part of an address could be the address of somebody else.
         let is_whole = |email: &String| claims.get("email").is_some_and(|it| it == email.as_str());
-        let groups =
-            claim(claims, &settings.groups_claim).filter(|it| !it.is_null()).map(|found| {
-                let all = found.as_array().map_or(std::slice::from_ref(found), Vec::as_slice);
-                let kept =
-                    all.iter().filter_map(Value::as_str).filter(|group| settings.keeps(group));
-                kept.map(str::to_owned).collect()
-            });
+        let groups = claim(claims, &settings.groups_claim).filter(|it| !it.is_null());
+        let groups = groups.map(|found| GroupsClaim::parse(found, settings));
         let is_linked =
             claims.get("_claim_names").is_some_and(|it| it.get(&settings.groups_claim).is_some())
                 || settings.groups_claim == "groups" && claims.contains_key("hasgroups");
@@ -134,6 +128,7 @@ impl Profile {
         Self {
             name,
             email: text("email", EMAIL_MAX_CHARS).filter(is_whole),
+            is_email_unverified: is_unverified(claims, "email"),
             groups,
             has_linked_groups,
         }
@@ -142,11 +137,13 @@ impl Profile {
     /// Takes from `other` what this profile lacks.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
+        let is_email_unverified = self.is_email_unverified || other.is_email_unverified;
         Self {
             has_linked_groups: self.has_linked_groups
                 || self.groups.is_none() && other.has_linked_groups,
             name: self.name.or(other.name),
-            email: self.email.or(other.email),
+            email: self.email.or(other.email).filter(|_| !is_email_unverified),
+            is_email_unverified,
             groups: self.groups.or(other.groups),
         }
     }
@@ -167,13 +164,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_cleaned_and_only_named_groups_are_kept() {
-        let settings = ProviderSettings { groups: ["a".into()].into(), ..Default::default() };
+    fn a_name_is_cleaned_and_all_groups_are_kept() {
+        let settings = ProviderSettings::default();
         let read = |claims: Value| Profile::read(claims.as_object().unwrap(), &settings);
-        let found =
-            read(json!({"name": " Sam\n\u{0}Example", "email": "a\n@b", "groups": ["a", "b", 1]}));
+        let found = read(json!({"name": " Sam\n\u{0}Example", "email": "a\n@b", "groups": ["a"]}));
         assert_eq!((found.name.as_deref(), found.email), (Some("Sam Example"), None));
-        assert_eq!(found.groups, Some(["a".into()].into()));
+        assert_eq!(found.groups, Some(GroupsClaim { names: ["a".into()].into(), unknown: None }));
         assert_eq!(read(json!({"groups": "a"})).groups, found.groups);
         assert_eq!(read(json!({"name": "é".repeat(999)})).name, Some("é".repeat(NAME_MAX_CHARS)));
         assert_eq!(read(json!({"name": "\t", "family_name": "Example"})).name.unwrap(), "Example");

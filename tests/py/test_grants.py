@@ -16,6 +16,8 @@ TOKEN = "urn:ietf:params:oauth:token-type:access_token"
 ASSERTION = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
 GRANTS = ("client_credentials", GRANT + "token-exchange", GRANT + "jwt-bearer")
 METHODS = ("key", "basic", "post", "workload")
+#: The resources that are open to people.
+OPEN = ("https://a.example", "https://b.example", "https://bank.example")
 
 POLICY = [
     {"effect": "deny", "scopes": ["denied"]},
@@ -41,6 +43,9 @@ class World:
         node.post(f"/v1/agents/{self.id}/identities", {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}, 201)
         provider = {"name": "login", "issuer": self.platform.url, "accept_id_jag": True, "default_role": "member"}
         node.post("/v1/identity-providers", provider, 201)
+        scopes = [{"name": name} for name in ("a", "b", "files.read", "denied", "pay", "bound", "asked", "rare")]
+        for url in OPEN:
+            node.post("/v1/resources", {"identifier": url, "name": url, "scopes": scopes, "allowed_people": "everyone"}, 201)
         # Issued before the policies, so that an exchange can request every scope.
         self.token = node.token(self.id, scope=["*"], ttl=3600)["token"]
         node.post("/v1/policies", {"name": "rules", "rules": POLICY}, 201)
@@ -70,7 +75,7 @@ class World:
         if kind.endswith("token-exchange"):
             form |= {"subject_token": self.token, "subject_token_type": TOKEN}
         if kind.endswith("jwt-bearer"):
-            claims = {"sub": "alice", "client_id": self.id}
+            claims = {"sub": "alice", "client_id": self.id, "resource": OPEN[0]}
             form["assertion"] = self.platform.sign(self.node.url, typ="oauth-id-jag+jwt", **claims)
         return form
 
@@ -339,7 +344,7 @@ def test_no_token_has_the_scope_for_refresh_tokens(world):
     assertion = world.platform.sign(
         world.node.url, typ="oauth-id-jag+jwt", sub="alice", client_id=world.id, scope="a offline_access"
     )
-    form = {"grant_type": GRANT + "jwt-bearer", "assertion": assertion}
+    form = {"grant_type": GRANT + "jwt-bearer", "assertion": assertion, "resource": OPEN[0]}
     answer = requests.post(f"{world.node.url}/oauth/token", data=form, auth=login, timeout=TIMEOUT_S)
     assert answer.json()["scope"] == "a", answer.text
 
@@ -467,6 +472,8 @@ def test_an_exchange_at_a_registered_service_keeps_within_the_old_token(world):
     }
     node.post("/v1/resources", {**resource, "documentation": "javascript:alert(1)"}, 422)
     node.post("/v1/resources", resource, 201)
+    rule = {"effect": "allow", "agents": [service["id"]], "target_services": ["https://next.example"]}
+    node.post("/v1/policies", {"name": "next", "rules": [rule]}, 201)
     token = node.token(world.id, scope=["a"], target_service="https://files.example")["token"]
     exchange = {"grant_type": GRANT + "token-exchange", "subject_token": token, "subject_token_type": TOKEN}
     for agent, changes, expected in (
@@ -476,6 +483,7 @@ def test_an_exchange_at_a_registered_service_keeps_within_the_old_token(world):
         (service, {}, (400, "invalid_target")),
         (service, {"resource": "https://files.example/"}, (400, "invalid_target")),
         (service, {"resource": "https://next.example"}, (200, None)),
+        (service, {"resource": "https://other.example"}, (400, "access_denied")),
     ):
         assert world.ask({**exchange, **changes}, (agent["id"], agent["secret_key"])) == expected, changes
 

@@ -58,7 +58,7 @@ def test_a_person_has_the_roles_of_the_groups_of_the_latest_sign_in(node, provid
     look_at(page, "sign-in-provider", "Continue with Acme SSO")
     log_in(page, page.url, "ada+staff+finance+chess")
     first = me(node, page).json()
-    assert (first["name"], first["email"], first["groups"]) == ("ADA", "ada@example.com", ["finance", "staff"])
+    assert (first["name"], first["email"], first["groups"]) == ("ADA", "ada@example.com", ["chess", "finance", "staff"])
     assert page.request.get(f"{node.url}/v1/approvals").status == 200
 
     log_in(page, f"{node.url}/sign-in", "ada+staff")

@@ -98,6 +98,8 @@ def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
     agent = node.agent(allowed_scope=None)
     provider = {"name": "login", "issuer": platform.url, "accept_id_jag": True, "default_role": "member"}
     node.post("/v1/identity-providers", provider, 201)
+    mail, scopes = "https://mail.example", [{"name": "mail.read"}, {"name": "admin.all"}]
+    node.post("/v1/resources", {"identifier": mail, "name": "Mail", "scopes": scopes, "allowed_people": "everyone"}, 201)
 
     def assertion(**claims):
         claims = {"sub": "alice", "client_id": agent["id"], "scope": "mail.read", **claims}
@@ -106,7 +108,7 @@ def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
     def grant(text, **more):
         kind = "urn:ietf:params:oauth:grant-type:jwt-bearer"
         client = {"client_id": agent["id"], "client_secret": agent["secret_key"]}
-        return ask(node, grant_type=kind, assertion=text, **client, **more)
+        return ask(node, grant_type=kind, assertion=text, resource=mail, **client, **more)
 
     # If the provider names no scope, the agent gets no more than it would get for itself.
     unlimited = platform.sign(node.url, typ="oauth-id-jag+jwt", sub="alice", client_id=agent["id"])

@@ -16,7 +16,7 @@ pub enum Type {
     Boolean,
     /// An object with any members.
     Object,
-    /// An object that the schema with this name describes in the OpenAPI document.
+    /// A value that the schema with this name describes in the OpenAPI document.
     Schema(&'static str),
     /// An object with known members.
     Record(&'static Shape),
@@ -130,6 +130,7 @@ shapes! {
         scope: Optional(&TEXTS), ttl: Optional(&Integer), signed: Optional(&Boolean), single_use: Optional(&Boolean),
         trusted_issuer: Optional(&Text), depth: Optional(&Integer), parent_agent_id: Optional(&Text),
         on_approval: Optional(&TEXTS), has_asserted_scope: Optional(&Boolean), has_details: Optional(&Boolean),
+        changes_target: Optional(&Boolean),
         is_target_shortened: Optional(&Boolean), approval_id: Optional(&Text),
     }
     /// A new token. `ttl` is in seconds.
@@ -215,6 +216,7 @@ shapes! {
         resource_id: Text, identifier: Text, name: Text, scopes: List(&Record(&DescribedScope)),
         default_scope: TEXTS_OR_NULL, token_format: Text, token_ttl: Integer, person_claims: TEXTS,
         detail_types: TEXTS_OR_NULL, agent_id: TEXT_OR_NULL, documentation: TEXT_OR_NULL,
+        allowed_people: Nullable(&Schema("AllowedPeople")),
     }
     /// The fields of a registered service that have changed.
     ResourceUpdated for "resource.updated" { resource_id: Text, name: Text, changes: Changes(&Resource) }
@@ -235,7 +237,7 @@ shapes! {
         identity_provider_id: Text, issuer: Text,
         name: Text, subject_claim: Text, client_id: TEXT_OR_NULL, has_client_secret: Boolean, has_scim_secret: Boolean,
         scopes: TEXTS, groups_claim: Text, groups: TEXTS, required_claims: TEXTS, role_mappings: List(&Record(&GroupRole)),
-        default_role: TEXT_OR_NULL, accept_id_jag: Boolean, jwks: KEYS, enabled: Boolean,
+        default_role: TEXT_OR_NULL, absent_groups_are_empty: Boolean, accept_id_jag: Boolean, jwks: KEYS, enabled: Boolean,
     }
     /// The fields of an identity provider that have changed.
     IdentityProviderUpdated for "identity_provider.updated" {

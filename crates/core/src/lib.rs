@@ -29,6 +29,7 @@ pub mod dns_domain;
 pub mod event_shapes;
 mod events;
 mod expiry;
+pub mod glob;
 pub mod grant;
 pub mod id;
 pub mod idempotency;

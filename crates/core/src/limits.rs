@@ -373,6 +373,12 @@ pub const PROVIDERS_PER_ORGANIZATION_MAX: usize = 10;
 pub const CLIENT_SECRET_SEALED_MAX_BYTES: usize = 2 * 1024;
 /// Most groups in one list of a provider or of a rule.
 pub const GROUPS_MAX: usize = 100;
+/// Most groups per person. With more, the person's groups are unknown.
+pub const GROUPS_PER_PERSON_MAX: usize = 200;
+/// Largest `groups` claim that a resource receives. A longer list would overflow tokens and proxy headers.
+pub const GROUPS_CLAIM_MAX_BYTES: usize = 2 * 1024;
+/// Most substring searches in a resource's `allowed_people`: one per `*` after the first in a pattern.
+pub const ALLOWED_PEOPLE_SEARCHES_MAX: usize = 8;
 /// Longest name of a group.
 pub const GROUP_MAX_CHARS: usize = 200;
 /// Most people of one organisation, erased ones included, and most SCIM users of one provider.

@@ -2,11 +2,10 @@
 
 use authrai_core::{
     agent::Agent,
+    glob::{Glob, any, globs},
     id::AgentId,
     policy::{Effect, Policy, Rule, RuleRef},
 };
-
-use crate::glob::{Glob, any, globs};
 
 /// The lists of a rule that describe an agent.
 #[derive(Debug)]

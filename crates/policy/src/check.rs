@@ -9,7 +9,7 @@ use authrai_core::{
 };
 use authrai_token::scope;
 
-use super::{Condition, condition, input::GROUPS_OF_PERSON_MAX};
+use super::{Condition, condition};
 
 /// A rule before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -186,9 +186,10 @@ fn pattern_steps(draft: &RuleDraft) -> u64 {
     let searches = |(name, list): PatternList<'_>| {
         let (times, of_a_star) = match name {
             "scopes" => (1, limits::SCOPE_SEARCHES),
-            "groups" => {
-                (GROUPS_OF_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64, limits::SCOPE_SEARCHES)
-            }
+            "groups" => (
+                limits::GROUPS_PER_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64,
+                limits::SCOPE_SEARCHES,
+            ),
             _ => (1, 1),
         };
         let stars = |pattern: &String| pattern.matches('*').count().saturating_sub(1) as u64;

@@ -8,8 +8,8 @@
 //! strictest decides (see `approval.rs`).
 //!
 //! In doubt, rules deny. A rule other than `allow` matches if a requested scope or target overlaps
-//! one of its own, and if its condition fails with an error. An `allow` rule must cover the whole
-//! request. This module does not know counters or the clock.
+//! one of its own, if its condition fails with an error, and if it names groups while the person's are
+//! unknown. An `allow` rule must cover the whole request. This module does not know counters or the clock.
 
 pub(crate) mod unknown;
 
@@ -135,7 +135,18 @@ impl PolicySet {
                 }
             }
         }
-        PolicyResult { throttles, decision: approval.map_or(decision, |it| it.decide(decision)) }
+        let decision = match approval {
+            Some(_) if self.lacks_rule_for_new_target(input) => PolicyDecision::Deny(None),
+            Some(candidates) => candidates.decide(decision),
+            None => decision,
+        };
+        PolicyResult { throttles, decision }
+    }
+
+    /// An approval is an extra check, and cannot replace the `allow` rule that changing the target requires.
+    fn lacks_rule_for_new_target(&self, input: &PolicyInput<'_>) -> bool {
+        input.origin.changes_target
+            && !self.matching(input).any(|(rule, _)| matches!(rule.effect, Effect::Allow(_)))
     }
 
     /// Decides `input` and returns all matching rules, even those after the decisive one.
@@ -174,6 +185,10 @@ impl PolicySet {
                     }
                 }
             };
+            let error = error.or_else(|| {
+                let why = rule.unknown_groups(input)?.as_str();
+                Some(format!("the person's groups are unknown because {why}"))
+            });
             if error.is_some() && matches!(rule.effect, Effect::Allow(_)) {
                 return None;
             }

@@ -2,13 +2,9 @@
 
 use authrai_core::{
     agent::Agent,
-    limits,
     person::PersonFacts,
     token::{Parties, TokenSource},
 };
-
-/// Most groups of a person: a provider keeps those of its list, and those of its role mappings.
-pub const GROUPS_OF_PERSON_MAX: usize = 2 * limits::GROUPS_MAX;
 
 /// How a token request arrived, and on whose behalf. Texts that do not apply are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,6 +23,8 @@ pub struct RequestOrigin {
     pub parent_agent: String,
     /// The requested scopes that the token to exchange lacks, and that only an approval can give.
     pub on_approval: Vec<String>,
+    /// Whether an exchange replaces the subject token's specific target with another one.
+    pub changes_target: bool,
 }
 
 impl RequestOrigin {
@@ -44,6 +42,7 @@ impl RequestOrigin {
             subject: if is_for_another { lineage.subject() } else { String::new() },
             parent_agent: parent_agent.map(|id| id.to_string()).unwrap_or_default(),
             on_approval: parties.on_approval.clone(),
+            changes_target: parties.changes_target,
         }
     }
 }

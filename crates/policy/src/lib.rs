@@ -8,10 +8,10 @@ mod agents;
 mod approval;
 mod check;
 mod condition;
+mod defaults;
 mod evaluate;
 #[cfg(test)]
 mod fixtures;
-mod glob;
 mod input;
 mod rule;
 mod target_pattern;
@@ -19,8 +19,8 @@ mod target_pattern;
 pub use agents::rules_for;
 pub use check::{Effort, FieldFault, RuleDraft, check};
 pub use condition::{Condition, ConditionError, Patterns, Variables, on_parser_stack};
+pub use defaults::{Baseline, RequestSource};
 pub use evaluate::{
     CompiledPolicy, Explanation, Matched, PolicySet, default_decision, unknown::Unknown,
 };
-pub use glob::Glob;
 pub use input::{PolicyInput, RequestOrigin};

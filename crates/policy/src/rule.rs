@@ -1,16 +1,13 @@
 //! One rule in its compiled form, and the requests that its lists match. This module must not know other rules.
 
 use authrai_core::{
+    glob::{Glob, any, globs},
+    person::UnknownGroups,
     policy::{Effect, Policy, Rule, RuleRef},
     token::ANY_TARGET,
 };
 
-use crate::{
-    Condition, PolicyInput,
-    agents::AgentLists,
-    glob::{Glob, any, globs},
-    target_pattern::TargetPattern,
-};
+use crate::{Condition, PolicyInput, agents::AgentLists, target_pattern::TargetPattern};
 
 #[derive(Debug)]
 pub enum RuleCondition {
@@ -95,18 +92,37 @@ impl CompiledRule {
     }
 
     pub fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
-        let groups = || input.person.into_iter().flat_map(|person| &person.groups);
         self.signed.is_none_or(|signed| signed == input.signed)
             && self.agents.matches(input.agent)
-            && any(self.groups.as_ref(), |glob| groups().any(|group| glob.matches(group)))
+            && self.groups_may_match(input)
             && match self.effect {
                 Effect::Allow(allow) => {
-                    allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most) && self.covers(input)
+                    allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most)
+                        && self.covers(input)
+                        && (!input.origin.changes_target || self.names_target(input.target_service))
                 }
                 Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
                     self.overlaps(input)
                 }
             }
+    }
+
+    /// Unknown groups may match. The caller then treats the rule like one whose condition failed.
+    fn groups_may_match(&self, input: &PolicyInput<'_>) -> bool {
+        any(self.groups.as_ref(), |glob| match input.person.map(|person| &person.groups) {
+            Some(Ok(groups)) => groups.iter().any(|group| glob.matches(group)),
+            Some(Err(_)) => true,
+            None => false,
+        })
+    }
+
+    /// Returns why the rule's `groups` cannot be evaluated for `input`.
+    pub fn unknown_groups(&self, input: &PolicyInput<'_>) -> Option<UnknownGroups> {
+        self.groups.as_ref().and(input.person)?.groups.as_ref().err().copied()
+    }
+
+    fn names_target(&self, target: &str) -> bool {
+        self.target_services.iter().flatten().any(|pattern| pattern.names(target))
     }
 
     /// Returns whether the rule has a condition that names `request.details`.

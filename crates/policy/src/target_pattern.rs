@@ -1,10 +1,8 @@
 //! A pattern in the `target_services` of a rule, which matches the normal form of a target however the
 //! pattern spells the URL. This module does not know rules.
 
-use authrai_core::token::ANY_TARGET;
+use authrai_core::{glob::Glob, token::ANY_TARGET};
 use authrai_token::target::{Parts, normalised_pattern};
-
-use super::Glob;
 
 /// One form of a pattern of targets.
 #[derive(Debug)]
@@ -12,6 +10,8 @@ pub struct TargetPattern {
     whole: Glob,
     /// The part before the path, if the pattern is one of URLs.
     origin: Option<Glob>,
+    /// Whether the pattern names something, unlike `*` or `https://*`.
+    is_specific: bool,
 }
 
 impl TargetPattern {
@@ -30,8 +30,14 @@ impl TargetPattern {
             }
         }
         forms.dedup();
-        let compile =
-            |form: &String| Self { whole: Glob::new(form), origin: origin(form).map(Glob::new) };
+        let is_specific =
+            Parts::of(pattern).map_or(pattern, |url| url.host).contains(char::is_alphanumeric)
+                || !pattern.contains('*');
+        let compile = |form: &String| Self {
+            whole: Glob::new(form),
+            origin: origin(form).map(Glob::new),
+            is_specific,
+        };
         forms.iter().map(compile).collect()
     }
 
@@ -49,6 +55,11 @@ impl TargetPattern {
         }
         let has_origin = |glob: &Glob| origin(target).is_some_and(|origin| glob.matches(origin));
         self.matches(target) && self.origin.as_ref().is_none_or(has_origin)
+    }
+
+    /// Returns whether the pattern covers `target` and is not a catch-all.
+    pub fn names(&self, target: &str) -> bool {
+        self.is_specific && self.covers(target)
     }
 
     /// `https://host/*` includes `https://host`, whose normal form lacks the `/`.

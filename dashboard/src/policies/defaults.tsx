@@ -20,7 +20,7 @@ const SETTINGS: [(settings: Settings) => boolean, State, State][] = [
     (it) => it.default_effect === "deny",
     {
       badge: "allow",
-      text: "A request that no rule decides is allowed. An agent that asks for itself gets only its allowed scopes.",
+      text: "A request that no rule decides is allowed. An agent that asks for itself gets only its allowed scopes. People need access to the service, and an exchange for another service needs a rule.",
       button: "Allow by default",
       body: { default_effect: "allow" },
     },

@@ -1,6 +1,6 @@
 // The form of a token request to simulate.
 
-import { Checkbox, MultiSelect, Stack, Textarea, TextInput } from "@mantine/core";
+import { Checkbox, MultiSelect, Select, Stack, Textarea, TextInput } from "@mantine/core";
 import { useState } from "react";
 import type { Schema } from "../api/client";
 import { get } from "../api/hooks";
@@ -13,6 +13,15 @@ import { ScopesField, SecondsField, Texts } from "./fields";
 
 /** A request as it is typed. `details` is a text of JSON. */
 export type Request = Partial<Omit<Schema<"Simulate">, "changes" | "authorization_details">> & { details?: string };
+
+const SOURCES: Record<NonNullable<Request["source"]>, string> = {
+  api_key: "An API key",
+  agent: "The agent itself",
+  consent: "A person's consent",
+  assertion: "An identity provider's assertion",
+  exchange: "A token exchange",
+  exchange_to_new_target: "A token exchange for another service",
+};
 
 type Props = { request: Request; onChange: (request: Request) => void; objections: Objection[] };
 
@@ -46,6 +55,13 @@ export function RequestForm({ request, onChange, objections }: Props) {
       />
       {isOpened ? (
         <>
+          <Select
+            label="Source"
+            placeholder={SOURCES[request.person ? "consent" : "api_key"]}
+            data={Object.entries(SOURCES).map(([value, label]) => ({ value, label }))}
+            value={request.source ?? null}
+            onChange={(source) => set({ source: source as Request["source"] })}
+          />
           <SecondsField
             label="Lifetime"
             otherwise={300}
@@ -102,8 +118,8 @@ function PersonFields({ person, onChange, error }: PersonProps) {
     setFailure(undefined);
     if (!id) return onChange({ ...person, id });
     try {
-      const { roles, groups } = await get("/v1/people/{id}", { path: { id } });
-      onChange({ id, roles, groups: groups.length ? groups : null });
+      const { roles, groups, groups_unknown_reason } = await get("/v1/people/{id}", { path: { id } });
+      onChange({ id, roles, groups, groups_unknown: groups_unknown_reason !== null });
     } catch (error) {
       setFailure((error as Error).message);
     }
@@ -131,8 +147,14 @@ function PersonFields({ person, onChange, error }: PersonProps) {
       <Texts
         label="Groups"
         value={person.groups ?? []}
-        onChange={(groups) => onChange({ ...person, groups: groups.length ? groups : null })}
+        onChange={(groups) => onChange({ ...person, groups })}
+        disabled={person.groups_unknown ?? false}
         error={error("person.groups")}
+      />
+      <Checkbox
+        label="Their groups are unknown"
+        checked={person.groups_unknown ?? false}
+        onChange={({ target }) => onChange({ ...person, groups_unknown: target.checked })}
       />
     </>
   );

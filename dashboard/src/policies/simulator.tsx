@@ -82,7 +82,7 @@ function Unchecked({ agent: id }: { agent: string }) {
   ).data;
   return (
     <Text size="xs" c="dimmed" component="div">
-      Only the policies are checked, as for a request with an API key. An agent that asks for itself also gets nothing
+      Only the policies and the allowed people are checked. An agent that asks for itself also gets nothing
       beyond its allowed scopes
       {agent?.allowed_scope ? (
         <>
@@ -100,7 +100,7 @@ export function Decision({ simulated: { query, body } }: { simulated: Simulated 
   const changes = body?.changes;
   return (
     <Loaded query={query} what="the decision">
-      {({ decision, policy_id, rule, matched, more_matched = 0 }) => {
+      {({ decision, policy_id, rule, reason, matched, more_matched = 0 }) => {
         const [label, tone, verb] = VERDICTS[decision];
         const name = matched.find((it) => it.policy_id === policy_id)?.policy_name;
         const more = more_matched + Math.max(0, matched.length - MATCHES_SHOWN);
@@ -115,7 +115,7 @@ export function Decision({ simulated: { query, body } }: { simulated: Simulated 
                     {verb}.
                   </>
                 ) : (
-                  `No rule decides, so the default ${verb}.`
+                  <Foreign text={reason ?? `No rule decides, so the default ${verb}.`} most={800} />
                 )}
               </div>
             </Group>
@@ -140,7 +140,7 @@ export function Decision({ simulated: { query, body } }: { simulated: Simulated 
                           </Text>
                           {match.error && (
                             <Text size="xs" className="danger">
-                              Its condition has failed: <Foreign text={match.error} most={400} />
+                              It could not be evaluated: <Foreign text={match.error} most={400} />
                             </Text>
                           )}
                         </Row>

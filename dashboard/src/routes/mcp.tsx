@@ -7,6 +7,7 @@ import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { Connect, Protect, SignIn, Step } from "../mcp/steps";
 import { registerService, type Service } from "../services/form";
+import { AllowedPeople } from "../services/people";
 import { Foreign } from "../ui/foreign";
 import { Loaded } from "../ui/loaded";
 import { Name } from "../ui/name";
@@ -100,10 +101,16 @@ function Register({ service }: { service?: Service }) {
             Service: <Name id={service.id} name={service.name} />,
             URL: <Foreign text={service.identifier} />,
             Scopes: <Scopes scopes={service.scopes.map(({ name }) => name)} most={8} />,
+            "Allowed people": <AllowedPeople allowed={service.allowed_people} />,
           }}
         />
       ) : (
         <Text c="dimmed">Until then, the steps below show an example on your own machine.</Text>
+      )}
+      {service?.allowed_people === null && (
+        <Text role="note" className="danger">
+          Nobody can connect a host yet. Edit <Name id={service.id} name={service.name} /> and choose its allowed people.
+        </Text>
       )}
     </Step>
   );

@@ -7,6 +7,7 @@ import { useCan } from "../api/session";
 import { fixed, More, type Pairs, PairsField } from "../ui/fields";
 import { ApiForm, changed, closeDialog, openDialog, orNull, tell } from "../ui/form";
 import { Picker } from "../ui/picker";
+import { AllowedPeopleField } from "./people";
 
 export type Service = Schema<"Resource">;
 
@@ -23,6 +24,7 @@ const valuesOf = (service?: Service) => ({
   name: service?.name ?? "",
   scopes: (service?.scopes.map((it) => [it.name, it.description ?? ""]) ?? [["", ""]]) as Pairs,
   default_scope: service?.default_scope ?? [],
+  allowed_people: service?.allowed_people ?? null,
   agent_id: service?.agent_id ?? null,
   token_ttl: service?.token_ttl ?? 900,
   token_format: service?.token_format ?? "jwt",
@@ -94,6 +96,7 @@ function ServiceForm({ service, onDone }: { service?: Service; onDone: (service:
         data={[...new Set([...names, ...form.values.default_scope])]}
         {...form.getInputProps("default_scope")}
       />
+      <AllowedPeopleField {...form.getInputProps("allowed_people")} />
       <More
         form={form}
         fields={["agent_id", "token_ttl", "token_format", "person_claims", "detail_types", "documentation"]}
@@ -112,7 +115,7 @@ function RareFields({ form }: { form: UseFormReturnType<Values> }) {
         <Picker
           kind="agent"
           label="The service's own agent"
-          description="It can inspect the tokens that the service receives, and exchange them to call the next service."
+          description="It can inspect the tokens that the service receives, and exchange them for services that an allow rule names."
           clearable
           {...form.getInputProps("agent_id")}
         />

@@ -19,6 +19,7 @@ import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
 import { ServiceMenu } from "./actions";
 import { editService, FORMATS, PERSON_CLAIMS, type Service } from "./form";
+import { AllowedPeople } from "./people";
 import { variables, verifying } from "./snippets";
 import { Users } from "./usage";
 import { Requests } from "../stats/chart";
@@ -107,6 +108,7 @@ function Overview({ service }: { service: Service }) {
     <Panel title="About">
       <Facts
         facts={{
+          "Allowed people": <AllowedPeople allowed={service.allowed_people} />,
           "Its own agent": agent_id && <Name id={agent_id} />,
           "Token lifetime": `${duration(service.token_ttl)}, for people`,
           "Token format": FORMATS[service.token_format],

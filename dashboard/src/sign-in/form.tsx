@@ -30,6 +30,7 @@ const valuesOf = (provider?: Provider) => ({
     claimAsText(value),
   ]) as Pairs,
   groups: provider?.groups ?? [],
+  absent_groups_are_empty: provider?.absent_groups_are_empty ?? false,
   groups_claim: provider?.groups_claim ?? "groups",
   subject_claim: provider?.subject_claim ?? "",
   scopes: provider?.scopes ?? ["openid", "email", "profile"],
@@ -167,14 +168,19 @@ function RareFields({ form, isNew }: { form: UseFormReturnType<Values>; isNew: b
         {...form.getInputProps("required_claims")}
       />
       <TagsInput
-        label="Groups that policies need"
-        description="A person keeps only these groups, and those that give roles."
+        label="Known groups"
+        description="Rules can name these without a warning before any member has signed in."
         {...form.getInputProps("groups")}
       />
       <TextInput
         label="Claim with the groups"
         description="A name, or a JSON pointer such as /realm_access/roles."
         {...form.getInputProps("groups_claim")}
+      />
+      <Switch
+        label="A missing groups claim means no groups"
+        description="Otherwise the person's groups are unknown, and every deny rule on groups applies to them."
+        {...form.getInputProps("absent_groups_are_empty", { type: "checkbox" })}
       />
       <TextInput
         label="Claim that identifies a person"

@@ -202,6 +202,11 @@ test("a service calls the next one on behalf of its caller", async () => {
   await node.api.resources.create({ identifier, name: "Middle", scopes: [{ name: "a.read" }], agent_id: service.id });
   const received = await agent.token("a.read", { resource: identifier });
   const caller = await node.verifier(identifier).verify(received, "a.read");
+  await assert.rejects(service.actingFor(caller.token).token("a.read", { resource }), Denied);
+  await node.api.policies.create({
+    name: "Middle calls the next service",
+    rules: [{ effect: "allow", agents: [service.id], target_services: [resource] }],
+  });
   const next = await service.actingFor(caller.token).token("a.read", { resource });
   assert.equal((await verifier.verify(next, "a.read")).subject, agent.id);
 });

@@ -33,7 +33,8 @@ impl Policies {
             ResolvedRequest::new(Arc::clone(&view), Arc::new(request), parties.clone()).checked()
         };
         if !has_policies {
-            let decision = authrai_policy::default_decision(resolve(without_scope)?.default);
+            let decision =
+                authrai_policy::default_decision(resolve(without_scope)?.baseline.effect());
             return Ok(request.scope.iter().map(|scope| (scope.clone(), decision)).collect());
         }
         let mut decisions = Vec::with_capacity(request.scope.len());

@@ -46,7 +46,7 @@ const URGENT_DELETES: [&str; 4] = ["id}", "/block", "/scim-secret", "/v1/session
 
 /// The fields of agents, resources, trusted issuers, identity providers and people that limit who gets which
 /// right.
-const LIMITS_ON_RIGHTS: [&str; 22] = [
+const LIMITS_ON_RIGHTS: [&str; 24] = [
     "allowed_scope",
     "default_scope",
     "max_delegation_depth",
@@ -64,6 +64,8 @@ const LIMITS_ON_RIGHTS: [&str; 22] = [
     "token_ttl",
     "person_claims",
     "detail_types",
+    "allowed_people",
+    "absent_groups_are_empty",
     "required_claims",
     "role_mappings",
     "default_role",

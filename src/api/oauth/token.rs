@@ -7,9 +7,11 @@
 use authrai_core::{
     Credential, GrantRefusal, Refusal,
     approval::{Approval, ApprovalStatus},
-    id::AgentId,
+    policy::RuleRef,
+    protected_resource::Exclusion,
     token::{GrantType, PersonProof, TokenRequest},
 };
+use authrai_policy::Baseline;
 use axum::{
     extract::{Request as HttpRequest, State},
     http::HeaderValue,
@@ -30,7 +32,7 @@ use crate::{
         extract::{Answer, Json, LOG_INDEX, body::receive},
         freshness::catch_up::catch_up_for_min_index,
         openapi::schema,
-        problem::{Code, Extension, OAuthError, Problem, error},
+        problem::{Code, Extension, OAuthError, Problem, denial, error},
         wire::token::details::shown,
     },
     limits::token_requests::APPROVAL_INTERVAL_S,
@@ -85,7 +87,8 @@ async fn answer(
     token: TokenRequest,
 ) -> Answer<Response> {
     let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
-    let chooses_scope = token.source.lets_agent_choose_scope();
+    let is_delegated = token.source.parent.is_some() || token.source.person.is_some();
+    let delegated = is_delegated.then(|| Box::new(token.clone()));
     let consent = match token.source.person.as_deref() {
         Some(PersonProof::Grant(used)) => Some((context.clone(), *used)),
         _ => None,
@@ -122,8 +125,11 @@ async fn answer(
             Ok(success(&issued, refresh_token, kind, completed.index))
         }
         TokenAnswer::Pending(approval) => Err(waits(&approval)),
-        TokenAnswer::Denied(None) if chooses_scope => Err(not_granted(agent)),
-        TokenAnswer::Denied(rule) => Err(error::policy_denied(rule)),
+        TokenAnswer::Denied(rule) => Err(match (delegated, rule) {
+            (Some(token), _) => delegation_denied(app, &token, rule),
+            (None, None) => denial::not_granted(agent),
+            (None, Some(_)) => error::policy_denied(rule),
+        }),
         TokenAnswer::Throttled(by) => Err(error::policy_throttled(&by)),
     }
 }
@@ -137,14 +143,22 @@ fn grant_refusal<T>(answer: &Result<T, CommandError>) -> Option<GrantRefusal> {
     }
 }
 
-/// Returns the refusal of an agent that chooses its own scopes, and that no rule matches.
-fn not_granted(agent: AgentId) -> Problem {
-    Code::POLICY_DENIED.problem(format!(
-        "Nothing grants these scopes to this agent, which gets none by default. Add a policy with an \
-         allow rule that covers the request. Unless the default_effect of the environment is deny, \
-         you can set the allowed_scope of the agent instead: authrai agent update {agent} \
-         --allowed-scope SCOPES."
-    ))
+/// Explains the denial of an exchange, or of a request on behalf of a person.
+fn delegation_denied(app: &App, token: &TokenRequest, rule: Option<RuleRef>) -> Problem {
+    let state = &app.views.without_lease().state;
+    let Ok(parties) = token.parties(state) else { return error::policy_denied(rule) };
+    let problem = denial::denied(state, token, &parties, rule);
+    match Baseline::of(state, token, &parties) {
+        Baseline::Excluded(Exclusion::Unregistered) => as_error(problem, 400, "invalid_target"),
+        // The host then sends the person to the consent page, which explains how to get access.
+        Baseline::Excluded(_) if token.source.has_consent() => {
+            as_error(problem, 400, "invalid_grant")
+        }
+        Baseline::Excluded(_)
+        | Baseline::Environment(_)
+        | Baseline::NeedsRule
+        | Baseline::NeedsRuleForTarget => problem,
+    }
 }
 
 const WAITS: &str = "A person has to approve this request. Send the same request again.";

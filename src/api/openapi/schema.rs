@@ -307,6 +307,10 @@ schemas! {
     ReviewerCount = integer(1, limits::REVIEWERS_MAX.into());
     /// At least one group.
     GroupNames = set(not_blank(limits::GROUP_MAX_CHARS, "finance"), limits::GROUPS_MAX);
+    GroupPatterns = set(not_blank(limits::GROUP_MAX_CHARS, "finance-*"), limits::PATTERNS_MAX);
+    PersonGroups = set(not_blank(limits::GROUP_MAX_CHARS, "finance"), limits::GROUPS_PER_PERSON_MAX).min_items(None);
+    Everyone(Word) = words(["everyone"]);
+    RequestSource = words(authrai_policy::RequestSource::ALL.map(authrai_policy::RequestSource::as_str));
     /// One action (RFC 9396): objects with a `type`, in at most 2 KiB, with numbers only as integers below 2^53.
     AuthorizationDetails(Vec<Value>) = list(
         object()

@@ -7,6 +7,7 @@
 
 pub mod before_routing;
 mod code;
+pub mod denial;
 pub mod error;
 pub mod error_format;
 mod scim;

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use authrai_core::{
-    State,
+    Permission, State,
     collections::Span,
     id::{AgentId, PolicyId},
     limits, policy,
@@ -263,7 +263,8 @@ fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
 /// Evaluates a token request without issuing a token. Returns the decision, the rule that
 /// determines it, and all matching rules. A simulation does not change any data and does not count
 /// towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
-/// It checks only the policies: a real request must also stay within the agent's `allowed_scope`.
+/// It checks the policies and the resource's `allowed_people`. A real request must also stay within the
+/// agent's `allowed_scope`.
 ///
 /// Fails with 404 `not_found` if the environment has no such agent, and with 422
 /// `validation_failed` if the scopes would make the token longer than 8 KiB.
@@ -278,20 +279,30 @@ async fn simulate(
     Json(body): Json<Simulate>,
 ) -> Answer<Response> {
     let app = &caller.app;
-    let (request, person, changes) = body.into_request(issuer_of(app, caller.tenant()));
-    caller.find_agent(request.agent).await?;
+    if body.person.as_ref().is_some_and(|it| it.id.is_some())
+        && !caller.permissions().contains(Permission::PeopleRead)
+    {
+        return Err(Problem::invalid_field(
+            "person.id",
+            "needs the permission people:read; give roles and groups instead",
+        ));
+    }
+    let (agent, issuer) =
+        (caller.find_agent(body.agent_id).await?, issuer_of(app, caller.tenant()));
+    let (request, parties, changes) =
+        body.into_request(&app.views.without_lease().state, agent, issuer);
     request.check_size(&app.views.without_lease().state)?;
     let changes = check_changes(&caller, changes).await?;
     if !changes.0.is_empty() {
         // The changes can name a policy that another node has just written.
         catch_up(app, Client::Organization(caller.org())).await?;
     }
-    let person_id = person.as_ref().map(|person| person.id);
+    let simulated = (request.clone(), parties.clone());
     let show = move |explained: &Explained| {
         let at = clock::now_ms().max(explained.view.state.clock);
-        serde_json::to_vec(&Simulation::new(explained, at, person_id))
+        serde_json::to_vec(&Simulation::new(explained, at, &simulated.0, &simulated.1))
     };
-    let shown = app.policies.explain(request, person, changes, show).await?.map_err(|error| {
+    let shown = app.policies.explain(request, parties, changes, show).await?.map_err(|error| {
         tracing::error!(%error, "cannot write a simulation as JSON: this is an error in AuthRAI");
         internal_error()
     })?;

@@ -21,6 +21,7 @@ use crate::{
         problem::{Problem, error::not_found},
         wire::{
             Deleted,
+            allowed_people::AllowedPeople,
             resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
         },
     },
@@ -40,7 +41,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Register a resource
 ///
 /// Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
-/// tokens for it with its URL, and get only its scopes.
+/// tokens for it with its URL, and get only its scopes. It is closed to people until you set `allowed_people`.
 ///
 /// Fails with 409 `already_exists` if the environment has a resource with this URL. An `agent_id` also
 /// needs the permission `agents:write`, because that agent can exchange the tokens for the service.
@@ -73,6 +74,7 @@ async fn create(
         token_ttl_s: body.token_ttl.unwrap_or(limits::GRANT_TOKEN_TTL_DEFAULT_S),
         person_claims: body.person_claims.unwrap_or_default(),
         detail_types: body.detail_types,
+        allowed_people: AllowedPeople::stored(body.allowed_people),
     };
     let completed = caller.propose_once(create).await?;
     Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))

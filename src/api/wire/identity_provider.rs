@@ -98,8 +98,11 @@ request_body! {
         optional scopes: Vec<String> as schema::ProviderScopes = scopes,
         /// The claim with the groups of a person, by name or JSON pointer. Defaults to `groups`.
         optional groups_claim: String as schema::ClaimName = short_text,
-        /// The groups that policies need. A person keeps only these, and those of `role_mappings`.
+        /// Groups that rules can name without a warning before any member has signed in.
         optional groups: BTreeSet<String> as schema::ProviderGroups = groups,
+        /// Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown.
+        /// Defaults to false.
+        optional absent_groups_are_empty: bool,
         /// The claims that every token must have, as in an identity. Google needs `hd`.
         optional required_claims: BTreeMap<String, ClaimValue> as schema::RequiredClaims = required_claims,
         /// The roles that groups give.
@@ -126,6 +129,7 @@ impl CreateIdentityProvider {
             scopes: self.scopes.unwrap_or(default.scopes),
             groups_claim: self.groups_claim.unwrap_or(default.groups_claim),
             groups: self.groups.unwrap_or_default(),
+            absent_groups_are_empty: self.absent_groups_are_empty.unwrap_or(false),
             required_claims: self.required_claims.unwrap_or_default(),
             role_mappings: self.role_mappings.unwrap_or_default(),
             default_role: self.default_role,
@@ -150,8 +154,10 @@ request_body! {
         changeable scopes: Vec<String> as schema::ProviderScopes = scopes,
         /// The claim with the groups of a person.
         changeable groups_claim: String as schema::ClaimName = short_text,
-        /// The groups that policies need.
+        /// Groups that rules can name without a warning before any member has signed in.
         clearable groups: BTreeSet<String> as schema::ProviderGroups = groups,
+        /// Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown.
+        changeable absent_groups_are_empty: bool,
         /// The claims that every later token must have. They replace all earlier ones.
         clearable required_claims: BTreeMap<String, ClaimValue> as schema::RequiredClaims = required_claims,
         /// The roles that groups give. A change applies to people at once.
@@ -179,6 +185,7 @@ impl PatchIdentityProvider {
             scopes: self.scopes,
             groups_claim: self.groups_claim,
             groups: self.groups.map(Option::unwrap_or_default),
+            absent_groups_are_empty: self.absent_groups_are_empty,
             required_claims: self.required_claims.map(Option::unwrap_or_default),
             role_mappings: self.role_mappings.map(Option::unwrap_or_default),
             default_role: self.default_role,
@@ -211,8 +218,10 @@ pub struct IdentityProvider {
     pub scopes: Vec<String>,
     /// The claim with the groups of a person.
     pub groups_claim: String,
-    /// The groups that a person keeps for policies, in addition to those of `role_mappings`.
+    /// Groups that rules can name without a warning before any member has signed in.
     pub groups: Vec<String>,
+    /// Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown.
+    pub absent_groups_are_empty: bool,
     /// The claims that every token must have.
     pub required_claims: schema::RequiredClaims,
     /// The roles that groups give.
@@ -259,6 +268,7 @@ impl IdentityProvider {
             scopes: settings.scopes.clone(),
             groups_claim: settings.groups_claim.clone(),
             groups: settings.groups.iter().cloned().collect(),
+            absent_groups_are_empty: settings.absent_groups_are_empty,
             required_claims: schema::RequiredClaims(claims.collect::<Map<_, _>>().into()),
             role_mappings: schema::RoleMappings(settings.mappings_json()),
             default_role: settings.default_role.map(|role| schema::Role(role.as_str())),

@@ -5,6 +5,7 @@
 //! contain a secret only when it is created.
 
 pub mod agent;
+pub mod allowed_people;
 pub mod api_key;
 pub mod approval;
 pub mod audit;

@@ -130,8 +130,12 @@ pub struct Person {
     /// The identity of the person at that provider, or null for a local or an erased person.
     #[schema(required)]
     pub subject: Option<String>,
-    /// The groups of the latest sign-in, as far as the provider's settings name them.
+    /// The groups from the latest sign-in.
     pub groups: Vec<String>,
+    /// Why the person's groups are unknown, or null if `groups` is complete. With unknown groups, every rule on
+    /// groups matches unless it is an `allow`.
+    #[schema(required)]
+    pub groups_unknown_reason: Option<String>,
     /// All roles of the person: the assigned ones, and those that the identity provider gives.
     pub roles: Vec<schema::Role>,
     /// The roles that were assigned directly.
@@ -162,7 +166,8 @@ impl Person {
             email: person.email.clone(),
             identity_provider_id: link.map(|link| schema::ProviderId(link.provider.to_string())),
             subject: link.filter(|_| !is_erased).map(|link| link.subject.clone()),
-            groups: facts.groups.into_iter().collect(),
+            groups: person.groups.iter().cloned().collect(),
+            groups_unknown_reason: facts.groups.err().map(|why| why.as_str().to_owned()),
             roles: if is_erased { Vec::new() } else { words(&facts.roles) },
             assigned_roles: words(&person.roles),
             status: schema::PersonStatus(person.status.as_str()),

@@ -13,7 +13,9 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{
-    AN_AGENT_ID, description, name, schema, time,
+    AN_AGENT_ID,
+    allowed_people::AllowedPeople,
+    description, name, schema, time,
     token::{scopes, ttl},
 };
 use crate::{
@@ -111,6 +113,8 @@ request_body! {
         optional person_claims: BTreeSet<PersonClaim> as schema::PersonClaims = person_claims,
         /// The types of `authorization_details` that its tokens can have. By default, all.
         optional detail_types: Vec<String> as schema::DetailTypes = detail_types,
+        /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody.
+        optional allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
     }
 }
 
@@ -137,6 +141,8 @@ request_body! {
         changeable person_claims: BTreeSet<PersonClaim> as schema::PersonClaims = person_claims,
         /// The types of `authorization_details` that its tokens can have. Null allows all.
         clearable detail_types: Vec<String> as schema::DetailTypes = detail_types,
+        /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody.
+        clearable allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
     }
 }
 
@@ -154,6 +160,7 @@ impl PatchResource {
             token_ttl_s: self.token_ttl,
             person_claims: self.person_claims,
             detail_types: self.detail_types,
+            allowed_people: self.allowed_people.map(AllowedPeople::stored),
         }
     }
 }
@@ -187,6 +194,9 @@ pub struct Resource {
     /// The types of `authorization_details` that its tokens can have, or null for all.
     #[schema(required)]
     pub detail_types: Option<schema::DetailTypes>,
+    /// The people on whose behalf agents can get its tokens, or null for nobody.
+    #[schema(required)]
+    pub allowed_people: Option<AllowedPeople>,
     /// The time at which the resource was registered.
     pub created_at: schema::Timestamp,
     /// The time of the last change to the resource.
@@ -213,6 +223,7 @@ impl From<&ProtectedResource> for Resource {
                 resource.person_claims.iter().map(|it| it.as_str()).collect(),
             ),
             detail_types: resource.detail_types.clone().map(schema::DetailTypes),
+            allowed_people: AllowedPeople::of(&resource.allowed_people),
             created_at: time(resource.created_at),
             updated_at: time(resource.updated_at),
         }

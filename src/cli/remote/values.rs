@@ -47,6 +47,8 @@ pub enum Kind {
     Objects {
         by_name: bool,
     },
+    /// A keyword such as `everyone`, or JSON.
+    WordOrJson,
     /// Any other value, as JSON.
     Json,
 }
@@ -71,6 +73,7 @@ impl Kind {
                     by_name: resolved(&schema["items"])["required"] == json!(["name"]),
                 },
             },
+            _ if name == "allowed_people" => Self::WordOrJson,
             _ => Self::Json,
         }
     }
@@ -109,6 +112,7 @@ impl Kind {
                 "LIST"
             }
             Self::Pairs => "KEY=VALUE",
+            Self::WordOrJson => "WORD|JSON",
             Self::Objects { by_name: false } | Self::Json => "JSON",
         };
         name.to_owned()
@@ -178,7 +182,10 @@ impl Kind {
                 pairs.ok_or_else(|| invalid("must be KEY=VALUE, such as team=search"))?.into()
             }
             Self::Objects { by_name } => objects(label, texts, *by_name)?,
-            Self::Json => document(label, first)?,
+            Self::WordOrJson if !is_document(first) && first.parse::<Value>().is_err() => {
+                json!(first)
+            }
+            Self::WordOrJson | Self::Json => document(label, first)?,
         })
     }
 }

@@ -172,8 +172,12 @@ fn enlarge(action: &mut Action, fill: Fill) {
         Action::AdmitPerson(new) => people_fill::account(fill, &mut new.account),
         Action::SignIn(new) => {
             people_fill::account(fill, &mut new.account);
+            let room = limits::GROUPS_PER_PERSON_MAX - new.groups.len();
             new.groups.extend(
-                ['g', 'm'].into_iter().flat_map(|it| people_fill::groups::<Vec<_>>(fill, it)),
+                ['g', 'm']
+                    .into_iter()
+                    .flat_map(|it| people_fill::groups::<Vec<_>>(fill, it))
+                    .take(room),
             );
         }
         Action::PutScimUser(user) => people_fill::scim_user(fill, user),

@@ -81,7 +81,7 @@ fn sessions() -> impl Strategy<Value = Action> {
     prop_oneof![
         6 => (accounts(), roles()).prop_map(|(account, roles)| {
             let groups = mappings(&roles).into_keys().collect();
-            SignIn { account, groups, session: new_session(0) }.into()
+            SignIn { account, groups, unknown_groups: None, session: new_session(0) }.into()
         }),
         2 => accounts().prop_map(|account| AdmitPerson { id: usr(0), account }.into()),
         2 => Just(sign_in_with_link(0, 0, 0).action),

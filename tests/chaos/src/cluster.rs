@@ -64,7 +64,7 @@ impl Cluster {
             processes.push(node);
         }
         api.api_key = create_organisation(&api, &network).await?;
-        create_throttle(&api, &network).await?;
+        create_policy(&api, &network).await?;
         let receiver = Receiver::start(network.receiver()).await?;
         let url = format!("http://{}/", network.receiver());
         let body = json!({"url": url, "events": SUBSCRIBED_EVENTS});
@@ -284,10 +284,11 @@ async fn create_organisation(api: &Api, network: &Network) -> io::Result<String>
     key.text("key").ok_or_else(missing)
 }
 
-/// Adds a policy that limits the tokens of each agent of the owner [`THROTTLED`].
-async fn create_throttle(api: &Api, network: &Network) -> io::Result<()> {
+/// Adds a policy that limits the tokens of each agent of the owner [`THROTTLED`], and lets services call each other.
+async fn create_policy(api: &Api, network: &Network) -> io::Result<()> {
     let rule = json!({"effect": "throttle", "owners": [THROTTLED], "limit": THROTTLE_LIMIT,
         "window_seconds": 86_400});
-    let body = json!({"name": "throttled", "rules": [rule]});
+    let exchange = json!({"effect": "allow", "agents": ["service"], "target_services": ["https://*.chaos.test/mcp"]});
+    let body = json!({"name": "chaos", "rules": [rule, exchange]});
     create(api, network, &api.api_key, "/policies", body).await.map(drop)
 }

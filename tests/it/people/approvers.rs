@@ -312,7 +312,7 @@ async fn a_person_confirms_one_call_of_their_host_across_a_refresh() {
     require(root, "files.delete", &json!({"subject": true})).await;
 
     // Without a person, the rule denies, and a simulation knows that.
-    let alone = json!({"agent_id": server.id, "scope": ["files.delete"]});
+    let alone = json!({"agent_id": server.id, "scope": ["files.delete"], "target_service": super::host::RESOURCE});
     root.post("/v1/tokens", &alone).await.expect_problem(403, "policy_denied");
     for (person, decision) in [(Value::Null, "deny"), (json!({}), "require_approval")] {
         let simulated =

@@ -128,7 +128,7 @@ async fn an_error_before_the_decision_is_a_page_and_never_a_redirect() {
     let twice = format!("{}&redirect_uri={REDIRECT}", host.authorize_url(&[]));
     assert_refused(&browser.get(&twice).await, 400, "more than once");
 
-    let other = json!({"identifier": "https://b.example", "name": "B", "scopes": [{"name": "b"}]});
+    let other = json!({"identifier": "https://b.example", "name": "B", "scopes": [{"name": "b"}], "allowed_people": "everyone"});
     node.api.post("/v1/resources", &other).await.expect(201);
     assert_refused(&browser.get(&host.authorize_url(&[])).await, 400, "several services");
     let without_default = host.authorize_url(&[("resource", "https://b.example/")]);

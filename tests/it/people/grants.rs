@@ -306,6 +306,9 @@ async fn a_grant_is_listed_until_it_ends_with_all_that_derives_from_it() {
     let colleague = Person::new(api, "Bob", &["member"]).await;
     let of_colleague = Tokens::of(&host.connect(&colleague.browser, &[]).await);
     let (id, secret) = (text(&service, "id"), text(&service, "secret_key"));
+    host::open_resource(api, "https://storage.example.com", &["files.read"]).await;
+    let rules = json!([{"effect": "allow", "target_services": ["https://storage.example.com"]}]);
+    api.post("/v1/policies", &json!({"name": "Storage", "rules": rules})).await.expect(201);
     let exchange = [
         ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
         ("subject_token_type", "urn:ietf:params:oauth:token-type:access_token"),

@@ -20,7 +20,7 @@ pub const RESOURCE: &str = "https://mcp.example.com/mcp";
 /// Registers [`RESOURCE`] with the scopes `files.read` (the default), `files.write` and `files.delete`.
 pub async fn resource(admin: &Caller) -> Value {
     let body = json!({
-        "identifier": RESOURCE, "name": "Files", "default_scope": ["files.read"],
+        "identifier": RESOURCE, "name": "Files", "default_scope": ["files.read"], "allowed_people": "everyone",
         "scopes": [
             {"name": "files.read", "description": "Read your files"},
             {"name": "files.write", "description": "Change your files"},
@@ -28,6 +28,14 @@ pub async fn resource(admin: &Caller) -> Value {
         ],
     });
     admin.post("/v1/resources", &body).await.expect(201)
+}
+
+/// Registers another resource that is open to everyone, and returns its path in the API.
+pub async fn open_resource(admin: &Caller, url: &str, scopes: &[&str]) -> String {
+    let scopes = Value::from_iter(scopes.iter().map(|name| json!({"name": name})));
+    let body =
+        json!({"identifier": url, "name": url, "scopes": scopes, "allowed_people": "everyone"});
+    format!("/v1/resources/{}", text(&admin.post("/v1/resources", &body).await.expect(201), "id"))
 }
 
 /// A client of one authorization server.

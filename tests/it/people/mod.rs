@@ -1,5 +1,6 @@
 //! People: sign-in, roles, MCP hosts, approvals of single actions, and offboarding.
 
+mod access;
 pub mod actions;
 mod approval_revocation;
 mod approvers;

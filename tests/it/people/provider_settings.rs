@@ -125,7 +125,9 @@ async fn an_assertion_names_the_person_who_signs_in_and_changes_no_groups() {
     let agent = api.post("/v1/agents", &json!({"name": "a", "owner": "o"})).await.expect(201);
     let (id, secret) = (text(&agent, "id"), text(&agent, "secret_key"));
     let audience = text(&api.get("/v1/session").await.expect(200), "issuer");
-    let own = json!({"aud": audience, "client_id": id, "scope": "a", "oid": "7", "tid": "1", "groups": []});
+    super::host::open_resource(api, "https://a.example", &["a"]).await;
+    let own = json!({"aud": audience, "client_id": id, "scope": "a", "resource": "https://a.example",
+        "oid": "7", "tid": "1", "groups": []});
     let assertion = |claims: Value| {
         provider.sign(&json!({"typ": "oauth-id-jag+jwt"}), &changed(own.clone(), &claims))
     };

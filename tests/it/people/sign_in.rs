@@ -73,7 +73,7 @@ async fn a_wrong_answer_of_a_provider_signs_nobody_in_and_writes_nothing() {
     provider.script().user_info =
         json!({"sub": "sam", "name": "Sam\nExample", "groups": ["a", "b"]});
     assert_eq!(provider.sign_in(&browser, &json!({"name": null})).await.status, 303);
-    assert_fields(&me(&browser).await, json!({"name": "Sam Example", "groups": ["a"]}));
+    assert_fields(&me(&browser).await, json!({"name": "Sam Example", "groups": ["a", "b"]}));
 }
 
 #[tokio::test]

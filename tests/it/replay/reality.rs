@@ -38,8 +38,8 @@ fn wishes(dice: &mut Dice) -> Vec<Wish> {
         (Way::Workload, db),
         (Way::Exchange(1), db),
         (Way::Exchange(2), db),
-        (Way::Asserted(true), db),
-        (Way::Asserted(false), db),
+        (Way::Asserted(true), &db[..3]),
+        (Way::Asserted(false), &db[..3]),
         (Way::Refresh, &[&["files.read", "files.delete"]]),
         (Way::Service, &[&["files.read"], &["files.write"]]),
     ];

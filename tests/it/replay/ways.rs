@@ -18,6 +18,8 @@ use crate::{
 };
 
 pub const PLATFORM: &str = "https://platform.example";
+const STORAGE: &str = "https://storage.example";
+const LEDGER: &str = "https://ledger.example";
 const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 const BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
@@ -107,6 +109,8 @@ impl Clients {
         let roles = json!([{"group": "finance", "role": "member"}]);
         let provider = json!({"accept_id_jag": true, "role_mappings": roles});
         let (host, tokens) = connect(api, &narrow.id).await;
+        host::open_resource(api, STORAGE, &["files.read"]).await;
+        host::open_resource(api, LEDGER, &["db.read", "db.write"]).await;
         let root =
             json!({"agent_id": narrow.id, "scope": ["db.*"], "ttl": 1200, "may_act": free.id});
         let mut clients = Self {
@@ -208,7 +212,8 @@ impl Clients {
         let (mut form, bot) = self.grant(wish);
         let target = match way {
             Way::Service if scope.contains(&"files.write") => RESOURCE,
-            Way::Service => "https://storage.example",
+            Way::Service => STORAGE,
+            Way::Asserted(_) => LEDGER,
             Way::Refresh => RESOURCE,
             _ => target,
         };

@@ -87,12 +87,14 @@ fn check_reviewer(
     }
     let Some(wanted) = &rule.groups else { return Ok(()) };
     let person = caller.session().and_then(|session| state.people.get(&session.person));
-    if person.is_some_and(|person| !state.facts_of(person).groups.is_disjoint(wanted)) {
-        return Ok(());
-    }
+    let cause = match person.map(|person| state.groups_of(person)) {
+        Some(Ok(groups)) if !groups.is_disjoint(wanted) => return Ok(()),
+        Some(Err(why)) => format!(". Your groups are unknown because {}", why.as_str()),
+        Some(Ok(_)) | None => String::new(),
+    };
     let wanted = wanted.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     Err(Refusal::forbidden(format!(
-        "only a person in one of these groups can approve it: {wanted}"
+        "only a person in one of these groups can approve it: {wanted}{cause}"
     )))
 }
 

@@ -156,7 +156,9 @@ impl State {
                 match &approval.approvers {
                     Approvers::Subject(()) => true,
                     Approvers::Reviewers(rule) => {
-                        let is_member = |groups| !self.facts_of(person).groups.is_disjoint(groups);
+                        let is_member = |groups| {
+                            self.groups_of(person).is_ok_and(|own| !own.is_disjoint(groups))
+                        };
                         held.contains(Permission::ApprovalsWrite)
                             && rule.groups.as_ref().is_none_or(is_member)
                     }

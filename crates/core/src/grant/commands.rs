@@ -99,6 +99,10 @@ impl Consent {
     fn check(&self, state: &State, caller: Caller<'_>) -> Result<(), Refusal> {
         let resource = state.resources.find(caller.tenant()?, self.resource);
         let resource = resource.ok_or(Refusal::NotFound(ResourceKind::ProtectedResource(())))?;
+        let person = caller.session().and_then(|session| state.people.get(&session.person));
+        if person.is_none_or(|it| resource.allowed_people.excludes(&state.facts_of(it)).is_some()) {
+            return Err(Refusal::forbidden("the resource's allowed_people does not include you"));
+        }
         let is_offered = |name: &String| resource.scopes.iter().any(|it| it.name == *name);
         let mut all = self.scope.iter().chain(&self.on_approval);
         let most = limits::SCOPES_MAX;

@@ -31,6 +31,7 @@ pub struct ProviderChanges {
     pub scopes: Option<Vec<String>>,
     pub groups_claim: Option<String>,
     pub groups: Option<BTreeSet<String>>,
+    pub absent_groups_are_empty: Option<bool>,
     pub required_claims: Option<BTreeMap<String, ClaimValue>>,
     pub role_mappings: Option<BTreeMap<String, Roles>>,
     pub default_role: Option<Option<Role>>,
@@ -50,6 +51,8 @@ impl ProviderChanges {
         set(&mut to.scopes, &self.scopes, "scopes", &mut changed);
         set(&mut to.groups_claim, &self.groups_claim, "groups_claim", &mut changed);
         set(&mut to.groups, &self.groups, "groups", &mut changed);
+        let omits_empty = &mut to.absent_groups_are_empty;
+        set(omits_empty, &self.absent_groups_are_empty, "absent_groups_are_empty", &mut changed);
         set(&mut to.required_claims, &self.required_claims, "required_claims", &mut changed);
         set(&mut to.role_mappings, &self.role_mappings, "role_mappings", &mut changed);
         set(&mut to.default_role, &self.default_role, "default_role", &mut changed);
@@ -69,6 +72,7 @@ impl ProviderChanges {
         let other = Self {
             scopes: None,
             required_claims: None,
+            absent_groups_are_empty: None,
             role_mappings: None,
             default_role: None,
             accept_id_jag: None,

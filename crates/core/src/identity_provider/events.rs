@@ -42,6 +42,7 @@ fn data(provider: &IdentityProvider) -> Data {
         "scopes": settings.scopes,
         "groups_claim": settings.groups_claim,
         "groups": settings.groups,
+        "absent_groups_are_empty": settings.absent_groups_are_empty,
         // A value can be the address of a person.
         "required_claims": settings.required_claims.keys().collect::<Vec<_>>(),
         "role_mappings": settings.mappings_json(),

@@ -27,8 +27,10 @@ pub struct ProviderSettings {
     pub scopes: Vec<String>,
     /// The claim that lists the groups of a person.
     pub groups_claim: String,
-    /// The groups that policies need, in addition to those of `role_mappings`.
+    /// Groups that are known to exist even if no member has signed in yet, in addition to those in `role_mappings`.
     pub groups: BTreeSet<String>,
+    /// Whether a missing groups claim means "no groups" rather than "unknown".
+    pub absent_groups_are_empty: bool,
     /// The claims that every token must have, by name or JSON pointer (RFC 6901).
     pub required_claims: BTreeMap<String, ClaimValue>,
     /// The roles that each group gives.
@@ -52,6 +54,7 @@ impl Default for ProviderSettings {
             scopes: ["openid", "email", "profile"].map(String::from).into(),
             groups_claim: "groups".into(),
             groups: BTreeSet::new(),
+            absent_groups_are_empty: false,
             required_claims: BTreeMap::new(),
             role_mappings: BTreeMap::new(),
             default_role: None,
@@ -63,12 +66,7 @@ impl Default for ProviderSettings {
 }
 
 impl ProviderSettings {
-    /// Returns whether the record of a person keeps this group.
-    pub fn keeps(&self, group: &str) -> bool {
-        self.groups.contains(group) || self.role_mappings.contains_key(group)
-    }
-
-    /// Returns whether the groups of a person can matter.
+    /// Returns whether the provider is expected to send groups.
     pub fn names_groups(&self) -> bool {
         !self.groups.is_empty() || !self.role_mappings.is_empty()
     }
@@ -142,8 +140,13 @@ impl IdentityProvider {
 
     /// Returns whether the default role, or one of these groups, has given a role ever since `revision`.
     pub(crate) fn gives_role_since(&self, revision: u64, groups: &BTreeSet<String>) -> bool {
-        let of_groups = groups.iter().filter_map(|group| self.since.groups.get(group));
-        self.since.default_role.iter().chain(of_groups).any(|since| *since <= revision)
+        let (mapped, holds) = (&self.since.groups, |since: &u64| *since <= revision);
+        // Verification calls this, so iterate over the shorter list.
+        self.since.default_role.iter().any(holds)
+            || match groups.len() <= mapped.len() {
+                true => groups.iter().filter_map(|group| mapped.get(group)).any(holds),
+                false => mapped.iter().any(|(group, since)| holds(since) && groups.contains(group)),
+            }
     }
 }
 

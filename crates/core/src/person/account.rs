@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Person, PersonEvent, PersonStatus, ProviderLink, commands::check_room};
+use super::{Person, PersonEvent, PersonStatus, ProviderLink, UnknownGroups, commands::check_room};
 use crate::{
     Decide, Decided, Decision, Hash, Millis, PersonRefusal, Refusal, ResourceKind, State,
     authority::caller::Caller,
@@ -70,7 +70,8 @@ pub(crate) fn admit<'a>(
         revision: *revision,
     };
     let (name, email) = (name.clone(), email.clone());
-    Ok((None, Person { link: Some(link), name, email, ..Person::new(id, provider.org, at) }))
+    let (link, unknown_groups) = (Some(link), Some(UnknownGroups::NeverSignedIn));
+    Ok((None, Person { link, name, email, unknown_groups, ..Person::new(id, provider.org, at) }))
 }
 
 /// Returns the person about whom an agent has presented an assertion (an ID-JAG), and creates the person if

@@ -253,6 +253,7 @@ impl Decide for ErasePerson {
             name: None,
             email: None,
             groups: BTreeSet::new(),
+            unknown_groups: None,
             roles: Roles::new(),
             status: PersonStatus::Erased,
             is_suspended_by_scim: false,

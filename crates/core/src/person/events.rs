@@ -62,7 +62,7 @@ fn change_data((old, old_roles): (&Person, &Roles), (new, roles): (&Person, &Rol
     let changed = marked(&[
         ("roles", old_roles != roles),
         ("assigned_roles", old.roles != new.roles),
-        ("groups", old.groups != new.groups),
+        ("groups", old.groups != new.groups || old.unknown_groups != new.unknown_groups),
     ]);
     change(data(old, old_roles), data(new, roles), &changed, &["person_id"])
 }

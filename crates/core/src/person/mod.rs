@@ -21,5 +21,5 @@ pub use commands::{
     UpdatePerson,
 };
 pub use events::PersonEvent;
-pub use records::{Mandate, People, Person, PersonStatus, ProviderLink, SignInLink};
+pub use records::{Mandate, People, Person, PersonStatus, ProviderLink, SignInLink, UnknownGroups};
 pub use standing::PersonFacts;

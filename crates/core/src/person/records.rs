@@ -23,6 +23,16 @@ stored_tags! {
     }
 }
 
+stored_tags! {
+    /// Why a person's groups are unknown. Each string completes "The groups are unknown because".
+    pub enum UnknownGroups {
+        1 => NeverSignedIn = "the person has never signed in",
+        2 => Absent = "the identity provider sent no groups claim (check its groups_claim and scopes, or set absent_groups_are_empty)",
+        3 => Unreadable = "the identity provider's groups claim could not be read as a list of names",
+        4 => TooMany = "the identity provider sent too many groups (filter them at the provider)",
+    }
+}
+
 /// The right of a token to act on behalf of a person.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Mandate {
@@ -68,8 +78,10 @@ pub struct Person {
     pub name: Option<String>,
     /// For display only. It never links two accounts.
     pub email: Option<String>,
-    /// The groups of the latest sign-in, as far as the provider's record named them then.
+    /// The groups from the latest sign-in. Access checks must use [`crate::State::groups_of`] instead.
     pub groups: BTreeSet<String>,
+    /// Set if `groups` may be incomplete. They then only grant roles.
+    pub unknown_groups: Option<UnknownGroups>,
     /// The roles that were assigned directly. [`crate::State::roles_of`] adds those of the groups.
     pub roles: Roles,
     pub status: PersonStatus,
@@ -96,6 +108,7 @@ impl Person {
             name: None,
             email: None,
             groups: BTreeSet::new(),
+            unknown_groups: None,
             roles: Roles::new(),
             status: PersonStatus::Active,
             is_suspended_by_scim: false,

@@ -11,13 +11,14 @@ use authrai_token::{PersonClaims, SubjectId};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::{Mandate, Person, PersonStatus};
+use super::{Mandate, Person, PersonStatus, UnknownGroups};
 use crate::{
     Hash, Permissions, Roles, Sponsor, State,
     cluster::TrustAnchor,
     codec,
     id::{Environment, PersonId, ProviderId, Tenant},
     identity_provider::IdentityProvider,
+    limits,
     protected_resource::PersonClaim,
 };
 
@@ -27,7 +28,8 @@ pub struct PersonFacts {
     pub id: PersonId,
     /// The assigned roles, and those of the groups.
     pub roles: Roles,
-    pub groups: BTreeSet<String>,
+    /// All groups, or why they are unknown.
+    pub groups: Result<BTreeSet<String>, UnknownGroups>,
 }
 
 impl PersonFacts {
@@ -71,10 +73,21 @@ impl State {
 
     /// Returns the current roles and groups of a person.
     pub fn facts_of(&self, person: &Person) -> PersonFacts {
-        let provider = self.provider_of(person);
-        let is_kept = |group: &&String| provider.is_some_and(|it| it.settings.keeps(group));
-        let groups = person.groups.iter().filter(is_kept).cloned().collect();
+        let groups = self.groups_of(person).cloned();
         PersonFacts { id: person.id, roles: self.roles_of(person), groups }
+    }
+
+    /// Returns all of a person's groups. A local person has none.
+    ///
+    /// # Errors
+    ///
+    /// Why the groups are unknown.
+    pub fn groups_of<'a>(&self, person: &'a Person) -> Result<&'a BTreeSet<String>, UnknownGroups> {
+        let omits_empty =
+            || self.provider_of(person).is_some_and(|it| it.settings.absent_groups_are_empty);
+        let unknown =
+            person.unknown_groups.filter(|why| *why != UnknownGroups::Absent || !omits_empty());
+        unknown.map_or(Ok(&person.groups), Err)
     }
 
     /// Returns whether the person has had a role and an enabled provider ever since their record was written.
@@ -120,6 +133,13 @@ impl State {
         new
     }
 
+    /// Returns all groups or none, because a resource would mistake a partial list for the full one.
+    fn groups_claim(&self, person: &Person) -> Option<Vec<String>> {
+        let groups = self.groups_of(person).ok()?;
+        let bytes: usize = groups.iter().map(|name| name.len() + r#""","#.len()).sum();
+        (bytes <= limits::GROUPS_CLAIM_MAX_BYTES).then(|| groups.iter().cloned().collect())
+    }
+
     /// Returns the facts about a person that the service `target` gets, as its `person_claims` say.
     pub fn revealed(&self, tenant: Tenant, target: &str, mandate: Option<Mandate>) -> PersonClaims {
         let person = mandate.and_then(|mandate| self.people.get(&mandate.person));
@@ -130,8 +150,7 @@ impl State {
         PersonClaims {
             email: person.email.clone().filter(|_| shows(PersonClaim::Email)),
             name: person.name.clone().filter(|_| shows(PersonClaim::Name)),
-            groups: shows(PersonClaim::Groups)
-                .then(|| self.facts_of(person).groups.into_iter().collect()),
+            groups: shows(PersonClaim::Groups).then(|| self.groups_claim(person)).flatten(),
             sub_id: link.filter(|_| shows(PersonClaim::SubId)).map(|(link, provider)| SubjectId {
                 format: "iss_sub",
                 iss: provider.issuer.clone(),

@@ -114,11 +114,15 @@ impl Policies {
         Some((rule, *self.rule_digests.get(&place.policy)?.get(index)?))
     }
 
+    /// Returns the rule at `place`.
+    pub fn rule_at(&self, place: RuleRef) -> Option<&Rule> {
+        self.get(&place.policy)?.rules.get(usize::from(place.rule))
+    }
+
     /// Returns whether the rule at `place` wants the confirmation of the person on whose behalf the agent acts. It
     /// denies a request without one.
     pub fn asks_subject(&self, place: RuleRef) -> bool {
-        let rule = self.get(&place.policy).and_then(|it| it.rules.get(usize::from(place.rule)));
-        let effect = rule.map(|rule| &rule.effect);
+        let effect = self.rule_at(place).map(|rule| &rule.effect);
         matches!(effect, Some(Effect::RequireApproval(it)) if it.approvers == Approvers::Subject(()))
     }
 

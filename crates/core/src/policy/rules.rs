@@ -261,6 +261,11 @@ impl CheckedRules {
 }
 
 impl Rule {
+    /// Returns whether the rule can depend on a person's groups.
+    pub fn reads_groups(&self) -> bool {
+        self.groups.is_some() || self.condition.as_ref().is_some_and(|it| it.contains("groups"))
+    }
+
     /// Returns a digest of the rule. The windows of a throttle and the approvals of a rule stay
     /// valid while the digest stays the same, wherever the rule moves.
     pub fn digest(&self) -> Hash {

@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use authrai_token::scope;
 use serde::{Deserialize, Serialize};
 
-use super::{PersonClaim, ProtectedResource, ProtectedResourceEvent, ResourceScope, TokenFormat};
+use super::{
+    AllowedPeople, PersonClaim, ProtectedResource, ProtectedResourceEvent, ResourceScope,
+    TokenFormat,
+};
 use crate::{
     Decide, Decided, Decision, Millis, Refusal, ResourceKind, Seconds, State, agent,
     audited::set,
@@ -44,6 +47,8 @@ pub struct CreateResource {
     pub person_claims: BTreeSet<PersonClaim>,
     /// The types of authorization details that its tokens can have; `None` for all.
     pub detail_types: Option<Vec<String>>,
+    /// The people on whose behalf agents can get its tokens.
+    pub allowed_people: AllowedPeople,
 }
 
 impl Decide for CreateResource {
@@ -67,6 +72,7 @@ impl Decide for CreateResource {
             token_ttl_s: self.token_ttl_s,
             person_claims: self.person_claims.clone(),
             detail_types: self.detail_types.clone(),
+            allowed_people: self.allowed_people.clone(),
             created_at,
             updated_at: created_at,
         };
@@ -122,12 +128,26 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
     }
     let types = resource.detail_types.iter().flatten();
     text::list("detail_types", types, limits::DETAIL_TYPES_MAX, limits::TARGET_SERVICE_MAX_CHARS)?;
+    if let AllowedPeople::Groups(patterns) = &resource.allowed_people {
+        check_group_patterns(patterns)?;
+    }
     // The agent that the resource has already can be revoked and forgotten by now.
     let known = state.resources.get(&resource.id).and_then(|known| known.agent);
     match resource.agent.filter(|agent| known != Some(*agent)) {
         Some(agent) => agent::find(state, caller, agent).map(drop),
         None => Ok(()),
     }
+}
+
+/// Every token for a person matches these patterns in the state machine, so their cost is bounded.
+fn check_group_patterns(patterns: &[String]) -> Result<(), Refusal> {
+    let field = "allowed_people.groups";
+    text::list(field, patterns, limits::PATTERNS_MAX, limits::GROUP_MAX_CHARS)?;
+    let searches: usize = patterns.iter().map(|it| it.matches('*').count().saturating_sub(1)).sum();
+    if searches > limits::ALLOWED_PEOPLE_SEARCHES_MAX {
+        return Err(invalid(field, "has too many wildcards; use one * per pattern"));
+    }
+    Ok(())
 }
 
 /// Changes a protected resource. `None` leaves a field as it is, `Some(None)` clears it.
@@ -148,6 +168,7 @@ pub struct UpdateResource {
     pub token_ttl_s: Option<Seconds>,
     pub person_claims: Option<BTreeSet<PersonClaim>>,
     pub detail_types: Option<Option<Vec<String>>>,
+    pub allowed_people: Option<AllowedPeople>,
 }
 
 impl UpdateResource {
@@ -161,6 +182,7 @@ impl UpdateResource {
             token_ttl_s: _,
             person_claims: _,
             detail_types: _,
+            allowed_people: _,
             name,
             token_format,
             documentation,
@@ -185,6 +207,7 @@ impl Decide for UpdateResource {
         set(&mut new.token_ttl_s, &self.token_ttl_s, "token_ttl", &mut changed);
         set(&mut new.person_claims, &self.person_claims, "person_claims", &mut changed);
         set(&mut new.detail_types, &self.detail_types, "detail_types", &mut changed);
+        set(&mut new.allowed_people, &self.allowed_people, "allowed_people", &mut changed);
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }

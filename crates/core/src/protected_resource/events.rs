@@ -40,6 +40,7 @@ fn data(resource: &ProtectedResource) -> Data {
         "token_ttl": resource.token_ttl_s,
         "person_claims": resource.person_claims.iter().map(|it| it.as_str()).collect::<Vec<_>>(),
         "detail_types": resource.detail_types,
+        "allowed_people": resource.allowed_people.to_json(),
         "agent_id": resource.agent.map(|agent| agent.to_string()),
         "documentation": resource.documentation.as_deref().map(without_secrets),
     }))

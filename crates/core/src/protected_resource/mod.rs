@@ -4,12 +4,14 @@
 //! the agent of the service itself, which can inspect and exchange the tokens that the service
 //! receives. This module must not know how two spellings of a URL are compared.
 
+mod allowed_people;
 mod commands;
 mod events;
 mod records;
 #[cfg(test)]
 mod tests;
 
+pub use allowed_people::{AllowedPeople, Exclusion};
 pub use commands::{CreateResource, DeleteResource, UpdateResource};
 pub use events::ProtectedResourceEvent;
 pub use records::{PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};

@@ -5,12 +5,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use super::{AllowedPeople, Exclusion};
 use crate::{
     Millis, Seconds,
     codec::{self, stored_tags},
     collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, OrgId, ResourceId, Tenant},
     limits,
+    person::PersonFacts,
 };
 
 stored_tags! {
@@ -68,6 +70,8 @@ pub struct ProtectedResource {
     pub person_claims: BTreeSet<PersonClaim>,
     /// The types of authorization details that its tokens can have; `None` for all.
     pub detail_types: Option<Vec<String>>,
+    /// The people on whose behalf agents can get its tokens.
+    pub allowed_people: AllowedPeople,
     /// The time of creation.
     pub created_at: Millis,
     /// The time of the last change.
@@ -106,6 +110,17 @@ impl ProtectedResources {
             return None;
         }
         self.get(self.by_name.get(&(name.into(), tenant))?)
+    }
+
+    /// Returns why a token for `target`, an identifier or key, cannot act on behalf of `person`.
+    pub fn exclusion(
+        &self,
+        tenant: Tenant,
+        target: &str,
+        person: &PersonFacts,
+    ) -> Option<Exclusion> {
+        let resource = self.named(tenant, target);
+        resource.map_or(Some(Exclusion::Unregistered), |it| it.allowed_people.excludes(person))
     }
 
     pub(crate) fn insert(&mut self, resource: Arc<ProtectedResource>) {

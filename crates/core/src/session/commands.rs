@@ -11,8 +11,9 @@ use crate::{
     authority::caller::{Caller, check_organization},
     id::{SessionId, Tenant},
     limits,
-    person::{self, Account, Person, PersonEvent, SignInLink, refused},
+    person::{self, Account, Person, PersonEvent, SignInLink, UnknownGroups, refused},
     reply::{Deleted, SignedIn},
+    text,
 };
 
 const KIND: ResourceKind = ResourceKind::Session(());
@@ -73,8 +74,10 @@ impl NewSession {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignIn {
     pub account: Account,
-    /// The groups in the token that the provider keeps.
+    /// The groups that the provider sent.
     pub groups: BTreeSet<String>,
+    /// Set if `groups` may be incomplete.
+    pub unknown_groups: Option<UnknownGroups>,
     pub session: NewSession,
 }
 
@@ -84,10 +87,11 @@ impl Decide for SignIn {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<SignedIn> {
         let (old, mut new) = person::admit(state, at, caller.signing_in()?, &self.account)?;
         check_organization(state, new.org)?;
-        let provider = state.provider_of(&new);
-        let is_kept = |group: &&String| provider.is_some_and(|it| it.settings.keeps(group));
-        new.groups = self.groups.iter().filter(is_kept).cloned().collect();
-        let has_other_groups = old.is_some_and(|old| old.groups != new.groups);
+        text::list("groups", &self.groups, limits::GROUPS_PER_PERSON_MAX, limits::GROUP_MAX_CHARS)?;
+        (new.groups, new.unknown_groups) = (self.groups.clone(), self.unknown_groups);
+        let has_other_groups = old.is_some_and(|old| {
+            old.groups != new.groups || old.unknown_groups != new.unknown_groups
+        });
         let roles = state.roles_of(&new);
         if roles.is_empty() {
             if !has_other_groups {

@@ -8,7 +8,7 @@ use crate::{
 };
 
 #[test]
-fn the_first_sign_in_creates_a_person_only_with_a_role_and_keeps_only_the_named_groups() {
+fn the_first_sign_in_creates_a_person_only_with_a_role_and_keeps_all_groups() {
     let mut world = World::with_people();
     let stranger = world.sign_in(2, 2, &["finance", "other"]);
     assert_eq!(world.refusal(&stranger), Some(refused(PersonRefusal::NoRole)));
@@ -19,18 +19,26 @@ fn the_first_sign_in_creates_a_person_only_with_a_role_and_keeps_only_the_named_
     let person = &world.state.people[&usr(2)];
     assert_eq!(
         (&person.groups, person.last_sign_in_at),
-        (&texts(&["auditor", "finance"]), Some(T0))
+        (&texts(&["auditor", "finance", "other"]), Some(T0))
     );
     assert_eq!(world.state.roles_of(person), [Role::Auditor].into());
     world.events(ALICE, update_provider(1, |it| it.groups = Some(texts(&[]))));
-    assert_eq!(world.state.facts_of(&world.state.people[&usr(2)]).groups, texts(&["auditor"]));
+    assert_eq!(
+        world.state.facts_of(&world.state.people[&usr(2)]).groups,
+        Ok(texts(&["auditor", "finance", "other"]))
+    );
 }
 
 #[test]
 fn the_link_is_the_identity_and_the_address_joins_no_accounts() {
     let mut world = World::with_people();
     let sign_in = |person, account| {
-        let sign_in = SignIn { account, groups: texts(&["member"]), session: new_session(2) };
+        let sign_in = SignIn {
+            account,
+            groups: texts(&["member"]),
+            unknown_groups: None,
+            session: new_session(2),
+        };
         command(Actor::Person(usr(person)), sign_in.into())
     };
     let namesake = || Account { email: account(1).email, ..account(2) };

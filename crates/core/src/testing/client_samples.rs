@@ -50,6 +50,7 @@ pub fn new_resource(n: u8) -> CreateResource {
         token_ttl_s: limits::GRANT_TOKEN_TTL_DEFAULT_S,
         person_claims: BTreeSet::new(),
         detail_types: None,
+        allowed_people: AllowedPeople::Everyone(()),
     }
 }
 
@@ -65,6 +66,7 @@ pub fn update_resource(n: u128) -> UpdateResource {
         token_ttl_s: None,
         person_claims: None,
         detail_types: None,
+        allowed_people: None,
     }
 }
 

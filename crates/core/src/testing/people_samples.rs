@@ -54,7 +54,7 @@ pub fn mappings(roles: &[Role]) -> BTreeMap<String, Roles> {
     roles.iter().map(|role| (role.as_str().to_owned(), [*role].into())).collect()
 }
 
-/// Returns a provider that has a group for each role, and keeps the group `finance` for policies.
+/// Returns a provider that has a group for each role, and declares the group `finance`.
 pub fn new_provider(n: u8) -> CreateIdentityProvider {
     let settings = ProviderSettings {
         name: format!("Provider {n}"),
@@ -242,7 +242,12 @@ impl World {
     /// Returns the command that signs person `n` in with these groups.
     pub fn sign_in(&self, n: u128, session: u128, groups: &[&str]) -> Command {
         let groups: BTreeSet<String> = texts(groups);
-        let sign_in = SignIn { account: self.account(n), groups, session: new_session(session) };
+        let sign_in = SignIn {
+            account: self.account(n),
+            groups,
+            unknown_groups: None,
+            session: new_session(session),
+        };
         command(Actor::Person(usr(n)), sign_in.into())
     }
 

@@ -58,6 +58,7 @@ fn has_type(value: &Value, kind: Type) -> bool {
         Type::Time => value.as_str().and_then(rfc3339::parse_ms).is_some(),
         Type::Integer => value.is_u64(),
         Type::Boolean => value.is_boolean(),
+        Type::Schema("AllowedPeople") => value == "everyone" || value["groups"].is_array(),
         Type::Object | Type::Schema(_) => value.is_object(),
         Type::Record(shape) => has_members(value, &shape.members()),
         Type::Changes(shape) => value.as_object().is_some_and(|changes| {

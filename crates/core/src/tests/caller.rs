@@ -156,7 +156,12 @@ fn rows() -> Vec<Row> {
 fn rows_of_people() -> Vec<Row> {
     use Permission::{GrantsWrite, PeopleWrite, TokensRevoke};
     const ALL: &[Permission] = &Permission::ALL;
-    let sign_in = SignIn { account: account(1), groups: BTreeSet::new(), session: new_session(9) };
+    let sign_in = SignIn {
+        account: account(1),
+        groups: BTreeSet::new(),
+        unknown_groups: None,
+        session: new_session(9),
+    };
     vec![
         row(AdoptApiKey(key(2)), ALL, &[]),
         row(new_provider(9), ALL, &[]),

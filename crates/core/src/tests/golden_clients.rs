@@ -53,6 +53,7 @@ pub(crate) fn a_resource() -> ProtectedResource {
         token_ttl_s: 4,
         person_claims: PersonClaim::ALL.into(),
         detail_types: Some(vec!["g".into()]),
+        allowed_people: AllowedPeople::Groups(vec!["g".into()]),
         created_at: 2,
         updated_at: 3,
     }

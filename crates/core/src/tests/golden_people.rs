@@ -33,6 +33,7 @@ fn changes() -> ProviderChanges {
         scopes: Some(texts(&["c"])),
         groups_claim: Some("d".into()),
         groups: Some(texts(&["e"])),
+        absent_groups_are_empty: Some(true),
         required_claims: Some([("f".into(), ClaimValue::Number(2))].into()),
         role_mappings: Some([("g".into(), Role::ALL.into())].into()),
         default_role: Some(Some(Role::Auditor)),
@@ -66,6 +67,7 @@ pub(crate) fn a_person() -> Person {
         name: Some("b".into()),
         email: Some("c".into()),
         groups: texts(&["d"]),
+        unknown_groups: Some(UnknownGroups::TooMany),
         roles: [Role::Approver].into(),
         status: PersonStatus::Suspended,
         is_suspended_by_scim: true,
@@ -147,7 +149,12 @@ pub(crate) fn a_scim_user() -> ScimUser {
 
 #[test]
 fn every_stored_action_on_people_keeps_its_meaning() {
-    let sign_in = SignIn { account: account(1), groups: texts(&["a"]), session: new_session(2) };
+    let sign_in = SignIn {
+        account: account(1),
+        groups: texts(&["a"]),
+        unknown_groups: None,
+        session: new_session(2),
+    };
     let change =
         UpdatePerson { id: usr(1), roles: Some([Role::Admin].into()), suspended: Some(false) };
     check::<Action>(&[

@@ -15,6 +15,9 @@ pub struct Asked {
     /// The approval whose token the request collects.
     #[serde(skip_serializing_if = "is_default")]
     pub approval_id: Option<String>,
+    /// Whether an exchange replaces the subject token's specific target with another one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub changes_target: bool,
     /// The number of tokens from which the new one would derive.
     #[serde(skip_serializing_if = "is_default")]
     pub depth: u8,

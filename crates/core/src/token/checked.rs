@@ -111,6 +111,7 @@ impl TokenRequest {
         let depth = exchange.map_or(0, |it| it.lineage.ancestors.len() + 1);
         Asked {
             approval_id: self.approval.map(|id| id.to_string()),
+            changes_target: exchange.is_some_and(|it| !it.access.includes_target(target)),
             depth: u8::try_from(depth).unwrap_or(u8::MAX),
             has_asserted_scope: source.has_asserted_scope,
             has_details: self.details.is_some()

@@ -2,8 +2,8 @@
 //!
 //! An agent can narrow its own token. It can exchange the token of another party if the token says so,
 //! or if it is the service for which the token is intended. The new token never gives more than the old
-//! one, except that a service can name the next service. The core decides this, and nodes use the same
-//! rules to answer early. This module must not know how a request arrives.
+//! one, except that a service can name the next service if a policy allows that. The core decides this, and
+//! nodes use the same rules to answer early. This module must not know how a request arrives.
 
 use authrai_token::scope;
 
@@ -89,6 +89,13 @@ impl State {
             return Err(invalid(SUBJECT_TOKEN, format!("ends a chain of {most} tokens already")));
         }
         Ok(())
+    }
+}
+
+impl TokenAccess {
+    /// Returns whether this token is already valid at `target`.
+    pub(super) fn includes_target(&self, target: &str) -> bool {
+        [ANY_TARGET, target].contains(&&*self.target_service)
     }
 }
 

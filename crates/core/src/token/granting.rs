@@ -15,6 +15,7 @@ use crate::{
     authority::caller::Caller,
     id::{ApprovalId, TokenId},
     limits,
+    person::PersonFacts,
     policy::{
         Approvers, Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck,
         check_throttles,
@@ -54,7 +55,8 @@ impl Granting<'_> {
     ///
     /// # Errors
     ///
-    /// Also [`Refusal::Stale`] if the roles or groups of the person have changed since the evaluation.
+    /// Also [`Refusal::Stale`] if the roles or groups of the person have changed since the evaluation, or the
+    /// resource no longer allows the person. The node then evaluates again, and records the denial.
     pub(super) fn check_source<'a>(
         &self,
         state: &'a State,
@@ -62,9 +64,15 @@ impl Granting<'_> {
     ) -> Result<Checked<'a>, Refusal> {
         let checked = self.request.check(state, at, self.agent, self.evaluation)?;
         let person = checked.provenance.lineage.mandate.and_then(|it| state.people.get(&it.person));
-        let is_current = state.policies.count(&self.agent.tenant) == 0
-            || self.evaluation.person == person.map(|person| state.facts_of(person).digest());
-        if is_current { Ok(checked) } else { Err(Refusal::Stale(())) }
+        let (tenant, person) = (self.agent.tenant, person.map(|person| state.facts_of(person)));
+        let is_current = state.policies.count(&tenant) == 0
+            || self.evaluation.person == person.as_ref().map(PersonFacts::digest);
+        let target = &self.request.target_service;
+        let overlooks_exclusion =
+            !matches!(self.evaluation.result.decision, PolicyDecision::Deny(_))
+                && person
+                    .is_some_and(|it| state.resources.exclusion(tenant, target, &it).is_some());
+        if is_current && !overlooks_exclusion { Ok(checked) } else { Err(Refusal::Stale(())) }
     }
 
     /// Checks that the agent can get tokens, and the fields of the request.

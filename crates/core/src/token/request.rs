@@ -60,6 +60,8 @@ pub struct Parties {
     pub parent_agent: Option<AgentId>,
     /// The requested scopes that the token to exchange lacks. A grant can allow them with an approval.
     pub on_approval: Vec<String>,
+    /// Whether an exchange replaces the subject token's specific target with another one.
+    pub changes_target: bool,
     /// The latest expiry of the token: that of its parent, or of its grant.
     pub expires_by: Seconds,
     /// The issuer that vouches for the agent.
@@ -83,6 +85,7 @@ impl Parties {
             lineage,
             parent_agent: None,
             on_approval: Vec::new(),
+            changes_target: false,
             expires_by: Seconds::MAX,
             trusted_issuer: None,
             provider: None,
@@ -131,7 +134,8 @@ impl TokenRequest {
             let is_held = |one: &&String| held.iter().any(|own| scope::covers(own, one));
             parties.on_approval = self.scope.iter().filter(|one| !is_held(one)).cloned().collect();
             parties.expires_by = parent.live.expires_at.into();
-
+            parties.changes_target =
+                parent.access.as_ref().is_none_or(|it| !it.includes_target(&self.target_service));
             parties.details = parent.details_bound().cloned().or(parties.details);
         }
         let mandate = self.mandate(state);

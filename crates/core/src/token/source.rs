@@ -157,11 +157,4 @@ impl TokenSource {
     pub fn has_consent(&self) -> bool {
         matches!(self.grant, GrantType::AuthorizationCode | GrantType::RefreshToken)
     }
-
-    /// Returns whether the agent itself asks, and no exchanged token, identity provider or consent limits the
-    /// scopes.
-    pub fn lets_agent_choose_scope(&self) -> bool {
-        let is_limited = self.parent.is_some() || self.has_asserted_scope || self.has_consent();
-        self.client_auth != ClientAuth::ApiKey && !is_limited
-    }
 }

@@ -68,7 +68,7 @@ fn the_cost_of_a_condition_covers_all_bytes_of_the_details_in_any_place() {
 #[test]
 fn the_fields_of_the_person_are_empty_without_one() {
     let (roles, groups) = ([Role::Developer].into(), ["eu-sales".to_owned()].into());
-    let person = PersonFacts { id: PersonId::from_ulid(1), roles, groups };
+    let person = PersonFacts { id: PersonId::from_ulid(1), roles, groups: Ok(groups) };
     for text in [
         "person.id.startsWith('usr_')",
         "has(person.id) || has(person.roles) || has(person.groups)",

@@ -4,7 +4,6 @@ use authrai_core::{Role, limits};
 use cel::common::ast::Expr;
 
 use super::shape::Shape;
-use crate::input::GROUPS_OF_PERSON_MAX;
 
 /// A field of `agent`, `person` or `request`, and the shape of its value.
 pub type Field = (&'static str, fn() -> Shape);
@@ -37,7 +36,10 @@ const PERSON_FIELDS: &[Field] = &[
     ("id", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
     ("roles", || Shape::texts(Role::ALL.len(), limits::NAME_MAX_CHARS as u64)),
     ("groups", || {
-        Shape::texts(GROUPS_OF_PERSON_MAX, Shape::text_of_chars(limits::GROUP_MAX_CHARS).bytes())
+        Shape::texts(
+            limits::GROUPS_PER_PERSON_MAX,
+            Shape::text_of_chars(limits::GROUP_MAX_CHARS).bytes(),
+        )
     }),
 ];
 

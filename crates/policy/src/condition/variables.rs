@@ -75,12 +75,15 @@ fn agent(input: &PolicyInput<'_>) -> Value {
 
 fn person(input: &PolicyInput<'_>) -> Value {
     let roles = input.person.into_iter().flat_map(|person| &person.roles);
-    let groups = input.person.into_iter().flat_map(|person| &person.groups);
-    Value::from(HashMap::from([
+    let mut fields = HashMap::from([
         ("id", Value::from(input.person.map(|person| person.id.to_string()).unwrap_or_default())),
         ("roles", Value::from(roles.map(|role| role.as_str()).collect::<Vec<_>>())),
-        ("groups", Value::from(groups.cloned().collect::<Vec<_>>())),
-    ]))
+    ]);
+    // Unknown groups have no key, so reading them is an evaluation error.
+    if let Ok(groups) = input.person.map(|person| person.groups.as_ref()).transpose() {
+        fields.insert("groups", Value::from(Vec::from_iter(groups.into_iter().flatten().cloned())));
+    }
+    Value::from(fields)
 }
 
 /// Converts JSON whose numbers are integers, as those of details are.

@@ -282,7 +282,7 @@ fn a_rule_with_groups_matches_only_a_person_in_one_of_them() {
     let (agent, scope) = (agent(), ["x".to_owned()]);
     let person = |groups: &[&str]| {
         let groups = groups.iter().map(|name| (*name).to_owned()).collect();
-        Some(PersonFacts { id: PersonId::from_ulid(1), roles: [].into(), groups })
+        Some(PersonFacts { id: PersonId::from_ulid(1), roles: [].into(), groups: Ok(groups) })
     };
     for (pattern, person, expected) in [
         ("eu-*", person(&["admins", "eu-sales"]), true),

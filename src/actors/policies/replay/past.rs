@@ -116,6 +116,7 @@ impl Past {
             subject: if asked.depth > 0 || person.is_some() { subject } else { String::new() },
             parent_agent: asked.parent_agent_id.unwrap_or_default(),
             on_approval: asked.on_approval,
+            changes_target: asked.changes_target,
         };
         let details = || Arc::new(AuthorizationDetails { json: ANY_DETAILS.into(), salt: [0; 16] });
         let request = TokenRequest {
@@ -145,8 +146,8 @@ impl Past {
         let person = self.person.map(|id| facts_of(state, id).ok_or(Obstacle::PersonInactive));
         let person = person.transpose()?.map(Box::new);
         self.restrict(agent)?;
-        let details = self.request.details.clone();
-        Ok(Parties { person, details, ..Parties::of_agent(Arc::clone(agent)) })
+        let (details, changes_target) = (self.request.details.clone(), self.origin.changes_target);
+        Ok(Parties { person, details, changes_target, ..Parties::of_agent(Arc::clone(agent)) })
     }
 
     /// The token endpoint leaves out what exceeds the `allowed_scope`, and the API refuses it.

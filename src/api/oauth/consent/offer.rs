@@ -7,8 +7,8 @@ use authrai_core::{
     State,
     grant::ClientProof,
     limits::SCOPES_MAX,
-    person::Person,
-    policy::PolicyDecision,
+    person::{Person, UnknownGroups},
+    policy::{PolicyDecision, Rule},
     protected_resource::ProtectedResource,
     token::{ClientAuth, GrantType, Parties, SignedRequest, TokenRequest, TokenSource},
 };
@@ -29,6 +29,8 @@ pub struct Offered {
     pub name: String,
     pub description: Option<String>,
     pub terms: Terms,
+    /// Set if the scope may be restricted only because the person's groups are unknown.
+    pub unknown_groups: Option<UnknownGroups>,
 }
 
 /// What the policies say about a scope.
@@ -45,7 +47,7 @@ pub enum Terms {
 ///
 /// # Errors
 ///
-/// If there are none, or too many.
+/// If the resource does not allow the person, or there are no scopes or too many.
 pub async fn scopes(
     app: &App,
     state: &State,
@@ -55,8 +57,13 @@ pub async fn scopes(
     client: &Client,
 ) -> Result<Vec<Offered>, Stop> {
     let resource = &request.resource;
+    let person = state.facts_of(person);
+    if let Some(why) = resource.allowed_people.excludes(&person) {
+        return Err(Stop::excluded(resource, why));
+    }
+    let unknown_groups = person.groups.as_ref().err().copied();
     let token = first_token(server, resource, client, known_scopes(request, client)?);
-    let parties = Parties::of_consent(Arc::clone(&client.agent), state.facts_of(person));
+    let parties = Parties::of_consent(Arc::clone(&client.agent), person);
     let offered = |(name, decision): (String, PolicyDecision)| {
         let terms = match decision {
             PolicyDecision::Allow(_) => Terms::Allowed,
@@ -66,8 +73,16 @@ pub async fn scopes(
                 Terms::Unavailable(policy.map(|policy| policy.name.clone()))
             }
         };
+        let rule = decision.rule().and_then(|at| state.policies.rule_at(at));
+        let unknown_groups = unknown_groups
+            .filter(|_| terms != Terms::Allowed && rule.is_none_or(Rule::reads_groups));
         let known = resource.scopes.iter().find(|known| known.name == name);
-        Offered { description: known.and_then(|known| known.description.clone()), name, terms }
+        Offered {
+            description: known.and_then(|known| known.description.clone()),
+            name,
+            terms,
+            unknown_groups,
+        }
     };
     Ok(decide_scopes(app, &token, &parties).await?.into_iter().map(offered).collect())
 }

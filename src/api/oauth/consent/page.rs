@@ -147,7 +147,7 @@ impl Question<'_> {
     }
 }
 
-fn row(Offered { name, description, terms }: &Offered) -> Markup {
+fn row(Offered { name, description, terms, unknown_groups }: &Offered) -> Markup {
     let is_offered = !matches!(terms, Terms::Unavailable(_));
     html! {
         label.check {
@@ -164,6 +164,9 @@ fn row(Offered { name, description, terms }: &Offered) -> Markup {
                     Terms::Unavailable(Some(policy)) => span.muted { "The policy " strong { (untrusted(policy)) } " denies it." },
                     Terms::Unavailable(None) => span.muted { "No policy allows it." },
                     Terms::Allowed | Terms::OnApproval => {}
+                }
+                @if let Some(why) = unknown_groups {
+                    span.muted { "Your groups are unknown because " (why.as_str()) "." }
                 }
             }
         }

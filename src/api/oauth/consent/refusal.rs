@@ -3,13 +3,17 @@
 //! Such an error never goes to the redirect URI: a link could otherwise send people anywhere through this
 //! server (RFC 9700, section 4.11.2).
 
+use authrai_core::protected_resource::{AllowedPeople, Exclusion, ProtectedResource};
 use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
 use maud::{Markup, html};
 
-use crate::api::{pages::layout::Page, problem::Problem};
+use crate::api::{
+    pages::layout::{Page, untrusted},
+    problem::Problem,
+};
 
 /// Why a person cannot decide on a request.
 pub enum Stop {
@@ -39,6 +43,36 @@ impl Stop {
     pub fn not_allowed(cause: Markup) -> Self {
         let remedy = html! { p { "Ask an administrator of your organisation." } };
         let (status, error) = (StatusCode::FORBIDDEN, "unauthorized_client");
+        Self::Refused(Box::new(Refusal { status, error, cause, remedy }))
+    }
+
+    /// Rejects a person whom the resource's `allowed_people` does not include.
+    pub fn excluded(resource: &ProtectedResource, why: Exclusion) -> Self {
+        let cause = html! {
+            "You do not have access to " strong { (untrusted(&resource.name)) } ". "
+            @match why {
+                Exclusion::Closed | Exclusion::Unregistered => "It has not been opened to people yet.",
+                Exclusion::NotInGroups => "You are in none of its allowed groups. If you just joined one, sign in again.",
+                Exclusion::UnknownGroups(why) => {
+                    "It requires a group, but your groups are unknown because " (why.as_str()) "."
+                }
+            }
+        };
+        let command = format!("authrai resource update {} --allowed-people", resource.id);
+        let remedy = html! {
+            p {
+                "Ask an administrator for access. They can set " code { "allowed_people" }
+                " on the service's page in the dashboard, or allow some groups:"
+            }
+            pre { (command) r#" '{"groups":["GROUP"]}'"# }
+            @if matches!(resource.allowed_people, AllowedPeople::Groups(_)) {
+                p { "The command replaces the list, so it must include the current groups." }
+            } @else {
+                p { "To allow everyone in the organization:" }
+                pre { (command) " everyone" }
+            }
+        };
+        let (status, error) = (StatusCode::FORBIDDEN, "access_denied");
         Self::Refused(Box::new(Refusal { status, error, cause, remedy }))
     }
 

@@ -13,6 +13,7 @@ use authrai_core::{
     policy::PolicyDecision,
     token::{DenialReason, GrantType, PersonProof, TokenRequest, TokenSource},
 };
+use authrai_policy::Baseline;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use sha2::{Digest, Sha256};
 
@@ -172,6 +173,11 @@ async fn allowed_part(
         return Ok(token);
     }
     let parties = token.parties(&request.app.views.without_lease().state)?;
+    let baseline = Baseline::of(&request.app.views.without_lease().state, &token, &parties);
+    if matches!(baseline, Baseline::Excluded(_)) {
+        // The whole request is denied, and recorded like any other denial.
+        return Ok(token);
+    }
     let decisions = decide_scopes(request.app, &token, &parties).await?;
     let rule = decisions.first().and_then(|(_, decision)| decision.rule());
     let allowed =
@@ -181,7 +187,13 @@ async fn allowed_part(
         Box::pin(rejections::record(request, client, token, DenialReason::Policy(rule))).await;
         let message = "has no scope that the policies allow this client for this person without an approval; \
                        an administrator can change the policies";
-        return Err(Problem::invalid_field("scope", message));
+        let unknown = parties.person.and_then(|person| person.groups.err());
+        let cause = unknown
+            .map(|why| format!(". The person's groups are unknown because {}", why.as_str()));
+        return Err(Problem::invalid_field(
+            "scope",
+            message.to_owned() + &cause.unwrap_or_default(),
+        ));
     }
     let asked_scope = if scope == token.scope { Vec::new() } else { token.scope };
     Ok(TokenRequest { scope, source: TokenSource { asked_scope, ..token.source }, ..token })

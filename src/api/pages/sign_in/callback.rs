@@ -1,9 +1,10 @@
 //! The end of a sign-in at a provider: from its authorization response to a session.
 
-use std::collections::BTreeSet;
-
 use authrai_core::{
-    PersonRefusal, Refusal, id::ProviderId, identity_provider::IdentityProvider, person::Account,
+    PersonRefusal, Refusal,
+    id::ProviderId,
+    identity_provider::IdentityProvider,
+    person::{Account, UnknownGroups},
     session::SignIn,
 };
 use axum::{
@@ -35,7 +36,7 @@ use crate::{
         },
     },
     limits,
-    oauth::{Form, Profile},
+    oauth::{Form, GroupsClaim, Profile},
 };
 
 pub(super) async fn finish(
@@ -138,7 +139,7 @@ impl Callback<'_> {
     }
 
     async fn open_session(&self, subject: &str, mut profile: Profile) -> Result<Response, Failure> {
-        let groups = profile.groups.take().unwrap_or_default();
+        let groups = profile.groups.take().unwrap_or(GroupsClaim::missing(UnknownGroups::Absent));
         let account = account_of(self.app, self.provider, subject, profile);
         // A new person has no id yet, so the account is counted.
         count_write(self.app, std::array::from_fn(|place| account.mac[place]), SIGN_INS)?;
@@ -153,13 +154,17 @@ impl Callback<'_> {
     async fn propose(
         &self,
         account: &Account,
-        groups: &BTreeSet<String>,
+        groups: &GroupsClaim,
     ) -> Answer<Result<Response, CommandError>> {
         let (app, org) = (self.app, self.provider.org);
         catch_up(app, Client::Organization(org)).await?;
         let person = id_of(&app.views.without_lease().state, account);
-        let command =
-            |session| SignIn { account: account.clone(), groups: groups.clone(), session };
+        let command = |session| SignIn {
+            account: account.clone(),
+            groups: groups.names.clone(),
+            unknown_groups: groups.unknown,
+            session,
+        };
         Ok(session::open(app, self.parts, (org, person), &self.attempt.return_to, command).await)
     }
 }

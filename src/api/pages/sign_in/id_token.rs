@@ -1,5 +1,8 @@
 //! Checks the tokens for which a provider has exchanged a code, and reads the person from them.
 
+use authrai_core::{identity_provider::ProviderSettings, person::UnknownGroups};
+use serde_json::{Map, Value};
+
 use super::failure::Failure;
 use crate::{
     actors::KeySource,
@@ -10,7 +13,7 @@ use crate::{
         providers::client::{ProviderClient, Tokens},
     },
     limits,
-    oauth::{Jws, Profile, id_token_problems, is_entra, missing_claims, subject},
+    oauth::{GroupsClaim, Jws, Profile, id_token_problems, is_entra, missing_claims, subject},
 };
 
 /// Returns the subject and the profile of the person who has finished the sign-in with this `nonce`.
@@ -35,16 +38,26 @@ pub(super) async fn identify(
         ));
     }
     check_signature(client, payer, &jws).await?;
-    let missing =
-        Vec::from_iter(missing_claims(&jws.claims, &provider.settings).map(str::to_owned));
-    if !missing.is_empty() {
-        return Err(Failure::Outsider(missing));
-    }
+    check_required_claims(&jws.claims, &provider.settings)?;
     let profile = read_profile(client, &jws, tokens.access_token.as_deref()).await?;
+    if profile.is_email_unverified {
+        // The flag may have come from the UserInfo endpoint only.
+        let mut claims = jws.claims.clone();
+        claims.remove("email");
+        check_required_claims(&claims, &provider.settings)?;
+    }
     if profile.has_linked_groups {
         return Err(Failure::TooManyGroups);
     }
     Ok((subject(&jws.claims, provider).to_owned(), profile))
+}
+
+fn check_required_claims(
+    claims: &Map<String, Value>,
+    settings: &ProviderSettings,
+) -> Result<(), Failure> {
+    let missing = Vec::from_iter(missing_claims(claims, settings).map(str::to_owned));
+    if missing.is_empty() { Ok(()) } else { Err(Failure::Outsider(missing)) }
 }
 
 fn not_valid(why: &str) -> Failure {
@@ -95,8 +108,7 @@ async fn read_profile(
     let settings = &client.provider.settings;
     let profile = Profile::read(&jws.claims, settings);
     // Entra omits the claim for a person without groups, and its UserInfo endpoint never has it.
-    let lacks_groups =
-        profile.groups.is_none() && settings.names_groups() && !is_entra(&client.provider.issuer);
+    let lacks_groups = profile.groups.is_none() && !is_entra(&client.provider.issuer);
     let is_wanted = lacks_groups || profile.name.is_none() || profile.email.is_none();
     let is_offered = client.metadata.userinfo_endpoint.is_some() && !profile.has_linked_groups;
     let Some(access_token) = access_token.filter(|_| is_wanted && is_offered) else {
@@ -108,7 +120,10 @@ async fn read_profile(
         }
         Ok(_) => Err(not_valid("sub of the UserInfo endpoint is not that of the ID token")),
         // An outage must not take the groups of a person away.
-        Err(why) if lacks_groups => Err(Failure::Unreachable(why)),
+        Err(why) if lacks_groups && settings.names_groups() => Err(Failure::Unreachable(why)),
+        Err(_) if lacks_groups => {
+            Ok(Profile { groups: Some(GroupsClaim::missing(UnknownGroups::Unreadable)), ..profile })
+        }
         Err(_) => Ok(profile),
     }
 }

@@ -42,7 +42,7 @@ fn only_true(value: Value) -> Checked<bool> {
 }
 
 /// The rule for the names of groups.
-pub(super) fn groups(value: Value) -> Checked<Vec<String>> {
+fn groups(value: Value) -> Checked<Vec<String>> {
     rules::set(1..=limits::GROUPS_MAX, rules::text(1..=limits::GROUP_MAX_CHARS))(value)
 }
 

@@ -1,30 +1,33 @@
 //! DTOs of simulated decisions.
 
+use std::{collections::BTreeSet, sync::Arc};
+
 use authrai_core::{
     Millis, Role, State,
-    id::{AgentId, PersonId},
-    person::PersonFacts,
+    agent::Agent,
+    id::{AgentId, PersonId, TokenId},
+    limits::{GROUP_MAX_CHARS, GROUPS_PER_PERSON_MAX},
+    person::{PersonFacts, UnknownGroups},
     policy::{Effect, PolicyDecision},
-    token::{SignedRequest, TokenRequest},
+    token::{ClientAuth, GrantType, Parties, SignedRequest, TokenRequest},
 };
-use authrai_policy::Matched;
+use authrai_policy::{Matched, RequestSource};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{
-    approvers::groups,
-    change::{PolicyChange, changes},
-};
+use super::change::{PolicyChange, changes};
 use crate::{
     actors::Explained,
     api::{
         extract::{fields, pagination::written_bytes, request_body, rules},
+        problem::denial::denied,
         wire::{
             AN_AGENT_ID, schema,
             token::{self, IssueToken, details::Details},
         },
     },
     limits,
+    oauth::resource_key,
 };
 
 request_body! {
@@ -48,6 +51,9 @@ request_body! {
         optional single_use: bool,
         /// The person on whose behalf the agent would act. By default, there is none.
         optional person: SimulatedPerson as SimulatedPerson = fields::object,
+        /// How the request would arrive, which determines what happens if no rule matches. Defaults to `consent`
+        /// with a `person`, and to `api_key` without.
+        optional source: RequestSource as schema::RequestSource = rules::one_of(RequestSource::ALL, RequestSource::as_str),
         /// Changes of policies, as for `POST /v1/policies/apply`. The simulation decides as if they had
         /// been made. The id that it shows for a new policy is never used.
         #[schema(max_items = 1000)]
@@ -58,32 +64,77 @@ request_body! {
 request_body! {
     /// A person as policies see them. The person need not exist.
     pub struct SimulatedPerson {
-        /// The id of the person. By default, one that nobody has.
+        /// The id of the person. Needs `people:read`. If the person exists, their real roles and groups are the
+        /// defaults.
         optional id: PersonId as schema::PersonId = rules::parsed("a person's id, usr_ and 26 characters"),
         /// The roles of the person. Defaults to `member`.
         optional roles: Vec<Role> as schema::FirstRoles =
             rules::set(1..=Role::ALL.len(), rules::one_of(Role::ALL, Role::as_str)),
         /// The groups of the person. By default, there are none.
-        optional groups: Vec<String> as schema::GroupNames = groups,
+        optional groups: Vec<String> as schema::PersonGroups =
+            rules::set(0..=GROUPS_PER_PERSON_MAX, rules::text(1..=GROUP_MAX_CHARS)),
+        /// Simulates a person whose groups are unknown, and ignores `groups`. Defaults to false.
+        optional groups_unknown: bool,
     }
 }
 
-impl From<SimulatedPerson> for PersonFacts {
-    fn from(person: SimulatedPerson) -> Self {
-        Self {
-            id: person.id.unwrap_or(PersonId::from_ulid(0)),
-            roles: person.roles.unwrap_or_else(|| vec![Role::Member]).into_iter().collect(),
-            groups: person.groups.into_iter().flatten().collect(),
+impl SimulatedPerson {
+    fn into_facts(self, state: &State, agent: &Agent) -> PersonFacts {
+        let id = self.id.unwrap_or(PersonId::from_ulid(0));
+        let invented =
+            || PersonFacts { id, roles: [Role::Member].into(), groups: Ok(BTreeSet::new()) };
+        let real =
+            state.people.of(agent.tenant.org, id).map_or_else(invented, |it| state.facts_of(it));
+        let groups = match self.groups_unknown {
+            Some(true) => Err(UnknownGroups::NeverSignedIn),
+            Some(false) | None => {
+                self.groups.map_or(real.groups, |it| Ok(it.into_iter().collect()))
+            }
+        };
+        PersonFacts {
+            id,
+            roles: self.roles.map_or(real.roles, |it| it.into_iter().collect()),
+            groups,
         }
     }
 }
 
+/// Makes an API key's request look as if it came from `source`.
+fn set_source(source: RequestSource, request: &mut TokenRequest, parties: &mut Parties) {
+    request.source.grant = match source {
+        RequestSource::ApiKey => return,
+        RequestSource::Agent if parties.person.is_none() => GrantType::ClientCredentials,
+        RequestSource::Agent | RequestSource::Assertion => GrantType::JwtBearer,
+        RequestSource::Consent => GrantType::AuthorizationCode,
+        RequestSource::Exchange | RequestSource::ExchangeToNewTarget => {
+            parties.lineage =
+                parties.lineage.clone().extended(TokenId::from_ulid(0), request.agent);
+            GrantType::TokenExchange
+        }
+    };
+    let is_public = parties.agent.is_host || parties.agent.client.public_client;
+    request.source.client_auth = match request.signed {
+        Some(_) => ClientAuth::Key,
+        None if is_public && source == RequestSource::Consent => ClientAuth::None,
+        None => ClientAuth::Secret,
+    };
+    request.source.has_asserted_scope = source == RequestSource::Assertion;
+    parties.changes_target = source == RequestSource::ExchangeToNewTarget;
+    if parties.person.is_some() {
+        // The token endpoint finds a resource under any spelling of its URL.
+        request.target_service =
+            resource_key(&request.target_service).unwrap_or_else(|| request.target_service.clone());
+    }
+}
+
 impl Simulate {
-    /// Returns the request for a token with this issuer, the person, and the changes.
+    /// Returns `agent`'s request for a token with this issuer, its parties, and the changes.
     pub fn into_request(
         self,
+        state: &State,
+        agent: Arc<Agent>,
         issuer: String,
-    ) -> (TokenRequest, Option<PersonFacts>, Vec<PolicyChange>) {
+    ) -> (TokenRequest, Parties, Vec<PolicyChange>) {
         let Self {
             agent_id,
             scope,
@@ -94,6 +145,7 @@ impl Simulate {
             authorization_details,
             single_use,
             person,
+            source,
             changes,
         } = self;
         let (may_act, approval_id) = (None, None);
@@ -109,7 +161,14 @@ impl Simulate {
             approval_id,
         };
         let signed = (signed == Some(true)).then_some(SignedRequest::ANY);
-        (body.into_request(issuer, signed), person.map(Into::into), changes.unwrap_or_default())
+        let mut request = body.into_request(issuer, signed);
+        let (usual, mut parties) = match person.map(|person| person.into_facts(state, &agent)) {
+            Some(person) => (RequestSource::Consent, Parties::of_consent(agent, person)),
+            None => (RequestSource::ApiKey, Parties::of_agent(agent)),
+        };
+        parties.details.clone_from(&request.details);
+        set_source(source.unwrap_or(usual), &mut request, &mut parties);
+        (request, parties, changes.unwrap_or_default())
     }
 }
 
@@ -139,13 +198,17 @@ pub struct MatchedRule {
 pub struct Simulation {
     /// The decision. `throttle` means that a matching throttle has reached its limit.
     pub decision: schema::Effect,
-    /// The id of the policy that decides, or null if no rule matches and the environment's default
-    /// applies.
+    /// The id of the policy that decides, or null if a default or the resource's
+    /// `allowed_people` decides.
     #[schema(required)]
     pub policy_id: Option<schema::PolicyId>,
     /// The index of the rule that decides, starting at 0.
     #[schema(required, maximum = 99)]
     pub rule: Option<u16>,
+    /// For `deny`, the explanation that the real request would get.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reason: Option<String>,
     /// The matching rules in the order of evaluation: the first 1,000, or fewer if they would
     /// exceed 1 MiB.
     pub matched: Vec<MatchedRule>,
@@ -156,8 +219,14 @@ pub struct Simulation {
 }
 
 impl Simulation {
-    /// Returns the decision at `at`, for a request with or without a person.
-    pub fn new(explained: &Explained, at: Millis, person: Option<PersonId>) -> Self {
+    /// Returns the decision on `request` at `at`.
+    pub fn new(
+        explained: &Explained,
+        at: Millis,
+        request: &TokenRequest,
+        parties: &Parties,
+    ) -> Self {
+        let person = parties.person.as_ref().map(|person| person.id);
         let state = &explained.view.state;
         let result = &explained.explanation.result;
         let [allow, deny, throttle, require_approval] = Effect::NAMES;
@@ -187,6 +256,7 @@ impl Simulation {
             decision: schema::Effect(decision),
             policy_id: rule.map(|rule| schema::PolicyId(rule.policy.to_string())),
             rule: rule.map(|rule| rule.rule),
+            reason: (decision == deny).then(|| denied(state, request, parties, rule).detail.into()),
             matched,
             more_matched: (more > 0).then_some(more),
         }

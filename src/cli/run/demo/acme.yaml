@@ -42,6 +42,7 @@ steps:
       name: Wiki
       identifier: &wiki https://wiki.acme.example/mcp
       default_scope: [wiki.read]
+      allowed_people: everyone
       person_claims: [name, email]
       scopes:
         - {name: wiki.read, description: Search and read pages}
@@ -62,6 +63,7 @@ steps:
       name: Payments
       identifier: &payments https://pay.acme.example
       detail_types: [refund]
+      allowed_people: everyone
       token_ttl: 3600
       scopes:
         - {name: payments.read, description: See payments and invoices}
@@ -193,6 +195,13 @@ steps:
       name: Refunds
       description: A person approves each refund, and its token pays once
       rules: [{effect: require_approval, scopes: [refunds.*], single_use: true, approval_ttl: 3000}]
+  - by: terraform
+    path: /v1/policies
+    body:
+      name: No hosts at Payments
+      description: People reach Payments through our own agents only
+      priority: 150
+      rules: [{effect: deny, owners: [hosts], target_services: [*payments]}]
   - by: terraform
     path: /v1/policies
     body:

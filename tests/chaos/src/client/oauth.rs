@@ -34,6 +34,8 @@ pub struct Host {
     pub issuer_path: String,
     /// The URL of the service.
     pub resource: String,
+    /// The resource for which the service exchanges the tokens that it receives.
+    pub next_resource: String,
     /// The id and the secret key of the service's agent, which can exchange the tokens.
     pub service: (String, String),
 }

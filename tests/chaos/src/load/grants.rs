@@ -24,9 +24,6 @@ const LASTING_AGENT: u32 = u32::MAX;
 /// The only scope of the services.
 pub const SCOPE: &str = "tools.call";
 
-/// The service for which a service exchanges the tokens that it receives.
-const NEXT_SERVICE: &str = "https://storage.chaos.test";
-
 /// A person who has signed in.
 #[derive(Clone)]
 
@@ -49,8 +46,12 @@ impl World {
             "name": "host", "owner": "chaos", "public_client": true, "redirect_uris": [REDIRECT],
         });
         let client_id = self.create(key, "/agents", &body, rng).await?.text("id")?;
-        let (resource, issuer_path) = self.resource(&service.0, rng).await?;
-        Some(Arc::new(Host { client_id, issuer_path, resource, service }))
+        // Each creation waits for every lease, which takes seconds during a fault.
+        let mut other_rng = rng.fork();
+        let (first, next) =
+            tokio::join!(self.resource(&service.0, rng), self.resource(&service.0, &mut other_rng));
+        let ((resource, issuer_path), (next_resource, _)) = (first?, next?);
+        Some(Arc::new(Host { client_id, issuer_path, resource, next_resource, service }))
     }
 
     /// Returns the URL of a new resource, and the path of its issuer.
@@ -61,7 +62,7 @@ impl World {
             let url = format!("https://mcp-{}.chaos.test/mcp", self.pool().new_number());
             let body = json!({
                 "identifier": url, "name": "Tools", "agent_id": agent, "token_ttl": TTL_S,
-                "scopes": [{"name": SCOPE}], "default_scope": [SCOPE],
+                "scopes": [{"name": SCOPE}], "default_scope": [SCOPE], "allowed_people": "everyone",
             });
             let node = self.any_node(rng);
             let made = self.post(key, node, "/resources", &body, &<_>::default()).await;
@@ -180,7 +181,7 @@ impl World {
                 client: &grant.host.service,
                 token: &parent.text,
                 may_act: None,
-                resource: Some(NEXT_SERVICE),
+                resource: Some(&grant.host.next_resource),
             };
             let from = self.recorder().now();
             let written = self.api().exchange(self.network().api(node), &request).await;

@@ -5,6 +5,8 @@
 //! scope if both match a common scope, and *covers* it if the pattern matches all its scopes. This
 //! module does not know rules.
 
+use std::collections::BTreeSet;
+
 /// A pattern in which `*` matches any sequence of characters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Glob {
@@ -40,6 +42,12 @@ impl Glob {
             None => text == self.head,
             Some(tail) => self.after_middle(text).is_some_and(|end| end.ends_with(tail)),
         }
+    }
+
+    /// Returns whether the pattern matches any of `texts`. Examines only those with the right prefix.
+    pub fn matches_one_of(&self, texts: &BTreeSet<String>) -> bool {
+        let candidates = texts.range::<String, _>(&self.head..);
+        candidates.take_while(|text| text.starts_with(&self.head)).any(|text| self.matches(text))
     }
 
     /// Returns whether the pattern matches every text.

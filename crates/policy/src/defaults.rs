@@ -1,0 +1,118 @@
+//! The table of request sources, and what each gets when no rule matches.
+//!
+//! Both matches are exhaustive, so a new grant type or entry point cannot inherit a default by accident.
+//! `docs/policies.md` shows the same table.
+
+use authrai_core::{
+    State,
+    organization::DefaultEffect,
+    policy::{PolicyDecision, PolicyResult},
+    protected_resource::Exclusion,
+    token::{GrantType, Parties, TokenRequest},
+};
+
+/// Who chose the scopes and the target of a token request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestSource {
+    /// A caller with `tokens:issue`, through `POST /v1/tokens`.
+    ApiKey,
+    /// The agent itself: client credentials, a workload token, or an ID-JAG without `scope`.
+    Agent,
+    /// A person's consent: an authorization code or a refresh token.
+    Consent,
+    /// An identity provider, through an ID-JAG with `scope`.
+    Assertion,
+    /// An exchange that keeps the subject token's target, or narrows `any`.
+    Exchange,
+    /// An exchange that replaces a specific target.
+    ExchangeToNewTarget,
+}
+
+impl RequestSource {
+    /// All sources.
+    pub const ALL: [Self; 6] = [
+        Self::ApiKey,
+        Self::Agent,
+        Self::Consent,
+        Self::Assertion,
+        Self::Exchange,
+        Self::ExchangeToNewTarget,
+    ];
+
+    /// Returns the name in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::ApiKey => "api_key",
+            Self::Agent => "agent",
+            Self::Consent => "consent",
+            Self::Assertion => "assertion",
+            Self::Exchange => "exchange",
+            Self::ExchangeToNewTarget => "exchange_to_new_target",
+        }
+    }
+
+    fn of(request: &TokenRequest, parties: &Parties) -> Self {
+        match request.source.grant {
+            GrantType::None => Self::ApiKey,
+            GrantType::JwtBearer if request.source.has_asserted_scope => Self::Assertion,
+            GrantType::ClientCredentials | GrantType::JwtBearer => Self::Agent,
+            GrantType::AuthorizationCode | GrantType::RefreshToken => Self::Consent,
+            GrantType::TokenExchange if parties.changes_target => Self::ExchangeToNewTarget,
+            GrantType::TokenExchange => Self::Exchange,
+        }
+    }
+}
+
+/// What a request gets before any rule is evaluated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Baseline {
+    /// The environment's `default_effect` applies.
+    Environment(DefaultEffect),
+    /// Denied without an `allow` rule or an approval, because nothing else limits the agent's scopes.
+    NeedsRule,
+    /// Denied without an `allow` rule that names the target.
+    NeedsRuleForTarget,
+    /// Denied whatever the rules say, because the target does not allow the person.
+    Excluded(Exclusion),
+}
+
+impl Baseline {
+    /// Looks up the baseline for `request`.
+    pub fn of(state: &State, request: &TokenRequest, parties: &Parties) -> Self {
+        let (agent, target) = (&parties.agent, &request.target_service);
+        let person = parties.person.as_deref();
+        if let Some(why) = person.and_then(|it| state.resources.exclusion(agent.tenant, target, it))
+        {
+            return Self::Excluded(why);
+        }
+        match RequestSource::of(request, parties) {
+            RequestSource::ExchangeToNewTarget => Self::NeedsRuleForTarget,
+            RequestSource::Agent if agent.client.allowed_scope.is_none() => Self::NeedsRule,
+            RequestSource::Agent
+            | RequestSource::ApiKey
+            | RequestSource::Consent
+            | RequestSource::Assertion
+            | RequestSource::Exchange => {
+                Self::Environment(state.organizations.settings(agent.tenant).default_effect)
+            }
+        }
+    }
+
+    /// Returns the effect if no rule matches.
+    pub const fn effect(self) -> DefaultEffect {
+        match self {
+            Self::Environment(effect) => effect,
+            Self::NeedsRule | Self::NeedsRuleForTarget | Self::Excluded(_) => DefaultEffect::Deny,
+        }
+    }
+
+    /// Overrides what the rules decided for an excluded person, because policies can only narrow `allowed_people`.
+    pub fn enforce(self, result: &mut PolicyResult) {
+        if matches!(self, Self::Excluded(_)) {
+            result.throttles.clear();
+            if !matches!(result.decision, PolicyDecision::Deny(_)) {
+                result.decision = PolicyDecision::Deny(None);
+            }
+        }
+    }
+}
