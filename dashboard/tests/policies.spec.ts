@@ -71,3 +71,33 @@ test("conditions complete the variables that the reference describes", () => {
   const table = reference.split("| variable |")[1]?.split("\n\n")[0] ?? "";
   expect(Object.keys(VARIABLES)).toEqual([...table.matchAll(/^\| `([\w.]+)`/gm)].map(([, name]) => name));
 });
+
+test("text that was typed but not picked stays in the rule, and a rule that matches nothing is flagged", async ({
+  page,
+  api,
+  visit,
+}) => {
+  const key = await api.newOrganisation("Typists");
+  const agent = await api.as(key).post("/agents", { name: "typist", owner: "office" });
+  await api.as(key).post("/tokens", { agent_id: agent.id, scope: ["keys.press"] });
+  await visit("/policies/new", { key });
+  await page.getByRole("textbox", { name: "Name", exact: true }).fill("No typing");
+  await page.getByLabel("Owners", { exact: true }).first().fill("ofice");
+  await page.getByLabel("Agents", { exact: true }).first().fill("typist");
+  const typo = '"ofice" matches no agent';
+  await expect(page.getByRole("note")).toContainText(typo);
+  await page.getByRole("button", { name: "Create policy" }).click();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("No typing");
+  const { data } = await api.as(key).get("/policies");
+  expect(data[0].rules).toEqual([{ effect: "deny", agents: ["typist"], owners: ["ofice"] }]);
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Overview" }).click();
+  await expect(page.getByRole("region", { name: "Needs attention" })).toContainText(typo);
+
+  await page.goto(`/dashboard/agents/${agent.id}`);
+  await expect(page.getByRole("region", { name: "Allowed scopes" })).toContainText("no scope unless a rule allows it");
+  await page.getByRole("tab", { name: "Settings" }).click();
+  await api.as(key).post("/policies", { name: "By name", rules: [{ effect: "deny", agents: ["typist"] }] });
+  await page.getByRole("textbox", { name: "Name", exact: true }).fill("writer");
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByRole("note")).toContainText('By name: This deny rule no longer applies to "writer"');
+});

@@ -59,6 +59,7 @@ mod platform;
 mod policies;
 mod policy_changes;
 mod policy_defaults;
+mod policy_warnings;
 mod private_files;
 mod process;
 mod proofs;

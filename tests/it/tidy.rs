@@ -49,7 +49,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("untrusted", &[]),
     ("config", &["core", "dns"]),
     ("sys", &["config", "platform"]),
-    ("oauth", &["core", "policy", "secrets", "token"]),
+    ("oauth", &["core", "secrets", "token"]),
     ("scim", &["core"]),
     ("outbound", &["config", "core", "dns"]),
     ("webhooks", &["core", "dns", "outbound", "secrets", "sys"]),

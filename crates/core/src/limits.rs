@@ -140,6 +140,12 @@ pub const CONDITION_DEPTH_MAX: usize = 16;
 pub const CONDITION_STEPS_MAX: u64 = 20_000;
 /// Highest cost of evaluating all active policies of one organisation in one environment, in steps.
 pub const POLICY_STEPS_PER_TENANT_MAX: u64 = 500_000;
+/// Most warnings per policy, and per change to an agent.
+pub const WARNINGS_MAX: usize = 20;
+/// Most values that one request examines to find warnings.
+pub const LINT_STEPS_MAX: usize = 4_000_000;
+/// What parsing one byte of a condition costs, in the same steps.
+pub const LINT_STEPS_PER_CONDITION_BYTE: usize = 100;
 /// Cost of a rule, in addition to its patterns and its condition.
 pub const RULE_STEPS: u64 = 1;
 /// Cost of a pattern, and of each `*` after the first one.

@@ -38,6 +38,12 @@ impl AgentLists {
         }
     }
 
+    /// Returns whether an agent must match more than one list.
+    pub fn is_combination(&self) -> bool {
+        let others = [&self.owners, &self.model_providers, &self.model_names, &self.frameworks];
+        usize::from(self.agents.is_some()) + others.into_iter().flatten().count() > 1
+    }
+
     pub fn matches(&self, agent: &Agent) -> bool {
         let text =
             |list: &Option<Vec<Glob>>, value: &str| any(list.as_ref(), |glob| glob.matches(value));

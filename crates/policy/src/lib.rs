@@ -13,6 +13,7 @@ mod evaluate;
 #[cfg(test)]
 mod fixtures;
 mod input;
+mod lint;
 mod rule;
 mod target_pattern;
 
@@ -24,3 +25,4 @@ pub use evaluate::{
     CompiledPolicy, Explanation, Matched, PolicySet, default_decision, unknown::Unknown,
 };
 pub use input::{PolicyInput, RequestOrigin};
+pub use lint::{Linter, Warning, check_identifiers, rules_left_by};

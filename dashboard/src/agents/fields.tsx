@@ -73,7 +73,7 @@ export function AgentFields({ form, children }: { form: UseFormReturnType<Values
       <TextInput label="Description" {...form.getInputProps("description")} />
       <TagsInput
         label="Allowed scopes"
-        description="Its tokens can have no other scope. If this is empty, only policies limit it."
+        description="Its tokens can have no other scope. If this is empty, it gets no scope on its own unless a rule allows it, but an API key can request any scope for it."
         placeholder="Such as mail.send"
         {...list}
         {...form.getInputProps("allowed_scope")}

@@ -135,7 +135,7 @@ function AllowedScopes({ agent: { id, allowed_scope } }: { agent: Agent }) {
   );
   const description = allowed_scope
     ? stats.isEnabled && "With its requests in the last 7 days."
-    : "Any scope. Only policies limit this agent.";
+    : "Not set. On its own, this agent gets no scope unless a rule allows it. An API key, a person or a delegating agent can give it any scope that policies permit.";
   return (
     <Panel title="Allowed scopes" description={description}>
       {stats.isEnabled ? (

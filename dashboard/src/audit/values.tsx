@@ -61,7 +61,7 @@ function text(field: string, value: string): ReactNode {
 
 export function Value({ field, value }: { field: string; value: unknown }): ReactNode {
   const isEmpty = value instanceof Object ? !Object.keys(value).length : (value ?? "") === "";
-  if (isEmpty) return <span className="dimmed">{field === "allowed_scope" && !value ? "any" : "none"}</span>;
+  if (isEmpty) return <span className="dimmed">{field === "allowed_scope" && !value ? "not set" : "none"}</span>;
   if (typeof value === "boolean") return value ? "yes" : "no";
   if (typeof value === "number") return /ttl$|_seconds$|^retry_after$/.test(field) ? duration(value) : number(value);
   if (typeof value === "string") return text(field, value);

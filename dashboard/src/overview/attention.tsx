@@ -17,6 +17,7 @@ import { useAuthFailures } from "../agents/failures";
 import type { Schema } from "../api/client";
 import { EVERY, type Query, useAll, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
+import { WarningText } from "../policies/warnings";
 import { useWaiting } from "../shell/navigation";
 import { type Stats, useStats } from "../stats/stats";
 import { NeedsAttention } from "../ui/attention";
@@ -122,6 +123,17 @@ const webhooks = ({ data }: { data: Schema<"Webhook">[] }) =>
       </Item>
     ));
 
+const policies = ({ data }: { data: Schema<"Policy">[] }) =>
+  data.flatMap(({ id, is_active, warnings }) =>
+    is_active && warnings?.[0] ? (
+      <Item key={id} icon={IconAlertTriangle} verb="Open" link={{ to: "/policies/$id", params: { id } }}>
+        <WarningText warning={warnings[0]} namesPolicy />
+      </Item>
+    ) : (
+      []
+    ),
+  );
+
 const domains = ({ data }: { data: Schema<"Domain">[] }) =>
   data
     .filter(({ lost_at, status }) => lost_at && status !== "verified")
@@ -193,6 +205,7 @@ const LISTS = {
   authFailures: fewOf(authFailures, "agents had failed authentications", { to: "/agents" }),
   webhooks: fewOf(webhooks, "webhooks get no events", { to: "/webhooks" }),
   domains: fewOf(domains, "domains have lost their verification", { to: "/domains" }),
+  policies: fewOf(policies, "policies have warnings", { to: "/policies" }),
   keys: fewOf(keys, "API keys expire soon", { to: "/api-keys" }),
 };
 
@@ -220,6 +233,7 @@ export function Attention() {
     rowsOf("the webhooks", useAll("/v1/webhooks", { enabled: can("webhooks:read") }), LISTS.webhooks),
     rowsOf("the domains", useAll("/v1/domains", { enabled: can("domains:read") }), LISTS.domains),
     rowsOf("the API keys", useAll("/v1/api-keys", { enabled: can("api_keys:read"), every: EVERY.never }), LISTS.keys),
+    rowsOf("the policies", useAll("/v1/policies", { enabled: can("policies:read"), every: EVERY.seldom }), LISTS.policies),
     rowsOf("the plan", useGet("/v1/billing", undefined, { enabled: can("billing:read") }), limits),
   ];
   const rows = sources.flatMap((rows) => rows ?? []);

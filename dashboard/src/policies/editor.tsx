@@ -20,6 +20,7 @@ import type { Policy } from "./rules";
 import { DraftSimulator } from "./simulator";
 import { TemplateMenu } from "./templates";
 import { UnsavedGuard } from "./unsaved";
+import { Warnings } from "./warnings";
 import { fromYaml, toYaml, YamlField } from "./yaml";
 
 /** Returns the change that makes a policy as `draft` says. Its `revision` keeps it from overwriting somebody else's. */
@@ -123,6 +124,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
       <Columns
         aside={
           <div className="trials">
+            <Warnings warnings={check.data?.warnings} />
             <ReplayPanel {...trials} />
             <DraftSimulator {...trials} />
           </div>

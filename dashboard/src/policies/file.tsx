@@ -19,6 +19,7 @@ import { useDryRun } from "./queries";
 import { ReplayPanel } from "./replay";
 import type { Policy } from "./rules";
 import { UnsavedGuard } from "./unsaved";
+import { Warnings } from "./warnings";
 import { fromYaml, toYaml, YamlField } from "./yaml";
 
 export function PoliciesFile({ policies }: { policies: Policy[] }) {
@@ -78,6 +79,7 @@ export function PoliciesFile({ policies }: { policies: Policy[] }) {
           <Text c="dimmed">{steps ? "The text changes no policy." : "The text has an error."}</Text>
         )}
       </Panel>
+      <Warnings warnings={check.data?.warnings} namesPolicy />
       <ReplayPanel changes={changes} isValid={check.isSuccess || !canWrite} isInvalid={!changes || check.isError} />
     </>
   );

@@ -29,7 +29,7 @@ const NAME: Column<Policy> = {
 
 const RULES: Column<Policy> = {
   title: "Rules",
-  cell: ({ rules }) => (
+  cell: ({ rules, warnings }) => (
     <Stack gap={6} maw={560}>
       {[...rules.slice(0, RULES_SHOWN).entries()].map(([index, rule]) => (
         <RuleLine key={index} rule={rule} />
@@ -37,6 +37,7 @@ const RULES: Column<Policy> = {
       {rules.length > RULES_SHOWN && (
         <span className="dimmed">and {count(rules.length - RULES_SHOWN, "more rule")}</span>
       )}
+      {warnings?.[0] && <div><Status status={count(warnings.length, "warning")} tone="waiting" /></div>}
     </Stack>
   ),
 };

@@ -114,6 +114,7 @@ function Selectors({ rule, set, error }: Fields) {
             placeholder={rule.agents ? undefined : "Every agent"}
             value={picked}
             onChange={(ids) => setAgents([...ids, ...named])}
+            onUnpicked={(name) => setAgents([...new Set([...picked, ...named, name])])}
           />
         )}
         <Texts label="Owners" placeholder="Every owner" {...list("owners")} />

@@ -35,7 +35,7 @@ const COLUMNS: Column<Agent>[] = [
   {
     title: "Allowed scopes",
     cell: ({ allowed_scope }) =>
-      allowed_scope ? <Scopes scopes={allowed_scope} most={3} /> : <span className="dimmed">any</span>,
+      allowed_scope ? <Scopes scopes={allowed_scope} most={3} /> : <span className="dimmed">not set</span>,
   },
   {
     title: "Last token",

@@ -9,6 +9,7 @@ import { setOf } from "../policies/draft";
 import { Decisions, Denials, PolicyHistory } from "../policies/history";
 import type { Policy } from "../policies/rules";
 import { RuleRows } from "../policies/sentence";
+import { Warnings } from "../policies/warnings";
 import { Foreign } from "../ui/foreign";
 import { ObjectPage } from "../ui/object";
 import { Columns, Facts, Page, Panel } from "../ui/page";
@@ -86,6 +87,7 @@ function PolicyPage({ policy }: { policy: Policy }) {
           This policy is turned off, so its rules decide nothing.
         </Alert>
       )}
+      <Warnings warnings={policy.warnings} />
       <Columns
         aside={
           <>

@@ -48,8 +48,20 @@ export function Picker({ kind, ...props }: { kind: Kind | Kind[] } & Select.Prop
   return <Select {...useOffers(kind, props.value ? [props.value] : [])} {...props} value={props.value || null} />;
 }
 
-export function MultiPicker({ kind, ...props }: { kind: Kind } & MultiSelect.Props) {
-  return <MultiSelect {...useOffers(kind, props.value ?? [])} {...props} />;
+type MultiProps = MultiSelect.Props & {
+  kind: Kind;
+  /** Receives text that was typed but not picked. Dropping it would leave the list empty, which can mean "all". */
+  onUnpicked: (text: string) => void;
+};
+
+export function MultiPicker({ kind, onUnpicked, ...props }: MultiProps) {
+  return (
+    <MultiSelect
+      {...useOffers(kind, props.value ?? [])}
+      onBlur={({ target }) => target.value.trim() && onUnpicked(target.value.trim())}
+      {...props}
+    />
+  );
 }
 
 /** Takes the target of a token: any text, or the URL of a service that the user picks by its name. */

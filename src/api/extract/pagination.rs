@@ -81,7 +81,11 @@ pub struct List<T> {
 
 impl<T: Serialize> List<T> {
     /// Returns a page with as many of the items that were found for `span` as fit.
-    pub fn of<Id: Display, R>(span: &Span<Id>, found: Found<Id, R>, show: impl Fn(R) -> T) -> Self {
+    pub fn of<Id: Display, R>(
+        span: &Span<Id>,
+        found: Found<Id, R>,
+        mut show: impl FnMut(R) -> T,
+    ) -> Self {
         let Found { page, mut next, total, searched } = found;
         let (mut data, mut limit) = (Vec::new(), span.limit);
         let (mut bytes, mut last) = (0, None);

@@ -1,6 +1,8 @@
 //! Agents, the identities to which tokens are issued.
 
-use authrai_core::{State, agent, collections::Span, id::AgentId};
+use std::sync::Arc;
+
+use authrai_core::{Permission, State, agent, collections::Span, id::AgentId};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -12,6 +14,7 @@ use crate::api::{
         Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
         failures::AgentAuthFailures, filter::AgentFilter,
     },
+    wire::policy::warning::{PolicyWarning, UpdatedAgent},
 };
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -109,7 +112,8 @@ async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Js
 ///
 /// Changes the fields that the request contains, and returns the updated agent. To pause the agent,
 /// set `status` to `paused`. A paused agent gets no tokens, and its existing tokens are not valid
-/// until you set `status` to `active`.
+/// until you set `status` to `active`. If a new name, owner or other field takes the agent out of a
+/// rule, the response has `warnings`.
 ///
 /// Fails with 409 `agent_revoked` if the agent is revoked. To set `require_signature` to false, or to
 /// change the `jwks` of an agent that must sign, the API key also needs the permission
@@ -117,19 +121,42 @@ async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> Answer<Js
 #[utoipa::path(
     patch, path = "/v1/agents/{id}", tag = "Agents", operation_id = "updateAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's id.")),
-    responses((status = 200, description = "The updated agent.", body = Agent)),
+    responses((status = 200, description = "The updated agent.", body = UpdatedAgent)),
     security(("api_key" = ["agents:write"])),
 )]
 async fn update(
     caller: Caller<perm::AgentsWrite>,
     Id(id): Id<AgentId>,
     Json(body): Json<PatchAgent>,
-) -> Written<Agent> {
+) -> Written<UpdatedAgent> {
     caller.check_unread_answers()?;
+    let old = caller.app.views.without_lease().state.agents.get(&id).cloned();
     let completed =
         caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
+    let warnings = match old.filter(|old| old.policy_digest() != completed.value.policy_digest()) {
+        Some(old) => rules_left(&caller, old, Arc::clone(&completed.value)).await,
+        None => Vec::new(),
+    };
     let state = &caller.app.views.without_lease().state;
-    Ok(Reply::ok(completed.map(|agent| Agent::of(&agent, state))))
+    Ok(Reply::ok(completed.map(|agent| UpdatedAgent { agent: Agent::of(&agent, state), warnings })))
+}
+
+/// Returns the warnings about an update, which has succeeded even if the node is too busy to find them.
+async fn rules_left(
+    caller: &Caller<perm::AgentsWrite>,
+    old: Arc<agent::Agent>,
+    new: Arc<agent::Agent>,
+) -> Vec<PolicyWarning> {
+    let view = caller.app.views.without_lease();
+    let can_read = caller.permissions().contains(Permission::PoliciesRead);
+    let find = move || {
+        let describe = |warning: authrai_policy::Warning| {
+            let policy = view.state.policies.get(&warning.at.policy).filter(|_| can_read);
+            PolicyWarning::new(warning, policy.map(|it| it.name.as_str()))
+        };
+        authrai_policy::rules_left_by(&view.state, &old, &new).into_iter().map(describe).collect()
+    };
+    caller.app.pages.run(caller.org(), find).await.unwrap_or_default()
 }
 
 /// Rotate an agent's secret key

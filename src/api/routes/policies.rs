@@ -1,14 +1,14 @@
 //! Policies, whose rules decide token requests. New rules are checked before they are proposed.
 
-use std::time::Instant;
+use std::{sync::Arc, time::Instant};
 
 use authrai_core::{
     Permission, State,
     collections::Span,
-    id::{AgentId, PolicyId},
+    id::{AgentId, PolicyId, Tenant},
     limits, policy,
 };
-use authrai_policy::{Effort, FieldFault};
+use authrai_policy::{Effort, FieldFault, Linter};
 use axum::{
     Extension,
     http::header,
@@ -17,7 +17,7 @@ use axum::{
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
-    actors::{CheckError, Explained, replay::ReplayError},
+    actors::{CheckError, Completed, Explained, replay::ReplayError},
     api::{
         App,
         admission::budget::ChangesNothing,
@@ -32,7 +32,7 @@ use crate::{
             Deleted,
             policy::{
                 CreatePolicy, PatchPolicy, Policy, PolicyFilter,
-                change::{AppliedChanges, ApplyPolicies, PolicyChange},
+                change::{self, AppliedChanges, ApplyPolicies, PolicyChange},
                 of_agent::AgentRules,
                 replay::{Replay, ReplayPolicies},
                 simulation::{Simulate, Simulation},
@@ -80,6 +80,31 @@ impl From<ReplayError> for Problem {
     }
 }
 
+/// Runs `work`, which validates new rules against this node's state.
+async fn check<T: Send + 'static>(
+    app: &App,
+    tenant: Tenant,
+    effort: Effort,
+    work: impl FnOnce(&State, Tenant) -> Result<T, Vec<FieldFault>> + Send + 'static,
+) -> Answer<T> {
+    let view = app.views.without_lease();
+    Ok(app.policies.check(tenant.org, effort, move || work(&view.state, tenant)).await?)
+}
+
+/// Describes a policy with its warnings. Finding them can scan many records, so it is scheduled like a list.
+async fn linted(app: &App, policy: Arc<policy::Policy>) -> Answer<Policy> {
+    let (view, tenant) = (app.views.without_lease(), policy.tenant);
+    app.pages
+        .run(tenant.org, move || Policy::linted(&policy, &mut Linter::new(&view.state, tenant)))
+        .await
+}
+
+/// Describes a policy after a write, which has succeeded even if the node is too busy for warnings.
+async fn written(app: &App, completed: Completed<Arc<policy::Policy>>) -> Completed<Policy> {
+    let linted = linted(app, Arc::clone(&completed.value)).await;
+    completed.map(|policy| linted.unwrap_or_else(|_| policy.as_ref().into()))
+}
+
 /// Create a policy
 ///
 /// Creates a policy with rules that allow, deny or throttle token requests, or require an approval.
@@ -87,6 +112,7 @@ impl From<ReplayError> for Problem {
 /// issued remain valid.
 ///
 /// Fails with 422 `validation_failed` if a rule is invalid; `errors` names each invalid field.
+/// A resource's name in place of its identifier is invalid. `warnings` lists selectors that match nothing.
 #[utoipa::path(
     post, path = "/v1/policies", tag = "Policies", operation_id = "createPolicy",
     responses((status = 201, description = "The new policy.", body = Policy)),
@@ -98,8 +124,10 @@ async fn create(
 ) -> Written<Policy> {
     caller.check_unread_answers()?;
     let effort = Effort::of(&body.rules);
-    let create = caller.app.policies.check(caller.org(), effort, || body.check()).await?;
-    Ok(Reply::created(caller.propose_once(create).await?.map(|policy| policy.as_ref().into())))
+    let create =
+        check(&caller.app, caller.tenant(), effort, |state, tenant| body.check(state, tenant))
+            .await?;
+    Ok(Reply::created(written(&caller.app, caller.propose_once(create).await?).await))
 }
 
 /// List policies
@@ -119,8 +147,12 @@ async fn list(
     let (tenant, most) = (caller.tenant(), limits::POLICIES_PER_TENANT_MAX);
     let is_wanted =
         move |policy: &policy::Policy| filter.is_active.is_none_or(|it| policy.is_active == it);
-    let find = move |state: &State| state.policies.search(&[tenant], most, span, is_wanted);
-    caller.page::<Policy, _, _>(span, find).await
+    let make = move |state: &State| {
+        let (found, mut linter) =
+            (state.policies.search(&[tenant], most, span, is_wanted), Linter::new(state, tenant));
+        List::of(&span, found, |policy| Policy::linted(&policy, &mut linter))
+    };
+    caller.list(make).await
 }
 
 /// List the rules of an agent
@@ -156,7 +188,7 @@ async fn of_agent(
 )]
 async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> Answer<Json<Policy>> {
     let find = |state: &State| state.policies.find(caller.tenant(), id).cloned();
-    Ok(Json(caller.find(PolicyId::KIND, find).await?.as_ref().into()))
+    Ok(Json(linted(&caller.app, caller.find(PolicyId::KIND, find).await?).await?))
 }
 
 /// Update a policy
@@ -176,8 +208,11 @@ async fn update(
 ) -> Written<Policy> {
     caller.check_unread_answers()?;
     let effort = Effort::of(body.rules.iter().flatten());
-    let update = caller.app.policies.check(caller.org(), effort, move || body.check(id)).await?;
-    Ok(Reply::ok(caller.propose(update).await?.map(|policy| policy.as_ref().into())))
+    let update = check(&caller.app, caller.tenant(), effort, move |state, tenant| {
+        body.check(state, tenant, id)
+    })
+    .await?;
+    Ok(Reply::ok(written(&caller.app, caller.propose(update).await?).await))
 }
 
 /// Delete a policy
@@ -214,29 +249,38 @@ async fn apply(
 ) -> Written<AppliedChanges> {
     caller.check_unread_answers()?;
     let (app, dry_run) = (&caller.app, body.dry_run.unwrap_or(false));
-    let changes = check_changes(&caller, body.changes).await?;
+    let changes = check_changes(app, caller.tenant(), body.changes).await?;
     let completed = if dry_run {
         // The real request would be decided after every earlier write.
         catch_up(app, Client::Organization(caller.org())).await?;
-        app.policies.rehearse(caller.context(), changes).await?
+        app.policies.rehearse(caller.context(), changes.clone()).await?
     } else {
-        caller.propose_once(changes).await?
+        caller.propose_once(changes.clone()).await?
     };
-    Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run))))
+    let (view, tenant, applied) =
+        (app.views.without_lease(), caller.tenant(), completed.value.clone());
+    let lint = move || change::lint(&view.state, tenant, &changes, &applied);
+    let warnings = app.pages.run(tenant.org, lint).await.ok();
+    Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run, warnings))))
 }
 
 /// Checks the rules of several changes, and returns the command that makes them. A refusal names the
 /// faults of the first change that has any.
-async fn check_changes<P>(
-    caller: &Caller<P>,
+async fn check_changes(
+    app: &App,
+    tenant: Tenant,
     changes: Vec<PolicyChange>,
 ) -> Answer<policy::ApplyPolicies> {
     let mut checked = Vec::with_capacity(changes.len());
     for batch in batches(changes) {
         let effort = Effort::of(batch.iter().flat_map(PolicyChange::rules));
         let placed = batch.into_iter().zip(checked.len()..);
-        let check = || placed.map(|(one, place)| one.check(place)).collect::<Result<Vec<_>, _>>();
-        checked.extend(caller.app.policies.check(caller.org(), effort, check).await?);
+        let work = |state: &State, tenant| {
+            placed
+                .map(|(one, place)| one.check(state, tenant, place))
+                .collect::<Result<Vec<_>, _>>()
+        };
+        checked.extend(check(app, tenant, effort, work).await?);
     }
     Ok(policy::ApplyPolicies(checked))
 }
@@ -292,7 +336,7 @@ async fn simulate(
     let (request, parties, changes) =
         body.into_request(&app.views.without_lease().state, agent, issuer);
     request.check_size(&app.views.without_lease().state)?;
-    let changes = check_changes(&caller, changes).await?;
+    let changes = check_changes(app, caller.tenant(), changes).await?;
     if !changes.0.is_empty() {
         // The changes can name a policy that another node has just written.
         catch_up(app, Client::Organization(caller.org())).await?;
@@ -337,7 +381,7 @@ async fn replay(
     // The result includes every request and every policy that any node has answered before.
     catch_up(app, Client::Organization(tenant.org)).await?;
     let extent = body.extent(clock::now_ms().max(app.views.without_lease().state.clock), begun)?;
-    let changes = check_changes(&caller, body.changes).await?;
+    let changes = check_changes(app, caller.tenant(), body.changes).await?;
     let replayed = app.policies.replay(&app.audit, tenant, changes, extent).await?;
     let shown =
         app.pages.render(tenant.org, move || Replay::new(&replayed, tenant, extent)).await?;

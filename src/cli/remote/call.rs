@@ -9,7 +9,7 @@ use super::{
     client::Client,
     irreversible, lookup,
     operations::Operation,
-    refusal,
+    policies, refusal,
     render::{self, Format},
     request::Request,
     show,
@@ -27,6 +27,9 @@ const CLOCKS_APART_MS: u64 = 5 * 60_000;
 const ENDING_KEYS: [&str; 4] =
     ["deleteApiKey", "updateApiKey", "rotateApiKey", "deleteOperatorKey"];
 
+/// The operations whose responses can have warnings about rules.
+const WARNING_ABOUT_RULES: [&str; 4] = ["createPolicy", "updatePolicy", "getPolicy", "updateAgent"];
+
 /// Runs the command of `operation`.
 ///
 /// # Errors
@@ -43,7 +46,7 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         true => client.all(request.clone()).await,
         false => irreversible::send(&client, &request, flags).await,
     };
-    let answer = match answer {
+    let mut answer = match answer {
         Err(Failure { exit, message })
             if operation.id == "issueToken" && message.contains(" pol_") =>
         {
@@ -58,6 +61,12 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         && let Some(warning) = lookup::namesakes(flags, &answer).await
     {
         output::note(&format!("warning: {warning}"));
+    }
+    if WARNING_ABOUT_RULES.contains(&operation.id) {
+        policies::warn(&answer);
+        if let Some(fields) = answer.as_object_mut().filter(|_| format == Format::Table) {
+            fields.remove("warnings");
+        }
     }
     if ENDING_KEYS.contains(&operation.id) {
         warn_if_locked_out(&client).await;

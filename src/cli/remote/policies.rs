@@ -19,7 +19,7 @@ use super::{
 use crate::cli::{
     Exit, Failure,
     confirm::Confirm,
-    print,
+    output, print,
     styled::{self, Look, Text},
 };
 
@@ -108,7 +108,8 @@ pub async fn apply(flags: &ArgMatches) -> Result<(), Failure> {
 /// run also prints their replay.
 async fn send(flags: &ArgMatches, dry_run: bool) -> Result<usize, Failure> {
     let client = Client::new(flags, false)?;
-    let changes = changes(&client, flags).await?;
+    let (changes, unchanged) = changes(&client, flags).await?;
+    unchanged.iter().for_each(warn);
     if changes.is_empty() {
         return Ok(0);
     }
@@ -118,9 +119,10 @@ async fn send(flags: &ArgMatches, dry_run: bool) -> Result<usize, Failure> {
     let all: Vec<Value> = changes.iter().map(Change::body).collect();
     let body = json!({"changes": all, "dry_run": dry_run});
     let sent = client.send(&Request::post("/v1/policies/apply", body)).await;
-    sent.map_err(|failure| refused(failure, &changes))?;
+    let applied = sent.map_err(|failure| refused(failure, &changes))?;
     let room = styled::columns();
     styled::show(&Vec::from_iter(changes.iter().flat_map(|change| describe(change, room))))?;
+    warn(&applied);
     if dry_run {
         styled::show(&replay::show(&client, flags, &all).await)?;
     }
@@ -147,7 +149,22 @@ fn refused(Failure { exit, mut message }: Failure, changes: &[Change]) -> Failur
     Failure::new(if exit == Exit::Negative { Exit::Data } else { exit }, message)
 }
 
-async fn changes(client: &Client, flags: &ArgMatches) -> Result<Vec<Change>, Failure> {
+/// Prints a response's policy warnings to standard error.
+pub fn warn(response: &Value) {
+    for warning in items(&response["warnings"]) {
+        let policy = Some(&warning["policy_name"])
+            .filter(|it| it.is_string())
+            .unwrap_or(&warning["policy_id"]);
+        let [policy, field, message] = [policy, &warning["field"], &warning["message"]].map(text);
+        output::note(&format!("warning: policy \"{policy}\", {field}: {message}"));
+    }
+}
+
+/// Returns the changes that the file needs, and its policies that need none.
+async fn changes(
+    client: &Client,
+    flags: &ArgMatches,
+) -> Result<(Vec<Change>, Vec<Value>), Failure> {
     let path = flags.get_one::<String>("file").map_or("-", String::as_str);
     let (set, wanted) = read(&read_document(path)?).map_err(|fault| {
         Failure::new(
@@ -156,7 +173,17 @@ async fn changes(client: &Client, flags: &ArgMatches) -> Result<Vec<Change>, Fai
         )
     })?;
     let existing = client.all(Request::get("/v1/policies")).await?;
-    Ok(compare(&set, wanted, items(&existing["data"])))
+    let existing = items(&existing["data"]);
+    let changes = compare(&set, wanted, existing);
+    let is_unchanged = |policy: &&Value| {
+        is_in(&set, policy) && changes.iter().all(|it| *it.name() != policy["name"])
+    };
+    let unchanged = existing.iter().filter(is_unchanged).cloned().collect();
+    Ok((changes, unchanged))
+}
+
+fn is_in(set: &str, policy: &Value) -> bool {
+    policy["description"].as_str().is_some_and(|text| text.lines().last() == Some(&mark(set)))
 }
 
 fn mark(set: &str) -> String {
@@ -203,10 +230,7 @@ fn read(document: &Value) -> Result<(String, Vec<Value>), String> {
 }
 
 fn compare(set: &str, wanted: Vec<Value>, existing: &[Value]) -> Vec<Change> {
-    let is_own = |policy: &&Value| {
-        policy["description"].as_str().is_some_and(|text| text.lines().last() == Some(&mark(set)))
-    };
-    let mut own: Vec<&Value> = existing.iter().filter(is_own).collect();
+    let mut own: Vec<&Value> = existing.iter().filter(|policy| is_in(set, policy)).collect();
     let mut changes = Vec::new();
     for new in wanted {
         let Some(place) = own.iter().position(|old| old["name"] == new["name"]) else {

@@ -15,6 +15,7 @@ mod check;
 mod dynamic;
 mod fields;
 mod functions;
+mod literals;
 mod parse;
 mod re2;
 mod rewrite;
@@ -26,7 +27,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use cel::{IdedExpr, Value};
 
 pub use self::parse::{ConditionError, on_parser_stack};
-pub use self::{call::Patterns, variables::Variables};
+pub use self::{call::Patterns, literals::compared_literals, variables::Variables};
 use authrai_core::limits;
 
 /// A compiled expression.

@@ -141,7 +141,9 @@ fn find_resource(
     let refused = |cause| Stop::invalid("invalid_target", cause);
     let register = |stop: Stop, identifier: &str| {
         let scopes = shell_word(r#"[{"name":"SCOPE"}]"#);
-        let command = format!("authrai resource create {identifier} --name NAME --scopes {scopes}");
+        let command = format!(
+            "authrai resource create {identifier} --name NAME --scopes {scopes} --allowed-people PEOPLE"
+        );
         stop.with_command("register its service", &command)
     };
     let Some(named) = named else {

@@ -56,7 +56,8 @@ request_body! {
         /// up to 4 keys, Ed25519, P-256, P-384 or RSA. OAuth clients that cannot use Ed25519 need
         /// one.
         optional jwks: Vec<NamedKey> as schema::AgentJwks = jwks(limits::AGENT_KEYS_MAX),
-        /// The scopes that the agent's tokens can have. By default, only policies limit them.
+        /// The scopes that the agent's tokens can have. Without it, the agent gets no scope on its own unless a rule
+        /// allows it, but an API key can request any scope for it.
         optional allowed_scope: Vec<String> as schema::Scopes = scopes(1),
         /// The scopes of the agent's OAuth requests that name none.
         optional default_scope: Vec<String> as schema::Scopes = scopes(1),
@@ -247,7 +248,8 @@ pub struct Agent {
     /// Further public keys with which the agent can sign assertions, or null.
     #[schema(required)]
     pub jwks: Option<schema::AgentJwks>,
-    /// The scopes that the agent's tokens can have, or null if only policies limit them.
+    /// The scopes that the agent's tokens can have. If null, the agent gets no scope on its own unless a rule
+    /// allows it, but an API key can request any scope for it.
     #[schema(required)]
     pub allowed_scope: Option<Vec<String>>,
     /// The scopes of the agent's OAuth requests that name none, or null.

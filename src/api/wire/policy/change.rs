@@ -1,17 +1,18 @@
 //! DTOs of several changes of policies in one request.
 
 use authrai_core::{
-    id::PolicyId,
+    State,
+    id::{PolicyId, Tenant},
     limits,
     policy::{self, ChangeOfPolicy, DeletePolicy},
     reply::PoliciesApplied,
 };
-use authrai_policy::{FieldFault, RuleDraft};
+use authrai_policy::{FieldFault, Linter, RuleDraft};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{CreatePolicy, PatchPolicy};
+use super::{CreatePolicy, PatchPolicy, warning::PolicyWarning};
 use crate::api::{
     extract::{Checked, Fields, FromFields, fields, request_body, rules},
     wire::schema,
@@ -85,11 +86,18 @@ impl PolicyChange {
 
     /// Checks the change at this place of its request. A fault is named like
     /// `changes[2].policy.rules[0].effect`.
-    pub fn check(self, place: usize) -> Result<policy::PolicyChange, Vec<FieldFault>> {
+    pub fn check(
+        self,
+        state: &State,
+        tenant: Tenant,
+        place: usize,
+    ) -> Result<policy::PolicyChange, Vec<FieldFault>> {
         let (command, revision) = match self {
-            Self::Create { policy } => (policy.check().map(ChangeOfPolicy::Create), None),
+            Self::Create { policy } => {
+                (policy.check(state, tenant).map(ChangeOfPolicy::Create), None)
+            }
             Self::Update { id, revision, policy } => {
-                (policy.check(id).map(ChangeOfPolicy::Update), revision)
+                (policy.check(state, tenant, id).map(ChangeOfPolicy::Update), revision)
             }
             Self::Delete { id, revision } => {
                 (Ok(ChangeOfPolicy::Delete(DeletePolicy(id))), revision)
@@ -138,15 +146,45 @@ pub struct AppliedChanges {
     pub dry_run: bool,
     /// The result of each change, in the order of the request.
     pub changes: Vec<AppliedChange>,
+    /// The first 1,000 warnings about the created and updated policies. Null if the node was too busy to check.
+    #[schema(required)]
+    pub warnings: Option<Vec<PolicyWarning>>,
 }
 
 impl AppliedChanges {
     /// Converts the reply of the core.
-    pub fn new(applied: PoliciesApplied, dry_run: bool) -> Self {
+    pub fn new(
+        applied: PoliciesApplied,
+        dry_run: bool,
+        warnings: Option<Vec<PolicyWarning>>,
+    ) -> Self {
         let changes = applied.0.into_iter().map(|(id, revision)| AppliedChange {
             id: schema::PolicyId(id.to_string()),
             revision: revision.map(schema::Revision),
         });
-        Self { dry_run, changes: changes.collect() }
+        Self { dry_run, changes: changes.collect(), warnings }
     }
+}
+
+/// Returns the warnings about the policies that `changes` create or update. `state` need not include the changes.
+pub fn lint(
+    state: &State,
+    tenant: Tenant,
+    changes: &policy::ApplyPolicies,
+    applied: &PoliciesApplied,
+) -> Vec<PolicyWarning> {
+    let mut linter = Linter::new(state, tenant);
+    // A replayed request has the ids of the first one, so they come from the reply.
+    let per_policy = changes.0.iter().zip(&applied.0).filter_map(|(change, (id, _))| {
+        let old = state.policies.find(tenant, *id);
+        let (name, rules) = match &change.command {
+            ChangeOfPolicy::Create(new) => (Some(&new.name), Some(&new.rules)),
+            ChangeOfPolicy::Update(new) => (new.name.as_ref(), new.rules.as_ref()),
+            ChangeOfPolicy::Delete(_) => return None,
+        };
+        let name = name.or(old.map(|it| &it.name)).map(String::as_str);
+        let rules = rules.map(|it| &it.rules).or(old.map(|it| &it.rules))?;
+        Some(linter.check(*id, rules).into_iter().map(move |it| PolicyWarning::new(it, name)))
+    });
+    per_policy.flatten().take(limits::POLICY_CHANGES_MAX).collect()
 }

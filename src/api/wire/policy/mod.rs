@@ -5,18 +5,23 @@ pub mod change;
 pub mod of_agent;
 pub mod replay;
 pub mod simulation;
+pub mod warning;
 
 use authrai_core::{
-    id::PolicyId,
+    State,
+    id::{PolicyId, Tenant},
     limits,
     policy::{self, Effect},
 };
-use authrai_policy::{FieldFault, RuleDraft};
+use authrai_policy::{FieldFault, Linter, RuleDraft};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
-use self::approvers::{Approvers, approvers};
+use self::{
+    approvers::{Approvers, approvers},
+    warning::PolicyWarning,
+};
 use super::{description, name, schema, time};
 use crate::{
     api::extract::{Checked, FromQuery, Parameters, fields, request_body, rules},
@@ -40,7 +45,7 @@ request_body! {
         /// Owners of agents.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional owners: Vec<String> as schema::Patterns = patterns,
-        /// Target services. A request for `any` overlaps with every service, but only `any` or `*`
+        /// Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
         /// covers it. URLs are compared in their normal form.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional target_services: Vec<String> as schema::Patterns = patterns,
@@ -54,6 +59,7 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         optional frameworks: Vec<String> as schema::Patterns = patterns,
         /// Groups of the person on whose behalf the agent acts. A request without a person matches none.
+        /// If the person's groups are unknown, the rule matches unless it is an `allow`.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional groups: Vec<String> as schema::Patterns = patterns,
         /// Only for `allow`: the longest lifetime of a token that the rule allows, in seconds.
@@ -163,6 +169,16 @@ fn rule_list(value: Value) -> Checked<Vec<RuleDraft>> {
     rules::array(1..=limits::RULES_MAX, |rule| fields::object::<Rule>(rule).map(Into::into))(value)
 }
 
+fn check_rules(
+    state: &State,
+    tenant: Tenant,
+    drafts: &[RuleDraft],
+) -> Result<policy::CheckedRules, Vec<FieldFault>> {
+    let checked = authrai_policy::check(drafts)?;
+    authrai_policy::check_identifiers(state, tenant, &checked.rules)?;
+    Ok(checked)
+}
+
 fn priority(value: Value) -> Checked<u16> {
     let whole = rules::integer(0..=limits::PRIORITY_MAX.into(), "")(value)?;
     u16::try_from(whole).map_err(|_| "is too large".into())
@@ -188,13 +204,17 @@ request_body! {
 
 impl CreatePolicy {
     /// Returns the command with a new id and checked rules, or every fault in them.
-    pub fn check(self) -> Result<policy::CreatePolicy, Vec<FieldFault>> {
+    pub fn check(
+        self,
+        state: &State,
+        tenant: Tenant,
+    ) -> Result<policy::CreatePolicy, Vec<FieldFault>> {
         Ok(policy::CreatePolicy {
             id: PolicyId::from_ulid(mint::ulid()),
             name: self.name,
             description: self.description,
             priority: self.priority.unwrap_or(limits::PRIORITY_DEFAULT),
-            rules: authrai_policy::check(&self.rules)?,
+            rules: check_rules(state, tenant, &self.rules)?,
             is_active: self.is_active.unwrap_or(true),
         })
     }
@@ -220,9 +240,14 @@ request_body! {
 
 impl PatchPolicy {
     /// Returns the command for the policy with this id, or every fault in the new rules.
-    pub fn check(self, id: PolicyId) -> Result<policy::UpdatePolicy, Vec<FieldFault>> {
+    pub fn check(
+        self,
+        state: &State,
+        tenant: Tenant,
+        id: PolicyId,
+    ) -> Result<policy::UpdatePolicy, Vec<FieldFault>> {
         let Self { name, description, priority, rules, is_active } = self;
-        let rules = rules.as_deref().map(authrai_policy::check).transpose()?;
+        let rules = rules.as_deref().map(|rules| check_rules(state, tenant, rules)).transpose()?;
         Ok(policy::UpdatePolicy { id, name, description, priority, rules, is_active })
     }
 }
@@ -252,6 +277,19 @@ pub struct Policy {
     pub updated_at: schema::Timestamp,
     /// A number that grows with each change to the policy.
     pub revision: schema::Revision,
+    /// Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
+    /// response to a write, if the node was too busy to check.
+    #[schema(required)]
+    pub warnings: Option<Vec<PolicyWarning>>,
+}
+
+impl Policy {
+    /// Describes a policy with its warnings.
+    pub fn linted(policy: &policy::Policy, linter: &mut Linter<'_>) -> Self {
+        let warnings = linter.check(policy.id, &policy.rules).into_iter();
+        let warnings = warnings.map(|it| PolicyWarning::new(it, Some(&policy.name)));
+        Self { warnings: Some(warnings.collect()), ..policy.into() }
+    }
 }
 
 impl From<&policy::Policy> for Policy {
@@ -267,6 +305,7 @@ impl From<&policy::Policy> for Policy {
             created_at: time(policy.created_at),
             updated_at: time(policy.updated_at),
             revision: schema::Revision(policy.revision),
+            warnings: None,
         }
     }
 }

@@ -69,8 +69,7 @@ pub(super) fn resource(fill: Fill, new: &mut CreateResource) {
     let names = new.scopes.iter().take(limits::SCOPES_MAX).map(|scope| scope.name.clone());
     new.default_scope = Some(names.collect());
     new.detail_types = Some(vec![new.identifier.clone(); limits::DETAIL_TYPES_MAX]);
-    new.allowed_people =
-        authrai_core::protected_resource::AllowedPeople::Groups(vec![
+    new.allowed_people = authrai_core::protected_resource::AllowedPeople::Groups(vec![
             fill.text(
                 limits::GROUP_MAX_CHARS
             );

@@ -1,0 +1,166 @@
+//! The values that exist in a tenant. Each kind is indexed on first use, and all work counts against one budget.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use authrai_core::{
+    Role, State,
+    agent::{Agent, AgentStatus},
+    glob::Glob,
+    id::Tenant,
+    limits,
+    person::{Person, PersonStatus},
+    token::{ANY_TARGET, ClientAuth, GrantType},
+};
+use authrai_token::{scope, target::normalised};
+
+use super::selector::{Kind, Selector};
+use crate::{agents::AgentLists, target_pattern::TargetPattern};
+
+type Values<'a> = BTreeSet<Cow<'a, str>>;
+
+/// The request has used up [`limits::LINT_STEPS_MAX`].
+pub struct OverBudget;
+
+/// The remaining steps.
+pub struct Budget(usize);
+
+impl Budget {
+    pub fn spend(&mut self, steps: usize) -> Result<(), OverBudget> {
+        self.0 = self.0.checked_sub(steps).ok_or(OverBudget)?;
+        Ok(())
+    }
+
+    /// Like [`Iterator::any`], at `cost` steps per item.
+    fn any(
+        &mut self,
+        cost: usize,
+        results: impl Iterator<Item = bool>,
+    ) -> Result<bool, OverBudget> {
+        for is_match in results {
+            self.spend(cost)?;
+            if is_match {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn index<'a>(
+        &mut self,
+        values: impl Iterator<Item = impl Into<Cow<'a, str>>>,
+    ) -> Result<Values<'a>, OverBudget> {
+        // `collect` would buffer every duplicate.
+        let mut index = Values::new();
+        for value in values {
+            self.spend(1)?;
+            index.insert(value.into());
+        }
+        Ok(index)
+    }
+}
+
+pub struct Catalog<'a> {
+    state: &'a State,
+    tenant: Tenant,
+    indexes: BTreeMap<Kind, Values<'a>>,
+    pub budget: Budget,
+}
+
+impl<'a> Catalog<'a> {
+    pub const fn new(state: &'a State, tenant: Tenant) -> Self {
+        Self { state, tenant, indexes: BTreeMap::new(), budget: Budget(limits::LINT_STEPS_MAX) }
+    }
+
+    /// Returns whether the selector matches something that exists.
+    pub fn knows(&mut self, selector: &Selector) -> Result<bool, OverBudget> {
+        let &Selector { kind, ref value, is_pattern, .. } = selector;
+        let glob = Glob::new(value);
+        if is_pattern && glob.matches_all() || kind == Kind::Target && self.is_builtin_target(value)
+        {
+            return Ok(true);
+        }
+        if !self.indexes.contains_key(&kind) {
+            let index = self.index(kind)?;
+            self.indexes.insert(kind, index);
+        }
+        let (known, stars) =
+            (&self.indexes[&kind], if is_pattern { value.matches('*').count() } else { 0 });
+        let is_listed = match (kind == Kind::Target, stars) {
+            (true, 0) => known.contains(&*normalised(value)),
+            (false, 0) => known.contains(value.as_str()),
+            (true, _) => {
+                let forms = TargetPattern::forms(value);
+                let results = known.iter().map(|url| forms.iter().any(|form| form.overlaps(url)));
+                self.budget.any(stars * forms.len(), results)?
+            }
+            (false, _) => self.budget.any(stars, known.iter().map(|it| glob.matches(it)))?,
+        };
+        Ok(is_listed || kind == Kind::Scope && self.is_under_wildcard(value)?)
+    }
+
+    /// Returns whether one agent matches all `lists`, at `cost` steps per agent.
+    pub fn has_agent(&mut self, lists: &AgentLists, cost: usize) -> Result<bool, OverBudget> {
+        let agents = self.agents();
+        self.budget.any(cost, agents.map(|agent| lists.matches(agent)))
+    }
+
+    fn is_builtin_target(&self, target: &str) -> bool {
+        target == ANY_TARGET
+            || target.parse().is_ok_and(|id| self.state.agents.tenant_of(id) == Some(self.tenant))
+    }
+
+    /// An `allowed_scope` of `db.*` vouches for `db.write`, unless other scopes below `db.` are spelled out. Then
+    /// an unlisted one is probably a typo.
+    fn is_under_wildcard(&mut self, name: &str) -> Result<bool, OverBudget> {
+        let known = &self.indexes[&Kind::Scope];
+        self.budget.spend(2 * known.len())?;
+        let wildcard = known.iter().rfind(|it| it.ends_with(".*") && scope::covers(it, name));
+        Ok(wildcard.is_some_and(|all| !known.iter().any(|it| it != all && scope::covers(all, it))))
+    }
+
+    fn agents(&self) -> impl Iterator<Item = &'a Agent> + use<'a> {
+        let list = |status| self.state.agents.list(&(self.tenant, status));
+        list(AgentStatus::Active).chain(list(AgentStatus::Paused)).map(AsRef::as_ref)
+    }
+
+    fn people(&self) -> impl Iterator<Item = &'a Person> + use<'a> {
+        let list = |status| self.state.people.list(&(self.tenant.org, status));
+        list(PersonStatus::Active).chain(list(PersonStatus::Suspended)).map(AsRef::as_ref)
+    }
+
+    fn index(&mut self, kind: Kind) -> Result<Values<'a>, OverBudget> {
+        let (agents, people) = (self.agents(), self.people());
+        let (resources, budget) = (self.state.resources.list(&self.tenant), &mut self.budget);
+        let or_empty = |value: &'a Option<String>| value.as_deref().unwrap_or_default();
+        match kind {
+            Kind::Agent => {
+                budget.index(agents.flat_map(|it| [Cow::from(&it.name), it.id.to_string().into()]))
+            }
+            Kind::AgentName => budget.index(agents.map(|it| &it.name)),
+            Kind::AgentId => budget.index(agents.map(|it| it.id.to_string())),
+            Kind::Owner => budget.index(agents.map(|it| &it.owner)),
+            Kind::ModelProvider => budget.index(agents.map(|it| or_empty(&it.model_provider))),
+            Kind::ModelName => budget.index(agents.map(|it| or_empty(&it.model_name))),
+            Kind::Framework => budget.index(agents.map(|it| or_empty(&it.framework))),
+            Kind::Scope => {
+                let allowed = agents.flat_map(|it| it.client.allowed_scope.iter().flatten());
+                budget.index(resources.flat_map(|it| &it.scopes).map(|it| &it.name).chain(allowed))
+            }
+            Kind::Target => budget.index(resources.map(|it| &*it.key)),
+            Kind::Group => {
+                let providers =
+                    self.state.identity_providers.list(&self.tenant.org).map(|it| &it.settings);
+                let declared =
+                    providers.flat_map(|it| it.groups.iter().chain(it.role_mappings.keys()));
+                budget.index(declared.chain(people.flat_map(|it| &it.groups)))
+            }
+            Kind::Role => budget.index(Role::ALL.into_iter().map(Role::as_str)),
+            Kind::PersonId => budget.index(people.map(|it| it.id.to_string())),
+            Kind::GrantType => budget.index(GrantType::ALL.into_iter().map(GrantType::as_str)),
+            Kind::ClientAuth => budget.index(ClientAuth::ALL.into_iter().map(ClientAuth::as_str)),
+        }
+    }
+}
