@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs what `scripts/test extended` needs. Debian packages are installed for the whole system, the rest only below
+# Installs what the extended and nightly tiers need. Debian packages are installed for the whole system, the rest only below
 # target/. Every function does nothing if its tools are there. scripts/test reads this file.
 
 : "${target:?the target directory of Cargo}"
@@ -7,7 +7,7 @@ venv="$target/python"
 servers="$target/servers"
 linters="$target/linters"
 new_node="$target/node"
-go_judge="$target/go-judge"
+go_verifier="$target/go-verifier"
 # Debian compiles its Python with profile-guided optimisation, and pyenv does not. Schemathesis spends minutes in it.
 python=/usr/bin/python3
 
@@ -57,17 +57,17 @@ unpack_servers() {
   (cd "$servers" && apt-get download -qq prometheus nginx caddy tinyproxy-bin && for package in *.deb; do dpkg -x "$package" .; done && rm ./*.deb)
 }
 
-# Builds tests/go/judge.go with Debian's Go and its golang.org/x/mod, which are only unpacked for that.
-build_go_judge() {
+# Builds tests/verifiers/main.go with Debian's Go and its golang.org/x/mod, which are only unpacked for that.
+build_go_verifier() {
   local unpacked compiler
-  [[ ! "$go_judge" -nt tests/go/judge.go ]] || return 0
-  echo "Building $go_judge"
+  [[ ! "$go_verifier" -nt tests/verifiers/main.go ]] || return 0
+  echo "Building $go_verifier"
   unpacked="$(mktemp -d)"
   apt-cache show golang-go >/dev/null 2>&1 || apt-get update -qq
   compiler="$(apt-cache depends golang-go | grep -o 'golang-[0-9][0-9.]*' | sed -n 1p)"
   (cd "$unpacked" && apt-get download -qq "$compiler"-{go,src} golang-golang-x-mod-dev && for package in *.deb; do dpkg -x "$package" .; done)
   GOROOT="$unpacked/usr/lib/go${compiler#golang}" GOPATH="$unpacked/usr/share/gocode" GOCACHE="$unpacked/cache" GO111MODULE=off \
-    "$unpacked/usr/lib/go${compiler#golang}/bin/go" build -o "$go_judge" tests/go/judge.go
+    "$unpacked/usr/lib/go${compiler#golang}/bin/go" build -o "$go_verifier" tests/verifiers/main.go
   rm -rf "$unpacked"
 }
 
@@ -120,7 +120,7 @@ install_node_packages() {
   echo "$stamp" >"$target/js/stamp"
 }
 
-# Installs and builds what the Python tests need besides AuthRAI. The Rust SDK of MCP has dependencies of its own.
+# Installs and builds what the Python tests need besides AuthRAI.
 prepare_python_tests() {
   install_python_packages
   unpack_servers
@@ -129,6 +129,9 @@ prepare_python_tests() {
   install_new_node
   install_node_packages
   PATH="$new_node/bin:$PATH" scripts/sdk node "$target/js"
+}
+
+build_rmcp_client() {
   cargo build --quiet --locked --manifest-path tests/rmcp/Cargo.toml --target-dir "$target/rmcp"
 }
 

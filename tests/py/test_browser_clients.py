@@ -77,7 +77,9 @@ def document(ca):
 
 
 @pytest.mark.parametrize("way", ["document", "registration"])
-@pytest.mark.parametrize("name", MCP_CLIENTS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.nightly) if name == "rust" else name for name in MCP_CLIENTS]
+)
 def test_an_mcp_client_works_until_its_person_is_suspended(name, way, node, page, folder, server, redirect, document):
     person = sign_in(node, page)["id"]
     variables = {"MCP_URL": server, "REDIRECT_URI": redirect, "BROWSER": "echo"}

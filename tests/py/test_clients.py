@@ -134,6 +134,7 @@ def test_a_javascript_client_passes(script, node, server, folder, keys, platform
     assert (done.returncode, done.stdout) == (0, "passed\n"), done.stderr
 
 
+@pytest.mark.nightly
 def test_the_rust_sdk_of_mcp_authenticates_with_a_secret_and_with_a_key(node, server, keys, tmp_path):
     secret = node.agent()
     (tmp_path / "key.pem").write_text(keys.pem["ES256"])
@@ -148,6 +149,7 @@ def test_the_rust_sdk_of_mcp_authenticates_with_a_secret_and_with_a_key(node, se
         assert done.stdout == "report.txt\n", done.stderr
 
 
+@pytest.mark.nightly
 def test_the_rust_sdk_of_mcp_calls_a_server_that_only_its_proxy_protects(node, tmp_path):
     public, service = (f"127.0.0.1:{free_port()}" for _ in range(2))
     url = f"http://{public}/mcp"

@@ -36,6 +36,7 @@ def run(node, key, folder, *options):
 
 
 # Two halves, which can run at the same time.
+@pytest.mark.nightly
 @pytest.mark.parametrize("routes", ["^/v1/[a-c]", "^(?!/v1/[a-c])"])
 def test_every_answer_to_an_api_key_is_described(node, tmp_path, routes):
     paths = ("--include-path-regex", routes, "--exclude-path-regex", f"{STREAM}|{TEST}")
@@ -43,17 +44,19 @@ def test_every_answer_to_an_api_key_is_described(node, tmp_path, routes):
     run(node, node.api_key, tmp_path, "--max-examples", "40", "--request-timeout", "60", *paths)
 
 
+@pytest.mark.nightly
 def test_every_message_of_the_event_stream_is_described(node, tmp_path):
     options = ("--phases", "examples,coverage", "--request-timeout", "1")
     run(node, node.api_key, tmp_path, "--include-path-regex", STREAM, *options)
 
 
-@pytest.mark.parametrize("routes", ["/organizations", "/cluster"])
+@pytest.mark.parametrize("routes", ["/organizations", pytest.param("/cluster", marks=pytest.mark.nightly)])
 def test_every_answer_to_an_operator_key_is_described(node, tmp_path, routes):
     options = ("--max-examples", "40", "--include-path-regex", f"^/v1{routes}")
     run(node, node.operator_key, tmp_path, *options)
 
 
+@pytest.mark.nightly
 def test_every_answer_without_a_key_is_described(node, tmp_path):
     options = ("--phases", "examples,coverage", "--exclude-path-regex", STREAM)
     run(node, "none", tmp_path, *options)

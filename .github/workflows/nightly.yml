@@ -1,0 +1,37 @@
+# Runs the checks that are too slow for every change, and the advisory check, whose result changes over time.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [advisories, rust, searches, release, python, chaos]
+    runs-on: ubuntu-24.04
+    container: rust:1.95.0-bookworm
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: tests
+          create-args: cargo-nextest=0.9.132
+          condarc: "channels: [conda-forge]"
+      - run: rustup component add clippy rustfmt
+      - run: micromamba run --name tests scripts/test nightly ${{ matrix.part }}
