@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use super::{
     client::{Client, Outcome},
     nouns,
-    operations::Operation,
-    render,
+    operations::{OPERATIONS, Operation},
+    render::{self, Format},
     request::Request,
-    show::names,
+    show::{self, names},
 };
 use crate::cli::{Failure, confirm::Confirm, output};
 
@@ -58,8 +58,20 @@ pub async fn confirm(
     flags: &ArgMatches,
 ) -> Result<(), Failure> {
     let Some(effect) = effect(operation).filter(|_| !Confirm::of(flags).yes) else { return Ok(()) };
+    if operation.id == "offboardPerson" && Format::of(flags) == Format::Table {
+        Box::pin(preview_offboarding(client, request)).await?;
+    }
     let effect = effect.replace("{}", &object(client, request).await);
     Confirm::of(flags).ask(&format!("This {effect}."))
+}
+
+/// Shows what an offboarding `request` would revoke.
+async fn preview_offboarding(client: &Client, request: &Request) -> Result<(), Failure> {
+    let operation =
+        OPERATIONS.iter().find(|it| it.id == "previewOffboarding").expect("a listed operation");
+    let request = Request::get(&request.path);
+    let preview = client.send(&request).await?;
+    show::answer(client, operation, &request, &preview).await
 }
 
 /// Sends a request. If the node wants it confirmed, shows the effect that the node reports, asks, and
@@ -97,7 +109,7 @@ async fn object(client: &Client, request: &Request) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::remote::{document::route, operations::OPERATIONS};
+    use crate::cli::remote::document::route;
 
     #[test]
     fn every_destructive_operation_needs_confirmation() {

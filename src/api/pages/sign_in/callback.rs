@@ -131,7 +131,7 @@ impl Callback<'_> {
         let (subject, profile) =
             id_token::identify(&client, payer, &tokens, &attempt.nonce()).await?;
         drop(permit);
-        let has_groups = profile.groups.is_some();
+        let has_groups = profile.groups.as_ref().is_some_and(|it| it.unknown.is_none());
         match self.open_session(&subject, profile).await {
             Err(Failure::Refused(PersonRefusal::NoRole)) => Err(no_role(provider, has_groups)),
             opened => opened,
