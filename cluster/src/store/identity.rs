@@ -22,7 +22,7 @@ const FILE: &str = "identity";
 
 /// The format of a whole data directory, and of a backup. It is the version byte of the identity, which
 /// a start reads first. Raise it with every change after which older data would be misread.
-pub(crate) const FORMAT: u8 = 9;
+pub(crate) const FORMAT: u8 = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
