@@ -28,9 +28,21 @@ export interface components {
             /** @description Whether the node gets a vote. */
             role: components["schemas"]["MemberRole"];
         };
+        /** @description An object that a person's departure affects. */
+        AffectedObject: {
+            /** @description Its environment; `live` if both share it. */
+            environment: components["schemas"]["Environment"];
+            /** @description The object's id. */
+            id: string;
+            /** @description Its name. */
+            name: string;
+        };
         /** @description The identity of a program that gets tokens, in one environment of an organisation. */
         Agent: {
-            /** @description The scopes that the agent's tokens can have, or null if only policies limit them. */
+            /**
+             * @description The scopes that the agent's tokens can have. If null, the agent gets no scope on its own unless a rule
+             *     allows it, but an API key can request any scope for it.
+             */
             allowed_scope: string[] | null;
             /** @description The URL of the metadata document of the MCP host for which the agent stands, or null. */
             client_metadata_url: string | null;
@@ -104,6 +116,27 @@ export interface components {
              * @enum {string}
              */
             event: "agent.activated";
+        };
+        /** @description Failed attempts to authenticate as one agent. */
+        AgentAuthFailure: {
+            /** @description The agent that the client claimed to be. */
+            agent_id: string;
+            /** @description The number of wrong secrets and signatures in the last 24 hours. */
+            count: number;
+            /**
+             * Format: date-time
+             * @description The time of the latest failure.
+             */
+            last_failed_at: string;
+        };
+        /** @description The agents with failed authentications. */
+        AgentAuthFailures: {
+            /** @description False if a voter did not respond, so the counts can be too low. */
+            complete: boolean;
+            /** @description The agents, with the most failures first. */
+            data: components["schemas"]["AgentAuthFailure"][];
+            /** @description The agents' names. */
+            names: components["schemas"]["Names"];
         };
         /** @description A new agent. */
         AgentCreatedData: {
@@ -485,7 +518,10 @@ export interface components {
             effect: "allow";
             /** @description Frameworks of agents. */
             frameworks?: components["schemas"]["Patterns"] | null;
-            /** @description Groups of the person on whose behalf the agent acts. A request without a person matches none. */
+            /**
+             * @description Groups of the person on whose behalf the agent acts. A request without a person matches none.
+             *     If the person's groups are unknown, the rule matches unless it is an `allow`.
+             */
             groups?: components["schemas"]["Patterns"] | null;
             /** @description Only for `allow`: the longest lifetime of a token that the rule allows, in seconds. */
             max_ttl?: number | null;
@@ -503,11 +539,18 @@ export interface components {
             /** @description True matches only requests that the agent has signed, and false only those that it has not. */
             signed?: boolean | null;
             /**
-             * @description Target services. A request for `any` overlaps with every service, but only `any` or `*`
+             * @description Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
              *     covers it. URLs are compared in their normal form.
              */
             target_services?: components["schemas"]["Patterns"] | null;
         };
+        /** @description The groups whose members can use a resource. */
+        AllowedGroups: {
+            /** @description Group names, in which `*` matches any characters. A person whose groups are unknown matches none. */
+            groups: components["schemas"]["GroupPatterns"];
+        };
+        /** @description The people on whose behalf agents can get tokens for a resource. Policies can only narrow this. */
+        AllowedPeople: "everyone" | components["schemas"]["AllowedGroups"];
         AllowedUrls: string[];
         /** @description A credential for the API, which belongs to one environment of one organisation. */
         ApiKey: {
@@ -520,10 +563,7 @@ export interface components {
             created_at: string;
             /** @description The id of the API key or of the person that created this key, or null if an operator created it. */
             created_by: string | null;
-            /**
-             * @description Whether the key is enabled. Unless it is adopted, an enabled key works only while the key that
-             *     created it works, or while the person who created it is active and holds its permissions.
-             */
+            /** @description The key's own switch. See `status` for whether it works. */
             enabled: boolean;
             /** @description The environment to which the key gives access. */
             environment: components["schemas"]["Environment"];
@@ -548,6 +588,12 @@ export interface components {
              *     valid.
              */
             previous_key_expires_at: string | null;
+            /**
+             * @description Whether the key works. `blocked`: the key that created it does not work, or a person that it depends on
+             *     is suspended or lacks its permissions. `revoked`: such a person was offboarded or erased. `suspended`: the
+             *     cluster was restored from a backup.
+             */
+            status: components["schemas"]["ApiKeyStatus"];
         };
         /** @description An event of the audit log. */
         ApiKeyCreatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -640,6 +686,8 @@ export interface components {
              */
             type: "api_key.rotated";
         };
+        /** @enum {string} */
+        ApiKeyStatus: "active" | "disabled" | "expired" | "blocked" | "suspended" | "revoked";
         /** @description An event of the audit log. */
         ApiKeySuspensionLiftedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["ApiKeyData"];
@@ -689,6 +737,8 @@ export interface components {
             changes: components["schemas"]["AppliedChange"][];
             /** @description Whether the changes were only checked. */
             dry_run: boolean;
+            /** @description The first 1,000 warnings about the created and updated policies. Null if the node was too busy to check. */
+            warnings: components["schemas"]["PolicyWarning"][] | null;
         };
         ApplyPoliciesParams: {
             /** @description The changes, each of another policy. Their order does not matter. */
@@ -761,6 +811,37 @@ export interface components {
              * @enum {string}
              */
             event: "approval.approved";
+        };
+        /** @description An approval that a revocation has canceled. */
+        ApprovalCanceledData: {
+            approval_id: string;
+            status: string;
+        };
+        /** @description An event of the audit log. */
+        ApprovalCanceledEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["ApprovalCanceledData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "approval.canceled";
+        };
+        /** @description The body of a request to a webhook. */
+        ApprovalCanceledMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["ApprovalCanceledMessageData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "approval.canceled";
+        };
+        /** @description An approval that a revocation has canceled. */
+        ApprovalCanceledMessageData: {
+            agent_id: string;
+            approval_id: string;
+            policy_id: string;
+            status: string;
+            token_id?: string;
         };
         /** @description An event of the audit log. */
         ApprovalConsumedEvent: components["schemas"]["AuditEventBase"] & {
@@ -994,7 +1075,7 @@ export interface components {
             event: "approval.reviewed";
         };
         /** @enum {string} */
-        ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed";
+        ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed" | "canceled";
         /**
          * @description Those who have to approve: either `subject`, or reviewers as the other fields describe them. A reviewer
          *     needs `approvals:write`, and must be independent of the request and of the other reviewers.
@@ -1015,6 +1096,7 @@ export interface components {
         /** @description What else the policies have seen of a token request. An absent member is false, zero, empty, or as in the event. */
         AskedData: {
             approval_id?: string;
+            changes_target?: boolean;
             depth?: number;
             has_asserted_scope?: boolean;
             has_details?: boolean;
@@ -1036,7 +1118,7 @@ export interface components {
             type: components["schemas"]["ActorType"];
         };
         /** @description An event of the audit log. */
-        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
+        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
         /** @description The members that every `AuditEvent` has. */
         AuditEventBase: {
             /** @description The actor that caused the event. */
@@ -1093,17 +1175,21 @@ export interface components {
             next_starting_after: number | null;
             /** @description The `offset` that was applied. */
             offset: number;
+            /** @description How long the nodes keep the events of this log. */
+            retention: string;
             /**
              * @description The number of matching events in all pages, or null if it is unknown because the filters
              *     need a search.
              */
             total: number | null;
         };
-        /** @description The events that have left the nodes, whether the archive has them, and the root (base64) of the tree up to the last. */
+        /** @description The events that have left the nodes, the time of the last one, whether the archive has them, and the root (base64) of the tree up to the last. */
         AuditPrunedData: {
             archived: boolean;
             from_seq: number;
             root: string;
+            /** Format: date-time */
+            through_at: string;
             through_seq: number;
         };
         /** @description An event of the audit log. */
@@ -1276,6 +1362,11 @@ export interface components {
             people_without_scim_user: components["schemas"]["UnlinkedPerson"][];
             /** @description The faults that stop sign-ins or offboarding. */
             problems: components["schemas"]["Finding"][];
+            /**
+             * @description Why sign-ins and SCIM requests failed in the last 24 hours, newest first. A node forgets its failures when
+             *     it restarts.
+             */
+            recent_failures: components["schemas"]["RecentFailure"][];
             /** @description Possible faults, which only a sign-in can confirm. */
             warnings: components["schemas"]["Finding"][];
         };
@@ -1422,6 +1513,15 @@ export interface components {
              * @enum {string}
              */
             event: "cluster.key_file_given";
+        };
+        /** @description An event of the audit log. */
+        ClusterKeyFileRotatedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["KeyFileRotatedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.key_file_rotated";
         };
         /** @description An event of the audit log. */
         ClusterLeaderChangeOrderedEvent: components["schemas"]["AuditEventBase"] & {
@@ -1613,6 +1713,17 @@ export interface components {
              */
             type: "cluster.restored";
         };
+        /** @description The settings that all nodes share. */
+        ClusterSettings: {
+            /** @description Where audit events are archived, or null if there is no archive. */
+            archive_url: string | null;
+            /** @description How long the nodes keep audit events, unless an organization has its own retention. */
+            audit_retention: string;
+            /** @description The plan of a new organization that names none. */
+            default_plan: string;
+            /** @description All offered plans, in the syntax of the configuration key `plans.offered`. */
+            plans: components["schemas"]["PlanList"];
+        };
         /** @description An event of the audit log. */
         ClusterSuspensionsLiftedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["SuspensionsLiftedData"];
@@ -1704,7 +1815,10 @@ export interface components {
             revoked: number;
         };
         CreateAgentParams: {
-            /** @description The scopes that the agent's tokens can have. By default, only policies limit them. */
+            /**
+             * @description The scopes that the agent's tokens can have. Without it, the agent gets no scope on its own unless a rule
+             *     allows it, but an API key can request any scope for it.
+             */
             allowed_scope?: components["schemas"]["Scopes"] | null;
             /**
              * @description The URL of the metadata document of the MCP host for which the agent stands. With
@@ -1781,6 +1895,11 @@ export interface components {
             domain: string;
         };
         CreateIdentityProviderParams: {
+            /**
+             * @description Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown.
+             *     Defaults to false.
+             */
+            absent_groups_are_empty?: boolean | null;
             /** @description Whether agents can present its assertions about people (ID-JAG). Defaults to false. */
             accept_id_jag?: boolean | null;
             /** @description The id of this server at the provider. Without one, nobody signs in there. */
@@ -1791,7 +1910,7 @@ export interface components {
             default_role?: components["schemas"]["Role"] | null;
             /** @description Whether its people can act. Defaults to true. */
             enabled?: boolean | null;
-            /** @description The groups that policies need. A person keeps only these, and those of `role_mappings`. */
+            /** @description Groups that rules can name without a warning before any member has signed in. */
             groups?: components["schemas"]["ProviderGroups"] | null;
             /** @description The claim with the groups of a person, by name or JSON pointer. Defaults to `groups`. */
             groups_claim?: string | null;
@@ -1834,7 +1953,7 @@ export interface components {
         CreateOrganizationParams: {
             /** @description A label for people. It need not be unique. */
             name: string;
-            /** @description The name of an available plan. Defaults to the plan in the node's configuration. */
+            /** @description The name of an available plan. Defaults to the cluster's `default_plan`. */
             plan?: string | null;
         };
         CreatePersonParams: {
@@ -1882,6 +2001,8 @@ export interface components {
              *     service receives.
              */
             agent_id?: string | null;
+            /** @description The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody. */
+            allowed_people?: components["schemas"]["AllowedPeople"] | null;
             /** @description The scopes of a request that names none. */
             default_scope?: components["schemas"]["Scopes"] | null;
             /** @description The types of `authorization_details` that its tokens can have. By default, all. */
@@ -2049,7 +2170,10 @@ export interface components {
             effect: "deny";
             /** @description Frameworks of agents. */
             frameworks?: components["schemas"]["Patterns"] | null;
-            /** @description Groups of the person on whose behalf the agent acts. A request without a person matches none. */
+            /**
+             * @description Groups of the person on whose behalf the agent acts. A request without a person matches none.
+             *     If the person's groups are unknown, the rule matches unless it is an `allow`.
+             */
             groups?: components["schemas"]["Patterns"] | null;
             /** @description Model names of agents. */
             model_names?: components["schemas"]["Patterns"] | null;
@@ -2065,7 +2189,7 @@ export interface components {
             /** @description True matches only requests that the agent has signed, and false only those that it has not. */
             signed?: boolean | null;
             /**
-             * @description Target services. A request for `any` overlaps with every service, but only `any` or `*`
+             * @description Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
              *     covers it. URLs are compared in their normal form.
              */
             target_services?: components["schemas"]["Patterns"] | null;
@@ -2530,6 +2654,7 @@ export interface components {
             event: "grant.revoked";
         };
         GroupNames: string[];
+        GroupPatterns: string[];
         /** @description A role that the members of a group get. */
         GroupRoleData: {
             group: string;
@@ -2573,6 +2698,8 @@ export interface components {
         IdentityKind: "api_key" | "operator_key" | "person";
         /** @description An identity provider, which says who the people of the organisation are. */
         IdentityProvider: {
+            /** @description Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown. */
+            absent_groups_are_empty: boolean;
             /** @description Whether agents can present its assertions about people. */
             accept_id_jag: boolean;
             /** @description The id of this server at the provider, or null if nobody signs in there. */
@@ -2586,7 +2713,7 @@ export interface components {
             default_role: components["schemas"]["Role"] | null;
             /** @description Whether its people can act. */
             enabled: boolean;
-            /** @description The groups that a person keeps for policies, in addition to those of `role_mappings`. */
+            /** @description Groups that rules can name without a warning before any member has signed in. */
             groups: string[];
             /** @description The claim with the groups of a person. */
             groups_claim: string;
@@ -2631,6 +2758,7 @@ export interface components {
         };
         /** @description An identity provider. `required_claims` has only the names of the claims. */
         IdentityProviderData: {
+            absent_groups_are_empty: boolean;
             accept_id_jag: boolean;
             client_id: string | null;
             default_role: string | null;
@@ -2787,6 +2915,33 @@ export interface components {
         };
         /** @enum {string} */
         IssuerKind: "workload" | "spiffe";
+        /** @description The key version that is now active. */
+        KeyFileRotatedData: {
+            key_version: number;
+        };
+        /** @description The body of a request to a webhook. */
+        KeyFileRotatedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["KeyFileRotatedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "cluster.key_file_rotated";
+        };
+        /** @description A completed key file rotation. */
+        KeyFileRotation: {
+            /** @description The voters that did not respond. They fetch the key when they return. */
+            absent_nodes: number[];
+            /** @description The version of the key that is now active. */
+            key_version: number;
+            /**
+             * Format: date-time
+             * @description When the key became active.
+             */
+            rotated_at: string;
+            /** @description The voters whose key file has the new key. Copy the file from one of them. */
+            updated_nodes: number[];
+        };
         /** @description A public key. */
         KeyNameData: {
             kid: string | null;
@@ -3359,6 +3514,15 @@ export interface components {
             agent_restricted: number;
             /** @description Those on behalf of a person who is erased or suspended, or has no role. */
             person_inactive: number;
+            /** @description Denials beyond a requester's audit budget, which were counted without their details. */
+            summarized: number;
+        };
+        /** @description What offboarding a person revokes, and what it leaves for you to rotate. */
+        Offboarding: components["schemas"]["Person"] & {
+            /** @description What is revoked, in both environments. */
+            revokes: components["schemas"]["RevokedAccess"];
+            /** @description What to rotate or review afterward. */
+            secrets_seen: components["schemas"]["SeenSecrets"];
         };
         /** @description A credential with which an operator manages the cluster and its organisations. */
         OperatorKey: {
@@ -3591,7 +3755,7 @@ export interface components {
         };
         /**
          * @description Changes to the clients that people can connect. A list replaces the old one, and null restores its
-         *     default. Grants that exist stay.
+         *     default. A client that is no longer allowed cannot refresh its tokens.
          */
         PatchClients: {
             /** @description The URLs at or below which the metadata document of a client can be, or `*` for any. */
@@ -3636,7 +3800,7 @@ export interface components {
             status: string;
         };
         /** @enum {string} */
-        Per: "agent" | "owner" | "organization";
+        Per: "agent" | "owner" | "organization" | "person";
         /** @description A calendar month (UTC). */
         Period: {
             /**
@@ -3664,8 +3828,13 @@ export interface components {
             created_at: string;
             /** @description The email address, or null. It is for display, and never links two accounts. */
             email: string | null;
-            /** @description The groups of the latest sign-in, as far as the provider's settings name them. */
+            /** @description The groups from the latest sign-in. */
             groups: string[];
+            /**
+             * @description Why the person's groups are unknown, or null if `groups` is complete. With unknown groups, every rule on
+             *     groups matches unless it is an `allow`.
+             */
+            groups_unknown_reason: string | null;
             /** @description The unique identifier of the person. Events and tokens name the person only by this. */
             id: string;
             /** @description The identity provider with which the person signs in, or null for a local person. */
@@ -3713,6 +3882,7 @@ export interface components {
              */
             event: "person.erased";
         };
+        PersonGroups: string[];
         /** @description An event of the audit log. */
         PersonLinkCreatedEvent: components["schemas"]["AuditEventBase"] & {
             data: components["schemas"]["PersonData"];
@@ -3757,7 +3927,16 @@ export interface components {
              * @description The name of the event.
              * @enum {string}
              */
-            type: "person.link_created" | "person.suspended" | "person.reactivated" | "person.tokens_revoked" | "person.erased" | "person.unblocked";
+            type: "person.link_created" | "person.suspended" | "person.reactivated" | "person.tokens_revoked" | "person.erased" | "person.offboarded" | "person.unblocked";
+        };
+        /** @description An event of the audit log. */
+        PersonOffboardedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["PersonData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "person.offboarded";
         };
         /** @description An event of the audit log. */
         PersonReactivatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -4022,6 +4201,11 @@ export interface components {
              * @description The time of the last change to the policy.
              */
             updated_at: string;
+            /**
+             * @description Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
+             *     response to a write, if the node was too busy to check.
+             */
+            warnings: components["schemas"]["PolicyWarning"][] | null;
         };
         /** @description An event of the audit log. */
         PolicyActivatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -4197,6 +4381,19 @@ export interface components {
             name: string;
             policy_id: string;
         };
+        /** @description A part of a rule that matches nothing known, or no longer matches an agent. */
+        PolicyWarning: {
+            /** @description The path within the policy, such as `rules[2].agents[0]`. */
+            field: string;
+            /** @description What is wrong, as a complete sentence. */
+            message: string;
+            /** @description The id of the policy that contains the rule. */
+            policy_id: string;
+            /** @description The name of that policy, or null if the caller cannot read it. */
+            policy_name: string | null;
+            /** @description The index of the rule in the policy, starting at 0. */
+            rule: number;
+        };
         ProviderGroups: string[];
         ProviderScopes: string[];
         /** @description The readiness of a node. */
@@ -4214,6 +4411,20 @@ export interface components {
         };
         /** @enum {string} */
         Reason: "malformed" | "unknown_key" | "bad_signature" | "revoked" | "agent_revoked" | "organization_suspended" | "origin_revoked" | "expired" | "not_issued" | "agent_paused" | "origin_paused" | "wrong_environment" | "wrong_organization" | "wrong_target" | "insufficient_scope" | "single_use" | "not_single_use" | "wrong_details" | "consumed";
+        /** @description Failed requests that share a cause. */
+        RecentFailure: {
+            /** @description Why it failed. */
+            cause: string;
+            /** @description How often. */
+            count: number;
+            /** @description What failed: `sign_in` or `scim`. */
+            kind: string;
+            /**
+             * Format: date-time
+             * @description The time of the latest failure.
+             */
+            last_at: string;
+        };
         RedirectUris: string[];
         /** @description What changes of policies would have done to the token requests of a period. */
         Replay: {
@@ -4346,6 +4557,8 @@ export interface components {
         };
         /** @enum {string} */
         ReplayStopReason: "limit" | "time";
+        /** @enum {string} */
+        RequestSource: "api_key" | "agent" | "consent" | "assertion" | "exchange" | "exchange_to_new_target";
         /**
          * @description A rule of a policy. It matches a token request if each of its fields matches; an omitted field
          *     matches every request. In lists, `*` matches any sequence of characters.
@@ -4366,7 +4579,10 @@ export interface components {
             effect: "require_approval";
             /** @description Frameworks of agents. */
             frameworks?: components["schemas"]["Patterns"] | null;
-            /** @description Groups of the person on whose behalf the agent acts. A request without a person matches none. */
+            /**
+             * @description Groups of the person on whose behalf the agent acts. A request without a person matches none.
+             *     If the person's groups are unknown, the rule matches unless it is an `allow`.
+             */
             groups?: components["schemas"]["Patterns"] | null;
             /** @description Model names of agents. */
             model_names?: components["schemas"]["Patterns"] | null;
@@ -4384,7 +4600,7 @@ export interface components {
             /** @description Only for `require_approval`: whether the token works once, whatever its request says. Defaults to false. */
             single_use?: boolean | null;
             /**
-             * @description Target services. A request for `any` overlaps with every service, but only `any` or `*`
+             * @description Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
              *     covers it. URLs are compared in their normal form.
              */
             target_services?: components["schemas"]["Patterns"] | null;
@@ -4397,6 +4613,8 @@ export interface components {
         Resource: {
             /** @description The id of the service's own agent, or null. */
             agent_id: string | null;
+            /** @description The people on whose behalf agents can get its tokens, or null for nobody. */
+            allowed_people: components["schemas"]["AllowedPeople"] | null;
             /**
              * Format: date-time
              * @description The time at which the resource was registered.
@@ -4440,6 +4658,7 @@ export interface components {
         /** @description A registered service. `token_ttl` is in seconds. */
         ResourceData: {
             agent_id: string | null;
+            allowed_people: components["schemas"]["AllowedPeople"] | null;
             default_scope: string[] | null;
             detail_types: string[] | null;
             documentation: string | null;
@@ -4605,24 +4824,45 @@ export interface components {
             name: string | null;
         };
         RevokeTokenParams: {
-            /** @description The token to revoke, or its id. */
+            /** @description The access token or its id, a refresh token, or an authorization code. */
             token?: string;
             /** @description The id of the token to revoke. */
             token_id?: string;
         };
+        /** @description The access that offboarding revokes, along with every token issued on the person's behalf. */
+        RevokedAccess: {
+            /** @description The keys that depend on the person. Adopt a key first to keep it. */
+            api_keys: components["schemas"]["AffectedObject"][];
+            /** @description The number of the person's active grants. */
+            grants: number;
+            /** @description Whether a list has more than the 100 items that it shows. */
+            has_more: boolean;
+            /** @description The number of the person's active sessions. */
+            sessions: number;
+            /** @description Other people who lose a session, a grant or an unused link, because the person issued their sign-in link. */
+            signs_out: components["schemas"]["AffectedObject"][];
+        };
         /** @description The result of revoking a token. */
         RevokedToken: {
-            /** @description The number of tokens that are invalid because they derive from this one, up to 1,000. */
+            /**
+             * @description The number of tokens that are invalid because they derive from this one, up to 1,000. A grant's tokens
+             *     are not counted.
+             */
             delegated_tokens: number;
+            /**
+             * @description The token's grant, if it has one. Revoking a refresh token or a code ends the grant; revoking an
+             *     access token does not.
+             */
+            grant_id?: string;
             /** @description Always true. */
             revoked: boolean;
             /**
              * Format: date-time
-             * @description The time at which the token was first revoked.
+             * @description The time at which the token was first revoked. For a grant, a time by which it had ended.
              */
             revoked_at: string;
-            /** @description The `jti` of the token that is no longer valid. */
-            token_id: string;
+            /** @description The `jti` of the token that is no longer valid. Absent for a refresh token or a code. */
+            token_id?: string;
         };
         /** @enum {string} */
         Role: "member" | "approver" | "auditor" | "developer" | "admin";
@@ -4788,23 +5028,27 @@ export interface components {
              */
             q: string;
         };
-        /** @description An API key or an agent. */
-        SeenSecret: {
-            /** @description The environment to which it belongs. */
-            environment: components["schemas"]["Environment"];
-            /** @description The id of the key or of the agent. */
-            id: string;
-            /** @description Its name. */
-            name: string;
+        /** @description An object whose credential a person may hold. It is listed once per remedy. */
+        SeenSecret: components["schemas"]["AffectedObject"] & {
+            /** @description What to do about it. */
+            remedy: string;
         };
-        /** @description The credentials to rotate when a person leaves. */
+        /** @description What to rotate or review when a person leaves. Includes what they did through an API key or a sign-in link. */
         SeenSecrets: {
-            /** @description The agents whose secret key the person has seen, directly or through one of their keys. */
+            /** @description Agents whose secret key, public key, `jwks` or workload identity the person set. */
             agents: components["schemas"]["SeenSecret"][];
-            /** @description The keys that do not stop with the person, such as adopted ones. */
+            /** @description Keys that do not stop with the person, such as adopted ones. */
             api_keys: components["schemas"]["SeenSecret"][];
             /** @description Whether a list has more than the 100 items that it shows. Rotate those, and ask again. */
             has_more: boolean;
+            /** @description Identity providers whose issuer, keys, client secret or SCIM secret the person set. */
+            identity_providers: components["schemas"]["SeenSecret"][];
+            /** @description Other people with a session or a grant from a sign-in link that the person has seen. */
+            sessions: components["schemas"]["SeenSecret"][];
+            /** @description Trusted issuers that the person added, gave keys, or widened. */
+            trusted_issuers: components["schemas"]["SeenSecret"][];
+            /** @description Webhooks whose URL or signing secret the person set. */
+            webhooks: components["schemas"]["SeenSecret"][];
         };
         /** @description A browser in which a person is signed in. */
         Session: {
@@ -5041,6 +5285,11 @@ export interface components {
             signed?: boolean | null;
             /** @description Whether the request would ask for a token that works once. Defaults to false. */
             single_use?: boolean | null;
+            /**
+             * @description How the request would arrive, which determines what happens if no rule matches. Defaults to `consent`
+             *     with a `person`, and to `api_key` without.
+             */
+            source?: components["schemas"]["RequestSource"] | null;
             /** @description The service for which the token is intended. Defaults to `any`, which means every service. */
             target_service?: string | null;
             /** @description The lifetime of the token, in seconds. Defaults to 300. */
@@ -5049,8 +5298,13 @@ export interface components {
         /** @description A person as policies see them. The person need not exist. */
         SimulatedPerson: {
             /** @description The groups of the person. By default, there are none. */
-            groups?: components["schemas"]["GroupNames"] | null;
-            /** @description The id of the person. By default, one that nobody has. */
+            groups?: components["schemas"]["PersonGroups"] | null;
+            /** @description Simulates a person whose groups are unknown, and ignores `groups`. Defaults to false. */
+            groups_unknown?: boolean | null;
+            /**
+             * @description The id of the person. Needs `people:read`. If the person exists, their real roles and groups are the
+             *     defaults.
+             */
             id?: string | null;
             /** @description The roles of the person. Defaults to `member`. */
             roles?: components["schemas"]["FirstRoles"] | null;
@@ -5067,10 +5321,12 @@ export interface components {
             /** @description The number of further matching rules. Absent if `matched` contains all of them. */
             more_matched?: number;
             /**
-             * @description The id of the policy that decides, or null if no rule matches and the environment's default
-             *     applies.
+             * @description The id of the policy that decides, or null if a default or the resource's
+             *     `allowed_people` decides.
              */
             policy_id: string | null;
+            /** @description For `deny`, the explanation that the real request would get. */
+            reason?: string;
             /** @description The index of the rule that decides, starting at 0. */
             rule: number | null;
         };
@@ -5291,7 +5547,10 @@ export interface components {
             effect: "throttle";
             /** @description Frameworks of agents. */
             frameworks?: components["schemas"]["Patterns"] | null;
-            /** @description Groups of the person on whose behalf the agent acts. A request without a person matches none. */
+            /**
+             * @description Groups of the person on whose behalf the agent acts. A request without a person matches none.
+             *     If the person's groups are unknown, the rule matches unless it is an `allow`.
+             */
             groups?: components["schemas"]["Patterns"] | null;
             /** @description Only for `throttle`: the maximum number of tokens in a window. */
             limit: number | null;
@@ -5302,8 +5561,8 @@ export interface components {
             /** @description Owners of agents. */
             owners?: components["schemas"]["Patterns"] | null;
             /**
-             * @description Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
-             *     agents together. Defaults to `agent`.
+             * @description Only for `throttle`: whether tokens count per agent, per person, per owner, or for all agents
+             *     together. With `person`, requests without a person count per agent. Defaults to `agent`.
              */
             per?: components["schemas"]["Per"] | null;
             /**
@@ -5314,7 +5573,7 @@ export interface components {
             /** @description True matches only requests that the agent has signed, and false only those that it has not. */
             signed?: boolean | null;
             /**
-             * @description Target services. A request for `any` overlaps with every service, but only `any` or `*`
+             * @description Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
              *     covers it. URLs are compared in their normal form.
              */
             target_services?: components["schemas"]["Patterns"] | null;
@@ -5393,12 +5652,19 @@ export interface components {
             agent_id: string;
             token_id: string;
         };
-        /** @description A token request that the policies have refused. `reason` is `policy_denied` or `policy_throttled`. */
+        /** @description `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed` or `summarized`. */
         TokenDeniedData: {
             client_auth: string;
+            count: number;
+            /** Format: date-time */
+            first_at?: string;
             grant_type: string | null;
             intent: string | null;
+            /** Format: date-time */
+            last_at?: string;
             reason: string;
+            rejected?: string;
+            repeat_of?: number;
             request?: components["schemas"]["AskedData"];
             retry_after?: number;
             rule: number | null;
@@ -5425,14 +5691,21 @@ export interface components {
              */
             type: "token.denied";
         };
-        /** @description A token request that the policies have refused. `reason` is `policy_denied` or `policy_throttled`. */
+        /** @description `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed` or `summarized`. */
         TokenDeniedMessageData: {
             agent_id: string;
             client_auth: string;
+            count: number;
+            /** Format: date-time */
+            first_at?: string;
             grant_type: string | null;
             intent: string | null;
+            /** Format: date-time */
+            last_at?: string;
             policy_id?: string;
             reason: string;
+            rejected?: string;
+            repeat_of?: number;
             request?: components["schemas"]["AskedData"];
             retry_after?: number;
             rule: number | null;
@@ -5813,7 +6086,30 @@ export interface components {
             /** @description A name that describes the purpose of the key. */
             name?: string;
         };
+        UpdateClusterSettingsParams: {
+            /**
+             * @description Where audit events are archived: `s3://BUCKET/PREFIX`, `file:///DIRECTORY`, or `none` to
+             *     turn the archive off.
+             */
+            archive_url?: string | null;
+            /**
+             * @description How long the nodes keep audit events, such as `30d` or `forever`, unless an organization has
+             *     its own retention.
+             */
+            audit_retention?: string;
+            /** @description Must be true if the change shortens the retention or turns the archive off. */
+            confirm?: boolean | null;
+            /** @description The plan of a new organization that names none. */
+            default_plan?: string;
+            /**
+             * @description All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
+             *     keep a plan that is no longer offered.
+             */
+            plans?: components["schemas"]["PlanList"];
+        };
         UpdateIdentityProviderParams: {
+            /** @description Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown. */
+            absent_groups_are_empty?: boolean;
             /** @description Whether agents can present its assertions about people. */
             accept_id_jag?: boolean;
             /** @description The id of this server at the provider. */
@@ -5824,7 +6120,7 @@ export interface components {
             default_role?: components["schemas"]["Role"] | null;
             /** @description Whether its people can act. False ends their sessions, grants and tokens for good. */
             enabled?: boolean;
-            /** @description The groups that policies need. */
+            /** @description Groups that rules can name without a warning before any member has signed in. */
             groups?: components["schemas"]["ProviderGroups"] | null;
             /** @description The claim with the groups of a person. */
             groups_claim?: string;
@@ -5845,6 +6141,8 @@ export interface components {
              *     are deleted for good. Null restores the retention of the cluster.
              */
             audit_retention?: string | null;
+            /** @description Must be true if the change shortens the retention. */
+            confirm?: boolean | null;
             /** @description A label for people. It need not be unique. */
             name?: string;
             /** @description The name of an available plan, which need not be `self_service`. */
@@ -5876,6 +6174,8 @@ export interface components {
         UpdateResourceParams: {
             /** @description The id of the service's own agent. */
             agent_id?: string | null;
+            /** @description The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody. */
+            allowed_people?: components["schemas"]["AllowedPeople"] | null;
             /** @description The scopes of a request that names none. */
             default_scope?: components["schemas"]["Scopes"] | null;
             /** @description The types of `authorization_details` that its tokens can have. Null allows all. */
@@ -5947,6 +6247,11 @@ export interface components {
             events?: components["schemas"]["WebhookEvents"];
             /** @description The URL that receives the events: https, on the public internet. */
             url?: string;
+        };
+        /** @description An agent after an update. */
+        UpdatedAgent: components["schemas"]["Agent"] & {
+            /** @description Up to 20 rules that applied before the update, and may no longer. Absent if there are none. */
+            warnings?: components["schemas"]["PolicyWarning"][];
         };
         /** @description A person after a change. */
         UpdatedPerson: components["schemas"]["Person"] & {
@@ -6228,7 +6533,7 @@ export interface components {
              */
             type: "webhook.created" | "webhook.deleted";
         };
-        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
+        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
         /** @description One page of a list. */
         WebhookList: {
             /** @description The results, newest first. */
@@ -6258,7 +6563,7 @@ export interface components {
             total: number;
         };
         /** @description The body of a request to a webhook. */
-        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
+        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
         /** @description The members that every `WebhookMessage` has. */
         WebhookMessageBase: {
             environment: components["schemas"]["Environment"];
@@ -6350,8 +6655,11 @@ export type Act = components['schemas']['Act'];
 export type ActorType = components['schemas']['ActorType'];
 export type AddAgentIdentityParams = components['schemas']['AddAgentIdentityParams'];
 export type AdmitNodeParams = components['schemas']['AdmitNodeParams'];
+export type AffectedObject = components['schemas']['AffectedObject'];
 export type Agent = components['schemas']['Agent'];
 export type AgentActivatedEvent = components['schemas']['AgentActivatedEvent'];
+export type AgentAuthFailure = components['schemas']['AgentAuthFailure'];
+export type AgentAuthFailures = components['schemas']['AgentAuthFailures'];
 export type AgentCreatedData = components['schemas']['AgentCreatedData'];
 export type AgentCreatedEvent = components['schemas']['AgentCreatedEvent'];
 export type AgentCreatedMessage = components['schemas']['AgentCreatedMessage'];
@@ -6390,6 +6698,8 @@ export type AgentUpdatedMessageData = components['schemas']['AgentUpdatedMessage
 export type AgentWithSecret = components['schemas']['AgentWithSecret'];
 export type Algorithms = components['schemas']['Algorithms'];
 export type AllowRule = components['schemas']['AllowRule'];
+export type AllowedGroups = components['schemas']['AllowedGroups'];
+export type AllowedPeople = components['schemas']['AllowedPeople'];
 export type AllowedUrls = components['schemas']['AllowedUrls'];
 export type ApiKey = components['schemas']['ApiKey'];
 export type ApiKeyCreatedEvent = components['schemas']['ApiKeyCreatedEvent'];
@@ -6400,6 +6710,7 @@ export type ApiKeyMessage = components['schemas']['ApiKeyMessage'];
 export type ApiKeyRotatedData = components['schemas']['ApiKeyRotatedData'];
 export type ApiKeyRotatedEvent = components['schemas']['ApiKeyRotatedEvent'];
 export type ApiKeyRotatedMessage = components['schemas']['ApiKeyRotatedMessage'];
+export type ApiKeyStatus = components['schemas']['ApiKeyStatus'];
 export type ApiKeySuspensionLiftedEvent = components['schemas']['ApiKeySuspensionLiftedEvent'];
 export type ApiKeyUpdatedData = components['schemas']['ApiKeyUpdatedData'];
 export type ApiKeyUpdatedEvent = components['schemas']['ApiKeyUpdatedEvent'];
@@ -6410,6 +6721,10 @@ export type ApplyPoliciesParams = components['schemas']['ApplyPoliciesParams'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalAgent = components['schemas']['ApprovalAgent'];
 export type ApprovalApprovedEvent = components['schemas']['ApprovalApprovedEvent'];
+export type ApprovalCanceledData = components['schemas']['ApprovalCanceledData'];
+export type ApprovalCanceledEvent = components['schemas']['ApprovalCanceledEvent'];
+export type ApprovalCanceledMessage = components['schemas']['ApprovalCanceledMessage'];
+export type ApprovalCanceledMessageData = components['schemas']['ApprovalCanceledMessageData'];
 export type ApprovalConsumedEvent = components['schemas']['ApprovalConsumedEvent'];
 export type ApprovalData = components['schemas']['ApprovalData'];
 export type ApprovalDeniedData = components['schemas']['ApprovalDeniedData'];
@@ -6468,6 +6783,7 @@ export type ClusterBackupOrderedEvent = components['schemas']['ClusterBackupOrde
 export type ClusterClockConfirmedEvent = components['schemas']['ClusterClockConfirmedEvent'];
 export type ClusterEntrySkippedEvent = components['schemas']['ClusterEntrySkippedEvent'];
 export type ClusterKeyFileGivenEvent = components['schemas']['ClusterKeyFileGivenEvent'];
+export type ClusterKeyFileRotatedEvent = components['schemas']['ClusterKeyFileRotatedEvent'];
 export type ClusterLeaderChangeOrderedEvent = components['schemas']['ClusterLeaderChangeOrderedEvent'];
 export type ClusterMember = components['schemas']['ClusterMember'];
 export type ClusterNode = components['schemas']['ClusterNode'];
@@ -6480,6 +6796,7 @@ export type ClusterNodeRemovedEvent = components['schemas']['ClusterNodeRemovedE
 export type ClusterRestoredData = components['schemas']['ClusterRestoredData'];
 export type ClusterRestoredEvent = components['schemas']['ClusterRestoredEvent'];
 export type ClusterRestoredMessage = components['schemas']['ClusterRestoredMessage'];
+export type ClusterSettings = components['schemas']['ClusterSettings'];
 export type ClusterSuspensionsLiftedEvent = components['schemas']['ClusterSuspensionsLiftedEvent'];
 export type ClusterVersion = components['schemas']['ClusterVersion'];
 export type ClusterVersionRaiseOrderedEvent = components['schemas']['ClusterVersionRaiseOrderedEvent'];
@@ -6552,6 +6869,7 @@ export type GrantList = components['schemas']['GrantList'];
 export type GrantReuseDetectedEvent = components['schemas']['GrantReuseDetectedEvent'];
 export type GrantRevokedEvent = components['schemas']['GrantRevokedEvent'];
 export type GroupNames = components['schemas']['GroupNames'];
+export type GroupPatterns = components['schemas']['GroupPatterns'];
 export type GroupRoleData = components['schemas']['GroupRoleData'];
 export type Health = components['schemas']['Health'];
 export type Identity = components['schemas']['Identity'];
@@ -6570,6 +6888,9 @@ export type InvalidToken = components['schemas']['InvalidToken'];
 export type IssueTokenParams = components['schemas']['IssueTokenParams'];
 export type IssuedToken = components['schemas']['IssuedToken'];
 export type IssuerKind = components['schemas']['IssuerKind'];
+export type KeyFileRotatedData = components['schemas']['KeyFileRotatedData'];
+export type KeyFileRotatedMessage = components['schemas']['KeyFileRotatedMessage'];
+export type KeyFileRotation = components['schemas']['KeyFileRotation'];
 export type KeyNameData = components['schemas']['KeyNameData'];
 export type LeaseRefusal = components['schemas']['LeaseRefusal'];
 export type LiftSuspensionsParams = components['schemas']['LiftSuspensionsParams'];
@@ -6618,6 +6939,7 @@ export type NodeMessage = components['schemas']['NodeMessage'];
 export type NodeRole = components['schemas']['NodeRole'];
 export type NotReady = components['schemas']['NotReady'];
 export type NotReplayed = components['schemas']['NotReplayed'];
+export type Offboarding = components['schemas']['Offboarding'];
 export type OperatorKey = components['schemas']['OperatorKey'];
 export type OperatorKeyCreatedEvent = components['schemas']['OperatorKeyCreatedEvent'];
 export type OperatorKeyData = components['schemas']['OperatorKeyData'];
@@ -6652,9 +6974,11 @@ export type PersonClaims = components['schemas']['PersonClaims'];
 export type PersonCreatedEvent = components['schemas']['PersonCreatedEvent'];
 export type PersonData = components['schemas']['PersonData'];
 export type PersonErasedEvent = components['schemas']['PersonErasedEvent'];
+export type PersonGroups = components['schemas']['PersonGroups'];
 export type PersonLinkCreatedEvent = components['schemas']['PersonLinkCreatedEvent'];
 export type PersonList = components['schemas']['PersonList'];
 export type PersonMessage = components['schemas']['PersonMessage'];
+export type PersonOffboardedEvent = components['schemas']['PersonOffboardedEvent'];
 export type PersonReactivatedEvent = components['schemas']['PersonReactivatedEvent'];
 export type PersonRolesData = components['schemas']['PersonRolesData'];
 export type PersonRolesMessage = components['schemas']['PersonRolesMessage'];
@@ -6694,10 +7018,12 @@ export type PolicyUpdatedData = components['schemas']['PolicyUpdatedData'];
 export type PolicyUpdatedEvent = components['schemas']['PolicyUpdatedEvent'];
 export type PolicyUpdatedMessage = components['schemas']['PolicyUpdatedMessage'];
 export type PolicyUpdatedMessageData = components['schemas']['PolicyUpdatedMessageData'];
+export type PolicyWarning = components['schemas']['PolicyWarning'];
 export type ProviderGroups = components['schemas']['ProviderGroups'];
 export type ProviderScopes = components['schemas']['ProviderScopes'];
 export type Readiness = components['schemas']['Readiness'];
 export type Reason = components['schemas']['Reason'];
+export type RecentFailure = components['schemas']['RecentFailure'];
 export type RedirectUris = components['schemas']['RedirectUris'];
 export type Replay = components['schemas']['Replay'];
 export type ReplayChanges = components['schemas']['ReplayChanges'];
@@ -6708,6 +7034,7 @@ export type ReplayPoliciesParams = components['schemas']['ReplayPoliciesParams']
 export type ReplayPruned = components['schemas']['ReplayPruned'];
 export type ReplayStop = components['schemas']['ReplayStop'];
 export type ReplayStopReason = components['schemas']['ReplayStopReason'];
+export type RequestSource = components['schemas']['RequestSource'];
 export type RequireApprovalRule = components['schemas']['RequireApprovalRule'];
 export type RequiredClaims = components['schemas']['RequiredClaims'];
 export type RequiredScopes = components['schemas']['RequiredScopes'];
@@ -6726,6 +7053,7 @@ export type Restored = components['schemas']['Restored'];
 export type RetentionHold = components['schemas']['RetentionHold'];
 export type Review = components['schemas']['Review'];
 export type RevokeTokenParams = components['schemas']['RevokeTokenParams'];
+export type RevokedAccess = components['schemas']['RevokedAccess'];
 export type RevokedToken = components['schemas']['RevokedToken'];
 export type Role = components['schemas']['Role'];
 export type RoleMappings = components['schemas']['RoleMappings'];
@@ -6830,6 +7158,7 @@ export type TxtRecord = components['schemas']['TxtRecord'];
 export type UnlinkedPerson = components['schemas']['UnlinkedPerson'];
 export type UpdateAgentParams = components['schemas']['UpdateAgentParams'];
 export type UpdateApiKeyParams = components['schemas']['UpdateApiKeyParams'];
+export type UpdateClusterSettingsParams = components['schemas']['UpdateClusterSettingsParams'];
 export type UpdateIdentityProviderParams = components['schemas']['UpdateIdentityProviderParams'];
 export type UpdateOrganizationParams = components['schemas']['UpdateOrganizationParams'];
 export type UpdatePersonParams = components['schemas']['UpdatePersonParams'];
@@ -6838,6 +7167,7 @@ export type UpdateResourceParams = components['schemas']['UpdateResourceParams']
 export type UpdateSettingsParams = components['schemas']['UpdateSettingsParams'];
 export type UpdateTrustedIssuerParams = components['schemas']['UpdateTrustedIssuerParams'];
 export type UpdateWebhookParams = components['schemas']['UpdateWebhookParams'];
+export type UpdatedAgent = components['schemas']['UpdatedAgent'];
 export type UpdatedPerson = components['schemas']['UpdatedPerson'];
 export type Usage = components['schemas']['Usage'];
 export type ValidToken = components['schemas']['ValidToken'];

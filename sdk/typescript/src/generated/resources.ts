@@ -64,6 +64,17 @@ export class Agents extends Resource {
   }
 
   /**
+   * List failed authentications.
+   *
+   * Returns the agents for which a client sent a wrong secret or signature in the last 24 hours. Anyone
+   * can cause such failures, so they are not audit events: each node counts them in memory, for up to
+   * 100 agents per environment, and loses its counts when it restarts.
+   */
+  listAuthFailures(options?: RequestOptions): Promise<m.AgentAuthFailures> {
+    return this.api.call({ method: "GET", path: "/v1/auth-failures", retry: "always" }, options);
+  }
+
+  /**
    * List the identities of an agent.
    *
    * Returns the identities of the agent, newest first.
@@ -107,8 +118,9 @@ export class Agents extends Resource {
   /**
    * Revoke an agent's tokens.
    *
-   * Revokes all active tokens of the agent. Once this request has succeeded, every node rejects
-   * these tokens. The agent itself does not change and can get new tokens.
+   * Revokes all active tokens of the agent, and ends its grants with their refresh tokens and codes.
+   * Once this request has succeeded, every node rejects them. The agent can get new tokens with its own
+   * credentials, or after a new consent.
    */
   revokeTokens(id: string, options?: RequestOptions): Promise<m.TokensRevoked> {
     return this.api.call({ method: "POST", path: "/v1/agents/{id}/revoke-tokens", retry: "always", ids: [id] }, options);
@@ -132,13 +144,14 @@ export class Agents extends Resource {
    *
    * Changes the fields that the request contains, and returns the updated agent. To pause the agent,
    * set `status` to `paused`. A paused agent gets no tokens, and its existing tokens are not valid
-   * until you set `status` to `active`.
+   * until you set `status` to `active`. If a new name, owner or other field takes the agent out of a
+   * rule, the response has `warnings`.
    *
    * Fails with 409 `agent_revoked` if the agent is revoked. To set `require_signature` to false, or to
    * change the `jwks` of an agent that must sign, the API key also needs the permission
    * `api_keys:write`.
    */
-  update(id: string, params: m.UpdateAgentParams = {}, options?: RequestOptions): Promise<m.Agent> {
+  update(id: string, params: m.UpdateAgentParams = {}, options?: RequestOptions): Promise<m.UpdatedAgent> {
     return this.api.call({ method: "PATCH", path: "/v1/agents/{id}", retry: "always", ids: [id], params }, options);
   }
 }
@@ -258,9 +271,10 @@ export class Approvals extends Resource {
    * Deny a token request.
    *
    * Denies a pending token request, or withdraws an approval whose token has not been collected yet.
+   * A single-use approval can be withdrawn until its token is consumed, which revokes that token.
    * One denial is enough, and the person on whose behalf the agent asks needs no permission.
    * A repeated denial succeeds, and keeps the first `reason`.
-   * Fails with 409 if the approval has expired or the token has been issued.
+   * Fails with 409 if the approval has expired, was canceled, or can no longer be withdrawn.
    */
   deny(id: string, params: m.DenyApprovalParams = {}, options?: RequestOptions): Promise<m.Approval> {
     return this.api.call({ method: "POST", path: "/v1/approvals/{id}/deny", retry: "always", ids: [id], params }, options);
@@ -281,7 +295,7 @@ export class Approvals extends Resource {
    * List approvals.
    *
    * Returns the approvals of the environment, newest first, or with `order=asc` in the order of a queue. An approval
-   * is deleted 7 days after its `expires_at`.
+   * is deleted 7 days after its `expires_at`, or earlier if it is closed and its requester needs the space.
    */
   list(params: m.ListApprovalsParams = {}, options?: RequestOptions): Listing<m.ApprovalList> {
     return this.api.list({ method: "GET", path: "/v1/approvals", retry: "always", params }, options);
@@ -528,6 +542,15 @@ export class Cluster extends Resource {
   }
 
   /**
+   * Get the cluster's settings.
+   *
+   * Returns the retention and the archive of the audit log, and the plans.
+   */
+  getSettings(options?: RequestOptions): Promise<m.ClusterSettings> {
+    return this.api.call({ method: "GET", path: "/v1/cluster/settings", retry: "always" }, options);
+  }
+
+  /**
    * Lift suspensions.
    *
    * Lifts the suspension of one API key, agent or trust anchor, or of all. Each works again as it did
@@ -611,6 +634,21 @@ export class Cluster extends Resource {
   }
 
   /**
+   * Rotate the key file.
+   *
+   * Adds a new key to every voter's key file, re-encrypts the stored secrets with it, and replaces the log key
+   * and the signing keys. Tokens and grants stay valid. Dashboard sessions that began with a key end.
+   *
+   * Save a new copy of the key file afterward: later backups need it, and it also restores earlier ones.
+   * A voter that is down fetches the key when it returns. If the request is interrupted, send it again.
+   *
+   * Fails with 409 `conflict` if a voter cannot write its key file, or another rotation overtakes this one.
+   */
+  rotateKeyFile(options?: RequestOptions): Promise<m.KeyFileRotation> {
+    return this.api.call({ method: "POST", path: "/v1/cluster/key-file/rotate", retry: "never" }, options);
+  }
+
+  /**
    * Replace the log key.
    *
    * Creates a new key for the checkpoints of the audit log. For 90 days the old key signs them too, so
@@ -640,6 +678,19 @@ export class Cluster extends Resource {
    */
   transferLeader(params: m.TransferLeaderParams, options?: RequestOptions): Promise<m.ChangedMember> {
     return this.api.call({ method: "POST", path: "/v1/cluster/leader", retry: "always", params }, options);
+  }
+
+  /**
+   * Update the cluster's settings.
+   *
+   * Changes the retention, the archive or the plans on all nodes. Configuration files only seed these
+   * settings when the cluster is created.
+   *
+   * Fails with 409 `confirmation_required` if an unconfirmed request would shorten the retention or turn
+   * the archive off; `detail` says how many events that affects.
+   */
+  updateSettings(params: m.UpdateClusterSettingsParams = {}, options?: RequestOptions): Promise<m.ClusterSettings> {
+    return this.api.call({ method: "PATCH", path: "/v1/cluster/settings", retry: "always", params }, options);
   }
 }
 
@@ -771,7 +822,8 @@ export class IdentityProviders extends Resource {
    * Check an identity provider.
    *
    * Fetches the discovery document and the keys, presents an invented code to see whether the provider accepts
-   * the client secret, and lists each problem with its remedy. Stores nothing.
+   * the client secret, and lists each problem with its remedy. Also lists why recent sign-ins and SCIM requests
+   * failed. Stores nothing.
    */
   check(id: string, options?: RequestOptions): Promise<m.CheckedProvider> {
     return this.api.call({ method: "POST", path: "/v1/identity-providers/{id}/check", retry: "always", ids: [id] }, options);
@@ -970,7 +1022,9 @@ export class Organizations extends Resource {
    *
    * Of a deleted organisation, only `audit_retention` can change.
    *
-   * Fails with 409 `plan_too_small` if the current usage exceeds the new plan.
+   * Fails with 409 `plan_too_small` if the current usage exceeds the new plan, and with 409
+   * `confirmation_required` if an unconfirmed request would shorten the retention; `detail` then says how
+   * many events that removes.
    */
   update(id: string, params: m.UpdateOrganizationParams = {}, options?: RequestOptions): Promise<m.Organization> {
     return this.api.call({ method: "PATCH", path: "/v1/organizations/{id}", retry: "always", ids: [id], params }, options);
@@ -1036,10 +1090,35 @@ export class People extends Resource {
   }
 
   /**
+   * Offboard a person.
+   *
+   * Suspends the person and permanently revokes their sessions, grants, tokens and API keys, along with all access
+   * gained through sign-in links that they issued. Once you have the response, no node accepts any of it. SCIM
+   * cannot reactivate the person. An administrator can, but that restores nothing.
+   *
+   * Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
+   */
+  offboard(id: string, options?: RequestOptions): Promise<m.Offboarding> {
+    return this.api.call({ method: "POST", path: "/v1/people/{id}/offboard", retry: "always", ids: [id] }, options);
+  }
+
+  /**
+   * Preview offboarding.
+   *
+   * Lists what offboarding the person would revoke, and the secrets that you would still have to rotate. Changes
+   * nothing. After offboarding, it shows what is left to do.
+   */
+  previewOffboarding(id: string, options?: RequestOptions): Promise<m.Offboarding> {
+    return this.api.call({ method: "GET", path: "/v1/people/{id}/offboard", retry: "always", ids: [id] }, options);
+  }
+
+  /**
    * Revoke the tokens of a person.
    *
    * Ends all sessions, grants and tokens of a person, in both environments, and an unused sign-in link. Once you
-   * have the response, no node accepts any of them. The person can sign in again, and later tokens work.
+   * have the response, no node accepts any of them. Sessions and grants from links that they issued end too.
+   *
+   * The person keeps their API keys and can sign in again. When someone leaves, offboard them instead.
    */
   revokeTokens(id: string, options?: RequestOptions): Promise<m.PersonTokensRevoked> {
     return this.api.call({ method: "POST", path: "/v1/people/{id}/revoke-tokens", retry: "always", ids: [id] }, options);
@@ -1096,6 +1175,7 @@ export class Policies extends Resource {
    * issued remain valid.
    *
    * Fails with 422 `validation_failed` if a rule is invalid; `errors` names each invalid field.
+   * A resource's name in place of its identifier is invalid. `warnings` lists selectors that match nothing.
    */
   create(params: m.CreatePolicyParams, options?: CreateOptions): Promise<m.Policy> {
     return this.api.call({ method: "POST", path: "/v1/policies", retry: "keyed", params }, options);
@@ -1155,7 +1235,8 @@ export class Policies extends Resource {
    * Evaluates a token request without issuing a token. Returns the decision, the rule that
    * determines it, and all matching rules. A simulation does not change any data and does not count
    * towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
-   * It checks only the policies: a real request must also stay within the agent's `allowed_scope`.
+   * It checks the policies and the resource's `allowed_people`. A real request must also stay within the
+   * agent's `allowed_scope`.
    *
    * Fails with 404 `not_found` if the environment has no such agent, and with 422
    * `validation_failed` if the scopes would make the token longer than 8 KiB.
@@ -1180,7 +1261,7 @@ export class Resources extends Resource {
    * Register a resource.
    *
    * Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
-   * tokens for it with its URL, and get only its scopes.
+   * tokens for it with its URL, and get only its scopes. It is closed to people until you set `allowed_people`.
    *
    * Fails with 409 `already_exists` if the environment has a resource with this URL. An `agent_id` also
    * needs the permission `agents:write`, because that agent can exchange the tokens for the service.
@@ -1433,6 +1514,9 @@ export class Tokens extends Resource {
    *
    * Revokes a token and all tokens that derive from it. Send either the token itself or its id. Once this
    * request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
+   * If an approval was collected more than once, revoking any of its tokens revokes them all and cancels it.
+   *
+   * A refresh token or an authorization code ends its whole grant, with all its tokens.
    *
    * Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
    */

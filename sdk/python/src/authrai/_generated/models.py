@@ -33,6 +33,17 @@ ActorType = TypeAliasType(
 )
 
 
+class AgentAuthFailure(Model):
+    """Failed attempts to authenticate as one agent."""
+
+    agent_id: str
+    """The agent that the client claimed to be."""
+    count: int
+    """The number of wrong secrets and signatures in the last 24 hours."""
+    last_failed_at: datetime
+    """The time of the latest failure."""
+
+
 class AgentIdentityData(Model):
     """An identity of an agent at a trusted issuer."""
 
@@ -147,6 +158,12 @@ class ApiKeyRotatedData(Model):
     old_secret_works_until: datetime | None
 
 
+ApiKeyStatus = TypeAliasType(
+    "ApiKeyStatus",
+    Literal["active", "disabled", "expired", "blocked", "suspended", "revoked"] | str,
+)
+
+
 class AppliedChange(Model):
     """The policy of a change."""
 
@@ -154,15 +171,6 @@ class AppliedChange(Model):
     """The id of the policy. The id that a dry run shows for a new policy is never used."""
     revision: int | None
     """The revision of the policy after the change, or null if it is deleted."""
-
-
-class AppliedChanges(Model):
-    """The result of changes of policies."""
-
-    changes: list[AppliedChange]
-    """The result of each change, in the order of the request."""
-    dry_run: bool
-    """Whether the changes were only checked."""
 
 
 class ApprovalAgent(Model):
@@ -176,6 +184,23 @@ class ApprovalAgent(Model):
     """The label under which the agent is registered."""
     owner: str
     """The team or service that owns the agent."""
+
+
+class ApprovalCanceledData(Model):
+    """An approval that a revocation has canceled."""
+
+    approval_id: str
+    status: str
+
+
+class ApprovalCanceledMessageData(Model):
+    """An approval that a revocation has canceled."""
+
+    agent_id: str
+    approval_id: str
+    policy_id: str
+    status: str
+    token_id: str | None = None
 
 
 class ApprovalData(Model):
@@ -248,7 +273,7 @@ class ApprovalMessageData(Model):
 
 ApprovalStatus = TypeAliasType(
     "ApprovalStatus",
-    Literal["pending", "approved", "denied", "expired", "consumed"] | str,
+    Literal["pending", "approved", "denied", "expired", "consumed", "canceled"] | str,
 )
 
 
@@ -256,6 +281,7 @@ class AskedData(Model):
     """What else the policies have seen of a token request. An absent member is false, zero, empty, or as in the event."""
 
     approval_id: str | None = None
+    changes_target: bool | None = None
     depth: int | None = None
     has_asserted_scope: bool | None = None
     has_details: bool | None = None
@@ -307,11 +333,12 @@ class AuditEventBase(Model):
 
 
 class AuditPrunedData(Model):
-    """The events that have left the nodes, whether the archive has them, and the root (base64) of the tree up to the last."""
+    """The events that have left the nodes, the time of the last one, whether the archive has them, and the root (base64) of the tree up to the last."""
 
     archived: bool
     from_seq: int
     root: str
+    through_at: datetime
     through_seq: int
 
 
@@ -707,6 +734,9 @@ class GrantRevokedEvent(AuditEventBase):
 GroupNames = TypeAliasType("GroupNames", list[str])
 
 
+GroupPatterns = TypeAliasType("GroupPatterns", list[str])
+
+
 class GroupRoleData(Model):
     """A role that the members of a group get."""
 
@@ -749,6 +779,25 @@ class IdentityProviderUpdatedEvent(AuditEventBase):
 
 
 IssuerKind = TypeAliasType("IssuerKind", Literal["workload", "spiffe"] | str)
+
+
+class KeyFileRotatedData(Model):
+    """The key version that is now active."""
+
+    key_version: int
+
+
+class KeyFileRotation(Model):
+    """A completed key file rotation."""
+
+    absent_nodes: list[int]
+    """The voters that did not respond. They fetch the key when they return."""
+    key_version: int
+    """The version of the key that is now active."""
+    rotated_at: datetime
+    """When the key became active."""
+    updated_nodes: list[int]
+    """The voters whose key file has the new key. Copy the file from one of them."""
 
 
 class KeyNameData(Model):
@@ -930,6 +979,8 @@ class NotReplayed(Model):
     """Those that the `allowed_scope` or `require_signature` of their agent now refuses."""
     person_inactive: int
     """Those on behalf of a person who is erased or suspended, or has no role."""
+    summarized: int
+    """Denials beyond a requester's audit budget, which were counted without their details."""
 
 
 class OperatorKey(Model):
@@ -1071,7 +1122,7 @@ class PendingApproval(Model):
     """Always `pending_approval`."""
 
 
-Per = TypeAliasType("Per", Literal["agent", "owner", "organization"] | str)
+Per = TypeAliasType("Per", Literal["agent", "owner", "organization", "person"] | str)
 
 
 class Period(Model):
@@ -1142,6 +1193,14 @@ class PersonLinkCreatedEvent(AuditEventBase):
 
     data: PersonData
     event: Literal["person.link_created"]
+    """The name of the event."""
+
+
+class PersonOffboardedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: PersonData
+    event: Literal["person.offboarded"]
     """The name of the event."""
 
 
@@ -1308,6 +1367,21 @@ class PolicyUpdatedMessageData(Model):
     policy_id: str
 
 
+class PolicyWarning(Model):
+    """A part of a rule that matches nothing known, or no longer matches an agent."""
+
+    field: str
+    """The path within the policy, such as `rules[2].agents[0]`."""
+    message: str
+    """What is wrong, as a complete sentence."""
+    policy_id: str
+    """The id of the policy that contains the rule."""
+    policy_name: str | None
+    """The name of that policy, or null if the caller cannot read it."""
+    rule: int
+    """The index of the rule in the policy, starting at 0."""
+
+
 Reason = TypeAliasType(
     "Reason",
     Literal[
@@ -1333,6 +1407,19 @@ Reason = TypeAliasType(
     ]
     | str,
 )
+
+
+class RecentFailure(Model):
+    """Failed requests that share a cause."""
+
+    cause: str
+    """Why it failed."""
+    count: int
+    """How often."""
+    kind: str
+    """What failed: `sign_in` or `scim`."""
+    last_at: datetime
+    """The time of the latest failure."""
 
 
 class ReplayChanges(Model):
@@ -1391,30 +1478,6 @@ ReplayStopReason = TypeAliasType("ReplayStopReason", Literal["limit", "time"] | 
 
 
 RequiredClaims = TypeAliasType("RequiredClaims", dict[str, str | int | bool])
-
-
-class ResourceData(Model):
-    """A registered service. `token_ttl` is in seconds."""
-
-    agent_id: str | None
-    default_scope: list[str] | None
-    detail_types: list[str] | None
-    documentation: str | None
-    identifier: str
-    name: str
-    person_claims: list[str]
-    resource_id: str
-    scopes: list[DescribedScopeData]
-    token_format: str
-    token_ttl: int
-
-
-class ResourceDeletedEvent(AuditEventBase):
-    """An event of the audit log."""
-
-    data: ResourceData
-    event: Literal["resource.deleted"]
-    """The name of the event."""
 
 
 class ResourceMetadata(Model):
@@ -1516,13 +1579,21 @@ class RevokedToken(Model):
     """The result of revoking a token."""
 
     delegated_tokens: int
-    """The number of tokens that are invalid because they derive from this one, up to 1,000."""
+    """
+    The number of tokens that are invalid because they derive from this one, up to 1,000. A grant's tokens
+    are not counted.
+    """
+    grant_id: str | None = None
+    """
+    The token's grant, if it has one. Revoking a refresh token or a code ends the grant; revoking an
+    access token does not.
+    """
     revoked: bool
     """Always true."""
     revoked_at: datetime
-    """The time at which the token was first revoked."""
-    token_id: str
-    """The `jti` of the token that is no longer valid."""
+    """The time at which the token was first revoked. For a grant, a time by which it had ended."""
+    token_id: str | None = None
+    """The `jti` of the token that is no longer valid. Absent for a refresh token or a code."""
 
 
 Role = TypeAliasType(
@@ -1652,28 +1723,6 @@ class SearchResults(Model):
     """The names of the objects that the results mention."""
     truncated: bool
     """Whether more objects can match: there are more than `limit`, or too many to examine all."""
-
-
-class SeenSecret(Model):
-    """An API key or an agent."""
-
-    environment: Environment
-    """The environment to which it belongs."""
-    id: str
-    """The id of the key or of the agent."""
-    name: str
-    """Its name."""
-
-
-class SeenSecrets(Model):
-    """The credentials to rotate when a person leaves."""
-
-    agents: list[SeenSecret]
-    """The agents whose secret key the person has seen, directly or through one of their keys."""
-    api_keys: list[SeenSecret]
-    """The keys that do not stop with the person, such as adopted ones."""
-    has_more: bool
-    """Whether a list has more than the 100 items that it shows. Rotate those, and ask again."""
 
 
 class Session(Model):
@@ -1821,9 +1870,11 @@ class Simulation(Model):
     """The number of further matching rules. Absent if `matched` contains all of them."""
     policy_id: str | None
     """
-    The id of the policy that decides, or null if no rule matches and the environment's default
-    applies.
+    The id of the policy that decides, or null if a default or the resource's
+    `allowed_people` decides.
     """
+    reason: str | None = None
+    """For `deny`, the explanation that the real request would get."""
     rule: int | None
     """The index of the rule that decides, starting at 0."""
 
@@ -1952,7 +2003,10 @@ class ThrottleRule(Model):
     frameworks: Patterns | None = None
     """Frameworks of agents."""
     groups: Patterns | None = None
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     limit: int | None
     """Only for `throttle`: the maximum number of tokens in a window."""
     model_names: Patterns | None = None
@@ -1963,8 +2017,8 @@ class ThrottleRule(Model):
     """Owners of agents."""
     per: Per | None = None
     """
-    Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
-    agents together. Defaults to `agent`.
+    Only for `throttle`: whether tokens count per agent, per person, per owner, or for all agents
+    together. With `person`, requests without a person count per agent. Defaults to `agent`.
     """
     scopes: ScopePatterns | None = None
     """
@@ -1975,7 +2029,7 @@ class ThrottleRule(Model):
     """True matches only requests that the agent has signed, and false only those that it has not."""
     target_services: Patterns | None = None
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
     window_seconds: int | None
@@ -2045,12 +2099,17 @@ class TokenConsumedMessageData(Model):
 
 
 class TokenDeniedData(Model):
-    """A token request that the policies have refused. `reason` is `policy_denied` or `policy_throttled`."""
+    """`count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed` or `summarized`."""
 
     client_auth: str
+    count: int
+    first_at: datetime | None = None
     grant_type: str | None
     intent: str | None
+    last_at: datetime | None = None
     reason: str
+    rejected: str | None = None
+    repeat_of: int | None = None
     request: AskedData | None = None
     retry_after: int | None = None
     rule: int | None
@@ -2069,14 +2128,19 @@ class TokenDeniedEvent(AuditEventBase):
 
 
 class TokenDeniedMessageData(Model):
-    """A token request that the policies have refused. `reason` is `policy_denied` or `policy_throttled`."""
+    """`count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed` or `summarized`."""
 
     agent_id: str
     client_auth: str
+    count: int
+    first_at: datetime | None = None
     grant_type: str | None
     intent: str | None
+    last_at: datetime | None = None
     policy_id: str | None = None
     reason: str
+    rejected: str | None = None
+    repeat_of: int | None = None
     request: AskedData | None = None
     retry_after: int | None = None
     rule: int | None
@@ -2401,6 +2465,7 @@ WebhookEvents = TypeAliasType(
             "api_key.suspension_lifted",
             "api_key.updated",
             "approval.approved",
+            "approval.canceled",
             "approval.consumed",
             "approval.denied",
             "approval.requested",
@@ -2415,6 +2480,7 @@ WebhookEvents = TypeAliasType(
             "cluster.clock_confirmed",
             "cluster.entry_skipped",
             "cluster.key_file_given",
+            "cluster.key_file_rotated",
             "cluster.leader_change_ordered",
             "cluster.node_admitted",
             "cluster.node_joined",
@@ -2448,6 +2514,7 @@ WebhookEvents = TypeAliasType(
             "person.created",
             "person.erased",
             "person.link_created",
+            "person.offboarded",
             "person.reactivated",
             "person.signed_in",
             "person.signed_out",
@@ -2570,11 +2637,25 @@ class WebhookUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class AffectedObject(Model):
+    """An object that a person's departure affects."""
+
+    environment: Environment
+    """Its environment; `live` if both share it."""
+    id: str
+    """The object's id."""
+    name: str
+    """Its name."""
+
+
 class Agent(Model):
     """The identity of a program that gets tokens, in one environment of an organisation."""
 
     allowed_scope: list[str] | None
-    """The scopes that the agent's tokens can have, or null if only policies limit them."""
+    """
+    The scopes that the agent's tokens can have. If null, the agent gets no scope on its own unless a rule
+    allows it, but an API key can request any scope for it.
+    """
     client_metadata_url: str | None
     """The URL of the metadata document of the MCP host for which the agent stands, or null."""
     created_at: datetime
@@ -2638,6 +2719,17 @@ class AgentActivatedEvent(AuditEventBase):
     data: AgentStatusData
     event: Literal["agent.activated"]
     """The name of the event."""
+
+
+class AgentAuthFailures(Model):
+    """The agents with failed authentications."""
+
+    complete: bool
+    """False if a voter did not respond, so the counts can be too low."""
+    data: list[AgentAuthFailure]
+    """The agents, with the most failures first."""
+    names: Names
+    """The agents' names."""
 
 
 class AgentCreatedData(Model):
@@ -2921,7 +3013,10 @@ class AllowRule(Model):
     frameworks: Patterns | None = None
     """Frameworks of agents."""
     groups: Patterns | None = None
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     max_ttl: int | None = None
     """Only for `allow`: the longest lifetime of a token that the rule allows, in seconds."""
     model_names: Patterns | None = None
@@ -2939,9 +3034,20 @@ class AllowRule(Model):
     """True matches only requests that the agent has signed, and false only those that it has not."""
     target_services: Patterns | None = None
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
+
+
+class AllowedGroups(Model):
+    """The groups whose members can use a resource."""
+
+    groups: GroupPatterns
+    """Group names, in which `*` matches any characters. A person whose groups are unknown matches none."""
+
+
+AllowedPeople = TypeAliasType("AllowedPeople", Literal["everyone"] | AllowedGroups)
+"""The people on whose behalf agents can get tokens for a resource. Policies can only narrow this."""
 
 
 class ApiKey(Model):
@@ -2954,10 +3060,7 @@ class ApiKey(Model):
     created_by: str | None
     """The id of the API key or of the person that created this key, or null if an operator created it."""
     enabled: bool
-    """
-    Whether the key is enabled. Unless it is adopted, an enabled key works only while the key that
-    created it works, or while the person who created it is active and holds its permissions.
-    """
+    """The key's own switch. See `status` for whether it works."""
     environment: Environment
     """The environment to which the key gives access."""
     expires_at: datetime | None
@@ -2979,6 +3082,12 @@ class ApiKey(Model):
     """
     The time until which the secret before the last rotation remains valid, or null if it is not
     valid.
+    """
+    status: ApiKeyStatus
+    """
+    Whether the key works. `blocked`: the key that created it does not work, or a person that it depends on
+    is suspended or lacks its permissions. `revoked`: such a person was offboarded or erased. `suspended`: the
+    cluster was restored from a backup.
     """
 
 
@@ -3085,11 +3194,38 @@ class ApiKeyUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class AppliedChanges(Model):
+    """The result of changes of policies."""
+
+    changes: list[AppliedChange]
+    """The result of each change, in the order of the request."""
+    dry_run: bool
+    """Whether the changes were only checked."""
+    warnings: list[PolicyWarning] | None
+    """The first 1,000 warnings about the created and updated policies. Null if the node was too busy to check."""
+
+
 class ApprovalApprovedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: ApprovalData
     event: Literal["approval.approved"]
+    """The name of the event."""
+
+
+class ApprovalCanceledEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ApprovalCanceledData
+    event: Literal["approval.canceled"]
+    """The name of the event."""
+
+
+class ApprovalCanceledMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: ApprovalCanceledMessageData
+    type: Literal["approval.canceled"]
     """The name of the event."""
 
 
@@ -3283,6 +3419,11 @@ class CheckedProvider(Model):
     """The first 100 active people that have no SCIM user, if the provider has a secret for SCIM."""
     problems: list[Finding]
     """The faults that stop sign-ins or offboarding."""
+    recent_failures: list[RecentFailure]
+    """
+    Why sign-ins and SCIM requests failed in the last 24 hours, newest first. A node forgets its failures when
+    it restarts.
+    """
     warnings: list[Finding]
     """Possible faults, which only a sign-in can confirm."""
 
@@ -3368,6 +3509,14 @@ class ClusterKeyFileGivenEvent(AuditEventBase):
 
     data: NodeData
     event: Literal["cluster.key_file_given"]
+    """The name of the event."""
+
+
+class ClusterKeyFileRotatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: KeyFileRotatedData
+    event: Literal["cluster.key_file_rotated"]
     """The name of the event."""
 
 
@@ -3638,7 +3787,10 @@ class DenyRule(Model):
     frameworks: Patterns | None = None
     """Frameworks of agents."""
     groups: Patterns | None = None
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     model_names: Patterns | None = None
     """Model names of agents."""
     model_providers: Patterns | None = None
@@ -3654,7 +3806,7 @@ class DenyRule(Model):
     """True matches only requests that the agent has signed, and false only those that it has not."""
     target_services: Patterns | None = None
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
 
@@ -3815,6 +3967,8 @@ class GrantList(Model):
 class IdentityProvider(Model):
     """An identity provider, which says who the people of the organisation are."""
 
+    absent_groups_are_empty: bool
+    """Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown."""
     accept_id_jag: bool
     """Whether agents can present its assertions about people."""
     client_id: str | None
@@ -3826,7 +3980,7 @@ class IdentityProvider(Model):
     enabled: bool
     """Whether its people can act."""
     groups: list[str]
-    """The groups that a person keeps for policies, in addition to those of `role_mappings`."""
+    """Groups that rules can name without a warning before any member has signed in."""
     groups_claim: str
     """The claim with the groups of a person."""
     has_client_secret: bool
@@ -3860,6 +4014,7 @@ class IdentityProvider(Model):
 class IdentityProviderData(Model):
     """An identity provider. `required_claims` has only the names of the claims."""
 
+    absent_groups_are_empty: bool
     accept_id_jag: bool
     client_id: str | None
     default_role: str | None
@@ -3951,6 +4106,14 @@ class IssuedToken(Token):
 
     token: str = Field(..., repr=False)
     """The token: `rai_live_` or `rai_test_`, followed by a JWT. A token with details or for single use is no JWT."""
+
+
+class KeyFileRotatedMessage(WebhookMessageBase):
+    """The body of a request to a webhook."""
+
+    data: KeyFileRotatedData
+    type: Literal["cluster.key_file_rotated"]
+    """The name of the event."""
 
 
 class LogKeyMessage(WebhookMessageBase):
@@ -4106,7 +4269,12 @@ class Person(Model):
     email: str | None
     """The email address, or null. It is for display, and never links two accounts."""
     groups: list[str]
-    """The groups of the latest sign-in, as far as the provider's settings name them."""
+    """The groups from the latest sign-in."""
+    groups_unknown_reason: str | None
+    """
+    Why the person's groups are unknown, or null if `groups` is complete. With unknown groups, every rule on
+    groups matches unless it is an `allow`.
+    """
     id: str
     """The unique identifier of the person. Events and tokens name the person only by this."""
     identity_provider_id: str | None
@@ -4174,6 +4342,7 @@ class PersonMessage(WebhookMessageBase):
     type: Literal[
         "person.erased",
         "person.link_created",
+        "person.offboarded",
         "person.reactivated",
         "person.suspended",
         "person.tokens_revoked",
@@ -4383,7 +4552,10 @@ class RequireApprovalRule(Model):
     frameworks: Patterns | None = None
     """Frameworks of agents."""
     groups: Patterns | None = None
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     model_names: Patterns | None = None
     """Model names of agents."""
     model_providers: Patterns | None = None
@@ -4401,7 +4573,7 @@ class RequireApprovalRule(Model):
     """Only for `require_approval`: whether the token works once, whatever its request says. Defaults to false."""
     target_services: Patterns | None = None
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
 
@@ -4411,6 +4583,8 @@ class Resource(Model):
 
     agent_id: str | None
     """The id of the service's own agent, or null."""
+    allowed_people: AllowedPeople | None
+    """The people on whose behalf agents can get its tokens, or null for nobody."""
     created_at: datetime
     """The time at which the resource was registered."""
     default_scope: list[str] | None
@@ -4437,11 +4611,28 @@ class Resource(Model):
     """The time of the last change to the resource."""
 
 
-class ResourceCreatedEvent(AuditEventBase):
+class ResourceData(Model):
+    """A registered service. `token_ttl` is in seconds."""
+
+    agent_id: str | None
+    allowed_people: AllowedPeople | None
+    default_scope: list[str] | None
+    detail_types: list[str] | None
+    documentation: str | None
+    identifier: str
+    name: str
+    person_claims: list[str]
+    resource_id: str
+    scopes: list[DescribedScopeData]
+    token_format: str
+    token_ttl: int
+
+
+class ResourceDeletedEvent(AuditEventBase):
     """An event of the audit log."""
 
     data: ResourceData
-    event: Literal["resource.created"]
+    event: Literal["resource.deleted"]
     """The name of the event."""
 
 
@@ -4491,6 +4682,21 @@ class ResourceUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class RevokedAccess(Model):
+    """The access that offboarding revokes, along with every token issued on the person's behalf."""
+
+    api_keys: list[AffectedObject]
+    """The keys that depend on the person. Adopt a key first to keep it."""
+    grants: int
+    """The number of the person's active grants."""
+    has_more: bool
+    """Whether a list has more than the 100 items that it shows."""
+    sessions: int
+    """The number of the person's active sessions."""
+    signs_out: list[AffectedObject]
+    """Other people who lose a session, a grant or an unused link, because the person issued their sign-in link."""
+
+
 Rule = TypeAliasType(
     "Rule",
     Annotated[
@@ -4526,6 +4732,32 @@ class ScimUserUpdatedMessage(WebhookMessageBase):
     data: ScimUserUpdatedData
     type: Literal["scim_user.updated"]
     """The name of the event."""
+
+
+class SeenSecret(AffectedObject):
+    """An object whose credential a person may hold. It is listed once per remedy."""
+
+    remedy: str
+    """What to do about it."""
+
+
+class SeenSecrets(Model):
+    """What to rotate or review when a person leaves. Includes what they did through an API key or a sign-in link."""
+
+    agents: list[SeenSecret]
+    """Agents whose secret key, public key, `jwks` or workload identity the person set."""
+    api_keys: list[SeenSecret]
+    """Keys that do not stop with the person, such as adopted ones."""
+    has_more: bool
+    """Whether a list has more than the 100 items that it shows. Rotate those, and ask again."""
+    identity_providers: list[SeenSecret]
+    """Identity providers whose issuer, keys, client secret or SCIM secret the person set."""
+    sessions: list[SeenSecret]
+    """Other people with a session or a grant from a sign-in link that the person has seen."""
+    trusted_issuers: list[SeenSecret]
+    """Trusted issuers that the person added, gave keys, or widened."""
+    webhooks: list[SeenSecret]
+    """Webhooks whose URL or signing secret the person set."""
 
 
 class SessionMessage(WebhookMessageBase):
@@ -4829,6 +5061,13 @@ class TrustedIssuerUpdatedMessage(WebhookMessageBase):
     data: TrustedIssuerUpdatedData
     type: Literal["trusted_issuer.updated"]
     """The name of the event."""
+
+
+class UpdatedAgent(Agent):
+    """An agent after an update."""
+
+    warnings: list[PolicyWarning] | None = None
+    """Up to 20 rules that applied before the update, and may no longer. Absent if there are none."""
 
 
 class UpdatedPerson(Person):
@@ -5193,6 +5432,19 @@ class Cluster(Model):
     """
 
 
+class ClusterSettings(Model):
+    """The settings that all nodes share."""
+
+    archive_url: str | None
+    """Where audit events are archived, or null if there is no archive."""
+    audit_retention: str
+    """How long the nodes keep audit events, unless an organization has its own retention."""
+    default_plan: str
+    """The plan of a new organization that names none."""
+    plans: PlanList
+    """All offered plans, in the syntax of the configuration key `plans.offered`."""
+
+
 class Identity(Model):
     """A caller and its rights."""
 
@@ -5229,6 +5481,15 @@ class IdentityProviderCreatedEvent(AuditEventBase):
     """The name of the event."""
 
 
+class Offboarding(Person):
+    """What offboarding a person revokes, and what it leaves for you to rotate."""
+
+    revokes: RevokedAccess
+    """What is revoked, in both environments."""
+    secrets_seen: SeenSecrets
+    """What to rotate or review afterward."""
+
+
 class Policy(Model):
     """A named list of rules that allow, deny, throttle or hold back token requests."""
 
@@ -5255,6 +5516,11 @@ class Policy(Model):
     """The rules that token requests are compared with. All have the `priority` of the policy."""
     updated_at: datetime
     """The time of the last change to the policy."""
+    warnings: list[PolicyWarning] | None
+    """
+    Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
+    response to a write, if the node was too busy to check.
+    """
 
 
 class PolicyData(Model):
@@ -5352,6 +5618,14 @@ class Replay(Model):
     """The number of changed requests for whose groups the answer has no room."""
 
 
+class ResourceCreatedEvent(AuditEventBase):
+    """An event of the audit log."""
+
+    data: ResourceData
+    event: Literal["resource.created"]
+    """The name of the event."""
+
+
 class ApprovalRequestedMessage(WebhookMessageBase):
     """The body of a request to a webhook."""
 
@@ -5391,6 +5665,7 @@ WebhookMessage = TypeAliasType(
         | TokenConsumedMessage
         | ApprovalMessage
         | ApprovalRequestedMessage
+        | ApprovalCanceledMessage
         | ApprovalDeniedMessage
         | PolicyMessage
         | PolicyUpdatedMessage
@@ -5432,6 +5707,7 @@ WebhookMessage = TypeAliasType(
         | VersionRaiseOrderedMessage
         | VersionRaisedMessage
         | EntrySkippedMessage
+        | KeyFileRotatedMessage
         | LogKeyMessage
         | AuditSettingsChangedMessage
         | AuditRetentionMessage
@@ -5468,6 +5744,7 @@ AuditEvent = TypeAliasType(
         | ApprovalApprovedEvent
         | ApprovalConsumedEvent
         | ApprovalRequestedEvent
+        | ApprovalCanceledEvent
         | ApprovalDeniedEvent
         | PolicyCreatedEvent
         | PolicyDeletedEvent
@@ -5505,6 +5782,7 @@ AuditEvent = TypeAliasType(
         | PersonReactivatedEvent
         | PersonTokensRevokedEvent
         | PersonErasedEvent
+        | PersonOffboardedEvent
         | PersonUnblockedEvent
         | PersonCreatedEvent
         | PersonUpdatedEvent
@@ -5543,6 +5821,7 @@ AuditEvent = TypeAliasType(
         | ClusterVersionRaiseOrderedEvent
         | ClusterVersionRaisedEvent
         | ClusterEntrySkippedEvent
+        | ClusterKeyFileRotatedEvent
         | LogKeyRegisteredEvent
         | AuditSettingsChangedEvent
         | AuditRetentionChangedEvent
@@ -5584,6 +5863,8 @@ class AuditPage(Model):
     """
     offset: int
     """The `offset` that was applied."""
+    retention: str
+    """How long the nodes keep the events of this log."""
     total: int | None
     """
     The number of matching events in all pages, or null if it is unknown because the filters

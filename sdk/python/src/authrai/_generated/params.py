@@ -30,7 +30,7 @@ AllowedUrls: TypeAlias = Sequence[str]
 
 
 ApprovalStatus: TypeAlias = Literal[
-    "pending", "approved", "denied", "expired", "consumed"
+    "pending", "approved", "denied", "expired", "consumed", "canceled"
 ]
 
 
@@ -67,7 +67,7 @@ class CreateOrganizationParams(TypedDict):
     name: str
     """A label for people. It need not be unique."""
     plan: NotRequired[str | None]
-    """The name of an available plan. Defaults to the plan in the node's configuration."""
+    """The name of an available plan. Defaults to the cluster's `default_plan`."""
 
 
 DefaultEffect: TypeAlias = Literal["allow", "deny"]
@@ -155,6 +155,9 @@ class GetAuditProofParams(TypedDict):
 
 
 GroupNames: TypeAlias = Sequence[str]
+
+
+GroupPatterns: TypeAlias = Sequence[str]
 
 
 IdentityClaims: TypeAlias = Mapping[str, str | int | bool]
@@ -477,13 +480,20 @@ MetadataFilter: TypeAlias = Mapping[str, str]
 MetadataPatch: TypeAlias = Mapping[str, str | None]
 
 
+Names: TypeAlias = Mapping[str, str]
+"""
+The current name of each object that is mentioned, by its id. The URL of a registered resource is a key too.
+An object that was deleted, or that the caller cannot read, is missing.
+"""
+
+
 OrderName: TypeAlias = Literal["asc", "desc"]
 
 
 class PatchClients(TypedDict):
     """
     Changes to the clients that people can connect. A list replaces the old one, and null restores its
-    default. Grants that exist stay.
+    default. A client that is no longer allowed cannot refresh its tokens.
     """
 
     documents: NotRequired[AllowedUrls | None]
@@ -500,7 +510,7 @@ class PatchClients(TypedDict):
 Patterns: TypeAlias = Sequence[str]
 
 
-Per: TypeAlias = Literal["agent", "owner", "organization"]
+Per: TypeAlias = Literal["agent", "owner", "organization", "person"]
 
 
 Permissions: TypeAlias = Sequence[
@@ -539,7 +549,36 @@ Permissions: TypeAlias = Sequence[
 PersonClaims: TypeAlias = Sequence[Literal["email", "name", "groups", "sub_id"]]
 
 
+PersonGroups: TypeAlias = Sequence[str]
+
+
 PersonStatus: TypeAlias = Literal["active", "suspended", "erased"]
+
+
+class PlanLimits(TypedDict):
+    """
+    The limits of a plan, which apply to both environments together. Null means that there is no
+    limit.
+    """
+
+    agents: int | None
+    """The maximum number of agents, without revoked ones."""
+    event_bytes_per_day: int
+    """
+    The maximum size of the audit events of a day (UTC), in bytes. It follows from the other
+    limits.
+    """
+    requests_per_second: int
+    """
+    The maximum number of requests per second to each node, for each API key and for all keys
+    of an environment together.
+    """
+    state_bytes: int
+    """The maximum size of all stored data, in bytes. It follows from the other limits."""
+    tokens_per_month: int | None
+    """The maximum number of tokens that can be issued in a calendar month (UTC)."""
+    webhooks: int | None
+    """The maximum number of webhooks."""
 
 
 class PolicyChangeDelete(TypedDict):
@@ -564,6 +603,11 @@ ProviderScopes: TypeAlias = Sequence[str]
 RedirectUris: TypeAlias = Sequence[str]
 
 
+RequestSource: TypeAlias = Literal[
+    "api_key", "agent", "consent", "assertion", "exchange", "exchange_to_new_target"
+]
+
+
 RequiredClaims: TypeAlias = Mapping[str, str | int | bool]
 
 
@@ -581,7 +625,7 @@ class ResourceScope(TypedDict):
 
 class RevokeTokenParams(TypedDict):
     token: NotRequired[str]
-    """The token to revoke, or its id."""
+    """The access token or its id, a refresh token, or an authorization code."""
     token_id: NotRequired[str]
     """The id of the token to revoke."""
 
@@ -675,10 +719,15 @@ SettableStatus: TypeAlias = Literal["active", "paused"]
 class SimulatedPerson(TypedDict):
     """A person as policies see them. The person need not exist."""
 
-    groups: NotRequired[GroupNames | None]
+    groups: NotRequired[PersonGroups | None]
     """The groups of the person. By default, there are none."""
+    groups_unknown: NotRequired[bool | None]
+    """Simulates a person whose groups are unknown, and ignores `groups`. Defaults to false."""
     id: NotRequired[str | None]
-    """The id of the person. By default, one that nobody has."""
+    """
+    The id of the person. Needs `people:read`. If the person exists, their real roles and groups are the
+    defaults.
+    """
     roles: NotRequired[FirstRoles | None]
     """The roles of the person. Defaults to `member`."""
 
@@ -718,7 +767,10 @@ class ThrottleRule(TypedDict):
     frameworks: NotRequired[Patterns | None]
     """Frameworks of agents."""
     groups: NotRequired[Patterns | None]
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     limit: int | None
     """Only for `throttle`: the maximum number of tokens in a window."""
     model_names: NotRequired[Patterns | None]
@@ -729,8 +781,8 @@ class ThrottleRule(TypedDict):
     """Owners of agents."""
     per: NotRequired[Per | None]
     """
-    Only for `throttle`: whether to count the tokens of each agent, of each owner, or of all
-    agents together. Defaults to `agent`.
+    Only for `throttle`: whether tokens count per agent, per person, per owner, or for all agents
+    together. With `person`, requests without a person count per agent. Defaults to `agent`.
     """
     scopes: NotRequired[ScopePatterns | None]
     """
@@ -741,7 +793,7 @@ class ThrottleRule(TypedDict):
     """True matches only requests that the agent has signed, and false only those that it has not."""
     target_services: NotRequired[Patterns | None]
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
     window_seconds: int | None
@@ -810,6 +862,8 @@ class UpdateApiKeyParams(TypedDict):
 
 
 class UpdateIdentityProviderParams(TypedDict):
+    absent_groups_are_empty: NotRequired[bool]
+    """Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown."""
     accept_id_jag: NotRequired[bool]
     """Whether agents can present its assertions about people."""
     client_id: NotRequired[str | None]
@@ -821,7 +875,7 @@ class UpdateIdentityProviderParams(TypedDict):
     enabled: NotRequired[bool]
     """Whether its people can act. False ends their sessions, grants and tokens for good."""
     groups: NotRequired[ProviderGroups | None]
-    """The groups that policies need."""
+    """Groups that rules can name without a warning before any member has signed in."""
     groups_claim: NotRequired[str]
     """The claim with the groups of a person."""
     jwks: NotRequired[TrustedJwks | None]
@@ -842,6 +896,8 @@ class UpdateOrganizationParams(TypedDict):
     How long the nodes keep the organisation's audit events. Without an archive, older events
     are deleted for good. Null restores the retention of the cluster.
     """
+    confirm: NotRequired[bool | None]
+    """Must be true if the change shortens the retention."""
     name: NotRequired[str]
     """A label for people. It need not be unique."""
     plan: NotRequired[str]
@@ -858,27 +914,6 @@ class UpdatePersonParams(TypedDict):
     """The roles that replace `assigned_roles`. Those that the identity provider gives stay."""
     status: NotRequired[SettablePersonStatus]
     """`suspended` ends all rights of the person at once."""
-
-
-class UpdateResourceParams(TypedDict):
-    agent_id: NotRequired[str | None]
-    """The id of the service's own agent."""
-    default_scope: NotRequired[Scopes | None]
-    """The scopes of a request that names none."""
-    detail_types: NotRequired[DetailTypes | None]
-    """The types of `authorization_details` that its tokens can have. Null allows all."""
-    documentation: NotRequired[str | None]
-    """The URL of a page for developers."""
-    name: NotRequired[str]
-    """The name of the service."""
-    person_claims: NotRequired[PersonClaims]
-    """The facts about a person that its tokens, introspection and forward auth reveal."""
-    scopes: NotRequired[Sequence[ResourceScope]]
-    """The scopes of the service, instead of all old ones."""
-    token_format: NotRequired[TokenFormat]
-    """The form of its tokens."""
-    token_ttl: NotRequired[int]
-    """The lifetime of the tokens to which a person has consented, in seconds."""
 
 
 class UpdateSettingsParams(TypedDict):
@@ -1013,6 +1048,7 @@ WebhookEvents: TypeAlias = Sequence[
         "api_key.suspension_lifted",
         "api_key.updated",
         "approval.approved",
+        "approval.canceled",
         "approval.consumed",
         "approval.denied",
         "approval.requested",
@@ -1027,6 +1063,7 @@ WebhookEvents: TypeAlias = Sequence[
         "cluster.clock_confirmed",
         "cluster.entry_skipped",
         "cluster.key_file_given",
+        "cluster.key_file_rotated",
         "cluster.leader_change_ordered",
         "cluster.node_admitted",
         "cluster.node_joined",
@@ -1060,6 +1097,7 @@ WebhookEvents: TypeAlias = Sequence[
         "person.created",
         "person.erased",
         "person.link_created",
+        "person.offboarded",
         "person.reactivated",
         "person.signed_in",
         "person.signed_out",
@@ -1137,7 +1175,10 @@ class AllowRule(TypedDict):
     frameworks: NotRequired[Patterns | None]
     """Frameworks of agents."""
     groups: NotRequired[Patterns | None]
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     max_ttl: NotRequired[int | None]
     """Only for `allow`: the longest lifetime of a token that the rule allows, in seconds."""
     model_names: NotRequired[Patterns | None]
@@ -1155,9 +1196,20 @@ class AllowRule(TypedDict):
     """True matches only requests that the agent has signed, and false only those that it has not."""
     target_services: NotRequired[Patterns | None]
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
+
+
+class AllowedGroups(TypedDict):
+    """The groups whose members can use a resource."""
+
+    groups: GroupPatterns
+    """Group names, in which `*` matches any characters. A person whose groups are unknown matches none."""
+
+
+AllowedPeople: TypeAlias = Literal["everyone"] | AllowedGroups
+"""The people on whose behalf agents can get tokens for a resource. Policies can only narrow this."""
 
 
 class Approvers(TypedDict):
@@ -1207,7 +1259,10 @@ class ConsumeTokenParams(TypedDict):
 
 class CreateAgentParams(TypedDict):
     allowed_scope: NotRequired[Scopes | None]
-    """The scopes that the agent's tokens can have. By default, only policies limit them."""
+    """
+    The scopes that the agent's tokens can have. Without it, the agent gets no scope on its own unless a rule
+    allows it, but an API key can request any scope for it.
+    """
     client_metadata_url: NotRequired[str | None]
     """
     The URL of the metadata document of the MCP host for which the agent stands. With
@@ -1278,6 +1333,11 @@ class CreateApiKeyParams(TypedDict):
 
 
 class CreateIdentityProviderParams(TypedDict):
+    absent_groups_are_empty: NotRequired[bool | None]
+    """
+    Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown.
+    Defaults to false.
+    """
     accept_id_jag: NotRequired[bool | None]
     """Whether agents can present its assertions about people (ID-JAG). Defaults to false."""
     client_id: NotRequired[str | None]
@@ -1289,7 +1349,7 @@ class CreateIdentityProviderParams(TypedDict):
     enabled: NotRequired[bool | None]
     """Whether its people can act. Defaults to true."""
     groups: NotRequired[ProviderGroups | None]
-    """The groups that policies need. A person keeps only these, and those of `role_mappings`."""
+    """Groups that rules can name without a warning before any member has signed in."""
     groups_claim: NotRequired[str | None]
     """The claim with the groups of a person, by name or JSON pointer. Defaults to `groups`."""
     issuer: str
@@ -1341,6 +1401,8 @@ class CreateResourceParams(TypedDict):
     The id of the service's own agent, which can inspect and exchange the tokens that the
     service receives.
     """
+    allowed_people: NotRequired[AllowedPeople | None]
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
     default_scope: NotRequired[Scopes | None]
     """The scopes of a request that names none."""
     detail_types: NotRequired[DetailTypes | None]
@@ -1428,7 +1490,10 @@ class DenyRule(TypedDict):
     frameworks: NotRequired[Patterns | None]
     """Frameworks of agents."""
     groups: NotRequired[Patterns | None]
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     model_names: NotRequired[Patterns | None]
     """Model names of agents."""
     model_providers: NotRequired[Patterns | None]
@@ -1444,7 +1509,7 @@ class DenyRule(TypedDict):
     """True matches only requests that the agent has signed, and false only those that it has not."""
     target_services: NotRequired[Patterns | None]
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
 
@@ -1675,6 +1740,52 @@ class ListPeopleParams(TypedDict):
     """The number of results to skip."""
 
 
+class Plan(TypedDict):
+    """A named set of limits that an organisation can have."""
+
+    limits: PlanLimits
+    """What an organisation with this plan can use at most."""
+    name: str
+    """The unique name of the plan."""
+    price: str
+    """The price in words."""
+    self_service: bool
+    """
+    Whether an organisation can choose the plan itself. Otherwise only an operator can assign
+    it.
+    """
+
+
+class PlanList(TypedDict):
+    """One page of a list."""
+
+    data: Sequence[Plan]
+    """The results, newest first."""
+    has_more: bool
+    """Whether more results can follow this page."""
+    limit: int
+    """
+    The `limit` that was applied. It is smaller than the requested one if the page would
+    otherwise be larger than 1 MiB.
+    """
+    names: Names
+    """The names of the objects that the results mention."""
+    next_starting_after: str | None
+    """
+    To get the next page, send this value as `starting_after`, with the same filters and without
+    `offset`. Null after the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: NotRequired[int]
+    """
+    The number of items that were examined for `total` or `offset`, if there are more. Absent if
+    both are exact.
+    """
+    total: int
+    """The number of results in all pages."""
+
+
 class RequireApprovalRule(TypedDict):
     """
     A rule of a policy. It matches a token request if each of its fields matches; an omitted field
@@ -1696,7 +1807,10 @@ class RequireApprovalRule(TypedDict):
     frameworks: NotRequired[Patterns | None]
     """Frameworks of agents."""
     groups: NotRequired[Patterns | None]
-    """Groups of the person on whose behalf the agent acts. A request without a person matches none."""
+    """
+    Groups of the person on whose behalf the agent acts. A request without a person matches none.
+    If the person's groups are unknown, the rule matches unless it is an `allow`.
+    """
     model_names: NotRequired[Patterns | None]
     """Model names of agents."""
     model_providers: NotRequired[Patterns | None]
@@ -1714,7 +1828,7 @@ class RequireApprovalRule(TypedDict):
     """Only for `require_approval`: whether the token works once, whatever its request says. Defaults to false."""
     target_services: NotRequired[Patterns | None]
     """
-    Target services. A request for `any` overlaps with every service, but only `any` or `*`
+    Target services: a resource's identifier, never its name. A request for `any` overlaps with every service, but only `any` or `*`
     covers it. URLs are compared in their normal form.
     """
 
@@ -1724,6 +1838,28 @@ Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
 A rule of a policy. It matches a token request if each of its fields matches; an omitted field
 matches every request. In lists, `*` matches any sequence of characters.
 """
+
+
+class UpdateClusterSettingsParams(TypedDict):
+    archive_url: NotRequired[str | None]
+    """
+    Where audit events are archived: `s3://BUCKET/PREFIX`, `file:///DIRECTORY`, or `none` to
+    turn the archive off.
+    """
+    audit_retention: NotRequired[str]
+    """
+    How long the nodes keep audit events, such as `30d` or `forever`, unless an organization has
+    its own retention.
+    """
+    confirm: NotRequired[bool | None]
+    """Must be true if the change shortens the retention or turns the archive off."""
+    default_plan: NotRequired[str]
+    """The plan of a new organization that names none."""
+    plans: NotRequired[PlanList]
+    """
+    All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
+    keep a plan that is no longer offered.
+    """
 
 
 class UpdatePolicyParams(TypedDict):
@@ -1737,6 +1873,29 @@ class UpdatePolicyParams(TypedDict):
     """The priority of the rules. The matching rule with the highest priority decides."""
     rules: NotRequired[Sequence[Rule]]
     """The new rules, which replace all old ones."""
+
+
+class UpdateResourceParams(TypedDict):
+    agent_id: NotRequired[str | None]
+    """The id of the service's own agent."""
+    allowed_people: NotRequired[AllowedPeople | None]
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody."""
+    default_scope: NotRequired[Scopes | None]
+    """The scopes of a request that names none."""
+    detail_types: NotRequired[DetailTypes | None]
+    """The types of `authorization_details` that its tokens can have. Null allows all."""
+    documentation: NotRequired[str | None]
+    """The URL of a page for developers."""
+    name: NotRequired[str]
+    """The name of the service."""
+    person_claims: NotRequired[PersonClaims]
+    """The facts about a person that its tokens, introspection and forward auth reveal."""
+    scopes: NotRequired[Sequence[ResourceScope]]
+    """The scopes of the service, instead of all old ones."""
+    token_format: NotRequired[TokenFormat]
+    """The form of its tokens."""
+    token_ttl: NotRequired[int]
+    """The lifetime of the tokens to which a person has consented, in seconds."""
 
 
 class UpdateWebhookParams(TypedDict):
@@ -1872,6 +2031,11 @@ class SimulatePoliciesParams(TypedDict):
     """Whether the agent would sign the request. Defaults to false."""
     single_use: NotRequired[bool | None]
     """Whether the request would ask for a token that works once. Defaults to false."""
+    source: NotRequired[RequestSource | None]
+    """
+    How the request would arrive, which determines what happens if no rule matches. Defaults to `consent`
+    with a `person`, and to `api_key` without.
+    """
     target_service: NotRequired[str | None]
     """The service for which the token is intended. Defaults to `any`, which means every service."""
     ttl: NotRequired[int | None]

@@ -52,7 +52,8 @@ class Agents(_Resource):
         Fails with 402 `plan_limit_reached` if the organisation's plan allows no more agents.
 
         Args:
-            allowed_scope: The scopes that the agent's tokens can have. By default, only policies limit them.
+            allowed_scope: The scopes that the agent's tokens can have. Without it, the agent gets no scope on its own
+                unless a rule allows it, but an API key can request any scope for it.
             client_metadata_url: The URL of the metadata document of the MCP host for which the agent stands. With
                 `redirect_uris`, the host is pinned: no node fetches the document. It cannot be changed.
             default_scope: The scopes of the agent's OAuth requests that name none.
@@ -113,6 +114,18 @@ class Agents(_Resource):
         """
         return self._api.list(Operation("GET", "/v1/agents", "always", timeout, params=params), m.AgentList)
 
+    def list_auth_failures(self, *, timeout: float | None = None) -> m.AgentAuthFailures:
+        """List failed authentications.
+
+        Returns the agents for which a client sent a wrong secret or signature in the last 24 hours. Anyone
+        can cause such failures, so they are not audit events: each node counts them in memory, for up to
+        100 agents per environment, and loses its counts when it restarts.
+
+        Args:
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("GET", "/v1/auth-failures", "always", timeout), m.AgentAuthFailures)
+
     def list_identities(self, id: str, *, timeout: float | None = None, **params: Unpack[p.ListAgentIdentitiesParams]) -> Listing[m.AgentIdentity, m.AgentIdentityList]:
         """List the identities of an agent.
 
@@ -171,8 +184,9 @@ class Agents(_Resource):
     def revoke_tokens(self, id: str, *, timeout: float | None = None) -> m.TokensRevoked:
         """Revoke an agent's tokens.
 
-        Revokes all active tokens of the agent. Once this request has succeeded, every node rejects
-        these tokens. The agent itself does not change and can get new tokens.
+        Revokes all active tokens of the agent, and ends its grants with their refresh tokens and codes.
+        Once this request has succeeded, every node rejects them. The agent can get new tokens with its own
+        credentials, or after a new consent.
 
         Args:
             id: The agent's id.
@@ -196,12 +210,13 @@ class Agents(_Resource):
         """
         return self._api.call(Operation("POST", "/v1/agents/{id}/rotate-key", "keyed", timeout, ids=[id], idempotency_key=idempotency_key), m.AgentWithSecret)
 
-    def update(self, id: str, *, timeout: float | None = None, **params: Unpack[p.UpdateAgentParams]) -> m.Agent:
+    def update(self, id: str, *, timeout: float | None = None, **params: Unpack[p.UpdateAgentParams]) -> m.UpdatedAgent:
         """Update an agent.
 
         Changes the fields that the request contains, and returns the updated agent. To pause the agent,
         set `status` to `paused`. A paused agent gets no tokens, and its existing tokens are not valid
-        until you set `status` to `active`.
+        until you set `status` to `active`. If a new name, owner or other field takes the agent out of a
+        rule, the response has `warnings`.
 
         Fails with 409 `agent_revoked` if the agent is revoked. To set `require_signature` to false, or to
         change the `jwks` of an agent that must sign, the API key also needs the permission
@@ -228,7 +243,7 @@ class Agents(_Resource):
             status: Set `paused` to suspend the agent and all its tokens, and `active` to resume.
             timeout: Replaces the client's deadline, in seconds.
         """
-        return self._api.call(Operation("PATCH", "/v1/agents/{id}", "always", timeout, ids=[id], params=params), m.Agent)
+        return self._api.call(Operation("PATCH", "/v1/agents/{id}", "always", timeout, ids=[id], params=params), m.UpdatedAgent)
 
 
 class ApiKeys(_Resource):
@@ -376,9 +391,10 @@ class Approvals(_Resource):
         """Deny a token request.
 
         Denies a pending token request, or withdraws an approval whose token has not been collected yet.
+        A single-use approval can be withdrawn until its token is consumed, which revokes that token.
         One denial is enough, and the person on whose behalf the agent asks needs no permission.
         A repeated denial succeeds, and keeps the first `reason`.
-        Fails with 409 if the approval has expired or the token has been issued.
+        Fails with 409 if the approval has expired, was canceled, or can no longer be withdrawn.
 
         Args:
             id: The approval's id.
@@ -404,7 +420,7 @@ class Approvals(_Resource):
         """List approvals.
 
         Returns the approvals of the environment, newest first, or with `order=asc` in the order of a queue. An approval
-        is deleted 7 days after its `expires_at`.
+        is deleted 7 days after its `expires_at`, or earlier if it is closed and its requester needs the space.
 
         Args:
             limit: The maximum number of results.
@@ -747,6 +763,16 @@ class Cluster(_Resource):
         """
         return self._api.call(Operation("GET", "/v1/cluster", "always", timeout), m.Cluster)
 
+    def get_settings(self, *, timeout: float | None = None) -> m.ClusterSettings:
+        """Get the cluster's settings.
+
+        Returns the retention and the archive of the audit log, and the plans.
+
+        Args:
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("GET", "/v1/cluster/settings", "always", timeout), m.ClusterSettings)
+
     def lift_suspensions(self, *, timeout: float | None = None, **params: Unpack[p.LiftSuspensionsParams]) -> m.SuspensionsLifted:
         """Lift suspensions.
 
@@ -859,6 +885,22 @@ class Cluster(_Resource):
         """
         return self._api.call(Operation("POST", "/v1/cluster/keys/{kid}/revoke", "always", timeout, ids=[kid]), m.SigningKey)
 
+    def rotate_key_file(self, *, timeout: float | None = None) -> m.KeyFileRotation:
+        """Rotate the key file.
+
+        Adds a new key to every voter's key file, re-encrypts the stored secrets with it, and replaces the log key
+        and the signing keys. Tokens and grants stay valid. Dashboard sessions that began with a key end.
+
+        Save a new copy of the key file afterward: later backups need it, and it also restores earlier ones.
+        A voter that is down fetches the key when it returns. If the request is interrupted, send it again.
+
+        Fails with 409 `conflict` if a voter cannot write its key file, or another rotation overtakes this one.
+
+        Args:
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("POST", "/v1/cluster/key-file/rotate", "never", timeout), m.KeyFileRotation)
+
     def rotate_log_key(self, *, timeout: float | None = None) -> m.LogKeys:
         """Replace the log key.
 
@@ -894,6 +936,28 @@ class Cluster(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("POST", "/v1/cluster/leader", "always", timeout, params=params), m.ChangedMember)
+
+    def update_settings(self, *, timeout: float | None = None, **params: Unpack[p.UpdateClusterSettingsParams]) -> m.ClusterSettings:
+        """Update the cluster's settings.
+
+        Changes the retention, the archive or the plans on all nodes. Configuration files only seed these
+        settings when the cluster is created.
+
+        Fails with 409 `confirmation_required` if an unconfirmed request would shorten the retention or turn
+        the archive off; `detail` says how many events that affects.
+
+        Args:
+            archive_url: Where audit events are archived: `s3://BUCKET/PREFIX`, `file:///DIRECTORY`, or `none` to turn
+                the archive off.
+            audit_retention: How long the nodes keep audit events, such as `30d` or `forever`, unless an organization
+                has its own retention.
+            confirm: Must be true if the change shortens the retention or turns the archive off.
+            default_plan: The plan of a new organization that names none.
+            plans: All offered plans, in the syntax of the configuration key `plans.offered`. Organizations keep a plan
+                that is no longer offered.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("PATCH", "/v1/cluster/settings", "always", timeout, params=params), m.ClusterSettings)
 
 
 class Domains(_Resource):
@@ -1056,7 +1120,8 @@ class IdentityProviders(_Resource):
         """Check an identity provider.
 
         Fetches the discovery document and the keys, presents an invented code to see whether the provider accepts
-        the client secret, and lists each problem with its remedy. Stores nothing.
+        the client secret, and lists each problem with its remedy. Also lists why recent sign-ins and SCIM requests
+        failed. Stores nothing.
 
         Args:
             id: The identity provider's id.
@@ -1075,12 +1140,14 @@ class IdentityProviders(_Resource):
         organisation has a provider with this issuer.
 
         Args:
+            absent_groups_are_empty: Whether a missing groups claim means that the person has no groups. Otherwise their
+                groups are unknown. Defaults to false.
             accept_id_jag: Whether agents can present its assertions about people (ID-JAG). Defaults to false.
             client_id: The id of this server at the provider. Without one, nobody signs in there.
             client_secret: The secret of that client, which is stored encrypted and never shown.
             default_role: The role that every person of the provider has.
             enabled: Whether its people can act. Defaults to true.
-            groups: The groups that policies need. A person keeps only these, and those of `role_mappings`.
+            groups: Groups that rules can name without a warning before any member has signed in.
             groups_claim: The claim with the groups of a person, by name or JSON pointer. Defaults to `groups`.
             issuer: The `iss` of its tokens, below which its discovery document is. It cannot change.
             jwks: Its public keys (RFC 7517). By default, each node fetches them.
@@ -1173,12 +1240,14 @@ class IdentityProviders(_Resource):
 
         Args:
             id: The identity provider's id.
+            absent_groups_are_empty: Whether a missing groups claim means that the person has no groups. Otherwise their
+                groups are unknown.
             accept_id_jag: Whether agents can present its assertions about people.
             client_id: The id of this server at the provider.
             client_secret: The secret of that client.
             default_role: The role that every person of the provider has.
             enabled: Whether its people can act. False ends their sessions, grants and tokens for good.
-            groups: The groups that policies need.
+            groups: Groups that rules can name without a warning before any member has signed in.
             groups_claim: The claim with the groups of a person.
             jwks: Its public keys. With null, each node fetches them.
             name: The name on the sign-in page.
@@ -1262,7 +1331,7 @@ class Organizations(_Resource):
 
         Args:
             name: A label for people. It need not be unique.
-            plan: The name of an available plan. Defaults to the plan in the node's configuration.
+            plan: The name of an available plan. Defaults to the cluster's `default_plan`.
             idempotency_key: Makes the call safe to repeat for 24 hours. By default, a random one.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -1343,12 +1412,15 @@ class Organizations(_Resource):
 
         Of a deleted organisation, only `audit_retention` can change.
 
-        Fails with 409 `plan_too_small` if the current usage exceeds the new plan.
+        Fails with 409 `plan_too_small` if the current usage exceeds the new plan, and with 409
+        `confirmation_required` if an unconfirmed request would shorten the retention; `detail` then says how
+        many events that removes.
 
         Args:
             id: The organisation's id.
             audit_retention: How long the nodes keep the organisation's audit events. Without an archive, older events
                 are deleted for good. Null restores the retention of the cluster.
+            confirm: Must be true if the change shortens the retention.
             name: A label for people. It need not be unique.
             plan: The name of an available plan, which need not be `self_service`.
             status: Whether the organisation can use the cluster. While it is `suspended`, its API keys get a 403
@@ -1438,11 +1510,40 @@ class People(_Resource):
         """
         return self._api.list(Operation("GET", "/v1/people", "always", timeout, params=params), m.PersonList)
 
+    def offboard(self, id: str, *, timeout: float | None = None) -> m.Offboarding:
+        """Offboard a person.
+
+        Suspends the person and permanently revokes their sessions, grants, tokens and API keys, along with all access
+        gained through sign-in links that they issued. Once you have the response, no node accepts any of it. SCIM
+        cannot reactivate the person. An administrator can, but that restores nothing.
+
+        Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
+
+        Args:
+            id: The person's id.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("POST", "/v1/people/{id}/offboard", "always", timeout, ids=[id]), m.Offboarding)
+
+    def preview_offboarding(self, id: str, *, timeout: float | None = None) -> m.Offboarding:
+        """Preview offboarding.
+
+        Lists what offboarding the person would revoke, and the secrets that you would still have to rotate. Changes
+        nothing. After offboarding, it shows what is left to do.
+
+        Args:
+            id: The person's id.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("GET", "/v1/people/{id}/offboard", "always", timeout, ids=[id]), m.Offboarding)
+
     def revoke_tokens(self, id: str, *, timeout: float | None = None) -> m.PersonTokensRevoked:
         """Revoke the tokens of a person.
 
         Ends all sessions, grants and tokens of a person, in both environments, and an unused sign-in link. Once you
-        have the response, no node accepts any of them. The person can sign in again, and later tokens work.
+        have the response, no node accepts any of them. Sessions and grants from links that they issued end too.
+
+        The person keeps their API keys and can sign in again. When someone leaves, offboard them instead.
 
         Args:
             id: The person's id.
@@ -1511,6 +1612,7 @@ class Policies(_Resource):
         issued remain valid.
 
         Fails with 422 `validation_failed` if a rule is invalid; `errors` names each invalid field.
+        A resource's name in place of its identifier is invalid. `warnings` lists selectors that match nothing.
 
         Args:
             description: The purpose of the policy.
@@ -1593,7 +1695,8 @@ class Policies(_Resource):
         Evaluates a token request without issuing a token. Returns the decision, the rule that
         determines it, and all matching rules. A simulation does not change any data and does not count
         towards throttles. With `changes`, it shows the effect of policies that are not saved yet.
-        It checks only the policies: a real request must also stay within the agent's `allowed_scope`.
+        It checks the policies and the resource's `allowed_people`. A real request must also stay within the
+        agent's `allowed_scope`.
 
         Fails with 404 `not_found` if the environment has no such agent, and with 422
         `validation_failed` if the scopes would make the token longer than 8 KiB.
@@ -1608,6 +1711,8 @@ class Policies(_Resource):
             scope: The scopes of the token.
             signed: Whether the agent would sign the request. Defaults to false.
             single_use: Whether the request would ask for a token that works once. Defaults to false.
+            source: How the request would arrive, which determines what happens if no rule matches. Defaults to
+                `consent` with a `person`, and to `api_key` without.
             target_service: The service for which the token is intended. Defaults to `any`, which means every service.
             ttl: The lifetime of the token, in seconds. Defaults to 300.
             timeout: Replaces the client's deadline, in seconds.
@@ -1637,7 +1742,7 @@ class Resources(_Resource):
         """Register a resource.
 
         Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
-        tokens for it with its URL, and get only its scopes.
+        tokens for it with its URL, and get only its scopes. It is closed to people until you set `allowed_people`.
 
         Fails with 409 `already_exists` if the environment has a resource with this URL. An `agent_id` also
         needs the permission `agents:write`, because that agent can exchange the tokens for the service.
@@ -1645,6 +1750,8 @@ class Resources(_Resource):
         Args:
             agent_id: The id of the service's own agent, which can inspect and exchange the tokens that the service
                 receives.
+            allowed_people: The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`.
+                By default, nobody.
             default_scope: The scopes of a request that names none.
             detail_types: The types of `authorization_details` that its tokens can have. By default, all.
             documentation: The URL of a page for developers.
@@ -1719,6 +1826,8 @@ class Resources(_Resource):
         Args:
             id: The resource's id.
             agent_id: The id of the service's own agent.
+            allowed_people: The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`.
+                Null allows nobody.
             default_scope: The scopes of a request that names none.
             detail_types: The types of `authorization_details` that its tokens can have. Null allows all.
             documentation: The URL of a page for developers.
@@ -2012,11 +2121,14 @@ class Tokens(_Resource):
 
         Revokes a token and all tokens that derive from it. Send either the token itself or its id. Once this
         request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
+        If an approval was collected more than once, revoking any of its tokens revokes them all and cancels it.
+
+        A refresh token or an authorization code ends its whole grant, with all its tokens.
 
         Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
 
         Args:
-            token: The token to revoke, or its id.
+            token: The access token or its id, a refresh token, or an authorization code.
             token_id: The id of the token to revoke.
             timeout: Replaces the client's deadline, in seconds.
         """
