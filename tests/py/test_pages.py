@@ -18,7 +18,9 @@ NAMES = {"ordinary": "Cursor", "long": "W" * 100}
 @pytest.fixture(scope="module", autouse=True)
 def tenant(node):
     scopes = [{"name": name, "description": description} for name, description in SCOPES.items()]
-    node.post("/v1/resources", {"identifier": RESOURCE, "name": "Files", "scopes": scopes, "allowed_people": "everyone"}, 201)
+    node.post(
+        "/v1/resources", {"identifier": RESOURCE, "name": "Files", "scopes": scopes, "allowed_people": "everyone"}, 201
+    )
     for name, effect, scope in (("Sharing", "require_approval", "files.share"), ("Keep files", "deny", "files.delete")):
         node.post("/v1/policies", {"name": name, "rules": [{"effect": effect, "scopes": [scope]}]}, 201)
 

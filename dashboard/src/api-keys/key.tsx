@@ -69,7 +69,11 @@ function Key({ apiKey: key }: { apiKey: ApiKey }) {
       description={key_id === key.id && "You are signed in with this key."}
       actions={actions}
     >
-{state === "revoked" && (<Alert color="red" role="note" title="This key will never work again">A person it depends on was offboarded or erased.</Alert>)}
+      {state === "revoked" && (
+        <Alert color="red" role="note" title="This key will never work again">
+          A person it depends on was offboarded or erased.
+        </Alert>
+      )}
       {state === "blocked" && key.created_by && (
         <Alert color="red" role="note" title="This key does not work">
           It depends on <Name id={key.created_by} />,{" "}

@@ -118,9 +118,11 @@ export function PersonMenu({ person, inRow, onErased }: Props) {
         mayChange && { label: "Secrets they have seen", onClick: () => showSecretsSeen(person) },
         mayChange && !isActive && { label: "Reactivate", onClick: () => reactivate(person) },
         hasAll && status === "erased" && { label: "Unblock…", onClick: () => unblock(person) },
-        can("tokens:revoke") && can("live") && isActive && { label: "Sign out everywhere…", danger: true, onClick: () => signOut(person) },
+        can("tokens:revoke") &&
+          can("live") &&
+          isActive && { label: "Sign out everywhere…", danger: true, onClick: () => signOut(person) },
         mayChange && isActive && { label: "Suspend…", danger: true, onClick: () => suspend(person) },
-mayChange && { label: "Offboard…", danger: true, onClick: () => offboard(person) },
+        mayChange && { label: "Offboard…", danger: true, onClick: () => offboard(person) },
         mayChange && { label: "Erase…", danger: true, onClick: () => erase(person, onErased) },
       ]}
     />

@@ -30,7 +30,9 @@ export function OffboardingPreview({ id }: { id: string }) {
 
 function Revoked({ id, revokes }: { id: string; revokes: Schema<"RevokedAccess"> }) {
   const { person, key_id } = useIdentity();
-  const affectsCaller = [{ id }, ...revokes.api_keys, ...revokes.signs_out].some((it) => it.id === (person?.id ?? key_id));
+  const affectsCaller = [{ id }, ...revokes.api_keys, ...revokes.signs_out].some(
+    (it) => it.id === (person?.id ?? key_id),
+  );
   const list = (objects: Schema<"AffectedObject">[]) =>
     objects.length > 0 &&
     objects.map((object) => (
@@ -46,7 +48,9 @@ function Revoked({ id, revokes }: { id: string; revokes: Schema<"RevokedAccess">
         </Alert>
       )}
       <figure className="quote">
-        <figcaption className="dimmed">Revoked in both environments{revokes.has_more && " (the first 100 of each)"}</figcaption>
+        <figcaption className="dimmed">
+          Revoked in both environments{revokes.has_more && " (the first 100 of each)"}
+        </figcaption>
         <Facts
           facts={{
             Sessions: String(revokes.sessions),

@@ -113,7 +113,9 @@ function About({ person }: { person: Person }) {
       <Facts
         facts={{
           Roles: <Roles roles={person.roles} />,
-          Groups: person.groups_unknown_reason ? `Unknown, because ${person.groups_unknown_reason}` : person.groups.length > 0 && <Scopes scopes={person.groups} />,
+          Groups: person.groups_unknown_reason
+            ? `Unknown, because ${person.groups_unknown_reason}`
+            : person.groups.length > 0 && <Scopes scopes={person.groups} />,
           "Signs in with": <SignsInWith person={person} />,
           "Known there as": person.subject && <Foreign text={person.subject} />,
           "Suspended by": person.suspended_by_scim && "The identity provider, over SCIM",

@@ -36,9 +36,7 @@ function KeyTable({ keys }: { keys: ApiKey[] }) {
     { title: "Last used", end: true, cell: (key) => <Time at={key.last_used_at} /> },
     { title: "", cell: (key) => <KeyMenu apiKey={key} inRow /> },
   ];
-  return (
-      <DataTable label="API keys" items={keys} columns={columns} keyOf={({ id }) => id} />
-  );
+  return <DataTable label="API keys" items={keys} columns={columns} keyOf={({ id }) => id} />;
 }
 
 function Keys() {

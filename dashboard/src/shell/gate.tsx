@@ -15,10 +15,10 @@ export function SessionGate({ children }: { children: ReactNode }) {
   const { data, error, refetch } = useQuery({
     queryKey: ["session"],
     queryFn: async () => {
-const identity = await get("/v1/session");
-pinTenant(identity);
-return identity;
-},
+      const identity = await get("/v1/session");
+      pinTenant(identity);
+      return identity;
+    },
     refetchInterval: 60_000,
   });
   if (error instanceof ApiError && error.problem.code === "organization_ambiguous") {
@@ -58,11 +58,11 @@ function SignIn({ wasSignedIn }: { wasSignedIn: boolean }) {
   const headers = { Authorization: `Bearer ${key.trim().replace(/^Bearer\s+/i, "")}` };
   const start = useMutation({
     mutationFn: () => send((api) => api.POST("/v1/session", { headers })),
-onSuccess(identity) {
-pinTenant(identity);
-// The cache can hold what an earlier session was permitted to see.
-return cache.resetQueries();
-},
+    onSuccess(identity) {
+      pinTenant(identity);
+      // The cache can hold what an earlier session was permitted to see.
+      return cache.resetQueries();
+    },
   });
   const onSubmit = (event: FormEvent) => {
     event.preventDefault();
@@ -70,7 +70,7 @@ return cache.resetQueries();
   };
   return (
     <Door title="Sign in to AuthRAI">
-{wasSignedIn && <Text>Your session has ended, or a sign-in in another tab has replaced it.</Text>}
+      {wasSignedIn && <Text>Your session has ended, or a sign-in in another tab has replaced it.</Text>}
       <Button
         component="a"
         href={`/sign-in?${new URLSearchParams({ return_to: location.pathname + location.search })}`}

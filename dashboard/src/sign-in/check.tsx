@@ -63,12 +63,16 @@ function Findings({ checked }: { checked: Schema<"CheckedProvider"> }) {
             SCIM does not know <Name id={id} />, so it cannot report that they leave.
           </Row>
         ))}
-{checked.recent_failures.map((failure) => (
-<Row key={failure.kind + failure.cause} before={<Status status="failed" />} after={<Time at={failure.last_at} />}>
-<Message text={failure.cause} />
-<Text c="dimmed">{count(failure.count, failure.kind === "scim" ? "SCIM request" : "sign-in")}</Text>
-</Row>
-))}
+        {checked.recent_failures.map((failure) => (
+          <Row
+            key={failure.kind + failure.cause}
+            before={<Status status="failed" />}
+            after={<Time at={failure.last_at} />}
+          >
+            <Message text={failure.cause} />
+            <Text c="dimmed">{count(failure.count, failure.kind === "scim" ? "SCIM request" : "sign-in")}</Text>
+          </Row>
+        ))}
       </Rows>
       <Text c="dimmed">
         The check tries the discovery document, the keys and the client secret. Only a sign-in shows whether the
