@@ -62,11 +62,16 @@ async fn a_key_listed_only_under_appid_signs_people_in() {
 async fn the_check_lists_why_sign_ins_failed_without_personal_data() {
     let node = TestNode::start().await;
     let provider =
-        Provider::new(&node.api, json!({"role_mappings": [{"group": "a", "role": "member"}]}))
+        Provider::new(&node.api, json!({"required_claims": {"email": "*"}, "role_mappings": [{"group": "a", "role": "member"}]}))
             .await;
     provider.script().user_info = json!({"sub": "sam"});
     let browser = Browser::new(&node.api.url);
-    for claims in [json!({}), json!({"groups": ["b"]}), json!({"aud": "other"})] {
+    for claims in [
+        json!({}),
+        json!({"groups": ["b"]}),
+        json!({"aud": "other"}),
+        json!({"email_verified": false}),
+    ] {
         provider.sign_in(&browser, &claims).await;
     }
     let (callback, request) =
@@ -75,9 +80,14 @@ async fn the_check_lists_why_sign_ins_failed_without_personal_data() {
     browser.get(&format!("{callback}?state={}&{error}", request["state"])).await;
     browser.get(&callback).await;
     let listed = check(&node.api, &provider.id).await["recent_failures"].to_string();
-    for cause in
-        ["no usable groups claim", "is in role_mappings", "aud is", "AADSTS50105", "no state"]
-    {
+    for cause in [
+        "no usable groups claim",
+        "is in role_mappings",
+        "aud is",
+        "AADSTS50105",
+        "no state",
+        "unverified",
+    ] {
         assert!(listed.contains(cause), "{cause}: {listed}");
     }
     assert!(!listed.contains("sam@"), "{listed}");

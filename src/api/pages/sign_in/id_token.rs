@@ -43,7 +43,7 @@ pub(super) async fn identify(
     if profile.is_email_unverified {
         // The flag may have come from the UserInfo endpoint only.
         let mut claims = jws.claims.clone();
-        claims.remove("email");
+        claims.insert("email_verified".into(), false.into());
         check_required_claims(&claims, &provider.settings)?;
     }
     if profile.has_linked_groups {
@@ -56,7 +56,14 @@ fn check_required_claims(
     claims: &Map<String, Value>,
     settings: &ProviderSettings,
 ) -> Result<(), Failure> {
-    let missing = Vec::from_iter(missing_claims(claims, settings).map(str::to_owned));
+    let describe = |name: &str| {
+        let is_email = name.trim_start_matches('/') == "email";
+        match is_email && Profile::read(claims, settings).is_email_unverified {
+            true => format!("{name} (the provider marks the address as unverified)"),
+            false => name.to_owned(),
+        }
+    };
+    let missing = Vec::from_iter(missing_claims(claims, settings).map(describe));
     if missing.is_empty() { Ok(()) } else { Err(Failure::Outsider(missing)) }
 }
 
