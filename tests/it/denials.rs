@@ -148,10 +148,13 @@ async fn wrong_secrets_are_counted_across_the_cluster_without_an_event() {
     let key = json!({"name": "test", "environment": "test"});
     let key = text(&nodes[0].post("/v1/api-keys", &key).await.expect(201), "key");
     let agent = nodes[0].agent("target").await;
+    let token = nodes[0].post("/v1/tokens", &json!({"agent_id": agent, "scope": ["a"]})).await;
+    let issuer = url::Url::parse(&text(&token.expect(201), "issuer")).expect("a URL");
+    let endpoint = format!("{}/oauth/token", issuer.path());
     let events = async || nodes[0].get("/v1/audit").await.expect(200)["total"].clone();
     let (before, form) = (events().await, [("grant_type", "client_credentials"), ("scope", "a")]);
     for node in &nodes {
-        oauth::post(&node.with_key(None), "/oauth/token", &form, Some((&agent, "guess")))
+        oauth::post(&node.with_key(None), &endpoint, &form, Some((&agent, "guess")))
             .await
             .expect(401);
     }

@@ -55,8 +55,10 @@ impl State {
     /// Whether the person, the grant and the subject token behind `approval` are still valid.
     pub(super) fn source_holds(&self, approval: &Approval, at: Millis) -> bool {
         let is_live = |id| self.tokens.get(&id).is_some_and(|it| !self.has_ended(it, at / 1000));
+        let is_granted = |id| self.grants.get(&id).is_some_and(|it| self.is_live(it, at));
         approval.source.as_ref().is_none_or(|source| {
-            source.mandate.is_none_or(|it| self.holds(&it)) && source.parent.is_none_or(is_live)
+            source.mandate.is_none_or(|it| self.holds(&it) && it.grant.is_none_or(is_granted))
+                && source.parent.is_none_or(is_live)
         })
     }
 

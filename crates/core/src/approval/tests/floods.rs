@@ -120,6 +120,16 @@ fn a_revocation_cancels_exactly_the_approvals_that_depend_on_it() {
 }
 
 #[test]
+fn only_an_agent_that_is_denied_and_holds_no_token_leaves_the_shared_rate() {
+    let mut world = World::new();
+    assert!(!world.state.asks_without_rights(agent(3)));
+    world.events(ALICE, rejection(1, 1).into());
+    world.events(BOB, rejection(2, 3).into());
+    assert_eq!([1, 3].map(|n| world.state.asks_without_rights(agent(n))), [false, true]);
+    assert!(!world.at(T0 + DAY_MS).state.asks_without_rights(agent(3)));
+}
+
+#[test]
 fn consents_and_sign_ins_have_separate_budgets_per_person_that_refill() {
     let mut world = small_world();
     let consent: fn(&World, u128, u128) -> Command =
