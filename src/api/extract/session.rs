@@ -128,8 +128,9 @@ impl SignedIn {
                 FORM_TOKEN_TTL_S / 60
             ))),
             None => Err(Code::CROSS_SITE_REQUEST.problem(
-                "This form belongs to another session, or its request or the server's key has changed \
-                 since the page was shown. Nothing was done. Go back, reload the page, and decide again.",
+                "This form belongs to another session, or its request has changed since the page \
+                 was shown, or the server has rotated its key. Nothing was done. Go back, reload \
+                 the page, and decide again.",
             )),
         }
     }

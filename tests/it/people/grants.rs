@@ -150,11 +150,13 @@ async fn a_code_is_bound_to_its_request_and_a_second_use_ends_the_grant() {
         (("code_verifier", ""), 400, "invalid_request"),
         (("client_id", ""), 401, "invalid_client"),
         (("client_secret", "guess"), 401, "invalid_client"),
-        (("resource", "https://other.example/mcp"), 400, "invalid_target"),
     ] {
         let refused = async || assert_error(&host.redeem(&code, &[change]).await, status, error);
         assert_no_write(&scene, refused).await;
     }
+    // The client has proved itself here, so the node records the denial.
+    let elsewhere = host.redeem(&code, &[("resource", "https://other.example/mcp")]).await;
+    assert_error(&elsewhere, 400, "invalid_target");
     assert_error(&host.refresh(&code).await, 400, "invalid_grant");
 
     let body = host.redeem(&code, &[("resource", RESOURCE)]).await.expect(200);

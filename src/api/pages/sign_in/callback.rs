@@ -55,6 +55,8 @@ pub(super) async fn finish(
         report::record(&app, id, &failure);
         failure.page(&app, provider.org, return_to).map(IntoResponse::into_response)
     };
+    // Without the key, this node would mistake a valid cookie for a missing one.
+    app.key_file.active()?;
     let Some(attempt) = Attempt::find(&app, &parts.headers, id, state) else {
         return fail(not_started(&query), &ReturnTo::read(None));
     };
