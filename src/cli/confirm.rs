@@ -11,7 +11,7 @@ use crate::untrusted;
 #[derive(Debug, Clone, Copy, Args)]
 pub struct Confirm {
     /// Do not ask for confirmation; irreversible changes need this outside a terminal
-    #[arg(long, short)]
+    #[arg(long, short, display_order = 900)]
     pub yes: bool,
 }
 

@@ -95,3 +95,14 @@ async fn a_restore_can_lengthen_the_retention_but_never_shortens_it() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_line_takes_plans_in_the_syntax_of_the_configuration() {
+    let node = TestNode::start().await;
+    let plans = "a agents=1 requests_per_second=5 price=Free, b requests_per_second=9 price=9 USD";
+    let update = ["cluster", "update-settings", "--plans", plans, "--default-plan", "b"];
+    ended(&operate(&node.operator, &update).await, 0);
+    let shown = ended(&operate(&node.operator, &["cluster", "settings"]).await, 0);
+    assert!(shown.contains(plans), "{shown}");
+    node.stop().await;
+}

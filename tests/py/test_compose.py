@@ -9,10 +9,10 @@ import os
 import re
 import subprocess
 import time
-import tomllib
 from pathlib import Path
 
 import requests
+import tomllib
 import yaml
 
 from conftest import TIMEOUT_S, free_port, wait_until_ready

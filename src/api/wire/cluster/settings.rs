@@ -23,7 +23,7 @@ request_body! {
         clearable archive_url: ArchiveUrl as schema::ArchiveUrl = rules::setting,
         /// All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
         /// keep a plan that is no longer offered.
-        changeable plans: OfferedPlans as schema::PlanList = rules::setting,
+        changeable plans: OfferedPlans as schema::OfferedPlans = rules::setting,
         /// The plan of a new organization that names none.
         changeable default_plan: String as schema::PlanName = plan_name,
         /// Must be true if the change shortens the retention or turns the archive off.
@@ -40,7 +40,7 @@ pub struct ClusterSettings {
     #[schema(required, examples("s3://acme-audit/authrai"))]
     pub archive_url: Option<String>,
     /// All offered plans, in the syntax of the configuration key `plans.offered`.
-    pub plans: schema::PlanList,
+    pub plans: schema::OfferedPlans,
     /// The plan of a new organization that names none.
     pub default_plan: schema::PlanName,
 }
@@ -50,7 +50,7 @@ impl From<&State> for ClusterSettings {
         Self {
             audit_retention: schema::Retention(state.audit.retention.to_string()),
             archive_url: state.audit.archive_url.clone(),
-            plans: schema::PlanList(OfferedPlans::from(&state.plans).to_string()),
+            plans: schema::OfferedPlans(OfferedPlans::from(&state.plans).to_string()),
             default_plan: schema::PlanName(state.plans.default_name().to_owned()),
         }
     }
