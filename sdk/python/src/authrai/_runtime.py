@@ -10,10 +10,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import selectors
 import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Generic, TypeVar
+
+from ._greenlets import new_loop, run_forever
 
 T = TypeVar("T")
 
@@ -41,10 +44,13 @@ class PerProcess(Generic[T]):
 
     def get(self) -> T:
         """Returns the value of this process. Threads that race may each make one, and all get the same."""
+        # uWSGI forks without running Python's hooks, and a process id alone can be reused.
+        # Patching by gevent counts as a fork, because its locks cannot wait for a thread that started before.
+        process = (_process, os.getpid(), selectors.DefaultSelector)
         try:
-            return self._values[_process]
+            return self._values[process]
         except KeyError:
-            return self._values.setdefault(_process, self._make())
+            return self._values.setdefault(process, self._make())
 
 
 class _DaemonThreads(ThreadPoolExecutor):
@@ -80,9 +86,9 @@ def loop() -> asyncio.AbstractEventLoop:
     runtime = _runtime.get()
     with runtime.lock:
         if runtime.loop is None:
-            new = asyncio.new_event_loop()
+            new = new_loop()
             new.set_default_executor(_DaemonThreads())
-            threading.Thread(target=new.run_forever, name="authrai", daemon=True).start()
+            threading.Thread(target=run_forever, args=(new,), name="authrai", daemon=True).start()
             runtime.loop = new
         return runtime.loop
 
