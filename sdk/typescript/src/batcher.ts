@@ -3,6 +3,8 @@
  * always newer than the question.
  */
 
+import { SHARES_IO } from "./platform.ts";
+
 /** A question with the caller who waits for it. */
 export interface Waiting<Q, A> {
   question: Q;
@@ -35,6 +37,8 @@ export class Batcher<Q, A> {
     return new Promise((resolve, reject) => {
       const size = this.#open.push({ question, resolve, reject });
       if (size === this.#sizeMax) this.#flush();
+      // A microtask runs before any other incoming request can join.
+      else if (!SHARES_IO) queueMicrotask(this.#flush);
       else if (size === 1 && this.#inFlight === 0) soon(this.#flush);
       else if (size === 1) this.#timer = setTimeout(this.#flush, PATIENCE_MS);
     });

@@ -57,10 +57,10 @@ function signer(clientId: string | undefined, secret: string, issuer: string): I
     );
   }
   if (!clientId) throw new ConfigurationError("Set clientId, or AUTHRAI_CLIENT_ID, to the id of the agent.");
-  let imported: ReturnType<typeof importSeed> | undefined;
+  let imported: Awaited<ReturnType<typeof importSeed>> | undefined;
   return async () => {
-    imported ??= importSeed(seed);
-    const { key, kid } = await imported;
+    imported ??= await importSeed(seed);
+    const { key, kid } = imported;
     return new SignJWT({ iss: clientId, sub: clientId, aud: issuer, jti: crypto.randomUUID() })
       .setProtectedHeader({ alg: "EdDSA", typ: "client-authentication+jwt", kid })
       .setIssuedAt()

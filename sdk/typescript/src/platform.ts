@@ -8,6 +8,12 @@ import { ConfigurationError } from "./errors.ts";
 /** The part of the global `fetch` that the SDK calls. It must obey `signal` and `redirect: "manual"`. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
+/**
+ * Whether one caller can wait for I/O that another has started. Edge runtimes tie timers and requests to the incoming
+ * request that made them, and cancel them with it. workerd can imitate Node's `process`, but has `WebSocketPair`.
+ */
+export const SHARES_IO = Boolean(globalThis.process?.versions?.node) && !("WebSocketPair" in globalThis);
+
 /** Returns a variable of the environment. An empty one counts as unset. */
 export function variable(name: string): string | undefined {
   return globalThis.process?.env?.[name]?.trim() || undefined;
@@ -29,11 +35,19 @@ export function fetchTrusting(caFile: string): Fetch {
   const https = process.getBuiltinModule("node:https");
   const { Readable } = process.getBuiltinModule("node:stream");
   const tls = process.getBuiltinModule("node:tls");
-  const secureContext = tls.createSecureContext({ ca: [...tls.rootCertificates, pem] });
-  const agent = new https.Agent({ secureContext, keepAlive: true, timeout: 4000 });
+  const defaults: readonly string[] = Object(tls).getCACertificates?.() ?? tls.rootCertificates;
+  // The global agent knows Node's proxy. It pools by `ca`, so no other request reuses a connection that trusts the file.
+  const trust = { ca: pem, secureContext: tls.createSecureContext({ ca: [...defaults, pem] }) };
   return (url, { method, headers, body, signal }) => {
-    const options = { agent, method, headers: Object.fromEntries(new Headers(headers)), signal: signal ?? undefined };
-    if (!url.startsWith("https:")) return fetch(url, { method, headers, body, signal, redirect: "manual" });
+    if (!url.startsWith("https:") || (fetchHasProxy() && !Object(https.globalAgent.options).proxyEnv)) {
+      return fetch(url, { method, headers, body, signal, redirect: "manual" });
+    }
+    const options = {
+      ...trust,
+      method,
+      headers: Object.fromEntries(new Headers(headers)),
+      signal: signal ?? undefined,
+    };
     return new Promise<import("node:http").IncomingMessage>((resolve, reject) => {
       https.request(url, options, resolve).on("error", reject).end(body);
     }).then((answer) => {
@@ -43,4 +57,10 @@ export function fetchTrusting(caFile: string): Fetch {
       return new Response(null, init);
     });
   };
+}
+
+/** A proxy from undici's `setGlobalDispatcher` applies only to `fetch`, and must not be bypassed. */
+function fetchHasProxy(): boolean {
+  const dispatchers = [1, 2].map((version) => Object(globalThis)[Symbol.for(`undici.globalDispatcher.${version}`)]);
+  return dispatchers.some((it) => /Proxy/.test(it?.constructor.name));
 }

@@ -1,8 +1,9 @@
 /** Keeps tokens while they are valid, and lets all callers who need the same token share one request. */
 
 import type { TokenRequest } from "./issuer.ts";
+import { SHARES_IO } from "./platform.ts";
 import type { Token } from "./token.ts";
-import { abortable } from "./waiting.ts";
+import { abortable, sleep } from "./waiting.ts";
 
 type Load = (signal: AbortSignal) => Promise<Token>;
 
@@ -27,11 +28,16 @@ const TOKENS_MAX = 1000;
 const RENEW_AFTER = 2 / 3;
 const MARGIN_MAX_MS = 5000;
 const RENEW_AGAIN_MS = 5000;
+/** Without shared I/O: how long a caller waits for a token request that it can do without, and how often it checks. */
+const PATIENCE_MS = 1000;
+const POLL_MS = 10;
 
 /** The tokens of one agent. Beyond 1,000, it drops the one that was unused for longest. */
 export class TokenCache {
   readonly #kept = new Map<string, Kept>();
   readonly #flights = new Map<string, Flight>();
+  /** Replaces `#flights` without shared I/O: until when others wait for the caller who is loading a token. */
+  readonly #loading = new Map<string, number>();
 
   /** Returns the token for `request`. `load` gets a missing one, and `renew` replaces an old one in the background. */
   get(request: TokenRequest, load: Load, renew: Load, signal: AbortSignal | undefined): Promise<Token> {
@@ -45,7 +51,9 @@ export class TokenCache {
     if (now >= kept.renewAt) {
       kept.renewAt = now + RENEW_AGAIN_MS;
       // If renewals fail until the old token ends, a caller waits for the next one and sees its error.
-      this.#join(key, keeping(renew), undefined).catch(() => {});
+      const renewal = this.#join(key, keeping(renew), undefined).catch(() => {});
+      // Background work would be canceled with the incoming request.
+      if (!SHARES_IO) return Promise.race([renewal, sleep(PATIENCE_MS, signal)]).then((it) => it ?? kept.token);
     }
     return Promise.resolve(kept.token);
   }
@@ -60,6 +68,7 @@ export class TokenCache {
 
   /** Waits for the request in flight, or starts it. The request ends early only if nobody waits any more. */
   async #join(key: string, load: Load, signal: AbortSignal | undefined): Promise<Token> {
+    if (!SHARES_IO) return this.#poll(key, load, signal);
     const flight = this.#flights.get(key) ?? this.#start(key, load);
     flight.waiters++;
     try {
@@ -70,6 +79,16 @@ export class TokenCache {
         flight.stop.abort();
       }
     }
+  }
+
+  /** Watches the cache while another caller loads the token. That caller can vanish, so the wait is bounded. */
+  async #poll(key: string, load: Load, signal = new AbortController().signal): Promise<Token> {
+    const [old, until = 0] = [this.#kept.get(key), this.#loading.get(key)];
+    while (this.#loading.has(key) && Date.now() < until) await sleep(POLL_MS, signal);
+    const kept = this.#kept.get(key);
+    if (kept && kept !== old) return kept.token;
+    trim(this.#loading.set(key, Date.now() + PATIENCE_MS), TOKENS_MAX);
+    return load(signal).finally(() => this.#loading.delete(key));
   }
 
   #start(key: string, load: Load): Flight {

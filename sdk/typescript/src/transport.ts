@@ -260,7 +260,7 @@ export function causeOf(error: unknown): string {
 
 function noAnswer(origin: string, cause: string): Unavailable {
   if (/CERT|UNABLE_TO_VERIFY/.test(cause)) {
-    const remedy = "To trust a CA of your own, name its PEM file in AUTHRAI_CA_FILE.";
+    const remedy = "Name your CA's PEM file in AUTHRAI_CA_FILE, or behind an undici proxy in NODE_EXTRA_CA_CERTS.";
     const message = `The certificate of ${origin} is not accepted (${cause}). ${remedy}`;
     return new Unavailable(message, { code: "untrusted_certificate" });
   }
