@@ -3,9 +3,11 @@
 import asyncio
 import enum
 import inspect
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import date
 from decimal import Decimal
-from typing import Any, get_type_hints
+from typing import Annotated, Any, get_type_hints
 
 import pytest
 from authrai import (
@@ -20,7 +22,7 @@ from authrai import (
     tool_details,
 )
 from authrai.testing import DevNode
-from pydantic import BaseModel
+from pydantic import BaseModel, Field, PlainSerializer, SecretStr
 
 BANK = "https://bank.guard.example"
 
@@ -78,7 +80,35 @@ def test_the_approver_sees_every_kind_of_argument(agent: Agent) -> None:
     assert details_of(token)["arguments"] == expected
 
 
-@pytest.mark.parametrize("to", [object(), "x" * 3000], ids=["object", "long"])
+class Account(BaseModel):
+    iban: SecretStr | None = None
+    owner: str = Field("ada", exclude=True)
+    cents: Annotated[int, PlainSerializer(lambda cents: cents // 100)] = 0
+
+
+class Private(BaseModel):
+    _owner: str = "ada"
+
+    def of(self, owner: str) -> "Private":
+        self._owner = owner
+        return self
+
+
+UNSEEN = {
+    "object": object(),
+    "long": "x" * 3000,
+    "secret": SecretStr("DE01"),
+    "nested secret": [Account.model_validate({"iban": "DE01"})],
+    "excluded": Account(owner="eve"),
+    "rounded": Account.model_validate({"cents": 199}),
+    "private": Private().of("eve"),
+    "set": {"ada", "eve"},
+    "iterator": iter(["eve"]),
+    "colliding keys": {1: "eve", "1": "ada"},
+}
+
+
+@pytest.mark.parametrize("to", UNSEEN.values(), ids=list(UNSEEN))
 def test_an_argument_that_no_approver_could_see_stops_the_call(agent: Agent, to: object) -> None:
     with pytest.raises(InvalidRequest):
         agent.guard("guard.pay", resource=BANK)(pay)(5, to)
@@ -147,3 +177,58 @@ def test_a_function_does_not_run_if_its_arguments_change_while_it_waits(
     guard = agent.guard("guard.mail", resource=BANK)
     with pytest.raises(InvalidRequest, match="have changed"):
         asyncio.run(guard(amail)(to)) if is_async else guard(mail)(to)
+
+
+def test_no_data_reaches_a_function_unseen(agent: Agent) -> None:
+    omitting = agent.guard("guard.pay", resource=BANK, omit=["to"])(pay)
+    assert details_of(omitting(5))["arguments"] == {"cents": 5}
+    with pytest.raises(InvalidRequest, match="no reviewer would see"):
+        omitting(5, "eve")
+    book = agent.guard("guard.pay", resource=BANK, type="book")(lambda cls, *, token: token)
+    assert details_of(book("first"))["arguments"] == {"cls": "first"}
+
+
+def test_a_generator_cannot_be_guarded(agent: Agent) -> None:
+    with pytest.raises(ConfigurationError, match="generator"):
+        agent.guard("guard.pay", resource=BANK)(lambda: (yield))
+
+
+@pytest.mark.parametrize("name", ["local", "alocal", "ignoring", "afailing"])
+def test_one_approval_runs_a_function_once(agent: Agent, authrai: DevNode, name: str) -> None:
+    runs = []
+
+    def local() -> None:
+        runs.append(name)
+
+    async def alocal() -> None:
+        local()
+
+    def ignoring(*, token: Token) -> None:
+        local()
+
+    async def afailing(*, token: Token) -> None:
+        local()
+        raise OSError
+
+    guarded = agent.guard("guard.ask", resource=BANK)(locals()[name])
+
+    def attempt(_: int) -> str | None:
+        with suppress(ApprovalRequired, OSError), GuardedCall("once", wait=False) as call:
+            if coroutine := guarded():
+                asyncio.run(coroutine)
+        return call.approval_id
+
+    authrai.approve(str(attempt(0)))
+    with ThreadPoolExecutor(5) as threads:
+        list(threads.map(attempt, range(5)))
+    assert runs == [name]
+
+
+def test_a_function_without_a_token_runs_after_the_token_is_consumed(authrai: DevNode) -> None:
+    agent = authrai.agent("guard.pay")
+
+    @agent.guard("guard.pay", resource=BANK, single_use=False)
+    def consumptions() -> int:
+        return len(authrai.request("GET", f"/v1/audit?agent_id={agent.id}&event=token.consumed")["data"])
+
+    assert consumptions() == 1

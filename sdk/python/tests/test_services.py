@@ -316,7 +316,7 @@ def test_a_body_counts_only_if_the_route_reads_it_as_json(authrai: DevNode) -> N
 
 
 def test_the_check_does_not_change_what_the_route_gets(authrai: DevNode) -> None:
-    details = tool_details("pay", {"cents": 500}, "call_1")
+    details = tool_details("pay", {"cents": 5}, "call_1")
     token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
     client = TestClient(payments(authrai.verifier(SERVICE)), headers=token.headers)
     assert client.post("/euros", json={"cents": 5}).json() == 500

@@ -161,6 +161,8 @@ export class Agent {
    * and approvers see. A call waits for its approval and throws as `token` does, unless its second argument or the
    * adapter of a framework says otherwise.
    *
+   * If `action` declares no second parameter, the guard consumes the token before running it.
+   *
    * @example
    * const pay = agent.guard("pay.send", { resource: bank, type: "pay" }, (args: Payment, token) =>
    *   fetch(`${bank}/payments`, { method: "POST", headers: token.headers, body: JSON.stringify(args) }),
@@ -171,7 +173,7 @@ export class Agent {
     options: GuardOptions,
     action: Action<Args, Result, Context>,
   ): Guarded<Args, Result, Context> {
-    return guard(this, scope, options, action);
+    return guard(this, this.#shared.issuer, scope, options, action);
   }
 
   /**

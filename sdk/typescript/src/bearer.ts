@@ -1,6 +1,6 @@
-/** What every middleware does: it finds the token and the arguments of a request, and words the refusal (RFC 6750). */
+/** What every middleware does: it finds the token of a request, and words the refusal (RFC 6750). */
 
-import { ConfigurationError, InsufficientScope, InvalidToken, Unavailable } from "./errors.ts";
+import { InsufficientScope, InvalidToken, Unavailable } from "./errors.ts";
 
 /** The headers of a request, as `fetch` or Node has them. */
 export type RequestHeaders = Headers | Readonly<Record<string, string | string[] | undefined>>;
@@ -28,37 +28,6 @@ export function headerOf(headers: RequestHeaders, name: string): string | undefi
 /** Returns whether the headers of a request in HTTP/1 announce a body. */
 export function hasBody(headers: RequestHeaders): boolean {
   return headerOf(headers, "transfer-encoding") !== undefined || Number(headerOf(headers, "content-length")) > 0;
-}
-
-/** The error of a middleware that serves several routes, and so does not see the parameters of their paths. */
-export function pathUnseen(): ConfigurationError {
-  return new ConfigurationError("consumeToken cannot check this path. Add it to the route itself, or pass args.");
-}
-
-/**
- * Joins the parameters of a request's path with the members of its JSON body for POST, PUT and PATCH, and otherwise
- * with its query. The other place must be empty, or a caller could hide an approved argument where the route does not
- * look. If it is not, a part is no object, or a name has two values, the result is `undefined`, which no token allows.
- *
- * @param pattern The route's path as it was declared, such as `/orders/:id?`.
- */
-export function argumentsOf(
-  method: string,
-  pattern: string,
-  path: unknown,
-  query: unknown,
-  body: unknown,
-): object | undefined {
-  if ([path, query, body].some((it) => typeof it !== "object" || it === null || Array.isArray(it))) return undefined;
-  const [used, unused] = /^(POST|PUT|PATCH)$/.test(method) ? [body, query] : [query, body];
-  if (Object.keys(unused as object).length > 0) return undefined;
-  // The route looks for an optional parameter only in the path, so no other place may stand in for it.
-  const names = pattern.match(/(?<=[:*<]"?)[$\p{ID_Continue}]+/gu) ?? [];
-  if (names.some((name) => Object.hasOwn(used as object, name) && !Object.hasOwn(path as object, name)))
-    return undefined;
-  const members = [path, used].flatMap((part) => Object.entries(part as object));
-  const joined = Object.fromEntries(members);
-  return members.every(([name, value]) => joined[name] === value) ? joined : undefined;
 }
 
 /** Returns the answer for an error of a verifier (RFC 6750, section 3), and throws any other error again. */

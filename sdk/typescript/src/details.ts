@@ -26,12 +26,27 @@ export function toolDetails(type: string, args: object, callId: string): Details
   return JSON.parse(JSON.stringify([{ type, arguments: args, call_id: callId }], portable));
 }
 
-function portable(_name: string, value: unknown): unknown {
+function portable(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  // `value` is what `toJSON` has made of the original.
+  if (!isTransparent(this[name])) {
+    throw new ConfigurationError(`JSON could hide part of "${name}" from a reviewer. Convert it to plain data first.`);
+  }
   const kind = kindOf(value);
   if (kind === "Number" && !Number.isFinite(value)) throw new ConfigurationError(`JSON cannot show ${value}.`);
   if (kind === "Number" || kind === "BigInt") return Number.isSafeInteger(Number(value)) ? Number(value) : `${value}`;
   if (["Object", "Array", "String", "Boolean", "Null", "Undefined"].includes(kind)) return value;
   throw new ConfigurationError(`An argument of the tool call is a ${kind}, which JSON cannot show. Convert it first.`);
+}
+
+/** Returns whether JSON shows all of a value. A class, a getter or a `toJSON` can hide or change it. */
+function isTransparent(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || value instanceof URL) return true;
+  if (value instanceof Date) return !Number.isNaN(value.getTime());
+  if (typeof Object(value).toJSON === "function") return false;
+  if (Array.isArray(value)) return Object.keys(value).length === value.length;
+  const prototype = Object.getPrototypeOf(value);
+  const properties = Object.values(Object.getOwnPropertyDescriptors(value));
+  return !(prototype && Object.getPrototypeOf(prototype)) && properties.every((it) => it.enumerable && !it.get);
 }
 
 function kindOf(value: unknown): string {

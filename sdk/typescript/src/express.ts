@@ -1,8 +1,10 @@
 /** Middleware for Express. A request that passes has `req.caller`; any other gets a 401, a 403 or a 503. */
 
 import type { NextFunction, Request, Response } from "express";
-import { argumentsOf, bearerToken, hasBody, pathUnseen, refusalOf } from "./bearer.ts";
+import { bearerToken, hasBody, refusalOf } from "./bearer.ts";
 import type { Caller } from "./caller.ts";
+import { seesMounts } from "./express-mounts.ts";
+import { type Consume, consumeRoute, pathUnseen } from "./route-arguments.ts";
 import { type RequiredScope, scopesOf } from "./scope.ts";
 import type { Verifier } from "./verifier.ts";
 
@@ -34,7 +36,7 @@ export function requireScope(verifier: Verifier, scope: RequiredScope): Middlewa
  * Lets a request pass only once, with a token for the tool `type` and exactly the request's arguments.
  *
  * @param args Returns all that the route acts on. By default that is the parameters of the path, with the members of
- * the body for POST, PUT and PATCH, so parse that first, and otherwise with the query. Path and query are strings.
+ * the body for POST, PUT and PATCH, so parse that first, and otherwise with the query.
  * @example
  * app.post("/refunds", express.json(), consumeToken(verifier, "refunds.create", "refund"), refund);
  */
@@ -44,26 +46,24 @@ export function consumeToken(
   type: string,
   args?: (req: Request) => unknown,
 ): Middleware {
-  return middleware(scope, async (req, next) =>
-    verifier.consumeCall(req.headers, scope, type, args ? await args(req) : allArguments(req, next)),
-  );
+  return middleware(scope, async (req, next) => {
+    const consume: Consume = (found) => verifier.consumeCall(req.headers, scope, type, found);
+    return args ? consume(await args(req)) : consumeRequest(req, next, consume);
+  });
 }
 
-function allArguments(req: Request, next: NextFunction): unknown {
+function consumeRequest(req: Request, next: NextFunction, consume: Consume): Promise<Caller> {
   // `req.route` can be left over from an earlier route. Only outside a route is `next` that of the router.
-  const isInRoute = req.route && next !== req.next;
-  if (!isInRoute && req.path !== "/") throw pathUnseen();
+  if (!req.route || next === req.next) throw pathUnseen();
+  const pattern = req.route.path;
+  if (typeof pattern !== "string") throw pathUnseen("Declare the route's path as one string");
+  if (!seesMounts(req)) throw pathUnseen("Mount its routers at string paths with mergeParams: true");
   // A parser after this middleware would give the route arguments that nobody has checked.
-  if (hasBody(req.headers) && !req.readableEnded) return undefined;
+  if (hasBody(req.headers) && !req.readableEnded) return consume(undefined);
   // A parser of another type can put arguments beside `req.body`, as those for uploads do.
-  if (hasBody(req.headers) && !req.is(["json", "+json", "urlencoded"])) return undefined;
-  return argumentsOf(
-    req.method,
-    isInRoute ? String(req.route.path) : "",
-    req.params,
-    req.query,
-    hasBody(req.headers) ? req.body : {},
-  );
+  if (hasBody(req.headers) && !req.is(["json", "+json", "urlencoded"])) return consume(undefined);
+  if (!hasBody(req.headers)) req.body ??= {};
+  return consumeRoute({ method: req.method, pattern, path: req.params, query: req.query, body: req.body }, consume);
 }
 
 function middleware(scope: RequiredScope, check: (req: Request, next: NextFunction) => Promise<Caller>): Middleware {

@@ -2,9 +2,12 @@
 
 import type { Agent, TokenOptions } from "./agent.ts";
 import { toolDetails } from "./details.ts";
-import { ConfigurationError, InvalidRequest } from "./errors.ts";
+import { ConfigurationError, Denied, InvalidRequest } from "./errors.ts";
+import type { Issuer } from "./issuer.ts";
+import { SHARES_IO } from "./platform.ts";
 import { type Scope, scopesOf } from "./scope.ts";
 import type { Token } from "./token.ts";
+import { abortable } from "./waiting.ts";
 
 /** The tokens of a guarded function. */
 export interface GuardOptions extends Pick<TokenOptions, "ttl" | "intent"> {
@@ -42,24 +45,30 @@ export type Guarded<Args, Result, Context = unknown> = (args: Args, call?: Guard
 export interface Guard<Args, Result, Context> {
   type: string;
   token(args: Args, call: GuardedCall<Context>): Promise<Token>;
-  action: Action<Args, Result, Context>;
+  /** Consumes the token if the function does not take it, and returns the call, ready to run. */
+  admit(args: Args, token: Token, call: GuardedCall<Context>): Promise<() => Promise<Result>>;
 }
 
 const guards = new WeakMap<object, unknown>();
+/** The calls that are running in this process, by their details. */
+const running = new Map<string, Promise<unknown>>();
 
 /** Returns the function that takes the place of `action`. `Agent.guard` describes it. */
 export function guard<Args extends object, Result, Context>(
   agent: Agent,
+  issuer: Issuer,
   scope: Scope,
   options: GuardOptions,
   action: Action<Args, Result, Context>,
 ): Guarded<Args, Result, Context> {
   if (!options?.resource) throw new ConfigurationError("Name the service that is to get the token, as resource.");
-  const { resource, ttl, intent, singleUse = true, type = action?.name } = options;
+  const { resource, ttl, intent, type = action?.name } = options;
   if (typeof action !== "function" || !type) {
     throw new ConfigurationError("Pass a function that has a name, or name the action in the option type.");
   }
   const scopes = scopesOf(scope);
+  const takesToken = action.length > 1;
+  const singleUse = !takesToken || (options.singleUse ?? true);
 
   async function token(args: Args, { id, wait, approvalId, onApproval, signal, traceparent }: GuardedCall<Context>) {
     if (!id && (wait === false || approvalId)) {
@@ -68,19 +77,60 @@ export function guard<Args extends object, Result, Context>(
     const callId = await fitForHeader(id || `call_${crypto.randomUUID()}`);
     const details = toolDetails(type, args, callId);
     const call = { wait, approvalId, onApproval, signal, traceparent };
-    const issued = await agent.token(scopes, { resource, ttl, intent, singleUse, details, ...call });
-    // Other code can change the arguments while the call waits for its token.
-    if (JSON.stringify(toolDetails(type, args, callId)) !== JSON.stringify(details)) {
-      const message = `The arguments of ${type} have changed while it waited for its token. Pass it a copy.`;
-      throw new InvalidRequest(message, { code: "invalid_authorization_details" });
-    }
-    return issued;
+    return agent.token(scopes, { resource, ttl, intent, singleUse, details, ...call });
   }
 
-  const guarded: Guarded<Args, Result, Context> = async (args, call = {}) =>
-    action(args, await token(args, call), call);
-  guards.set(guarded, { type, token, action });
+  async function admit(args: Args, token: Token, call: GuardedCall<Context>) {
+    if (!takesToken) await issuer.consume(token, call);
+    return async () => {
+      checkUnchanged(type, args, token);
+      try {
+        return await action(args, token, call);
+      } finally {
+        // Only a call with an id can be repeated.
+        if (takesToken && call.id && token.singleUse) await retire(issuer, token, call.traceparent);
+      }
+    };
+  }
+
+  const guarded: Guarded<Args, Result, Context> = async (args, call = {}) => {
+    const run = async () => (await admit(args, await token(args, call), call))();
+    return call.id && SHARES_IO ? inTurn(canonical([call.id, toolDetails(type, args, "")]), run, call.signal) : run();
+  };
+  guards.set(guarded, { type, token, admit });
   return guarded;
+}
+
+/** Other code can change the arguments while the call waits for its token. */
+function checkUnchanged(type: string, args: object, { details }: Token): void {
+  if (canonical(toolDetails(type, args, `${details?.[0]?.call_id}`)) === canonical(details)) return;
+  const message = `The arguments of ${type} have changed while it waited for its token. Pass it a copy.`;
+  throw new InvalidRequest(message, { code: "invalid_authorization_details" });
+}
+
+/** Returns JSON with sorted keys. */
+function canonical(json: unknown): string {
+  return JSON.stringify(json, (_, value) =>
+    typeof value === "object" && value && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : value,
+  );
+}
+
+/** Consumes the token unless a service has, because until then its approval can be collected again. */
+async function retire(issuer: Issuer, token: Token, traceparent: string | undefined): Promise<void> {
+  await issuer.consume(token, { traceparent }).catch((error) => {
+    // The function has run. Throwing would discard its result and invite a retry.
+    if (!(error instanceof Denied)) console.warn(`AuthRAI: could not confirm that ${token} was consumed. ${error}`);
+  });
+}
+
+/** Runs concurrent attempts at one call one after another. */
+async function inTurn<T>(key: string, run: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  while (running.has(key)) await abortable(Promise.allSettled([running.get(key)]), signal);
+  const result = run().finally(() => running.delete(key));
+  running.set(key, result);
+  return result;
 }
 
 /** Returns the guard of a function, or throws `ConfigurationError`. */

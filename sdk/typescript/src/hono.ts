@@ -2,8 +2,9 @@
 
 import type { Context, MiddlewareHandler } from "hono";
 import { routePath } from "hono/route";
-import { argumentsOf, bearerToken, pathUnseen, refusalOf } from "./bearer.ts";
+import { bearerToken, refusalOf } from "./bearer.ts";
 import type { Caller } from "./caller.ts";
+import { type Consume, consumeRoute, pathUnseen } from "./route-arguments.ts";
 import { type RequiredScope, scopesOf } from "./scope.ts";
 import type { Verifier } from "./verifier.ts";
 
@@ -26,7 +27,7 @@ export function requireScope(verifier: Verifier, scope: RequiredScope): Middlewa
  * Lets a request pass only once, with a token for the tool `type` and exactly the request's arguments.
  *
  * @param args Returns all that the route acts on. By default that is the parameters of the path, with the members of
- * the JSON body for POST, PUT and PATCH, and otherwise with the query. Path and query are strings. The body is read
+ * the JSON body for POST, PUT and PATCH, and otherwise with the query. The body is read
  * before the token is checked, so use `bodyLimit`.
  * @example
  * app.post("/refunds", consumeToken(verifier, "refunds.create", "refund"), refund);
@@ -35,12 +36,15 @@ export function consumeToken(
   verifier: Verifier,
   scope: RequiredScope,
   type: string,
-  args: (c: Context) => unknown = allArguments,
+  args?: (c: Context) => unknown,
 ): MiddlewareHandler<CallerEnv> {
-  return middleware(scope, async (c) => verifier.consumeCall(c.req.raw.headers, scope, type, await args(c)));
+  return middleware(scope, async (c) => {
+    const consume: Consume = (found) => verifier.consumeCall(c.req.raw.headers, scope, type, found);
+    return args ? consume(await args(c)) : consumeRequest(c, consume);
+  });
 }
 
-async function allArguments(c: Context): Promise<unknown> {
+async function consumeRequest(c: Context, consume: Consume): Promise<Caller> {
   // A star in braces belongs to the pattern of a parameter, and any other is a wildcard.
   if (/\*(?![^{]*\})/.test(routePath(c))) throw pathUnseen();
   const { req } = c;
@@ -50,7 +54,16 @@ async function allArguments(c: Context): Promise<unknown> {
   ]);
   const isJson = /^application\/([\w.-]+\+)?json\s*(;|$)/i.test(req.header("content-type") ?? "");
   const body = (await req.text()) === "" ? {} : isJson && (await req.json().catch(() => undefined));
-  return argumentsOf(req.method, routePath(c), req.param(), Object.fromEntries(query), body);
+  // The route gets the very object that is checked.
+  req.json = async <T>() => body as T;
+  const inputs = {
+    method: req.method,
+    pattern: routePath(c),
+    path: req.param(),
+    query: Object.fromEntries(query),
+    body,
+  };
+  return consumeRoute(inputs, consume);
 }
 
 function middleware(scope: RequiredScope, check: (c: Context) => Promise<Caller>): MiddlewareHandler<CallerEnv> {

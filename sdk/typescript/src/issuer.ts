@@ -82,6 +82,20 @@ export class Issuer {
     await this.#post("revoke", { token }, options);
   }
 
+  /** Consumes a single-use token, and its approval with it. Throws `Denied` if it is no longer valid. */
+  async consume(token: Token, { signal, traceparent }: CallOptions): Promise<void> {
+    const json = {
+      token: token.text,
+      target_service: token.resource,
+      authorization_details: token.details,
+      attempt_id: crypto.randomUUID(),
+    };
+    const call = { method: "POST", path: "/v1/tokens/consume", json, signal, traceparent };
+    const { valid, reason } = Object((await this.#transport.request(call)).body);
+    if (valid !== true)
+      throw new Denied(`This call's token is no longer valid (${reason}).`, { code: "invalid_token" });
+  }
+
   async #post(endpoint: string, parameters: Parameters, { signal, traceparent }: CallOptions) {
     let sentAt = 0;
     const form = async (signal: AbortSignal) => {

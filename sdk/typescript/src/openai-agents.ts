@@ -75,10 +75,9 @@ export function guardedTool<
     const asked = await calls.take(call.id, input, call.signal);
     // The SDK itself tells the model about arguments that do not fit.
     if (!asked) return inert.invoke(context, input, details);
-    const { args, answer } = asked;
-    if (answer instanceof Token) {
-      return toolWith(() => guard.action(args, answer, call)).invoke(context, input, details);
-    }
+    const { args, answer: issued } = asked;
+    const answer = issued instanceof Token ? await guard.admit(args, issued, call).catch(refusal) : issued;
+    if (typeof answer === "function") return toolWith(answer).invoke(context, input, details);
     // With an output schema, a text is no result. The SDK then leaves each failure to `errorFunction`.
     if (inert.outputSchema) return toolWith(() => Promise.reject(answer)).invoke(context, input, details);
     return `This call is not allowed (${answer.code}): ${answer.message}`;

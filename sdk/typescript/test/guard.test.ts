@@ -38,7 +38,7 @@ test("an approval counts for one id and its arguments", async () => {
   await node.approve(pending.approvalId);
   await assert.rejects(pay({ amount: 501 }, call), ApprovalRequired);
   await assert.rejects(pay({ amount: 500 }, { ...call, id: "order № 9" }), ApprovalRequired);
-  await verifier.consumeCall((await pay({ amount: 500 }, call)).headers, "pay.large", "pay", { amount: 500 });
+  assert.deepEqual((await pay({ amount: 500 }, call)).details?.[0]?.arguments, { amount: 500 });
 });
 
 test("a guard without a service or a name, and a call that nobody could resume, are refused", async () => {
@@ -55,4 +55,30 @@ test("a function does not run if its arguments change while it waits", async () 
     await node.approve(approvalId);
   };
   await assert.rejects(pay(args, { onApproval }), /have changed/);
+});
+
+test("one approval runs a function once, even if no service consumes its token", async () => {
+  const [agent, runs] = [await node.agent("pay.*"), [] as string[]];
+  const local = () => runs.push("local");
+  const ignoring = (_args: object, _token: Token) => runs.push("ignoring");
+  const failing = (_args: object, _token: Token) => Promise.reject(runs.push("failing"));
+  for (const action of [local, ignoring, failing]) {
+    const attempt = () => agent.guard("pay.large", { resource }, action)({}, { id: "once", wait: false });
+    await node.approve(Object(await failureOf(attempt())).approvalId);
+    await Promise.allSettled(Array.from({ length: 5 }, attempt));
+  }
+  assert.deepEqual(runs, ["local", "ignoring", "failing"]);
+});
+
+test("an argument that JSON would hide stops the call", async () => {
+  class Secret {
+    #value = "DE01";
+    reveal() {
+      return this.#value;
+    }
+  }
+  const pay = (await node.agent("pay.*")).guard("pay.small", { resource, type: "pay" }, () => "paid");
+  const hidden = [new Secret(), { iban: "DE01", toJSON: () => "***" }, Object.defineProperty({}, "iban", { value: 1 })];
+  for (const to of hidden) await assert.rejects(pay({ to }), /could hide part of "to"/);
+  assert.equal(await pay({ at: new Date(), to: new URL(resource) }), "paid");
 });

@@ -27,6 +27,8 @@ function inExpress(verifier: Verifier): RequestListener {
     .post("/pay/:to", consumeToken(verifier, "a.pay", "pay"), (req, res) => {
       res.json(req.body);
     })
+    .post("/echo/:to", consumeToken(verifier, "a.pay", "pay"), (req, res) => res.json(req.body.to))
+    .post("/twice/:to/:to", consumeToken(verifier, "a.pay", "pay"), (_req, res) => res.end())
     .post("/maybe{/:to}", consumeToken(verifier, "a.pay", "pay"), (_req, res) => res.end())
     .post(
       "/upload/:to",
@@ -51,6 +53,8 @@ function inHono(verifier: Verifier): RequestListener {
       c.text(c.req.param("id").concat(c.var.caller.agentId)),
     )
     .post("/pay/:to", consumeToken(verifier, "a.pay", "pay"), async (c) => c.json(await c.req.json()))
+    .post("/echo/:to", consumeToken(verifier, "a.pay", "pay"), async (c) => c.json(Object(await c.req.json()).to))
+    .post("/twice/:to/:to", consumeToken(verifier, "a.pay", "pay"), (c) => c.text(""))
     .post("/maybe/:to?", consumeToken(verifier, "a.pay", "pay"), (c) => c.text(""))
     .post("/upload/:to", consumeToken(verifier, "a.pay", "pay"), (c) => c.text(""))
     .use("/all/*", consumeToken(verifier, "a.pay", "pay"))
@@ -62,6 +66,31 @@ function inHono(verifier: Verifier): RequestListener {
     );
   return getRequestListener(app.fetch, { overrideGlobalObjects: false });
 }
+
+async function postApproved(url: string, approved: object, body = {}): Promise<Response> {
+  const token = await agent.token("a.pay", { resource, singleUse: true, details: toolDetails("pay", approved, "1") });
+  const headers = { ...token.headers, "content-type": "application/json" };
+  return fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
+}
+
+test("Express rejects a route that cannot see its whole path", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const consume = forExpress.consumeToken(node.verifier(SERVICE), "a.pay", "pay");
+  const router = (mergeParams: boolean, path: string | RegExp = "/pay") =>
+    express.Router({ mergeParams }).post(path, consume, (_req, res) => res.end());
+  const app = express()
+    .use(express.json())
+    .use("/blind/:to", router(false))
+    .use("/merged/:to", router(true))
+    .use("/pattern", router(true, /\w+/))
+    .use(/^\/mount\d/, router(true))
+    .use("/app/:to", express().use(router(true)))
+    .use("/static", express().use("/v1", router(false)));
+  const url = await serve(t, app);
+  const status = async (path: string, approved = {}) => (await postApproved(`${url}${path}/pay`, approved)).status;
+  for (const path of ["/blind/eve", "/pattern", "/mount1", "/app/eve"]) assert.equal(await status(path), 500, path);
+  assert.deepEqual([await status("/merged/ann", { to: "ann" }), await status("/static/v1")], [200, 200]);
+});
 
 for (const [name, service] of Object.entries({ Express: inExpress, Hono: inHono })) {
   test(`${name} passes a valid token, and challenges any other as RFC 6750 says`, async (t) => {
@@ -112,6 +141,18 @@ for (const [name, service] of Object.entries({ Express: inExpress, Hono: inHono 
     const { headers } = await tokenFor("cancel", { id: 8 });
     const cancel = async (id: number) => (await fetch(`${url}/orders/${id}`, { method: "DELETE", headers })).status;
     assert.deepEqual([await cancel(9), await cancel(8)], [401, 200]);
+  });
+
+  test(`${name} binds a path parameter of any type, wherever the route reads it`, async (t) => {
+    t.mock.method(console, "error", () => {});
+    const url = await serve(t, service(node.verifier(SERVICE)));
+    for (const to of [8, "8", true]) {
+      for (const body of [{}, { to }]) {
+        assert.equal(await (await postApproved(`${url}/echo/${to}`, { to }, body)).json(), to);
+        assert.equal((await postApproved(`${url}/echo/9`, { to }, body)).status, 401);
+      }
+    }
+    assert.equal((await postApproved(`${url}/twice/eve/ann`, { to: "ann" })).status, 500);
   });
 
   test(`${name} lets no approved argument move to where the route does not look`, async (t) => {

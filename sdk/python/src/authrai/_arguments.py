@@ -6,10 +6,10 @@ import functools
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
 from inspect import Parameter
-from types import SimpleNamespace, UnionType
+from types import NoneType, SimpleNamespace, UnionType
 from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
-from .errors import ConfigurationError
+from .errors import ConfigurationError, InvalidRequest
 
 TOKEN = "token"
 """The parameter that receives the token."""
@@ -34,9 +34,10 @@ class Parameters:
     """
 
     def __init__(self, function: Callable[..., Any], omit: Collection[str]) -> None:
-        if not inspect.isroutine(function) or inspect.isasyncgenfunction(function):
+        is_generator = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+        if not inspect.isroutine(function) or is_generator:
             raise ConfigurationError(
-                "A guard needs a function or a coroutine function. Put it below the decorator of your framework."
+                "A guard needs a function that is not a generator. Put it below your framework's decorator."
             )
         signature = inspect.signature(function)
         others = dict(signature.parameters)
@@ -48,7 +49,7 @@ class Parameters:
         self.takes_token = token is not None
         self._function = function
         self._signature = signature.replace(parameters=list(others.values()))
-        self._omit = {*omit, *({"self", "cls"} & set(list(others)[:1]))}
+        self._omit = set(omit)
 
     def hide_token(self, wrapper: Any) -> None:
         """Removes `token` from all that frameworks read to describe a tool."""
@@ -61,14 +62,35 @@ class Parameters:
             raise TypeError(f"{self._function.__name__}() gets its token from the guard, and from no caller.")
         bound = self._signature.bind(*args, **kwargs)
         bound.apply_defaults()
+        for name in self._omit:
+            self._reject_data(name, bound.arguments[name])
         arguments: dict[str, Any] = {}
         for name in self._shown:
+            if self._is_receiver(name, bound.arguments[name]):
+                continue
             is_rest = self._signature.parameters[name].kind is Parameter.VAR_KEYWORD
             more = bound.arguments[name] if is_rest else {name: bound.arguments[name]}
             if twice := more.keys() & arguments.keys():
                 raise TypeError(f"{self._function.__name__}() got two values for {twice.pop()}.")
             arguments.update(more)
         return arguments
+
+    def _reject_data(self, name: str, value: object) -> None:
+        """An omitted parameter is still in the tool's schema, so a model could fill it without anybody seeing."""
+        from ._json_form import is_data
+
+        if is_data(value) and value != self._signature.parameters[name].default:
+            raise InvalidRequest(
+                f"`{name}` of {self._function.__name__} holds data that no reviewer would see. "
+                "Remove it from the guard's `omit`, which is for handles such as a database connection.",
+                code="invalid_authorization_details",
+            )
+
+    def _is_receiver(self, name: str, value: object) -> bool:
+        """Tells a method's `self` or `cls` from an ordinary argument with that name."""
+        owner = self._function.__qualname__.rpartition(".")[0]
+        bases = (value if isinstance(value, type) else type(value)).__mro__
+        return name in ("self", "cls") and any(base.__qualname__ == owner for base in bases)
 
     @functools.cached_property
     def _shown(self) -> list[str]:
@@ -87,7 +109,9 @@ class Parameters:
 
 def _is_injected(hint: object) -> bool:
     origin = get_origin(hint)
-    if origin in (Annotated, Union, UnionType):
+    if origin in (Union, UnionType):
+        return all(_is_injected(part) for part in get_args(hint) if part is not NoneType)
+    if origin is Annotated:
         return any(_is_injected(part) for part in get_args(hint))
     kind = origin or hint
     bases = (kind if isinstance(kind, type) else type(kind)).__mro__

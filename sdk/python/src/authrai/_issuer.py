@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import time
+import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -93,6 +94,18 @@ class Issuer:
     async def revoke(self, token: str) -> None:
         """Returns once no node accepts the token, or any that derives from it."""
         await self._post("revoke", {"token": token})
+
+    async def consume(self, token: Token) -> None:
+        """Consumes a single-use token, and its approval with it. Raises `Denied` if it is no longer valid."""
+        body = {
+            "token": token.text,
+            "target_service": token.resource,
+            "authorization_details": token.details,
+            "attempt_id": str(uuid.uuid4()),
+        }
+        verdict = json_of(await self._transport.request(Call("POST", "/v1/tokens/consume", json=body)))
+        if verdict.get("valid") is not True:
+            raise Denied(f"This call's token is no longer valid ({verdict.get('reason')}).", code="invalid_token")
 
     async def _post(self, endpoint: str, parameters: Mapping[str, Any]) -> tuple[dict[str, Any], float]:
         """Returns the answer, and the time at which the attempt that got it was sent."""

@@ -1,68 +1,159 @@
-"""Finds the arguments on which a route of FastAPI is about to act, so that a token can be compared with them.
+"""Collects the arguments of a FastAPI request as they were sent, so that a token can be compared with them.
 
-Two requests with the same result must give the route the same values. A request for which that is in doubt gets a 422.
+Validated values are never compared: a type can hide its input (`SecretStr`) or rewrite it (`datetime`).
 """
 
-import dataclasses
+import contextlib
 import inspect
 import json
 import re
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from fastapi import HTTPException, Request, params
+from fastapi._compat import field_annotation_is_sequence
 from fastapi.dependencies.models import Dependant
-from fastapi.dependencies.utils import request_body_to_args, request_params_to_args, solve_dependencies
+from fastapi.dependencies.utils import get_dependant, request_body_to_args, request_params_to_args, solve_dependencies
 from fastapi.exceptions import RequestValidationError
 from fastapi.requests import HTTPConnection
 from pydantic import BaseModel, RootModel
-from pydantic_core import to_jsonable_python
+from pydantic.fields import FieldInfo
 
+from ._json_form import distinct, fields_of, json_form
+from ._readings import ABSENT, Readings, aliases_of, ambiguous, as_guarded, text_readings
+from .details import CALL_ID_HEADER
 from .errors import ConfigurationError
 
+_PROTOCOL_HEADERS = {"authorization", CALL_ID_HEADER.lower(), "traceparent"}
 _JSON_TYPE = re.compile(r"application/([\w.-]+\+)?json *(;|$)", re.ASCII | re.IGNORECASE)
 # What stands for a missing body. Only newer releases of FastAPI tell it from `null`.
 _NO_BODY = inspect.signature(solve_dependencies).parameters["body"].default
 
 
-async def arguments_of(connection: HTTPConnection, checker: type) -> dict[str, Any]:
-    """Returns what the route will get from the path, the query and the body, under the names that the caller uses.
+async def arguments_of(connection: HTTPConnection, checker: type) -> list[dict[str, Any]]:
+    """Returns the tool arguments that the path, the query and the body can stand for, the likeliest first.
 
-    FastAPI validates them only after the dependencies. Doing it here too gives them their types and defaults, and a
-    request that ends in a 422 does not use its token up. A dependency of the class `checker` acts on nothing.
+    FastAPI validates a request only after its dependencies. Validating here too means that a request that ends in a
+    422 does not consume its token. A dependency of the class `checker` acts on nothing.
+
+    Raises:
+        ConfigurationError: The route has an input that a token cannot bind.
     """
-    declared = _with_dependencies(_dependant_of(connection))
-    in_path, in_query, in_body = [], [], []
-    # Each field is read by itself, because a route and its dependencies can use one name for different things.
+    declared = list(_with_dependencies(_dependant_of(connection), connection.app.dependency_overrides))
     for it in declared:
-        for field in it.path_params:
-            in_path.append(_part(field, *request_params_to_args([field], connection.path_params)))
-        for field in it.query_params:
-            values, errors = request_params_to_args([field], connection.query_params)
-            part = _part(field, values, errors)
-            in_query.append(_members_of(field, part) if isinstance(values[field.name], BaseModel) else part)
-    fields = [field for it in declared for field in it.body_params]
-    is_whole = len({field.name for field in fields}) == 1 and not getattr(fields[0].field_info, "embed", False)
-    for field in fields:
-        part = _part(field, *await request_body_to_args([field], await _json(connection, fields), not is_whole))
-        in_body.append(_members_of(field, part) if is_whole else part)
-    if any(_gets_connection(it) and not isinstance(it.call, checker) for it in declared):
-        await _refuse_undeclared(connection, fields, in_query, in_body)
-    parts = [*in_path, *in_query, *in_body]
-    arguments = {**connection.path_params, **{name: value for part in parts for name, value in part.items()}}
-    undeclared = set(connection.path_params).difference(*in_path)
-    if any(arguments[name] != value for part in parts for name, value in part.items()) or any(
-        str(arguments[name]) != str(connection.path_params[name]) for name in undeclared
-    ):
-        raise _two_values()
-    return arguments
+        _reject_unbound(it)
+    is_raw = any(_gets_connection(it) and not isinstance(it.call, checker) for it in declared)
+    reader = _Reader(connection, is_raw)
+    reader.read_path([field for it in declared for field in it.path_params])
+    reader.read_query([field for it in declared for field in it.query_params])
+    await reader.read_body([field for it in declared for field in it.body_params])
+    return reader.readings.candidates()
 
 
-def _two_values() -> HTTPException:
-    return HTTPException(422, "The request gives one argument two values. Send each argument once.")
+class _Reader:
+    """Reads each field separately, because a route and its dependencies can use one name for different things.
+
+    With `is_raw`, the route takes the `Request`, and so can see what FastAPI would ignore.
+    """
+
+    def __init__(self, connection: HTTPConnection, is_raw: bool) -> None:
+        self.readings = Readings()
+        self._connection = connection
+        self._is_raw = is_raw
+
+    def read_path(self, fields: list[Any]) -> None:
+        path = self._connection.path_params
+        values = {field.alias: _valid(field, *request_params_to_args([field], path)) for field in fields}
+        for name, text in path.items():
+            self.readings.add(name, text_readings(str(text), values.get(name, text)))
+
+    def read_query(self, fields: list[Any]) -> None:
+        query = self._connection.query_params
+        undeclared, sees_all = set(query), self._is_raw
+        for field in fields:
+            value = _valid(field, *request_params_to_args([field], query))
+            if isinstance(value, BaseModel):
+                sees_all = True
+                for name, info in fields_of(value).items():
+                    undeclared.discard(self._read_parameter(name, info, getattr(value, name), []))
+            else:
+                undeclared.discard(self._read_parameter(field.alias, field.field_info, value, self._default(value)))
+        if sees_all and undeclared:
+            raise HTTPException(422, f"The route does not declare the query parameter {min(undeclared)!a}.")
+
+    async def read_body(self, fields: list[Any]) -> None:
+        if not fields and self._is_raw and await _has_body(self._connection):
+            raise HTTPException(422, "The route does not declare a body. Declare one, or send none.")
+        is_whole = len({field.name for field in fields}) == 1 and not getattr(fields[0].field_info, "embed", False)
+        members: dict[str, Any] = {}
+        validated: dict[str, Any] = {}
+        for field in fields:
+            sent = await _json(self._connection)
+            value = _valid(field, *await request_body_to_args([field], await _json(self._connection), not is_whole))
+            if is_whole and isinstance(sent, dict):
+                self._read_object(field, sent, value.root if isinstance(value, RootModel) else value)
+            else:
+                members = sent if isinstance(sent, dict) else {} if sent is _NO_BODY else {field.alias: sent}
+                validated[self._find(field.alias, field.field_info, members, self._default(value))] = value
+        self._read_members(members, validated)
+
+    def _read_parameter(self, name: str, info: FieldInfo, value: Any, default: list[Any]) -> str:
+        alias = self._find(name, info, self._connection.query_params, default)
+        texts = self._connection.query_params.getlist(alias)
+        if texts and field_annotation_is_sequence(info.annotation):
+            items = list(value) if isinstance(value, Collection) and len(value) == len(texts) else texts
+            self.readings.add(alias, map(list, zip(*map(text_readings, texts, items), strict=True)))
+        elif len(texts) > 1:
+            raise ambiguous(alias)
+        elif texts:
+            self.readings.add(alias, text_readings(texts[0], value))
+        return alias
+
+    def _read_object(self, field: Any, sent: dict[str, Any], value: Any) -> None:
+        # Any other body counts under its parameter's name. If the route takes both, `{"name": [1]}` could be `[1]`.
+        inner = sent.get(field.alias, {})
+        if not isinstance(inner, dict) and not field.validate(json_form(inner))[1]:
+            raise ambiguous(field.alias)
+        if isinstance(value, Mapping) and (missing := self.readings.sent() - sent.keys()):
+            raise HTTPException(422, f"The route could read {min(missing)!a} from its dict body. Send it there too.")
+        for name, info in fields_of(value).items():
+            self._find(name, info, sent, [])
+        self._read_members(sent, value)
+
+    def _read_members(self, sent: dict[str, Any], validated: Any) -> None:
+        for name, guarded in as_guarded(sent, validated).items():
+            self.readings.add(name, [sent[name], guarded])
+
+    def _find(self, name: str, info: FieldInfo, sent: Collection[str], default: list[Any]) -> str:
+        """Returns the alias under which a field was sent, and records that no other place may supply it instead."""
+        aliases = aliases_of(name, info)
+        used = next((it for it in aliases if it in sent), aliases[0])
+        for alias in aliases:
+            if alias != used:
+                self.readings.add(alias, [ABSENT])
+        if used not in sent:
+            self.readings.add(used, [ABSENT, *default])
+        return used
+
+    def _default(self, value: Any) -> list[Any]:
+        """An omitted parameter also stands for its default, unless the route can tell the two apart."""
+        with contextlib.suppress(ValueError):
+            return [] if self._is_raw or fields_of(value) else [json_form(value)]
+        return []
 
 
-def _two_meanings(field: Any) -> HTTPException:
-    return HTTPException(422, f"A token cannot tell this value of {field.alias} from another one.")
+def _reject_unbound(it: Dependant) -> None:
+    headers = [
+        field
+        for field in it.header_params
+        if not {alias.lower() for alias in aliases_of(field.alias, field.field_info)} <= _PROTOCOL_HEADERS
+    ]
+    forms = [field for field in it.body_params if isinstance(field.field_info, params.Form)]
+    if unbound := [*headers, *it.cookie_params, *forms]:
+        raise ConfigurationError(
+            f"consume= cannot bind `{unbound[0].name}`, which is a header, a cookie or a form field. "
+            "Move it to the path, the query or a JSON body, or pass it to verifier.aconsume_call() in this route."
+        )
 
 
 def _dependant_of(connection: HTTPConnection) -> Any:
@@ -72,96 +163,33 @@ def _dependant_of(connection: HTTPConnection) -> Any:
     return (getattr(included, "original_route", None) is route and included.dependant) or route.dependant
 
 
-def _with_dependencies(dependant: Dependant) -> list[Dependant]:
-    return [dependant, *(each for child in dependant.dependencies for each in _with_dependencies(child))]
+def _with_dependencies(dependant: Dependant, overrides: Mapping[Any, Any]) -> Iterator[Dependant]:
+    yield dependant
+    for child in dependant.dependencies:
+        override = overrides.get(child.call) if overrides else None
+        actual = get_dependant(path=child.path or "", call=override, scope=child.scope) if override else child
+        yield from _with_dependencies(actual, overrides)
 
 
 def _gets_connection(it: Dependant) -> bool:
     return bool(it.request_param_name or it.http_connection_param_name or it.websocket_param_name)
 
 
-def _part(field: Any, values: dict[str, Any], errors: list[Any]) -> dict[str, Any]:
-    """Returns a field in the JSON form that a guard gives it, unless that form loses something."""
+def _valid(field: Any, values: dict[str, Any], errors: list[Any]) -> Any:
     if errors:
         raise RequestValidationError(errors)
-    value = values[field.name]
-    members = _unabridged(value)
-    again, errors = field.validate(to_jsonable_python(value))
-    if not errors and again == value:
-        return {field.alias: to_jsonable_python(value)}
-    # The unabridged form must not be the JSON form of another value, as 5 cents can be that of 5 euros.
-    unabridged = to_jsonable_python(members)
-    other, errors = field.validate(to_jsonable_python(unabridged))
-    if not errors and to_jsonable_python(other) == unabridged != to_jsonable_python(_unabridged(other)):
-        raise _two_meanings(field)
-    return {field.alias: unabridged}
+    return values[field.name]
 
 
-def _unabridged(value: Any) -> Any:
-    """Takes models apart, because their serializers can leave out or round what the route acts on.
-
-    It refuses a model with two members of one name, because each would hide the other in any form.
-    """
-    if isinstance(value, RootModel):
-        return _unabridged(value.root)
-    if isinstance(value, BaseModel):
-        fields = type(value).model_fields.items()
-        members = [(it.serialization_alias or name, getattr(value, name)) for name, it in fields]
-        members += (value.model_extra or {}).items()
-        if len(dict(members)) < len(members):
-            raise _two_values()
-        return _unabridged(dict(members))
-    if dataclasses.is_dataclass(value):
-        return {it.name: _unabridged(getattr(value, it.name)) for it in dataclasses.fields(value)}
-    if isinstance(value, dict):
-        return {name: _unabridged(member) for name, member in value.items()}
-    return [_unabridged(item) for item in value] if isinstance(value, list | tuple | set | frozenset) else value
-
-
-def _members_of(field: Any, part: dict[str, Any]) -> dict[str, Any]:
-    """Unwraps a model that stands for a whole body or query, because the caller never sees its name."""
-    (value,) = part.values()
-    if not isinstance(value, dict):
-        return part
-    # A body that is no object keeps its name. So if the route takes both, `{"name": [1]}` would pass for `[1]`.
-    inner = value.get(field.alias, {})
-    if not isinstance(inner, dict) and not field.validate(to_jsonable_python(inner))[1]:
-        raise _two_meanings(field)
-    return value
-
-
-async def _refuse_undeclared(
-    connection: HTTPConnection, fields: list[Any], in_query: list[dict[str, Any]], in_body: list[dict[str, Any]]
-) -> None:
-    """Refuses what FastAPI would ignore, because code that gets the `Request` can still read it."""
-    if fields:
-        declared = {name: value for part in in_body for name, value in part.items()}
-        has_more = _has_more(await _json(connection, fields), declared)
-    else:
-        has_more = isinstance(connection, Request) and await _has_body(connection)
-    query = connection.query_params
-    if has_more or set(query).difference(*in_query):
-        raise HTTPException(422, "The query or the body has something that the route does not declare.")
-    if any(len(query.getlist(name)) > 1 for part in in_query for name in part if not isinstance(part[name], list)):
-        raise _two_values()
-
-
-def _has_more(sent: Any, declared: Any) -> bool:
-    """Returns whether JSON has a member, at any depth, that validation has dropped."""
-    if isinstance(sent, dict) and isinstance(declared, dict):
-        return any(name not in declared or _has_more(value, declared[name]) for name, value in sent.items())
-    return isinstance(sent, list) and isinstance(declared, list) and any(map(_has_more, sent, declared))
-
-
-async def _has_body(request: Request) -> bool:
+async def _has_body(request: HTTPConnection) -> bool:
     """Asks the headers first, so that a stranger's large body is not read. HTTP/2 can do without them."""
     is_announced = "transfer-encoding" in request.headers or request.headers.get("content-length", "0") != "0"
-    return is_announced or bool(await request.body())
+    return isinstance(request, Request) and (is_announced or bool(await request.body()))
 
 
-async def _json(connection: HTTPConnection, fields: list[Any]) -> Any:
+async def _json(connection: HTTPConnection) -> Any:
     """Parses the body anew, because a validator can change its input, and the route gets that of FastAPI."""
-    if not isinstance(connection, Request) or any(isinstance(field.field_info, params.Form) for field in fields):
+    if not isinstance(connection, Request):
         raise ConfigurationError("consume= reads only JSON bodies. Call verifier.aconsume_call() in this route.")
     if not (body := await connection.body()):
         return _NO_BODY
@@ -169,6 +197,6 @@ async def _json(connection: HTTPConnection, fields: list[Any]) -> Any:
     if not _JSON_TYPE.match(connection.headers.get("content-type", "")):
         raise HTTPException(422, "Send the body with the header Content-Type: application/json.")
     try:
-        return json.loads(body)
+        return json.loads(body, object_pairs_hook=distinct)
     except ValueError:
-        raise HTTPException(422, "The body is not valid JSON.") from None
+        raise HTTPException(422, "The body must be valid JSON without duplicate keys.") from None

@@ -188,11 +188,13 @@ class Agent:
         `Token`; it is not in the function's signature, and no caller can pass it. A call waits for its approval and
         raises as `token` does, unless a `GuardedCall` or the adapter of a framework says otherwise.
 
+        If the function takes no `token`, the guard consumes the token before running it.
+
         Args:
             single_use: Whether the service consumes the token. Otherwise it verifies it, with the same details.
             type: The `type` of the details, by default the name of the function.
-            omit: Parameters that nobody sees or checks, such as a client. `self` and a framework's context need no
-                mention.
+            omit: Parameters that hold a handle, such as a client. Passing data in one is an error. `self` and a
+                framework's context need no mention.
         """
         options: TokenOptions = {"resource": _named(resource, "resource"), "ttl": ttl, "intent": intent}
         options["single_use"] = single_use

@@ -20,19 +20,20 @@ def tool_details(type: str, arguments: Mapping[str, Any], call_id: str | None = 
     2^53 as numbers, so every other number becomes the text that JavaScript prints for it: 5.0 is 5, and 0.10 is "0.1".
 
     Raises:
-        ValueError: An argument has no JSON form.
+        ValueError: An argument has no JSON form, or one that hides part of it, such as a `SecretStr`.
     """
-    from pydantic_core import to_jsonable_python
+    from ._json_form import json_form
 
-    detail = {"type": type, "arguments": _exact(to_jsonable_python(dict(arguments)))}
+    detail = {"type": type, "arguments": portable(json_form(arguments))}
     return [detail if call_id is None else {**detail, "call_id": call_id}]
 
 
-def _exact(value: Any) -> Any:
+def portable(value: Any) -> Any:
+    """Returns JSON whose only numbers are integers below 2^53."""
     if isinstance(value, dict):
-        return {name: _exact(member) for name, member in value.items()}
+        return {name: portable(member) for name, member in value.items()}
     if isinstance(value, list):
-        return [_exact(item) for item in value]
+        return [portable(item) for item in value]
     if isinstance(value, float):
         return int(value) if value.is_integer() and abs(value) < 2**53 else _javascript_text(value)
     if isinstance(value, int) and abs(value) >= 2**53:

@@ -2,6 +2,8 @@
 
 # FastAPI reads the annotations of `__call__` at run time, so this module does not postpone them.
 
+from typing import Any
+
 from fastapi import HTTPException, params
 from fastapi.openapi.models import HTTPBearer
 from fastapi.requests import HTTPConnection
@@ -13,7 +15,7 @@ from ._scope import NO_SCOPE, NoScope, Scope, scopes_of
 from .asgi import token_in
 from .caller import Caller
 from .details import CALL_ID_HEADER
-from .errors import AuthRAIError, ConfigurationError
+from .errors import AuthRAIError, ConfigurationError, InvalidToken
 from .verifier import Verifier
 
 
@@ -41,9 +43,20 @@ class Requirement(SecurityBase, params.Depends):
             if self._consume is None or not token:
                 return await self._verifier.averify(token, self._scope)
             headers = {"Authorization": f"Bearer {token}", CALL_ID_HEADER: connection.headers.get(CALL_ID_HEADER, "")}
-            arguments = await arguments_of(connection, Requirement)
-            return await self._verifier.aconsume_call(headers, self._scope, self._consume, arguments)
+            return await self._consume_any(headers, self._consume, await arguments_of(connection, Requirement))
         except ConfigurationError:
             raise
         except AuthRAIError as error:
             raise HTTPException(*refusal_of(error)) from None
+
+    async def _consume_any(self, headers: dict[str, str], tool: str, candidates: list[dict[str, Any]]) -> Caller:
+        """Tries each reading of the request. A mismatch does not consume the token."""
+        mismatches = []
+        for arguments in candidates:
+            try:
+                return await self._verifier.aconsume_call(headers, self._scope, tool, arguments)
+            except InvalidToken as error:
+                if error.reason != "wrong_details":
+                    raise
+                mismatches.append(error)
+        raise mismatches[0]

@@ -6,21 +6,26 @@ approval, and reads from an `Outcome` whether to pause the run or what to tell t
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import hashlib
 import inspect
+import json
+import logging
 import re
+import time
 import uuid
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AsyncExitStack, ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 
+from . import _runtime
 from ._arguments import TOKEN, Parameters
 from ._scope import Scope, scopes_of
 from .details import Details, tool_details
-from .errors import ApprovalRequired, AuthRAIError, ConfigurationError, InvalidRequest, ServerError, Unavailable
+from .errors import ApprovalRequired, AuthRAIError, ConfigurationError, Denied, InvalidRequest, ServerError, Unavailable
 from .token import Token
 
 if TYPE_CHECKING:
@@ -28,6 +33,11 @@ if TYPE_CHECKING:
 
 __all__ = ["GuardedCall"]
 
+log = logging.getLogger("authrai")
+
+# How often a call checks whether a concurrent attempt at the same call has finished, in seconds.
+_TURN_POLL = 0.05
+_running: _runtime.PerProcess[dict[str, object]] = _runtime.PerProcess(dict)
 _current: ContextVar[GuardedCall | None] = ContextVar("authrai_call", default=None)
 
 
@@ -51,6 +61,7 @@ class GuardedCall:
     """
 
     def __init__(self, id: str | None = None, *, wait: bool = True, approval_id: str | None = None) -> None:
+        self._is_repeatable = True
         id = id or f"call_{uuid.uuid4().hex}"
         self.id = id if re.fullmatch(r"[!-~]{1,128}", id) else hashlib.sha256(ascii(id).encode()).hexdigest()
         self.wait = wait
@@ -66,6 +77,22 @@ class GuardedCall:
 
     def __exit__(self, *_: object) -> None:
         _current.reset(self._outer)
+
+    @classmethod
+    def _anonymous(cls) -> GuardedCall:
+        """Returns a call whose id its caller never learns, and so cannot repeat."""
+        call = cls()
+        call._is_repeatable = False
+        return call
+
+    def _take_turn(self, stack: ExitStack | AsyncExitStack) -> bool:
+        """Keeps other attempts at this call out until `stack` exits. Returns false if one is running."""
+        assert self._action is not None
+        running, key = _running.get(), json.dumps(self._action[1], sort_keys=True)
+        if running.setdefault(key, stack) is not stack:
+            return False
+        stack.callback(running.pop, key)
+        return True
 
     def _take_prepared(self) -> Token | None:
         token, self._prepared = self._prepared, None
@@ -99,23 +126,17 @@ class Guard:
         self._parameters = Parameters(function, omit)
         self._agent = agent
         self._scope = scopes_of(scope)
-        self._options = options
+        self._options: TokenOptions = options if self._parameters.takes_token else options | {"single_use": True}
         self._type = type or function.__name__
 
     def guarded(self) -> Callable[..., Any]:
         """Returns the function that takes the place of the original."""
 
         def run(*args: Any, **kwargs: Any) -> Any:
-            call = self._call(args, kwargs)
-            token = self._token(call)
-            self._check_unchanged(call, args, kwargs)
-            return self._function(*args, **kwargs, **self._passed(token))
+            return self._run(self._call(args, kwargs), args, kwargs)
 
         async def arun(*args: Any, **kwargs: Any) -> Any:
-            call = self._call(args, kwargs)
-            token = await self._atoken(call)
-            self._check_unchanged(call, args, kwargs)
-            return await self._function(*args, **kwargs, **self._passed(token))
+            return await self._arun(self._call(args, kwargs), args, kwargs)
 
         guarded = functools.wraps(self._function)(arun if inspect.iscoroutinefunction(self._function) else run)
         self._parameters.hide_token(guarded)
@@ -126,6 +147,39 @@ class Guard:
         """Gets the token for the current `GuardedCall` ahead of the call, which then uses it."""
         call = self._call(args, kwargs)
         call._prepared = await self._atoken(call)
+
+    def _run(self, call: GuardedCall, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        with ExitStack() as stack:
+            while not call._take_turn(stack):
+                time.sleep(_TURN_POLL)
+            token = self._token(call)
+            if not self._parameters.takes_token:
+                _runtime.run(self._agent._issuer.consume(token))
+            elif call._is_repeatable and token.single_use:
+                stack.callback(lambda: _runtime.run(self._retire(token)))
+            self._check_unchanged(call, args, kwargs)
+            return self._function(*args, **kwargs, **self._passed(token))
+
+    async def _arun(self, call: GuardedCall, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        async with AsyncExitStack() as stack:
+            while not call._take_turn(stack):
+                await asyncio.sleep(_TURN_POLL)
+            token = await self._atoken(call)
+            if not self._parameters.takes_token:
+                await _runtime.arun(self._agent._issuer.consume(token))
+            elif call._is_repeatable and token.single_use:
+                stack.push_async_callback(lambda: asyncio.shield(_runtime.arun(self._retire(token))))
+            self._check_unchanged(call, args, kwargs)
+            return await self._function(*args, **kwargs, **self._passed(token))
+
+    async def _retire(self, token: Token) -> None:
+        """Consumes the token unless a service has, because until then its approval can be collected again."""
+        try:
+            with suppress(Denied):
+                await self._agent._issuer.consume(token)
+        except AuthRAIError as error:
+            # The function has run. Raising would discard its result and invite a retry.
+            log.warning("Could not confirm that the token of %s was consumed: %s", self._type, error)
 
     def _token(self, call: GuardedCall) -> Token:
         with call._asking() as options:
@@ -138,9 +192,9 @@ class Guard:
     def _call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> GuardedCall:
         """Returns the current `GuardedCall`, or a new one if that stands for another action."""
         arguments = self._parameters.arguments(args, kwargs)
-        call = _current.get() or GuardedCall()
+        call = _current.get() or GuardedCall._anonymous()
         if call._action not in (None, (self, self._details(arguments, call))):
-            call = GuardedCall()
+            call = GuardedCall._anonymous()
         call._action = (self, self._details(arguments, call))
         return call
 
@@ -158,7 +212,7 @@ class Guard:
         except ValueError as error:
             raise InvalidRequest(
                 f"An approver could not see an argument of {self._type}: {error} "
-                "If the parameter is no part of the action, name it in the guard's `omit`.",
+                "If it is a handle such as a database connection, name it in the guard's `omit`.",
                 code="invalid_authorization_details",
             ) from None
 

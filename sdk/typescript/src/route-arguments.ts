@@ -1,0 +1,80 @@
+/** Compares a token with the arguments of an HTTP request, for Express and Hono. */
+
+import type { Caller } from "./caller.ts";
+import { ConfigurationError, InvalidToken } from "./errors.ts";
+
+/** Consumes the request's token if it is for these arguments. No token allows `undefined`. */
+export type Consume = (args: unknown) => Promise<Caller>;
+
+/** The inputs of a route. */
+export interface RouteInputs {
+  method: string;
+  /** The route's path as it was declared, such as `/orders/:id?`. */
+  pattern: string;
+  path: Record<string, unknown>;
+  query: Record<string, unknown>;
+  body: unknown;
+}
+
+/** Each candidate costs one request to a node. */
+const CANDIDATES_MAX = 32;
+/** These bound the work for an unauthenticated request. No token has room for more members. */
+const QUERY_MAX = 64;
+const MEMBERS_MAX = 512;
+const LITERAL = /^(true|false|0|-?[1-9]\d{0,14})$/;
+
+/** The error for a path with a variable part that the middleware cannot see. */
+export function pathUnseen(remedy = "Add it to the route itself"): ConfigurationError {
+  return new ConfigurationError(`consumeToken cannot check this path. ${remedy}, or pass args.`);
+}
+
+/** Tries each reading of the request. A mismatch does not consume the token. */
+export async function consumeRoute(inputs: RouteInputs, consume: Consume): Promise<Caller> {
+  let mismatch: InvalidToken | undefined;
+  for (const args of candidatesOf(inputs)) {
+    try {
+      const caller = await consume(args);
+      // The body need not repeat a path parameter, but a route that reads it there must get the approved value.
+      for (const name of Object.keys(inputs.path)) {
+        Object.defineProperty(inputs.body, name, { value: args[name], writable: true, configurable: true });
+      }
+      return caller;
+    } catch (error) {
+      if (!(error instanceof InvalidToken) || error.reason !== "wrong_details") throw error;
+      mismatch ??= error;
+    }
+  }
+  if (mismatch) throw mismatch;
+  return consume(undefined);
+}
+
+/**
+ * Joins the path parameters with the JSON body for POST, PUT and PATCH, and otherwise with the query. The other place
+ * must be empty, or a caller could hide an approved argument where the route does not look. There is no candidate if
+ * it is not empty, if the body is not an object, or if a name has two values.
+ */
+function candidatesOf({ method, pattern, path, query, body }: RouteInputs): Record<string, unknown>[] {
+  const names = pattern.match(/(?<=[:*<]"?)[$\p{ID_Continue}]+/gu) ?? [];
+  if (new Set(names).size < names.length) throw pathUnseen("Give each path parameter its own name");
+  if (typeof body !== "object" || body === null || Array.isArray(body)) return [];
+  const [used, unused] = /^(POST|PUT|PATCH)$/.test(method) ? [body, query] : [query, body];
+  if (Object.keys(unused).length > 0) return [];
+  // The route looks for an optional parameter only in the path, so no other place may stand in for it.
+  if (names.some((name) => Object.hasOwn(used, name) && !Object.hasOwn(path, name))) return [];
+  if (Object.keys(query).length > QUERY_MAX || Object.keys(body).length > MEMBERS_MAX) return [];
+  let candidates: Record<string, unknown>[] = [{ ...body }];
+  for (const [name, text] of [...Object.entries(path), ...Object.entries(query)]) {
+    const withValue = (value: unknown) =>
+      candidates.filter((it) => !Object.hasOwn(it, name) || it[name] === value).map((it) => ({ ...it, [name]: value }));
+    candidates = readingsOf(text).flatMap(withValue);
+    // The first candidate has only strings and the last only literals, so both stay.
+    candidates.splice(CANDIDATES_MAX / 2, candidates.length - CANDIDATES_MAX);
+  }
+  return candidates;
+}
+
+/** A URL has no types, so `8` in it stands for a string or a number. */
+function readingsOf(text: unknown): unknown[] {
+  if (![text].flat().every((it) => typeof it === "string" && LITERAL.test(it))) return [text];
+  return [text, JSON.parse(Array.isArray(text) ? `[${text}]` : `${text}`)];
+}
