@@ -28,7 +28,7 @@ await assert.rejects(client.authorizationCodeGrant(config, mixedUp, checks), { c
 const first = await client.authorizationCodeGrant(config, callback, checks, { resource: MCP_URL });
 const second = await client.refreshTokenGrant(config, first.refresh_token);
 assert.notEqual(second.access_token, first.access_token);
-assert.deepEqual([first.scope, second.scope], ["files.read", "files.read"]);
+assert.deepEqual([first.scope, second.scope], ["files.read files.write", "files.read files.write"]);
 assert.ok((await client.tokenIntrospection(config, first.access_token)).active);
 
 const forAction = (details) =>

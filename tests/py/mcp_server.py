@@ -30,12 +30,12 @@ class InMemory:
         self.client_info = client_info
 
 
-def program(folder, language, name, page="mcp.md"):
-    """Writes a program of the page, and returns the command that runs it."""
+def program(folder, language, name, page="mcp.md", edit=str):
+    """Writes a program of the page, changed by `edit`, and returns the command that runs it."""
     runtime, file = LANGUAGES[language]
     path = folder / file.format(name)
     text = blocks(language, page)[["server", "client", "sdk_server"].index(name)]
-    path.write_text(text.replace("8000", folder.name.split(":")[1]))
+    path.write_text(edit(text).replace("8000", folder.name.split(":")[1]))
     return [runtime, path.name]
 
 
@@ -58,11 +58,13 @@ def terminal(folder):
 
 
 @contextlib.contextmanager
-def serving(folder, language, page="mcp.md", name="server"):
+def serving(folder, language, page="mcp.md", name="server", edit=str):
     """Runs the MCP server of the page, and returns its URL."""
     url = f"http://{folder.name}/mcp"
     with (folder / "log").open("w") as log:
-        process = subprocess.Popen(program(folder, language, name, page), **terminal(folder), stdout=log, stderr=log)
+        process = subprocess.Popen(
+            program(folder, language, name, page, edit), **terminal(folder), stdout=log, stderr=log
+        )
     deadline = time.monotonic() + TIMEOUT_S
     try:
         while True:

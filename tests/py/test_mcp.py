@@ -60,6 +60,16 @@ def test_a_protected_server_answers_only_agents_with_a_valid_token(language, nam
             assert call(url, {"Authorization": f"Bearer {other}"}) == 401, target
 
 
+def test_the_client_waits_for_a_tool_that_outlasts_the_default_timeout_of_httpx(registered):
+    def slow(server):
+        return "import time\n" + server.replace('return "report.txt"', 'return time.sleep(6) or "report.txt"')
+
+    with serving(registered, "python", name="sdk_server", edit=slow):
+        command = program(registered, "python", "client")
+        done = subprocess.run(command, **terminal(registered), capture_output=True, timeout=2 * TIMEOUT_S)
+    assert done.stdout == "report.txt\n", done.stderr
+
+
 def test_the_commands_for_other_hosts_print_a_token(node, registered):
     agent = json.loads((registered / "client.json").read_text())
     variables = {

@@ -1,4 +1,4 @@
-"""Runs docs/connect-mcp-hosts.md with real MCP hosts, as far as they work without their language models."""
+"""Runs docs/connect-mcp-hosts.md with real MCP hosts, whose language model is scripted."""
 
 import json
 import os
@@ -6,12 +6,12 @@ import re
 
 import pytest
 
+import scripted_model
 from conftest import free_port, run_shell
 from dialogue import talking_to
 from mcp_server import register, serving
 from person import CONSENT_URL, consent, open_link
 from programs import blocks
-from raw_server import response, serve
 
 PAGE = "connect-mcp-hosts.md"
 _, INSPECTOR, CLAUDE, CODEX, GEMINI, END, PIN = blocks("sh", PAGE)
@@ -24,7 +24,13 @@ GEMINI_SETTINGS = {
 GEMINI_LOGIN = """
 jq '.mcpServers.files.oauth.enabled = true' .gemini/settings.json > changed
 mv changed .gemini/settings.json
-gemini --prompt hello || gemini mcp list
+gemini --model gemini-2.5-flash --yolo --prompt Delete
+"""
+CLAUDE_CALL = "claude --print Delete --allowedTools mcp__files__delete_file"
+CODEX_CALL = """
+codex exec Delete --skip-git-repo-check --model scripted -c model_provider=scripted \\
+  -c "model_providers.scripted={name='scripted',base_url='$MODEL_URL'}" \\
+  -c mcp_servers.files.required=true -c mcp_servers.files.default_tools_approval_mode=approve
 """
 
 
@@ -35,6 +41,18 @@ def folder(node, tmp_path_factory):
     done = run_shell(node, PIN, folder)
     assert done.returncode == 0, done.stderr
     with serving(folder, "python", PAGE):
+        yield folder
+
+
+@pytest.fixture(
+    scope="module",
+    params=["python server"]
+    + [pytest.param(it, marks=pytest.mark.nightly) for it in ("python sdk_server", "typescript server")],
+)
+def files(request, node, tmp_path_factory):
+    """A server from docs/mcp.md, whose `delete_file` needs a scope of its own."""
+    folder, (language, name) = register(node, tmp_path_factory.mktemp("files")), request.param.split()
+    with serving(folder, language, name=name):
         yield folder
 
 
@@ -53,8 +71,8 @@ def start(folder, tmp_path):
     (tmp_path / "xdg-open").chmod(0o755)
     path = f"{tmp_path}:{os.environ['NODE_PACKAGES']}/node_modules/.bin:{os.environ['PATH']}"
 
-    def start(script, **env):
-        command = ["bash", "-ec", "export OUR_TERMINAL=$(tty)\n" + script.replace("127.0.0.1:8000", folder.name)]
+    def start(script, server=folder, **env):
+        command = ["bash", "-ec", "export OUR_TERMINAL=$(tty)\n" + script.replace("127.0.0.1:8000", server.name)]
         return talking_to(command, tmp_path, PATH=path, BROWSER="true", **env)
 
     return start
@@ -73,29 +91,52 @@ def test_the_inspector_calls_the_tool_as_the_person_until_the_grant_ends(node, p
         host.expect(CONSENT_URL)
 
 
-def test_claude_code_logs_in_and_connects(page, start):
-    with start(CLAUDE, CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC="1") as host:
+def assert_deletes(host):
+    outcome = host.expect(r"Outcome: (.*)\.$")
+    assert outcome[1] == scripted_model.RESULT, outcome.string
+
+
+def test_the_inspector_calls_any_tool_after_one_consent(page, start, files):
+    script = INSPECTOR.replace("list_files", "delete_file --tool-arg name=report.txt")
+    callback = f"http://127.0.0.1:{free_port()}/oauth/callback"
+    with start(script, files, MCP_OAUTH_CALLBACK_URL=callback, MCP_INSPECTOR_SECRET_STORE="file") as host:
+        consent(page, host.expect(CONSENT_URL)[1])
+        host.expect(scripted_model.RESULT)
+
+
+def test_claude_code_calls_any_tool_after_one_consent(page, start, files):
+    env = {"CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1", "ANTHROPIC_API_KEY": "unused"}
+    with (
+        scripted_model.serving(scripted_model.anthropic) as model,
+        start(CLAUDE + CLAUDE_CALL, files, ANTHROPIC_BASE_URL=model, **env) as host,
+    ):
         consent(page, host.expect(CONSENT_URL)[1])
         host.expect('Authenticated with "files"')
         host.expect(r"^files:.*✔ ?Connected")
+        assert_deletes(host)
 
 
-def test_codex_logs_in(page, start):
-    with start(CODEX) as host:
+def test_codex_calls_any_tool_after_one_consent(page, start, files):
+    with (
+        scripted_model.serving(scripted_model.openai) as model,
+        start(CODEX + CODEX_CALL, files, MODEL_URL=model) as host,
+    ):
         consent(page, host.expect(CONSENT_URL)[1])
         host.expect("Successfully logged in")
+        assert_deletes(host)
 
 
-def test_gemini_cli_logs_in_and_connects(page, start, tmp_path):
+def test_gemini_cli_calls_any_tool_after_one_consent(page, start, files, tmp_path):
     (tmp_path / ".gemini").mkdir()
     (tmp_path / ".gemini/settings.json").write_text(json.dumps(GEMINI_SETTINGS))
-    # No request for the model leaves this machine.
-    model = serve(response(b"{}", "400 Bad Request"))
-    with start(GEMINI + GEMINI_LOGIN, GEMINI_API_KEY="unused", GOOGLE_GEMINI_BASE_URL=model) as host:
+    with (
+        scripted_model.serving(scripted_model.gemini) as model,
+        start(GEMINI + GEMINI_LOGIN, files, GEMINI_API_KEY="unused", GOOGLE_GEMINI_BASE_URL=model) as host,
+    ):
         host.expect(r"\[Y/n\]")
         host.enter("y")
         consent(page, host.expect(CONSENT_URL)[1])
-        host.expect(r"files:.* - Connected")
+        assert_deletes(host)
 
 
 def test_the_settings_for_editors_name_the_registered_server():

@@ -57,15 +57,18 @@ export function typescript(server: Server, place: Place): string {
 import { McpAuth } from "@authrai/sdk/mcp";
 import { serve } from "@hono/node-server";
 import { createMcpHandler, McpServer } from "@modelcontextprotocol/server";
+import { z } from "zod";
 
 const verifier = ${verifier.typescript(server.identifier, place)};
-const toolScopes = { list_files: ${read}, delete_files: ${write} };
+const toolScopes = { list_files: ${read}, delete_file: ${write} };
 const auth = new McpAuth(verifier, { scope: ${read}, toolScopes });
 
 const handler = createMcpHandler(() => {
   const server = new McpServer({ name: ${literal(server.name)}, version: "1.0.0" });
   server.registerTool("list_files", {}, () => ({ content: [{ type: "text", text: "report.txt" }] }));
-  server.registerTool("delete_files", {}, () => ({ content: [{ type: "text", text: "All files are deleted" }] }));
+  server.registerTool("delete_file", { inputSchema: z.object({ name: z.string() }) }, ({ name }) => ({
+    content: [{ type: "text", text: \`\${name} is deleted\` }],
+  }));
   return server;
 });
 serve({ fetch: auth.protect(handler.fetch), hostname: "127.0.0.1", port: ${portOf(server.identifier)} });`;

@@ -85,7 +85,7 @@ export function Protect({ service }: { service?: Service }) {
         variants={{
           Python: program("authrai[fastmcp]", "server.py", "python", python(service ?? EXAMPLE, identity)),
           TypeScript: program(
-            "@authrai/sdk @modelcontextprotocol/server hono @hono/node-server",
+            "@authrai/sdk @modelcontextprotocol/server zod hono @hono/node-server",
             "server.mjs",
             "node",
             typescript(service ?? EXAMPLE, identity),

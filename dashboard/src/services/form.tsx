@@ -92,7 +92,7 @@ function ServiceForm({ service, onDone }: { service?: Service; onDone: (service:
       />
       <MultiSelect
         label="Default scopes"
-        description="Some hosts ask for no scope, and get these."
+        description="Some hosts, such as Gemini CLI, request no scopes and get only these."
         data={[...new Set([...names, ...form.values.default_scope])]}
         {...form.getInputProps("default_scope")}
       />

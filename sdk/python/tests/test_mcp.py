@@ -94,7 +94,8 @@ def test_a_host_without_a_token_finds_the_issuer(server: Server) -> None:
     address = answer.headers["WWW-Authenticate"].split('resource_metadata="')[1].split('"')[0]
     metadata = httpx2.get(address, headers={"Authorization": "Bearer expired"}).json()
     assert (metadata["resource"], metadata["authorization_servers"]) == (server.url, [server.node.url])
-    assert metadata["scopes_supported"] == ["mcp.read"]
+    assert metadata["scopes_supported"] == ["mcp.read", "mcp.write"]
+    assert 'scope="mcp.read mcp.write"' in answer.headers["WWW-Authenticate"]
 
 
 def test_a_tool_knows_its_caller_until_the_token_is_revoked(server: Server) -> None:
@@ -134,7 +135,7 @@ class Storage:
         return lambda *_: asyncio.sleep(0)
 
 
-def test_a_host_steps_up_at_the_challenge(server: Server) -> None:
+def test_a_host_gets_the_scopes_of_all_tools_with_its_first_token(server: Server) -> None:
     server.ran.clear()
     env = server.node.agent_env("mcp.*")
     own: Any = {"client_id": env["AUTHRAI_CLIENT_ID"], "client_secret": env["AUTHRAI_CLIENT_SECRET"]}
@@ -147,7 +148,7 @@ def test_a_host_steps_up_at_the_challenge(server: Server) -> None:
 
     asyncio.run(delete())
     tokens = server.node.request("GET", f"/v1/tokens?agent_id={own['client_id']}")["data"]
-    assert (server.ran, sorted(it["scope"] for it in tokens)) == (["delete"], [["mcp.read"], ["mcp.read", "mcp.write"]])
+    assert (server.ran, sorted(it["scope"] for it in tokens)) == (["delete"], [["mcp.read", "mcp.write"]])
 
 
 def test_a_tool_without_declared_scopes_is_closed(server: Server) -> None:

@@ -12,13 +12,13 @@ import type { Caller } from "./caller.ts";
 import { ConfigurationError, InsufficientScope, InvalidToken } from "./errors.ts";
 import { type Message, messagesIn, RpcError, readJson } from "./mcp-messages.ts";
 import { variable } from "./platform.ts";
-import { NO_SCOPE, type RequiredScope, scopesOf } from "./scope.ts";
+import { NO_SCOPE, type RequiredScope, SCOPES_MAX, scopesOf } from "./scope.ts";
 import { safeUrl } from "./urls.ts";
 import type { Verifier } from "./verifier.ts";
 
 /** What a server requires. `NO_SCOPE` stands for none. */
 export interface McpAuthOptions {
-  /** What every request needs, and hosts ask for first. It alone protects resources, prompts and the list of tools. */
+  /** What every request needs. It alone protects resources, prompts and the list of tools. */
   scope: RequiredScope;
   /** The further scopes of each tool, by its name. **A tool that is absent cannot be called.** */
   toolScopes: Readonly<Record<string, RequiredScope>>;
@@ -68,6 +68,7 @@ export class McpAuth {
   readonly #verifier: Verifier;
   readonly #scope: string[];
   readonly #toolScopes: Map<unknown, string[]>;
+  readonly #advertised: string[];
   readonly #issuer: string;
   readonly #metadataUrl: URL;
 
@@ -83,6 +84,9 @@ export class McpAuth {
     this.#verifier = verifier;
     this.#scope = scopesOf(options.scope);
     this.#toolScopes = new Map(Object.entries(options.toolScopes).map(([name, scope]) => [name, scopesOf(scope)]));
+    // Many hosts ask for consent only once, so they learn every scope up front, if one token can hold them all.
+    const every = [...new Set([this.#scope, ...this.#toolScopes.values()].flat())].sort();
+    this.#advertised = every.length <= SCOPES_MAX ? every : this.#scope;
     this.#issuer = `${options.issuer ?? variable("AUTHRAI_ISSUER") ?? verifier.urls[0]}`.replace(/\/+$/, "");
     safeUrl(this.#issuer, "The issuer", true);
     this.#metadataUrl = new URL(WELL_KNOWN + service.pathname.replace(/^\/$/, "") + service.search, service);
@@ -169,7 +173,7 @@ export class McpAuth {
     const { status, headers, body } = refusalOf(error);
     if (status !== 503) {
       const challenge = headers["WWW-Authenticate"];
-      const scope = status === 401 && this.#scope.length > 0 ? `scope="${this.#scope.join(" ")}", ` : "";
+      const scope = status === 401 && this.#advertised.length > 0 ? `scope="${this.#advertised.join(" ")}", ` : "";
       const joint = challenge === "Bearer" ? " " : ", ";
       headers["WWW-Authenticate"] = `${challenge}${joint}${scope}resource_metadata="${this.#metadataUrl}"`;
     }
@@ -180,7 +184,7 @@ export class McpAuth {
     const metadata = {
       resource: this.#verifier.service,
       authorization_servers: [this.#issuer],
-      scopes_supported: this.#scope.length > 0 ? this.#scope : undefined,
+      scopes_supported: this.#advertised.length > 0 ? this.#advertised : undefined,
       bearer_methods_supported: ["header"],
     };
     return Response.json(metadata, { headers: { "Access-Control-Allow-Origin": "*", "Cache-Control": "max-age=300" } });

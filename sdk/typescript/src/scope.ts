@@ -12,7 +12,8 @@ export const NO_SCOPE = Symbol("NO_SCOPE");
 export type RequiredScope = Scope | typeof NO_SCOPE;
 
 const NAME = /^(?=.{1,128}$)(\*|[!#-)+\-/-[\]-~]+(\.[!#-)+\-/-[\]-~]+)*(\.\*)?)$/;
-const SCOPES_MAX = 64;
+/** The most scopes that one token can have. */
+export const SCOPES_MAX = 64;
 
 /**
  * Returns the distinct scopes, in a new list.

@@ -69,7 +69,7 @@ for (const [kind, listenerOf] of Object.entries(SERVERS)) {
     return { url, ran, agent, reader, post };
   }
 
-  test(`${kind}: a host finds the issuer, and steps up for a tool that needs more`, async (t) => {
+  test(`${kind}: a host finds the issuer, and gets the scopes of all tools with its first token`, async (t) => {
     const { url, ran } = await start(t);
     const { AUTHRAI_CLIENT_ID: clientId, AUTHRAI_CLIENT_SECRET: clientSecret } = await node.agentEnv("files.*");
     const authProvider = new ClientCredentialsProvider({ clientId, clientSecret, expectedIssuer: node.url });
@@ -78,7 +78,7 @@ for (const [kind, listenerOf] of Object.entries(SERVERS)) {
     await client.connect(new StreamableHTTPClientTransport(new URL(url), { authProvider }));
     const said = JSON.stringify(await client.callTool({ name: "list" }));
     assert.ok(said.includes(clientId) && !said.includes(`${authProvider.tokens()?.access_token}`));
-    assert.equal(authProvider.tokens()?.scope, "files.read");
+    assert.equal(authProvider.tokens()?.scope, "files.read files.write");
     await client.callTool({ name: "remove" });
     await assert.rejects(client.callTool({ name: "forgotten" }), /toolScopes/);
     assert.deepEqual(ran, ["list", "remove"]);
@@ -127,7 +127,7 @@ for (const [kind, listenerOf] of Object.entries(SERVERS)) {
     };
     const headersFor = async (scope: string, resource?: string) => (await agent.token(scope, { resource })).headers;
     const stepUp = `403 Bearer error="insufficient_scope", scope="files.read files.write", ${metadata}`;
-    assert.equal(await answer("list", {}), `401 Bearer scope="files.read", ${metadata}`);
+    assert.equal(await answer("list", {}), `401 Bearer scope="files.read files.write", ${metadata}`);
     assert.equal(await answer("remove", reader.headers), stepUp);
     assert.equal(await answer("remove", await headersFor("files.write", url)), stepUp);
     for (const other of ["https://other.example", undefined]) {

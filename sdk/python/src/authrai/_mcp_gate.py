@@ -22,7 +22,8 @@ from starlette.types import ASGIApp, Message, Receive, Send
 from starlette.types import Scope as Connection
 
 from ._bearer import refusal_of
-from ._scope import NO_SCOPE, NoScope, Scope, covers, scopes_of
+from ._json_form import distinct
+from ._scope import MOST_SCOPES, NO_SCOPE, NoScope, Scope, covers, scopes_of
 from ._settings import variable, web_url
 from .asgi import token_in
 from .caller import Caller
@@ -48,6 +49,9 @@ class Rules:
         self.verifier = verifier
         self.scope = list(scopes_of(scope))
         self.tool_scopes = {name: scopes_of(needed) for name, needed in tool_scopes.items()}
+        # Many hosts ask for consent only once, so they learn every scope up front, if one token can hold them all.
+        every = sorted(set(self.scope).union(*self.tool_scopes.values()))
+        self.advertised = every if len(every) <= MOST_SCOPES else self.scope
         self.issuer = web_url(issuer or variable("AUTHRAI_ISSUER") or verifier.urls[0], "The issuer").geturl()
 
     def admitted(self) -> dict[str, Any] | None:
@@ -149,16 +153,10 @@ class _Refused(Exception):
 def _messages_in(body: bytearray) -> list[object]:
     """Refuses what it cannot read in exactly one way, because the framework's parser could find a call there."""
     try:
-        messages = json.loads(body.decode(), object_pairs_hook=_distinct) if body else []
+        messages = json.loads(body.decode(), object_pairs_hook=distinct) if body else []
     except (RecursionError, ValueError):
         raise _rpc_error(400, None, _INVALID_REQUEST, "The body must be JSON that repeats no name.") from None
     return messages if isinstance(messages, list) else [messages]
-
-
-def _distinct(members: list[tuple[str, object]]) -> dict[str, object]:
-    if len(found := dict(members)) != len(members):
-        raise ValueError("A name is repeated.")
-    return found
 
 
 def _rpc_error(status: int, id: object, code: int, message: str) -> _Refused:

@@ -30,7 +30,7 @@ NO_SCOPE: Final = NoScope.NO_SCOPE
 
 _NAME = r"[!#-)+\-/-\[\]-~]+"
 _SCOPE = re.compile(rf"\*|{_NAME}(\.{_NAME})*(\.\*)?")
-_MOST_SCOPES = 64
+MOST_SCOPES = 64
 _LONGEST_SCOPE = 128
 
 
@@ -57,8 +57,8 @@ def covers(granted: Sequence[str], scope: str) -> bool:
 @functools.lru_cache(maxsize=1024)
 def _parse(text: str) -> tuple[str, ...]:
     scopes = tuple(sorted(set(text.split())))
-    if not 0 < len(scopes) <= _MOST_SCOPES:
-        raise ConfigurationError(f'Name between 1 and {_MOST_SCOPES} scopes, such as "files.read".')
+    if not 0 < len(scopes) <= MOST_SCOPES:
+        raise ConfigurationError(f'Name between 1 and {MOST_SCOPES} scopes, such as "files.read".')
     # The error does not repeat the text, which is a token if two arguments were swapped.
     if not all(len(it) <= _LONGEST_SCOPE and _SCOPE.fullmatch(it) for it in scopes):
         raise ConfigurationError(

@@ -41,6 +41,10 @@ class FastMCPAuth(AuthProvider):
         fields = self._rules.admitted()
         return _AccessToken(**fields) if fields else None
 
+    def get_challenge_scopes(self, required_scopes: list[str] | None = None) -> list[str]:
+        """Returns the scopes that a 401 tells a host to request."""
+        return self._rules.advertised if required_scopes is None else required_scopes
+
     def get_middleware(self) -> list[Any]:
         """Returns FastMCP's middleware, behind the one that verifies."""
         return [Middleware(Gate, self._rules), *super().get_middleware()]
@@ -49,7 +53,7 @@ class FastMCPAuth(AuthProvider):
         """Returns the route of the metadata (RFC 9728)."""
         # As texts, the URLs get no slash at their end. Clients compare them exactly.
         resource, issuer = cast("list[AnyHttpUrl]", [self._rules.verifier.service, self._rules.issuer])
-        return create_protected_resource_routes(resource, [issuer], self._rules.scope or None)
+        return create_protected_resource_routes(resource, [issuer], self._rules.advertised or None)
 
     def _get_resource_url(self, path: str | None = None) -> AnyHttpUrl:
         return AnyHttpUrl(self._rules.verifier.service)

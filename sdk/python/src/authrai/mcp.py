@@ -27,9 +27,9 @@ class ProtectedServer(MCPServer[Any]):
 
     Args:
         verifier: Its `service` is the public URL of the MCP endpoint.
-        scope: The scopes that every request needs, and for which hosts ask first. They alone protect resources,
-            prompts and the list of tools.
-        tool_scopes: The further scopes of each tool, by its name. **A tool that is absent cannot be called.**
+        scope: The scopes that every request needs. They alone protect resources, prompts and the list of tools.
+        tool_scopes: The further scopes of each tool, by its name. **A tool that is absent cannot be called.** Hosts
+            ask for all of them at the first consent.
         issuer: Where hosts get their tokens. By default it is AUTHRAI_ISSUER, or else the verifier's first URL.
         options: Those of `MCPServer`.
 
@@ -52,6 +52,7 @@ class ProtectedServer(MCPServer[Any]):
             "issuer_url": self._rules.issuer,
             "resource_server_url": verifier.service,
             "required_scopes": self._rules.scope,
+            "scopes_supported": self._rules.advertised,
             "validate_token_resource": True,
         }
         auth = AuthSettings.model_validate(settings)
