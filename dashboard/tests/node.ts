@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type APIRequestContext, test as base, expect, type Locator, type Page } from "@playwright/test";
 
-export type Node = { url: string; key: string; operatorKey: string };
+export type Node = { url: string; key: string; operatorKey: string; pid: number };
 
 /** A person of the demonstration by their role, one of the node's two keys, or any other key. */
 export type Caller = "admin" | "member" | "approver" | "auditor" | "key" | "operator" | { key: string };
@@ -28,15 +28,15 @@ function start(directory: string): Promise<[ChildProcess, Node]> {
     process.stderr.on("data", (text) => (log += text));
     process.stdout.on("data", (text) => {
       output += text;
-      if (output.includes("The demonstration runs.")) resolve([process, nodeOf(output)]);
+      if (output.includes("The demonstration runs.")) resolve([process, nodeOf(output, Number(process.pid))]);
     });
   });
 }
 
 /** Reads the address and the keys that a development node has printed. */
-function nodeOf(output: string): Node {
+function nodeOf(output: string, pid: number): Node {
   const find = (pattern: RegExp) => output.match(pattern)?.[0] ?? "";
-  return { url: find(/http:\/\/[\d.:]+/), key: find(/rai_pk_\S+/), operatorKey: find(/rai_op_\S+/) };
+  return { url: find(/http:\/\/[\d.:]+/), key: find(/rai_pk_\S+/), operatorKey: find(/rai_op_\S+/), pid };
 }
 
 /** Calls the API directly, to prepare what a page shows or to check what it has done. Paths are below `/v1`. */

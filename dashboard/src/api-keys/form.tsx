@@ -1,5 +1,6 @@
 // The form that creates an API key, for the caller's organisation or, as an operator, for another.
 
+import { serverNow } from "../api/clock";
 import { Alert, Button, Code, Select, SimpleGrid, TextInput } from "@mantine/core";
 import { useForm } from "@mantine/form";
 import { useNavigate } from "@tanstack/react-router";
@@ -83,7 +84,8 @@ function KeyForm({ organization }: { organization?: string }) {
       form={form}
       submit="Create key"
       action={(values) => (api) => {
-        const expires_at = values.expires_at && new Date(Date.now() + Number(values.expires_at) * DAY_MS).toISOString();
+        const expires_at =
+          values.expires_at && new Date(serverNow() + Number(values.expires_at) * DAY_MS).toISOString();
         const body = { ...values, expires_at };
         return organization
           ? api.POST("/v1/organizations/{id}/api-keys", { params: { path: { id: organization } }, body })

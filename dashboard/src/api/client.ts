@@ -5,6 +5,7 @@
 import createClient, { type Client } from "openapi-fetch";
 import type { components, paths } from "../schema";
 import { word } from "../ui/format";
+import { fetchAndSync } from "./clock";
 
 export type Schema<Name extends keyof components["schemas"]> = components["schemas"][Name];
 export type Api = Client<paths>;
@@ -33,8 +34,19 @@ export const environment = new URLSearchParams(location.search).get("env") === "
 /** The node changes nothing for a session cookie without the first header, which protects from other sites. */
 export const headers = { "AuthRAI-Session": "1", "AuthRAI-Environment": environment };
 
+/** A frozen node keeps its connections open. A working one gives up on a write after 30 seconds, and says why. */
+const TIMEOUT_MS = { readiness: 4_000, read: 15_000, write: 35_000 };
+/** These take as long as the data is large. */
+const UNBOUNDED = ["/v1/audit/export", "/v1/audit/verify", "/v1/cluster/backup"];
+
+function deadlineOf({ method, url }: Request): AbortSignal | undefined {
+  const { pathname } = new URL(url);
+  if (UNBOUNDED.includes(pathname)) return undefined;
+  return AbortSignal.timeout(TIMEOUT_MS[pathname === "/readyz" ? "readiness" : method === "GET" ? "read" : "write"]);
+}
+
 const options = { baseUrl: location.origin, headers };
-const api = createClient<paths>(options);
+const api = createClient<paths>({ ...options, fetch: (request) => fetchAndSync(request, deadlineOf(request)) });
 
 let pinned: Schema<"Identity"> | undefined;
 
@@ -57,7 +69,10 @@ api.use({
 
 /** Sends a request, and returns the body of a successful response. */
 export async function send<Result>(action: Action<Result>): Promise<Result> {
-  const { data, error, response } = await action(api).catch(() => {
+  const { data, error, response } = await action(api).catch((cause) => {
+    if (cause?.name === "TimeoutError") {
+      throw new Error("The node did not respond in time. If you made a change, it may still take effect.");
+    }
     throw new Error("The node does not answer. Check that it runs and that you are online.");
   });
   if (response.ok && (data !== undefined || response.status === 204)) return data as Result;

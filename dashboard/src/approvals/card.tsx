@@ -1,5 +1,6 @@
 // A request as a card: the agent's words first, then the facts, and the buttons last.
 
+import { serverNow } from "../api/clock";
 import { Group, Paper, Text, Title } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
 import type { ReactNode } from "react";
@@ -36,7 +37,7 @@ export const useRecent = () =>
 
 /** Says how the same request of the same agent was answered today. If today has more than one page, these are lower bounds. */
 function record({ id, request }: Approval, { data, has_more }: Answer<"/v1/approvals">): string {
-  const midnight = new Date().setHours(0, 0, 0, 0);
+  const midnight = new Date(serverNow()).setHours(0, 0, 0, 0);
   const today = data.filter(({ created_at }) => Date.parse(created_at) >= midnight);
   const isPartial = has_more && today.length === data.length;
   const isAlike = (it: Approval) =>

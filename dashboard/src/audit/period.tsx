@@ -1,5 +1,6 @@
 // The filter for the times of events: a usual period, or any two times.
 
+import { serverNow } from "../api/clock";
 import { Button, Popover, SimpleGrid, Stack, TextInput } from "@mantine/core";
 import { IconCalendar } from "@tabler/icons-react";
 import { useNavigate, useSearch } from "@tanstack/react-router";
@@ -24,7 +25,7 @@ export function TimeFilter() {
   const set = (times: Search) => navigate({ to: ".", search: (old: Search) => ({ ...old, ...times }), replace: true });
   const choose = (seconds: number) => {
     setOpen(false);
-    void set({ from: seconds ? new Date(Date.now() - seconds * 1_000).toISOString() : undefined, to: undefined });
+    void set({ from: seconds ? new Date(serverNow() - seconds * 1_000).toISOString() : undefined, to: undefined });
   };
   const field = (label: string, param: "from" | "to", at?: string) => (
     <TextInput

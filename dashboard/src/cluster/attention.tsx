@@ -1,5 +1,6 @@
 // What is wrong with the cluster, or waits for an operator.
 
+import { serverNow } from "../api/clock";
 import { Button } from "@mantine/core";
 import { IconAlertTriangle } from "@tabler/icons-react";
 import { Link } from "@tanstack/react-router";
@@ -31,7 +32,7 @@ function ofNode({
   node: { id, not_ready, not_ready_detail, snapshot_refused, renewing, certificates, disk_forecast },
 }: Cluster) {
   const fullIn = disk_forecast?.full_in_seconds ?? Number.POSITIVE_INFINITY;
-  const expiring = certificates.filter(({ expires_at }) => Date.parse(expires_at) < Date.now() + NOTICE_S * 1_000);
+  const expiring = certificates.filter(({ expires_at }) => Date.parse(expires_at) < serverNow() + NOTICE_S * 1_000);
   return [
     not_ready && (
       <Item key="ready" after={not_ready.startsWith("clock_") && button("Confirm the clock…", () => confirmClock(id))}>

@@ -1,5 +1,6 @@
 // What is wrong, or waits for the caller. "Nothing" is only said once every source has answered.
 
+import { serverNow } from "../api/clock";
 import {
   type Icon,
   IconAlertTriangle,
@@ -144,7 +145,7 @@ const domains = ({ data }: { data: Schema<"Domain">[] }) =>
     ));
 
 function keys({ data }: { data: Schema<"ApiKey">[] }) {
-  const isSoon = (at: number) => at > Date.now() && at < Date.now() + KEY_EXPIRY_MS;
+  const isSoon = (at: number) => at > serverNow() && at < serverNow() + KEY_EXPIRY_MS;
   return data
     .filter(({ enabled, expires_at }) => enabled && expires_at && isSoon(Date.parse(expires_at)))
     .map(({ id, name, expires_at }) => (

@@ -2,13 +2,13 @@
 
 import { Button, Menu, Text } from "@mantine/core";
 import { IconActivity, IconChevronDown } from "@tabler/icons-react";
-import { useGet } from "../api/hooks";
+import { EVERY, useGet } from "../api/hooks";
 import { useIdentity } from "../api/session";
 import { count } from "../ui/format";
 
 /** Tenants cannot see the nodes of the cluster, so this is the readiness of the node that answers. */
 export function Health() {
-  const { data, error } = useGet("/readyz");
+  const { data, error } = useGet("/readyz", undefined, { every: EVERY.often });
   if (!data && !error) return null;
   const warnings = data?.warnings.length ?? 0;
   return (

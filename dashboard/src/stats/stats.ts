@@ -1,5 +1,6 @@
 // Counts of token requests in a period that ends now.
 
+import { serverNow } from "../api/clock";
 import { useQuery } from "@tanstack/react-query";
 import type { Schema } from "../api/client";
 import { EVERY, get, type GetOptions, PAGE_MAX, type Params, useGet } from "../api/hooks";
@@ -33,7 +34,7 @@ export function useFirstToken({ enabled = true } = {}) {
 /** Returns a day, or a shorter period that holds the whole history of a young organisation, whose chart would be one bar. */
 export function useDefaultPeriod(): Period {
   const first = useFirstToken().data?.data[0];
-  const age = first ? (Date.now() - Date.parse(first.at)) / 1_000 : Infinity;
+  const age = first ? (serverNow() - Date.parse(first.at)) / 1_000 : Infinity;
   return (["5m", "1h"] as const).find((period) => age < PERIODS[period].length - PERIODS[period].interval) ?? "24h";
 }
 
@@ -41,7 +42,7 @@ export function useDefaultPeriod(): Period {
 export function useStats(filter: StatsFilter, period: Period = "24h", { enabled = true, extra }: GetOptions = {}) {
   const { length, interval } = PERIODS[period];
   const mayRead = useCan()("audit:read");
-  const from = () => new Date(Math.ceil((Date.now() / 1_000 - length) / interval) * interval * 1_000).toISOString();
+  const from = () => new Date(Math.ceil((serverNow() / 1_000 - length) / interval) * interval * 1_000).toISOString();
   return useQuery({
     queryKey: ["/v1/stats", filter, period],
     queryFn: () => get("/v1/stats", { query: { ...filter, from: from(), interval } }),

@@ -1,5 +1,6 @@
 // What can be done to an object: its menu, the question before something ends, and the report afterwards.
 
+import { serverNow } from "../api/clock";
 import { ActionIcon, Alert, Button, Group, Menu, Stack, Text } from "@mantine/core";
 import { randomId } from "@mantine/hooks";
 import { modals } from "@mantine/modals";
@@ -136,10 +137,10 @@ function Confirmation<Result>({ body, label, isHarmless, action, report, onDone 
 
 /**
  * Reports an acknowledged revocation. The guarantee holds from the answer on, not from the moment of the decision, so the
- * time is that of this browser when the answer arrived.
+ * time is the server's when the response arrived.
  */
 export function Guarantee({ until, children }: { until?: string; children: ReactNode }) {
-  const [at] = useState(() => new Date().toISOString());
+  const [at] = useState(() => new Date(serverNow()).toISOString());
   return (
     <Alert color="teal" role="status" icon={<IconShieldCheck size={18} />} title={children}>
       This holds on every node since <time dateTime={at}>{exact(at)}</time>, when the cluster acknowledged it.{" "}

@@ -1,5 +1,6 @@
 // A form that asks the node for a judgement. The result stands only as long as its input does.
 
+import { serverNow } from "../api/clock";
 import { Stack, Textarea } from "@mantine/core";
 import type { UseFormReturnType } from "@mantine/form";
 import { type ReactNode, useState } from "react";
@@ -22,7 +23,10 @@ export function Checker<Values extends object, Result>({ form, action, result, c
     async (api) => {
       setAnswer(undefined);
       const { data, ...rest } = await action(values)(api);
-      return { ...rest, data: data && { input: JSON.stringify(values), data, at: new Date().toISOString() } };
+      return {
+        ...rest,
+        data: data && { input: JSON.stringify(values), data, at: new Date(serverNow()).toISOString() },
+      };
     };
   if (answer && answer.input !== JSON.stringify(form.getValues())) setAnswer(undefined);
   return (

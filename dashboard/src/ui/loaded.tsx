@@ -1,5 +1,6 @@
 // The one way to show an answer: a request that waits or has failed never looks like zero or like an empty list.
 
+import { toServerTime } from "../api/clock";
 import { Alert, Button, Skeleton, Stack, Text } from "@mantine/core";
 import { IconAlertTriangle } from "@tabler/icons-react";
 import type { ReactNode } from "react";
@@ -46,7 +47,7 @@ export function Loaded<Data>({ query, what, height = 96, children }: Props<Data>
       Could not load {what}.{" "}
       {data !== undefined && (
         <>
-          What you see was loaded <Time at={new Date(dataUpdatedAt).toISOString()} />.
+          What you see was loaded <Time at={new Date(toServerTime(dataUpdatedAt)).toISOString()} />.
         </>
       )}
     </>

@@ -1,5 +1,6 @@
 // Relative times, which keep themselves current and show the exact time on hover.
 
+import { toServerTime } from "../api/clock";
 import { useSyncExternalStore } from "react";
 import { roughly } from "./format";
 
@@ -17,7 +18,7 @@ function everySecond(listener: () => void) {
 
 /** Returns a value that depends on the time, and renders again only when it changes. */
 export function useClock<Value extends string | number | boolean>(at: (now: number) => Value): Value {
-  return useSyncExternalStore(everySecond, () => at(now));
+  return useSyncExternalStore(everySecond, () => at(toServerTime(now)));
 }
 
 const exactly = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "long" });

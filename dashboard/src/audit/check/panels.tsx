@@ -1,5 +1,6 @@
 // What the node itself says about its log: its own check, its signed checkpoint, and its keys.
 
+import { toServerTime } from "../../api/clock";
 import { Button, Stack } from "@mantine/core";
 import { useMutation, useQuery } from "@tanstack/react-query";
 import type { Schema } from "../../api/client";
@@ -52,7 +53,7 @@ export function NodeCheck({ log }: { log: Log }) {
           Verify on the node
         </Button>
         {verifying.error && <Failure error={verifying.error} title="The node has not checked the log." />}
-        {verifying.data && <ReportView report={reportOf(verifying.data, verifying.submittedAt)} />}
+        {verifying.data && <ReportView report={reportOf(verifying.data, toServerTime(verifying.submittedAt))} />}
       </Stack>
     </Panel>
   );
