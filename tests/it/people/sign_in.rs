@@ -171,7 +171,7 @@ async fn a_person_has_the_roles_of_the_latest_sign_in_while_the_provider_is_enab
 
     let first = new();
     assert_eq!(sign_in(&first, &["ops", "staff", "other"]).await.status, 303);
-    assert_eq!(me(&first).await["groups"], json!(["ops", "staff"]));
+    assert_eq!(me(&first).await["groups"], json!(["ops", "other", "staff"]));
     first.get("/v1/agents").await.expect(200);
     assert_eq!(sign_in(&new(), &["staff"]).await.status, 303);
     first.get("/v1/agents").await.expect(403);

@@ -8,6 +8,7 @@
 mod account;
 mod commands;
 mod events;
+mod facts;
 mod records;
 mod standing;
 #[cfg(test)]
@@ -21,5 +22,5 @@ pub use commands::{
     UpdatePerson,
 };
 pub use events::PersonEvent;
+pub use facts::PersonFacts;
 pub use records::{Mandate, People, Person, PersonStatus, ProviderLink, SignInLink, UnknownGroups};
-pub use standing::PersonFacts;

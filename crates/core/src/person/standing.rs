@@ -8,36 +8,16 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_token::{PersonClaims, SubjectId};
-use serde::Serialize;
-use sha2::{Digest, Sha256};
 
-use super::{Mandate, Person, PersonStatus, UnknownGroups};
+use super::{Mandate, Person, PersonFacts, PersonStatus, UnknownGroups};
 use crate::{
-    Hash, Permissions, Roles, Sponsor, State,
+    Permissions, Roles, Sponsor, State,
     cluster::TrustAnchor,
-    codec,
     id::{Environment, PersonId, ProviderId, Tenant},
     identity_provider::IdentityProvider,
     limits,
     protected_resource::PersonClaim,
 };
-
-/// All that policies know of a person.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct PersonFacts {
-    pub id: PersonId,
-    /// The assigned roles, and those of the groups.
-    pub roles: Roles,
-    /// All groups, or why they are unknown.
-    pub groups: Result<BTreeSet<String>, UnknownGroups>,
-}
-
-impl PersonFacts {
-    /// Returns a digest. An evaluation of policies stays valid while the digest stays the same.
-    pub fn digest(&self) -> Hash {
-        Sha256::digest(codec::encode(self)).into()
-    }
-}
 
 impl State {
     /// Returns the provider with this id if it is enabled, and no restore has suspended it.
