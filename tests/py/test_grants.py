@@ -45,7 +45,9 @@ class World:
         node.post("/v1/identity-providers", provider, 201)
         scopes = [{"name": name} for name in ("a", "b", "files.read", "denied", "pay", "bound", "asked", "rare")]
         for url in OPEN:
-            node.post("/v1/resources", {"identifier": url, "name": url, "scopes": scopes, "allowed_people": "everyone"}, 201)
+            node.post(
+                "/v1/resources", {"identifier": url, "name": url, "scopes": scopes, "allowed_people": "everyone"}, 201
+            )
         # Issued before the policies, so that an exchange can request every scope.
         self.token = node.token(self.id, scope=["*"], ttl=3600)["token"]
         node.post("/v1/policies", {"name": "rules", "rules": POLICY}, 201)

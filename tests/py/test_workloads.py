@@ -99,7 +99,9 @@ def test_an_agent_acts_on_behalf_of_a_person_until_that_ends(node, platform):
     provider = {"name": "login", "issuer": platform.url, "accept_id_jag": True, "default_role": "member"}
     node.post("/v1/identity-providers", provider, 201)
     mail, scopes = "https://mail.example", [{"name": "mail.read"}, {"name": "admin.all"}]
-    node.post("/v1/resources", {"identifier": mail, "name": "Mail", "scopes": scopes, "allowed_people": "everyone"}, 201)
+    node.post(
+        "/v1/resources", {"identifier": mail, "name": "Mail", "scopes": scopes, "allowed_people": "everyone"}, 201
+    )
 
     def assertion(**claims):
         claims = {"sub": "alice", "client_id": agent["id"], "scope": "mail.read", **claims}

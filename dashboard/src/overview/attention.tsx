@@ -234,7 +234,11 @@ export function Attention() {
     rowsOf("the webhooks", useAll("/v1/webhooks", { enabled: can("webhooks:read") }), LISTS.webhooks),
     rowsOf("the domains", useAll("/v1/domains", { enabled: can("domains:read") }), LISTS.domains),
     rowsOf("the API keys", useAll("/v1/api-keys", { enabled: can("api_keys:read"), every: EVERY.never }), LISTS.keys),
-    rowsOf("the policies", useAll("/v1/policies", { enabled: can("policies:read"), every: EVERY.seldom }), LISTS.policies),
+    rowsOf(
+      "the policies",
+      useAll("/v1/policies", { enabled: can("policies:read"), every: EVERY.seldom }),
+      LISTS.policies,
+    ),
     rowsOf("the plan", useGet("/v1/billing", undefined, { enabled: can("billing:read") }), limits),
   ];
   const rows = sources.flatMap((rows) => rows ?? []);

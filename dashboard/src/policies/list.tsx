@@ -37,7 +37,11 @@ const RULES: Column<Policy> = {
       {rules.length > RULES_SHOWN && (
         <span className="dimmed">and {count(rules.length - RULES_SHOWN, "more rule")}</span>
       )}
-      {warnings?.[0] && <div><Status status={count(warnings.length, "warning")} tone="waiting" /></div>}
+      {warnings?.[0] && (
+        <div>
+          <Status status={count(warnings.length, "warning")} tone="waiting" />
+        </div>
+      )}
     </Stack>
   ),
 };

@@ -82,8 +82,8 @@ function Unchecked({ agent: id }: { agent: string }) {
   ).data;
   return (
     <Text size="xs" c="dimmed" component="div">
-      Only the policies and the allowed people are checked. An agent that asks for itself also gets nothing
-      beyond its allowed scopes
+      Only the policies and the allowed people are checked. An agent that asks for itself also gets nothing beyond its
+      allowed scopes
       {agent?.allowed_scope ? (
         <>
           : <Scopes scopes={agent.allowed_scope} most={8} />

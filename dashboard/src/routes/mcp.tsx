@@ -109,7 +109,8 @@ function Register({ service }: { service?: Service }) {
       )}
       {service?.allowed_people === null && (
         <Text role="note" className="danger">
-          Nobody can connect a host yet. Edit <Name id={service.id} name={service.name} /> and choose its allowed people.
+          Nobody can connect a host yet. Edit <Name id={service.id} name={service.name} /> and choose its allowed
+          people.
         </Text>
       )}
     </Step>

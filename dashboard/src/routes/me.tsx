@@ -124,7 +124,9 @@ function You({ person }: { person: Person }) {
           facts={{
             Name: person.name && <Foreign text={person.name} />,
             Email: person.email && <Foreign text={person.email} />,
-            Groups: person.groups_unknown_reason ? `Unknown, because ${person.groups_unknown_reason}` : person.groups.length > 0 && <Scopes scopes={person.groups} />,
+            Groups: person.groups_unknown_reason
+              ? `Unknown, because ${person.groups_unknown_reason}`
+              : person.groups.length > 0 && <Scopes scopes={person.groups} />,
             "Signed in with": person.identity_provider_id ? "Single sign-on" : "A link",
           }}
         />

@@ -114,7 +114,7 @@ function About({ provider }: { provider: Provider }) {
           "Identifies by": <Scopes scopes={[provider.subject_claim]} />,
           "Groups in": <Scopes scopes={[provider.groups_claim]} />,
           "Missing groups": provider.absent_groups_are_empty ? "Count as none" : "Count as unknown",
-"Known groups": provider.groups.length > 0 && <Scopes scopes={provider.groups} />,
+          "Known groups": provider.groups.length > 0 && <Scopes scopes={provider.groups} />,
           Requires: required.length > 0 && <Scopes scopes={required} />,
           Agents: provider.accept_id_jag && "Can act for its people with an assertion",
           Keys: provider.jwks && pasted(provider.jwks),

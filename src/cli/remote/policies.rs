@@ -16,11 +16,14 @@ use super::{
     request::Request,
     show::{rule, value::Reader},
 };
-use crate::cli::{
-    Exit, Failure,
-    confirm::Confirm,
-    output, print,
-    styled::{self, Look, Text},
+use crate::{
+    cli::{
+        Exit, Failure,
+        confirm::Confirm,
+        output, print,
+        styled::{self, Look, Text},
+    },
+    untrusted,
 };
 
 const EXAMPLE: &str = "\
@@ -155,8 +158,10 @@ pub fn warn(response: &Value) {
         let policy = Some(&warning["policy_name"])
             .filter(|it| it.is_string())
             .unwrap_or(&warning["policy_id"]);
-        let [policy, field, message] = [policy, &warning["field"], &warning["message"]].map(text);
-        output::note(&format!("warning: policy \"{policy}\", {field}: {message}"));
+        let [policy, field, message] = [policy, &warning["field"], &warning["message"]]
+            .map(|it| it.as_str().unwrap_or_default());
+        let (policy, message) = (untrusted::quoted(policy), untrusted::line(message));
+        output::note(&format!("warning: policy {policy}, {field}: {message}"));
     }
 }
 
