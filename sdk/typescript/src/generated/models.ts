@@ -1722,7 +1722,7 @@ export interface components {
             /** @description The plan of a new organization that names none. */
             default_plan: string;
             /** @description All offered plans, in the syntax of the configuration key `plans.offered`. */
-            plans: components["schemas"]["PlanList"];
+            plans: string;
         };
         /** @description An event of the audit log. */
         ClusterSuspensionsLiftedEvent: components["schemas"]["AuditEventBase"] & {
@@ -6105,7 +6105,7 @@ export interface components {
              * @description All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
              *     keep a plan that is no longer offered.
              */
-            plans?: components["schemas"]["PlanList"];
+            plans?: string;
         };
         UpdateIdentityProviderParams: {
             /** @description Whether a missing groups claim means that the person has no groups. Otherwise their groups are unknown. */

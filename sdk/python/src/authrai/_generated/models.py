@@ -450,6 +450,19 @@ class ClusterRestoredEvent(AuditEventBase):
     """The name of the event."""
 
 
+class ClusterSettings(Model):
+    """The settings that all nodes share."""
+
+    archive_url: str | None
+    """Where audit events are archived, or null if there is no archive."""
+    audit_retention: str
+    """How long the nodes keep audit events, unless an organization has its own retention."""
+    default_plan: str
+    """The plan of a new organization that names none."""
+    plans: str
+    """All offered plans, in the syntax of the configuration key `plans.offered`."""
+
+
 class ClusterVersion(Model):
     """The active version of the state machine."""
 
@@ -5430,19 +5443,6 @@ class Cluster(Model):
     The nodes that wait for an operator to admit them, or to give them a vote, ordered by id. A
     node leaves this list 30 seconds after its last request.
     """
-
-
-class ClusterSettings(Model):
-    """The settings that all nodes share."""
-
-    archive_url: str | None
-    """Where audit events are archived, or null if there is no archive."""
-    audit_retention: str
-    """How long the nodes keep audit events, unless an organization has its own retention."""
-    default_plan: str
-    """The plan of a new organization that names none."""
-    plans: PlanList
-    """All offered plans, in the syntax of the configuration key `plans.offered`."""
 
 
 class Identity(Model):

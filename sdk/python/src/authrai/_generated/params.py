@@ -480,13 +480,6 @@ MetadataFilter: TypeAlias = Mapping[str, str]
 MetadataPatch: TypeAlias = Mapping[str, str | None]
 
 
-Names: TypeAlias = Mapping[str, str]
-"""
-The current name of each object that is mentioned, by its id. The URL of a registered resource is a key too.
-An object that was deleted, or that the caller cannot read, is missing.
-"""
-
-
 OrderName: TypeAlias = Literal["asc", "desc"]
 
 
@@ -553,32 +546,6 @@ PersonGroups: TypeAlias = Sequence[str]
 
 
 PersonStatus: TypeAlias = Literal["active", "suspended", "erased"]
-
-
-class PlanLimits(TypedDict):
-    """
-    The limits of a plan, which apply to both environments together. Null means that there is no
-    limit.
-    """
-
-    agents: int | None
-    """The maximum number of agents, without revoked ones."""
-    event_bytes_per_day: int
-    """
-    The maximum size of the audit events of a day (UTC), in bytes. It follows from the other
-    limits.
-    """
-    requests_per_second: int
-    """
-    The maximum number of requests per second to each node, for each API key and for all keys
-    of an environment together.
-    """
-    state_bytes: int
-    """The maximum size of all stored data, in bytes. It follows from the other limits."""
-    tokens_per_month: int | None
-    """The maximum number of tokens that can be issued in a calendar month (UTC)."""
-    webhooks: int | None
-    """The maximum number of webhooks."""
 
 
 class PolicyChangeDelete(TypedDict):
@@ -859,6 +826,28 @@ class UpdateApiKeyParams(TypedDict):
     """Whether the key can be used. Disabling it takes effect at once."""
     name: NotRequired[str]
     """A name that describes the purpose of the key."""
+
+
+class UpdateClusterSettingsParams(TypedDict):
+    archive_url: NotRequired[str | None]
+    """
+    Where audit events are archived: `s3://BUCKET/PREFIX`, `file:///DIRECTORY`, or `none` to
+    turn the archive off.
+    """
+    audit_retention: NotRequired[str]
+    """
+    How long the nodes keep audit events, such as `30d` or `forever`, unless an organization has
+    its own retention.
+    """
+    confirm: NotRequired[bool | None]
+    """Must be true if the change shortens the retention or turns the archive off."""
+    default_plan: NotRequired[str]
+    """The plan of a new organization that names none."""
+    plans: NotRequired[str]
+    """
+    All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
+    keep a plan that is no longer offered.
+    """
 
 
 class UpdateIdentityProviderParams(TypedDict):
@@ -1740,52 +1729,6 @@ class ListPeopleParams(TypedDict):
     """The number of results to skip."""
 
 
-class Plan(TypedDict):
-    """A named set of limits that an organisation can have."""
-
-    limits: PlanLimits
-    """What an organisation with this plan can use at most."""
-    name: str
-    """The unique name of the plan."""
-    price: str
-    """The price in words."""
-    self_service: bool
-    """
-    Whether an organisation can choose the plan itself. Otherwise only an operator can assign
-    it.
-    """
-
-
-class PlanList(TypedDict):
-    """One page of a list."""
-
-    data: Sequence[Plan]
-    """The results, newest first."""
-    has_more: bool
-    """Whether more results can follow this page."""
-    limit: int
-    """
-    The `limit` that was applied. It is smaller than the requested one if the page would
-    otherwise be larger than 1 MiB.
-    """
-    names: Names
-    """The names of the objects that the results mention."""
-    next_starting_after: str | None
-    """
-    To get the next page, send this value as `starting_after`, with the same filters and without
-    `offset`. Null after the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    searched: NotRequired[int]
-    """
-    The number of items that were examined for `total` or `offset`, if there are more. Absent if
-    both are exact.
-    """
-    total: int
-    """The number of results in all pages."""
-
-
 class RequireApprovalRule(TypedDict):
     """
     A rule of a policy. It matches a token request if each of its fields matches; an omitted field
@@ -1838,28 +1781,6 @@ Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
 A rule of a policy. It matches a token request if each of its fields matches; an omitted field
 matches every request. In lists, `*` matches any sequence of characters.
 """
-
-
-class UpdateClusterSettingsParams(TypedDict):
-    archive_url: NotRequired[str | None]
-    """
-    Where audit events are archived: `s3://BUCKET/PREFIX`, `file:///DIRECTORY`, or `none` to
-    turn the archive off.
-    """
-    audit_retention: NotRequired[str]
-    """
-    How long the nodes keep audit events, such as `30d` or `forever`, unless an organization has
-    its own retention.
-    """
-    confirm: NotRequired[bool | None]
-    """Must be true if the change shortens the retention or turns the archive off."""
-    default_plan: NotRequired[str]
-    """The plan of a new organization that names none."""
-    plans: NotRequired[PlanList]
-    """
-    All offered plans, in the syntax of the configuration key `plans.offered`. Organizations
-    keep a plan that is no longer offered.
-    """
 
 
 class UpdatePolicyParams(TypedDict):
