@@ -26,7 +26,7 @@ fn with_approval_rule() -> World {
 }
 
 fn approval(n: u128, status: ApprovalStatus, tenant: Tenant, expires_at: Millis) -> Arc<Approval> {
-    Arc::new(Approval { id: apr(n), status, tenant, expires_at, ..an_approval() })
+    Arc::new(Approval { id: apr(n), status, tenant, expires_at, token: None, ..an_approval() })
 }
 
 /// Returns the command that denies a request, different for each `n`, as the policies decided.
@@ -86,6 +86,17 @@ fn the_oldest_closed_approval_is_forgotten_at_the_limit_and_an_open_one_never() 
     assert!(!world.state.approvals.contains(&apr(50)));
     let ended = world.state.approvals.ended.iter().filter(|(tenant, ..)| tenant.is_none());
     assert_eq!(ended.map(|(_, _, id)| *id).collect::<Vec<_>>(), [apr(6)]);
+}
+
+#[test]
+fn an_approval_with_an_unconsumed_token_is_not_forgotten_early() {
+    let mut world = with_approvals();
+    let collected = Approval::clone(&world.state.approvals[&apr(2)]);
+    world.state.approvals.insert(Arc::new(Approval { token: Some(tok(1)), ..collected }));
+    let others = (0..limits::APPROVALS_PER_TENANT_MAX as u128 - 5).map(|n| apr(1_000 + n));
+    world.state.approvals.table.fill_list((ALICE_TENANT, ApprovalStatus::Pending), others);
+    assert_eq!(request_approval(&mut world, 50), Ok(vec!["-", "approval.requested"]));
+    assert_eq!(remaining(&world), [2, 3, 4, 5, 6]);
 }
 
 #[test]
