@@ -93,7 +93,7 @@ test("text that was typed but not picked stays in the rule, and a rule that matc
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Overview" }).click();
   await expect(page.getByRole("region", { name: "Needs attention" })).toContainText(typo);
 
-  await page.goto(`/dashboard/agents/${agent.id}`);
+  await visit(`/agents/${agent.id}`, { key });
   await expect(page.getByRole("region", { name: "Allowed scopes" })).toContainText("no scope unless a rule allows it");
   await page.getByRole("tab", { name: "Settings" }).click();
   await api.as(key).post("/policies", { name: "By name", rules: [{ effect: "deny", agents: ["typist"] }] });
