@@ -176,7 +176,7 @@ async fn rotate(
 /// leaves. The person still knows the secret: rotate the key then. The request needs every permission in the
 /// live environment.
 ///
-/// Fails with 403 `forbidden` if the key depends on no person.
+/// Fails with 403 `forbidden` if the key depends on no person, or is the calling key or one of its descendants.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/adopt", tag = "API Keys", operation_id = "adoptApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's id.")),

@@ -54,7 +54,8 @@ impl RevokedAccess {
             |id| state.sessions.list(&id).filter(move |it| state.person_of(it, at).is_some());
         let grants = |id| state.grants.of_person(id).filter(move |it| state.is_live(it, at));
         let depends = |sponsors: &[Sponsor]| {
-            sponsors.iter().any(|it| it.person == person.id) && state.sponsors_hold(sponsors)
+            sponsors.iter().any(|it| it.person() == Some(person.id))
+                && state.sponsors_hold(sponsors)
         };
         let others = footprint.local_colleagues().filter(|other| {
             other.sign_in_link.iter().any(|link| at < link.expires_at && depends(&link.sponsors))

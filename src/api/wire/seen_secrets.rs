@@ -116,7 +116,7 @@ impl<'a> Footprint<'a> {
 
     /// Returns whether the key stops with the person.
     pub(super) fn sponsors(self, key: &ApiKey) -> bool {
-        self.state.api_keys.sponsors(key.id).iter().any(|it| it.person == self.person.id)
+        self.state.api_keys.sponsors(key.id).iter().any(|it| it.person() == Some(self.person.id))
     }
 
     /// Returns the other active people who sign in with links.
@@ -224,7 +224,7 @@ impl<'a> Footprint<'a> {
                 sessions.chain(grants.map(|it| (&it.sponsors, state.is_live(it, at)))),
             );
             let outlives = all.iter().any(|(sponsors, works)| {
-                *works && sponsors.iter().all(|it| it.person != person.id)
+                *works && sponsors.iter().all(|it| it.person() != Some(person.id))
             });
             let remedy = match outlives {
                 true => "Revoke their tokens: the link came from a key that the person has seen.",

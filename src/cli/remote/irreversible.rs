@@ -24,7 +24,9 @@ fn effect(operation: &Operation) -> Option<&'static str> {
         "deletePolicy" => "deletes the policy {}",
         "rotateApiKey" => "replaces the secret of the API key {}",
         "adoptApiKey" => "detaches the API key {} from its creator",
-        "deleteApiKey" => "deletes the API key {} and revokes all keys derived from it",
+        "deleteApiKey" => {
+            "deletes the API key {} and revokes all keys and sessions derived from it"
+        }
         "deleteWebhook" => "deletes the webhook {} and its pending deliveries",
         "rotateWebhookSecret" => "replaces the signing secret of the webhook {}",
         "deleteResource" => "deletes the resource {}",

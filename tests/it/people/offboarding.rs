@@ -1,4 +1,4 @@
-//! A leaver tries every entry point.
+//! A leaver, or a thief with a key, tries every entry point.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -159,4 +159,52 @@ async fn a_key_below_a_disabled_key_has_the_status_blocked() {
         );
         assert_eq!(node.api.get("/v1/api-keys").await.expect(200)["data"][0]["status"], below);
     }
+}
+
+#[tokio::test]
+async fn deleting_a_key_ends_the_sessions_and_grants_from_its_sign_in_links() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    resource(api).await;
+    let (path, stolen) = new_key(&node, api, "stolen").await;
+    let bob = Person::new(api, "Bob", &["admin"]).await;
+    let as_bob = bob.another_browser(&stolen).await;
+    let renewed = bob.another_browser(&as_bob.caller("live")).await;
+    let host = Host::register(api).await;
+    let tokens = host.connect(&renewed, &[]).await;
+
+    api.delete(&path).await.expect(200);
+    for (browser, status) in [(as_bob, 401), (renewed, 401), (bob.browser, 200)] {
+        browser.get("/v1/me").await.expect(status);
+    }
+    assert_eq!(api.verdict(&text(&tokens, "access_token")).await, "origin_revoked");
+    host.refresh(&text(&tokens, "refresh_token")).await.expect(400);
+}
+
+#[tokio::test]
+async fn a_key_cannot_adopt_itself_or_its_descendants() {
+    let node = TestNode::start().await;
+    let ada = Person::new(&node.api, "Ada", &["admin"]).await.browser.caller("live");
+    let (own, stolen) = new_key(&node, &ada, "stolen").await;
+    let (child, _) = new_key(&node, &stolen, "child").await;
+    for path in [child, own] {
+        stolen.send(Method::POST, &format!("{path}/adopt"), None).await.expect(403);
+        ada.send(Method::POST, &format!("{path}/adopt"), None).await.expect(200);
+    }
+}
+
+#[tokio::test]
+async fn an_approval_by_a_deleted_key_cannot_be_collected() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    let policy = json!({"name": "Review", "rules": [{"effect": "require_approval"}]});
+    api.post("/v1/policies", &policy).await.expect(201);
+    let mut request = json!({"agent_id": api.agent("payer").await, "scope": ["pay"]});
+    let id = text(&api.post("/v1/tokens", &request).await.expect(202), "approval_id");
+    let (path, stolen) = new_key(&node, api, "stolen").await;
+    stolen.post(&format!("/v1/approvals/{id}/approve"), &json!({})).await.expect(200);
+
+    api.delete(&path).await.expect(200);
+    request["approval_id"] = id.into();
+    assert_eq!(api.post("/v1/tokens", &request).await.json()["code"], "approval_stale");
 }

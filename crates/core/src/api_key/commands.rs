@@ -298,6 +298,15 @@ impl Decide for AdoptApiKey {
                 "this key depends on no person, so there is nothing to adopt",
             ));
         }
+        // Otherwise a stolen key could create keys that survive its deletion.
+        if caller
+            .api_key()
+            .is_some_and(|own| own.id == old.id || state.api_keys.descends_from(old.id, own.id))
+        {
+            return Err(Refusal::forbidden(
+                "an API key cannot adopt itself or a key below it; sign in as an administrator, or use another key",
+            ));
+        }
         if state.is_key_revoked(old) {
             return Err(Refusal::forbidden(
                 "this key was revoked when a person it depends on was offboarded or erased; create a new key",

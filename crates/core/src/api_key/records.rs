@@ -57,7 +57,7 @@ pub struct ApiKey {
     pub creators: Backers,
     /// The parties that have seen the current secret, or one that a rotation gave a grace period.
     pub secret_set_by: Backers,
-    /// If a person created the key: that person, and the sponsors of their session.
+    /// If a person created the key: that person, and the people who sponsor their session.
     pub sponsors: Vec<Sponsor>,
 }
 

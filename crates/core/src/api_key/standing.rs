@@ -56,7 +56,7 @@ impl State {
 
     /// Returns a key's sponsor, unless they were offboarded or erased since.
     fn key_sponsor(&self, sponsor: &Sponsor) -> Option<&Arc<Person>> {
-        let person = self.people.get(&sponsor.person);
+        let person = self.people.get(&sponsor.person()?);
         person
             .filter(|it| it.status != PersonStatus::Erased && it.offboarded_epoch <= sponsor.epoch)
     }

@@ -144,8 +144,8 @@ pub(crate) fn collect(
 }
 
 impl State {
-    /// Returns whether a review still counts: the person behind it has not lost the right to give it, nor the session
-    /// in which they gave it to a suspension or a revocation of all their tokens.
+    /// Returns whether a review still counts: its key works, or its person has lost neither the right to give it, nor
+    /// the session in which they gave it to a suspension or a revocation of all their tokens.
     pub(super) fn review_stands(&self, approval: &Approval, review: &Review, at: Millis) -> bool {
         if !self.sponsors_hold(&review.sponsors) {
             return false;
@@ -164,11 +164,7 @@ impl State {
                     }
                 }
             }),
-            // A key behind which a person stands must still work.
-            Party::ApiKey(id) => {
-                review.backers.parties(true).all(|party| matches!(party, Party::ApiKey(_)))
-                    || self.api_keys.get(&id).is_some_and(|key| self.key_works(key, at))
-            }
+            Party::ApiKey(id) => self.api_keys.get(&id).is_some_and(|key| self.key_works(key, at)),
         }
     }
 

@@ -32,12 +32,22 @@ impl fmt::Display for Party {
     }
 }
 
-/// A person on whom a credential depends, because they created it or issued the sign-in link behind it.
+/// A party on which a credential depends, because the party created it or issued the sign-in link behind it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sponsor {
-    pub person: PersonId,
-    /// The person's epoch at that time.
+    pub party: Party,
+    /// A person's epoch at that time; 0 for a key.
     pub epoch: u64,
+}
+
+impl Sponsor {
+    /// Returns the sponsor's id if it is a person.
+    pub const fn person(&self) -> Option<PersonId> {
+        match self.party {
+            Party::Person(id) => Some(id),
+            Party::ApiKey(_) => None,
+        }
+    }
 }
 
 /// A set of parties.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Person, PersonEvent, PersonStatus, SignInLink};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Permissions, PersonRefusal, Refusal,
+    Decide, Decided, Decision, Fact, Hash, Millis, Party, Permissions, PersonRefusal, Refusal,
     ResourceKind, Roles, Sponsor, State,
     authority::caller::Caller,
     id::{Environment, OrgId, PersonId},
@@ -100,12 +100,12 @@ fn new_link(
         return Err(Refusal::IdTaken(KIND));
     }
     let issuers = caller.backers_of_secret().into_link_issuers().bounded()?;
-    let (mut sponsors, mut renewals) = (Vec::new(), Vec::new());
+    let (mut sponsors, mut renewals) = (Vec::from_iter(issuing_key(caller)), Vec::new());
     let others =
         issuers.people().filter(|id| *id != recipient).filter_map(|id| state.people.get(&id));
     for old in others.filter(|it| state.can_act(it) && !state.roles_of(it).is_empty()) {
         let new = state.renewed(old);
-        sponsors.push(Sponsor { person: new.id, epoch: new.epoch });
+        sponsors.push(Sponsor { party: Party::Person(new.id), epoch: new.epoch });
         if new.epoch != old.epoch {
             renewals.push(PersonEvent::Renewed(Arc::new(new)).into());
         }
@@ -114,6 +114,12 @@ fn new_link(
     let link =
         SignInLink { secret_hash, created_by: caller.party(), issuers, sponsors, expires_at };
     Ok((link, renewals))
+}
+
+/// Returns the API key that issues a link, directly or through the link behind the caller's session.
+fn issuing_key(caller: Caller<'_>) -> Option<Sponsor> {
+    let own = caller.api_key().map(|key| Sponsor { party: Party::ApiKey(key.id), epoch: 0 });
+    own.or_else(|| caller.session()?.sponsors.iter().copied().find(|it| it.person().is_none()))
 }
 
 /// Gives a local person a new sign-in link, which replaces an unused one.

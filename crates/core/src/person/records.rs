@@ -64,7 +64,7 @@ pub struct SignInLink {
     pub created_by: Option<Party>,
     /// The parties that have seen the secret.
     pub issuers: Backers,
-    /// The people among them who were active. The link, and all access gained through it, ends with any of them.
+    /// The active people among them, and the issuing API key. The link and its session end with any of these.
     pub sponsors: Vec<Sponsor>,
     pub expires_at: Millis,
 }

@@ -11,7 +11,7 @@ use authrai_token::{PersonClaims, SubjectId};
 
 use super::{Mandate, Person, PersonFacts, PersonStatus, UnknownGroups};
 use crate::{
-    Permissions, Roles, Sponsor, State,
+    Party, Permissions, Roles, Sponsor, State,
     cluster::TrustAnchor,
     id::{Environment, PersonId, ProviderId, Tenant},
     identity_provider::IdentityProvider,
@@ -98,7 +98,12 @@ impl State {
 
     /// Returns whether none of these sponsors has had their access revoked since.
     pub fn sponsors_hold(&self, sponsors: &[Sponsor]) -> bool {
-        sponsors.iter().all(|it| self.person_at(it.person, it.epoch).is_some())
+        sponsors.iter().all(|it| match it.party {
+            Party::Person(id) => self.person_at(id, it.epoch).is_some(),
+            Party::ApiKey(id) => {
+                self.api_keys.get(&id).is_some_and(|key| self.key_works(key, self.clock))
+            }
+        })
     }
 
     /// Returns the record from which every change of a person must start.

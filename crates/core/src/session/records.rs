@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Backers, Hash, Millis, Sponsor, codec,
+    Backers, Hash, Millis, Party, Sponsor, codec,
     collections::{Record, Table},
     id::{OrgId, PersonId, SessionId},
     limits,
@@ -27,10 +27,11 @@ pub struct Session {
 }
 
 impl Session {
-    /// Returns the people on whom an API key created in this session depends.
+    /// Returns the people on whom an API key created in this session depends. Deleting the key that
+    /// invited the first administrator must not stop production.
     pub(crate) fn key_sponsors(&self) -> Vec<Sponsor> {
-        let own = Sponsor { person: self.person, epoch: self.epoch };
-        self.sponsors.iter().copied().chain([own]).collect()
+        let own = Sponsor { party: Party::Person(self.person), epoch: self.epoch };
+        self.sponsors.iter().copied().filter(|it| it.person().is_some()).chain([own]).collect()
     }
 }
 

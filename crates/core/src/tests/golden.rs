@@ -128,7 +128,7 @@ pub(crate) fn an_api_key() -> ApiKey {
         is_adopted: true,
         creators: some_backers(),
         secret_set_by: Backers::default(),
-        sponsors: vec![Sponsor { person: PersonId::from_ulid(1), epoch: 2 }],
+        sponsors: vec![Sponsor { party: Party::Person(PersonId::from_ulid(1)), epoch: 2 }],
     }
 }
 

@@ -77,7 +77,7 @@ pub(crate) fn a_person() -> Person {
             created_by: None,
             secret_hash: hash(6),
             issuers: some_backers(),
-            sponsors: vec![Sponsor { person: usr(2), epoch: 1 }],
+            sponsors: vec![Sponsor { party: Party::Person(usr(2)), epoch: 1 }],
             expires_at: 7,
         }),
         last_sign_in_at: Some(8),
@@ -94,7 +94,7 @@ pub(crate) fn a_session() -> Session {
         epoch: 3,
         secret_hash: hash(4),
         link_issuers: some_backers(),
-        sponsors: vec![Sponsor { person: usr(2), epoch: 1 }],
+        sponsors: vec![Sponsor { party: Party::Person(usr(2)), epoch: 1 }],
         created_at: 5,
         expires_at: 6,
     }
@@ -107,7 +107,7 @@ pub(crate) fn a_grant() -> Grant {
         person: usr(2),
         epoch: 3,
         link_issuers: some_backers(),
-        sponsors: vec![Sponsor { person: usr(2), epoch: 1 }],
+        sponsors: vec![Sponsor { party: Party::Person(usr(2)), epoch: 1 }],
         agent: agent(4),
         client: GrantClient {
             id: "a".into(),
