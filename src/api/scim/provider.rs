@@ -30,7 +30,7 @@ use crate::{
         extract::{Answer, Client, Payer, body, credential::invalid_key, notes::Notes},
         freshness::serving::serve,
         layers::request_id::RequestId,
-        problem::{Code, Problem, error::organization_suspended},
+        problem::{Code, Problem},
     },
     limits::{admission::PARAMETERS_MAX, scim::BODY_JSON, scim::BODY_MAX_BYTES},
     scim::{self, Selection, User},
@@ -121,10 +121,9 @@ impl Provider {
         let (id, org) = (provider.id, provider.org);
         let _ = notes.client.set(Client::Organization(org));
         match state.organizations.status(org) {
-            OrganizationStatus::Active => {
+            OrganizationStatus::Active | OrganizationStatus::Suspended => {
                 Ok(Self { app: app.clone(), id, org, secret_hash, parts })
             }
-            OrganizationStatus::Suspended => Err(organization_suspended()),
             OrganizationStatus::Deleted => Err(wrong_secret()),
         }
     }

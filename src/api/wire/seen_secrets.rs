@@ -24,11 +24,11 @@ pub struct SeenSecrets {
     pub agents: Vec<SeenSecret>,
     /// Trusted issuers that the person added, gave keys, or widened.
     pub trusted_issuers: Vec<SeenSecret>,
-    /// Identity providers whose issuer, keys, client secret or SCIM secret the person set.
+    /// Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret the person set.
     pub identity_providers: Vec<SeenSecret>,
     /// Webhooks whose URL or signing secret the person set.
     pub webhooks: Vec<SeenSecret>,
-    /// Other people with a session or a grant from a sign-in link that the person has seen.
+    /// Other people with a sign-in link that the person has seen, or a session or a grant from one.
     pub sessions: Vec<SeenSecret>,
     /// Whether a list has more than the 100 items that it shows. Rotate those, and ask again.
     pub has_more: bool,
@@ -189,7 +189,7 @@ impl<'a> Footprint<'a> {
             let remedies = [
                 (
                     it.keys_set_by.includes(id),
-                    "Check that the person controls neither its issuer nor its keys.",
+                    "Check that the person controls neither its issuer, its keys, nor an account that it admits.",
                 ),
                 (
                     has_client_secret && it.client_secret_set_by.includes(id),
@@ -206,7 +206,10 @@ impl<'a> Footprint<'a> {
         self.tenants().flat_map(move |it| self.state.webhooks.list(&it)).flat_map(move |it| {
             let remedies = [
                 (it.url_set_by.includes(id), "Check that the person does not control its URL."),
-                (it.secret_set_by.includes(id), "Rotate its signing secret."),
+                (
+                    it.secret_set_by.includes(id),
+                    "Rotate its signing secret without a grace period.",
+                ),
             ];
             entries(Object::Webhook(it), it.tenant, remedies)
         })
@@ -220,8 +223,15 @@ impl<'a> Footprint<'a> {
             let sessions = sessions.map(|it| (&it.sponsors, state.person_of(it, at).is_some()));
             let grants =
                 state.grants.of_person(other.id).filter(|it| it.link_issuers.includes(person.id));
+            let link = other.sign_in_link.iter().filter(|it| {
+                it.issuers.includes(person.id)
+                    && at < it.expires_at
+                    && state.sponsors_hold(&it.sponsors)
+            });
             let all = Vec::from_iter(
-                sessions.chain(grants.map(|it| (&it.sponsors, state.is_live(it, at)))),
+                link.map(|it| (&it.sponsors, true))
+                    .chain(sessions)
+                    .chain(grants.map(|it| (&it.sponsors, state.is_live(it, at)))),
             );
             let outlives = all.iter().any(|(sponsors, works)| {
                 *works && sponsors.iter().all(|it| it.person() != Some(person.id))

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     host::{Host, resource},
+    scim::Scim,
     support::{Browser, Person},
 };
 use crate::harness::{Caller, TestNode, assert_fields, text};
@@ -207,4 +208,40 @@ async fn an_approval_by_a_deleted_key_cannot_be_collected() {
     api.delete(&path).await.expect(200);
     request["approval_id"] = id.into();
     assert_eq!(api.post("/v1/tokens", &request).await.json()["code"], "approval_stale");
+}
+
+#[tokio::test]
+async fn secrets_seen_lists_unused_links_and_changed_sign_in_rules() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    let ada = Person::new(api, "Ada", &["admin"]).await;
+    let provider = json!({"name": "sso", "issuer": "https://sso.example"});
+    let id = text(&api.post("/v1/identity-providers", &provider).await.expect(201), "id");
+    let widened = json!({"default_role": "admin"});
+    ada.browser.patch(&format!("/v1/identity-providers/{id}"), &widened).await.expect(200);
+    let (key, adopted) = new_key(&node, &ada.browser.caller("live"), "production").await;
+    api.send(Method::POST, &format!("{key}/adopt"), None).await.expect(200);
+
+    let path = format!("{}/offboard", ada.path());
+    api.send(Method::POST, &path, None).await.expect(200);
+    adopted.post("/v1/people", &json!({"name": "Later", "roles": ["admin"]})).await.expect(201);
+    api.send(Method::POST, &format!("{key}/rotate"), None).await.expect(200);
+    let seen = &api.get(&path).await.expect(200)["secrets_seen"];
+    assert_eq!(names(&seen["sessions"]), ["Later"]);
+    assert_eq!(names(&seen["identity_providers"]), ["sso"]);
+}
+
+#[tokio::test]
+async fn scim_only_revokes_access_while_the_organization_is_suspended() {
+    let node = TestNode::start().await;
+    let scim = Scim::new(&node.api, "sso").await;
+    let user = scim.create("ada").await;
+    let all = node.operator.get("/v1/organizations").await.expect(200);
+    let org = format!("/v1/organizations/{}", text(&all["data"][0], "id"));
+    node.operator.patch(&org, &json!({"status": "suspended"})).await.expect(200);
+
+    scim.set_active(&user, false).await;
+    let activation = json!([{"op": "replace", "value": {"active": true}}]);
+    assert_eq!(scim.patch(&user, activation).await.status, 403);
+    assert_eq!(scim.delete(&user).await.status, 204);
 }

@@ -330,7 +330,7 @@ fn person(
     Ok(Caller::Person(session, environment, state.permissions_of(person, environment)))
 }
 
-/// A disabled or suspended provider is admitted, so that it can still report who has left.
+/// No suspension, even of its organization, keeps a provider out, so that it can still report who has left.
 fn provider<'a>(
     state: &'a State,
     id: ProviderId,
@@ -341,7 +341,9 @@ fn provider<'a>(
         secret.is_some() && secret.as_ref() == credential
     });
     let provider = provider.ok_or(Refusal::CallerUnknown(()))?;
-    check_organization(state, provider.org)?;
+    if state.organizations.status(provider.org) == OrganizationStatus::Deleted {
+        return Err(Refusal::CallerUnknown(()));
+    }
     Ok(Caller::Provider(provider))
 }
 

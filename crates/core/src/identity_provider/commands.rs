@@ -22,6 +22,10 @@ use crate::{
 
 const KIND: ResourceKind = ResourceKind::IdentityProvider(());
 
+/// The settings with which an administrator could admit a second account of their own.
+const ADMISSION_FIELDS: [&str; 5] =
+    ["client_id", "groups_claim", "required_claims", "role_mappings", "default_role"];
+
 /// Changes to the settings of a provider. `None` leaves a field as it is, `Some(None)` clears it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderChanges {
@@ -192,7 +196,8 @@ impl Decide for UpdateIdentityProvider {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
         check(&new.settings)?;
-        if new.settings.keys.iter().any(|key| !old.settings.keys.contains(key)) {
+        let adds_key = new.settings.keys.iter().any(|key| !old.settings.keys.contains(key));
+        if adds_key || changed.iter().any(|field| ADMISSION_FIELDS.contains(field)) {
             new.keys_set_by = caller.backers_of_secret().and(&old.keys_set_by).bounded()?;
         }
         if changed.contains(&"client_secret") {

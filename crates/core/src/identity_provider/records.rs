@@ -99,7 +99,7 @@ pub struct IdentityProvider {
     pub scim_secret_hash: Option<Hash>,
     /// The parties that have seen that secret. SCIM never reactivates one of them.
     pub scim_secret_set_by: Backers,
-    /// The parties that chose the issuer or a pinned key, and so may be able to sign its tokens.
+    /// The parties that chose the issuer, added keys, or changed whom the provider admits.
     pub keys_set_by: Backers,
     /// The parties that have seen the client secret.
     pub client_secret_set_by: Backers,

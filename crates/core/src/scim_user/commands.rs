@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{ScimStatus, ScimUser, ScimUserEvent};
 use crate::{
     Decide, Decided, Decision, Fact, Hash, Millis, PersonRefusal, Refusal, ResourceKind, State,
-    authority::caller::Caller,
+    authority::caller::{Caller, check_organization},
     cluster::TrustAnchor,
     id::{ProviderId, ScimUserId, Tenant},
     identity_provider::IdentityProvider,
@@ -38,6 +38,9 @@ impl Decide for PutScimUser {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let provider = caller.provider()?;
+        if self.active {
+            check_organization(state, provider.org)?;
+        }
         // A restore can revive a leaked secret, so until an operator lifts it, SCIM only revokes access.
         if self.active && state.is_suspended(TrustAnchor::Provider(provider.id)) {
             return Err(Refusal::CallerSuspended(()));

@@ -408,11 +408,11 @@ fn a_caller_without_a_working_key_can_give_no_command() {
 }
 
 #[test]
-fn the_callers_of_a_suspended_organization_can_give_no_command() {
+fn the_keys_and_people_of_a_suspended_organization_can_give_no_command() {
     let mut world = world();
     world.events(OPERATOR, restrict_org(1, Some(true)));
     for Row { command, permissions, .. } in rows() {
-        for actor in [ALICE, ALICE_TEST, PERSON, PROVIDER] {
+        for actor in [ALICE, ALICE_TEST, PERSON] {
             let result = check_caller(&world, actor, &command);
             assert_eq!(result, Err(Refusal::OrganizationSuspended(())), "{command:?}");
         }
