@@ -62,6 +62,7 @@ async fn early_pruning_fails_until_it_is_accepted_and_the_copy_keeps_the_events(
         tenant.monitor(url, &["--copy", "elsewhere"], DATA).await;
         fs::remove_file(tenant.path("state")).expect("removed");
         tenant.monitor(url, &["--copy", "copy"], DATA).await;
+        Tenant::of(&node.api).monitor(url, &["--retention", retention], 1).await;
         tenant.monitor(url, &["--copy", "late"], 0).await;
         assert!(copy.ends_with(&tenant.verified_copy(url, "late").await));
         node.stop().await;

@@ -405,7 +405,9 @@ impl<'a> Round<'a> {
         };
         let Rules { retention: demanded, accepts_retention, .. } = self.watch.rules;
         let known = self.memory.retention.take().filter(|_| !accepts_retention);
-        let known = known.unwrap_or(PinnedRetention::new(shortest, first_seq));
+        // A demanded retention also applies to the pruning before the first run.
+        let trusted = if demanded.is_some() && !accepts_retention { 1 } else { first_seq };
+        let known = known.unwrap_or(PinnedRetention::new(shortest, trusted));
         let period = demanded.unwrap_or(known.retention());
         let pinned = self.memory.retention.insert(known.with(period));
         let violation = reports.iter().find_map(|(node, report)| {
