@@ -207,3 +207,34 @@ async fn a_verification_compares_the_same_form_of_a_url_as_policies() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn asking_for_more_never_evades_a_condition() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    let agent = api.agent("hijacked").await;
+    for (condition, scope, status) in [
+        ("'db.drop' in request.scope", "db.*", 403),
+        ("'db.drop' in request.scope", "*", 403),
+        ("'db.drop' in request.scope", "mail.*", 201),
+        ("request.scope[0] == 'db.' + 'drop'", "db.*", 403),
+        ("request.scope.exists(s, s in ['db.drop'])", "db.*", 403),
+        ("request.scope.exists(s, s.startsWith('db.'))", "*", 403),
+        ("!request.scope.all(s, s.startsWith('db.'))", "db.*", 201),
+        ("request.scope.exists(s, s.endsWith('.drop'))", "db.*", 403),
+        ("request.scope.exists(s, s.endsWith('.drop'))", "db.read", 201),
+        ("request.scope.exists(s, s.matches('^db.drop'))", "db.*", 403),
+        ("!request.scope.exists(s, s.endsWith('*'))", "db.*", 201),
+        ("request.target_service == 'pay'", "a", 403),
+        ("request.target_service.startsWith('https://pay.example/')", "a", 403),
+        ("request.target_service == 'pay' && agent.name == 'other'", "a", 201),
+        ("request.target_service != 'any'", "a", 201),
+    ] {
+        let policy = json!({"name": "p", "rules": [{"effect": "deny", "condition": condition}]});
+        let id = text(&api.post("/v1/policies", &policy).await.expect(201), "id");
+        let response = api.post("/v1/tokens", &json!({"agent_id": agent, "scope": [scope]})).await;
+        assert_eq!(response.status.as_u16(), status, "{condition} for {scope}");
+        api.delete(&format!("/v1/policies/{id}")).await.expect(200);
+    }
+    node.stop().await;
+}

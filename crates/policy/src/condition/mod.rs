@@ -21,6 +21,7 @@ mod re2;
 mod rewrite;
 mod shape;
 mod variables;
+mod wildcards;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -70,6 +71,7 @@ impl Condition {
         let check::Checked { patterns, steps, reads_details } =
             checked.map_err(|error| parse::locate(text, &places, error))?;
         rewrite::rewrite(&mut expression);
+        wildcards::guard(&mut expression, None);
         Ok(Self { expression, patterns, steps, reads_details })
     }
 

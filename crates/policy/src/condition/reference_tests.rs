@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     call::{CLOCK_ACCESSORS, DATE_ACCESSORS, FUNCTIONS, MACROS},
     fields::{DELEGATION_FIELDS, RECORDS},
-    tests::{compile, evaluate},
+    tests::{compile, evaluate_for},
 };
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rules.md");
@@ -47,6 +47,6 @@ fn every_example_of_the_reference_can_be_evaluated() {
     for row in ["Variables", "Functions", "Operators"].into_iter().flat_map(rows) {
         let example = row.last().expect("an example");
         let condition = compile(example).unwrap_or_else(|error| panic!("{example}: {error}"));
-        assert_eq!(evaluate(&condition).err(), None, "{example}");
+        assert_eq!(evaluate_for(["db.read", "db.write"], &condition).err(), None, "{example}");
     }
 }

@@ -110,10 +110,10 @@ fn is_optional_list(select: &SelectExpr) -> bool {
     lists.iter().any(|(variable, field)| is_field(select, variable, field))
 }
 
-fn is_field(select: &SelectExpr, variable: &str, field: &str) -> bool {
+pub fn is_field(select: &SelectExpr, variable: &str, field: &str) -> bool {
     select.field == field && matches!(&select.operand.expr, Expr::Ident(name) if name == variable)
 }
 
-fn is_target(part: &IdedExpr) -> bool {
+pub fn is_target(part: &IdedExpr) -> bool {
     matches!(&part.expr, Expr::Select(select) if is_field(select, "request", "target_service"))
 }

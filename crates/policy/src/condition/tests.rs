@@ -24,8 +24,12 @@ pub(super) fn compile(text: &str) -> Result<Condition, ConditionError> {
 }
 
 pub(super) fn evaluate(condition: &Condition) -> Result<bool, String> {
+    evaluate_for(["db.read", "secrets.*"], condition)
+}
+
+pub(super) fn evaluate_for(scope: [&str; 2], condition: &Condition) -> Result<bool, String> {
     let agent = agent();
-    let scope = ["db.read".to_owned(), "secrets.*".to_owned()];
+    let scope = scope.map(str::to_owned);
     let input = PolicyInput {
         target_service: "payments",
         intent: Some("nightly report"),

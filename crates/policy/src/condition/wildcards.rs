@@ -1,0 +1,146 @@
+//! Keeps a requester from evading a condition by asking for more.
+//!
+//! The scope `db.*` includes `db.drop`, and the target `any` includes every service, but neither equals those
+//! strings. A comparison whose result can differ among the included values therefore fails, so its rule matches
+//! unless it is an `allow`. A comparison that names the wildcard itself keeps its plain meaning.
+
+use std::{mem, slice, sync::Arc};
+
+use authrai_core::token::ANY_TARGET;
+use authrai_token::scope;
+use cel::{
+    Context, ExecutionError, Value,
+    common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators},
+};
+
+use super::{
+    call::MATCHES,
+    rewrite::{is_field, is_target},
+};
+
+const CHECK_SCOPE: &str = "@scope";
+const CHECK_TARGET: &str = "@target";
+
+const COMPARISONS: [&str; 7] = [
+    operators::EQUALS,
+    operators::NOT_EQUALS,
+    operators::IN,
+    "startsWith",
+    "endsWith",
+    "contains",
+    MATCHES,
+];
+
+/// Wraps every compared scope and target in a check. `item` is the variable of an enclosing loop over scopes.
+pub fn guard(node: &mut IdedExpr, item: Option<&str>) {
+    match &mut node.expr {
+        Expr::Call(CallExpr { func_name, target, args }) => {
+            let mut operands: Vec<_> = target.as_deref_mut().into_iter().chain(args).collect();
+            for operand in &mut operands {
+                guard(operand, item);
+            }
+            if let [left, right] = operands.as_mut_slice()
+                && COMPARISONS.contains(&func_name.as_str())
+            {
+                wrap(left, func_name, right, item);
+                wrap(right, func_name, left, item);
+            }
+        }
+        Expr::Comprehension(of) => {
+            guard(&mut of.iter_range, None);
+            let item = is_scope_list(&of.iter_range).then_some(of.iter_var.as_str());
+            guard(&mut of.loop_step, item);
+        }
+        Expr::List(list) => list.elements.iter_mut().for_each(|it| guard(it, item)),
+        Expr::Select(select) => guard(&mut select.operand, item),
+        Expr::Literal(_) | Expr::Ident(_) | Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => {}
+    }
+}
+
+fn wrap(operand: &mut IdedExpr, comparison: &str, other: &IdedExpr, item: Option<&str>) {
+    let is_scope = match &mut operand.expr {
+        Expr::Call(call) if call.func_name == operators::ADD => {
+            return call.args.iter_mut().take(1).for_each(|it| wrap(it, comparison, other, item));
+        }
+        Expr::Call(call) => {
+            call.func_name == operators::INDEX && call.args.first().is_some_and(is_scope_list)
+        }
+        Expr::Ident(name) => item == Some(name.as_str()),
+        _ => false,
+    };
+    let check = if is_scope || comparison == operators::IN && is_scope_list(operand) {
+        CHECK_SCOPE
+    } else if is_target(operand) {
+        CHECK_TARGET
+    } else {
+        return;
+    };
+    let args = [
+        mem::replace(&mut operand.expr, Expr::Unspecified),
+        Expr::Literal(LiteralValue::String(comparison.to_owned().into())),
+        if is_plain(other) { other.expr.clone() } else { Expr::Literal(LiteralValue::Null) },
+    ];
+    let args = args.map(|expr| IdedExpr { id: operand.id, expr }).into();
+    operand.expr = Expr::Call(CallExpr { func_name: check.to_owned(), target: None, args });
+}
+
+fn is_scope_list(node: &IdedExpr) -> bool {
+    match &node.expr {
+        Expr::Select(select) => is_field(select, "request", "scope"),
+        Expr::Comprehension(of) => is_scope_list(&of.iter_range),
+        _ => false,
+    }
+}
+
+/// Whether `node` is safe to copy. Copying nested comparisons would grow the tree exponentially.
+fn is_plain(node: &IdedExpr) -> bool {
+    match &node.expr {
+        Expr::Literal(_) | Expr::Ident(_) => true,
+        Expr::Select(select) => is_plain(&select.operand),
+        Expr::List(list) => list.elements.iter().all(is_plain),
+        Expr::Call(call) => call.func_name == operators::ADD && call.args.iter().all(is_plain),
+        _ => false,
+    }
+}
+
+/// Adds the checks to `context`. Each returns its first argument, or fails.
+pub fn add_to(context: &mut Context<'static, 'static>) {
+    // Fails only if the crate declares these names, which it does not.
+    let _ = context.add_function(CHECK_SCOPE, |scopes: Value, by: Arc<String>, other: Value| {
+        check_scopes(&scopes, &by, &other).map(|()| scopes)
+    });
+    let _ = context.add_function(CHECK_TARGET, |target: Value, _: Arc<String>, other: Value| {
+        let is_any = |value| strings(value).any(|it| it == ANY_TARGET);
+        match is_any(&target) && !is_any(&other) {
+            true => Err(too_wide("request.target_service", ANY_TARGET)),
+            false => Ok(target.clone()),
+        }
+    });
+}
+
+fn check_scopes(scopes: &Value, comparison: &str, other: &Value) -> Result<(), ExecutionError> {
+    let is_ambiguous = |wildcard: &str| {
+        !matches!(other, Value::String(_) | Value::List(_))
+            || strings(other).any(|text| match comparison {
+                "endsWith" => !text.ends_with('*'),
+                "contains" => !text.contains('*') && !wildcard.contains(text),
+                MATCHES => !text.contains(r"\*") && !text.contains("[*]"),
+                _ => scope::covers(wildcard, text),
+            })
+    };
+    let is_named = || strings(scopes).any(|one| strings(other).any(|text| text == one));
+    match strings(scopes).find(|one| one.ends_with('*') && is_ambiguous(one)) {
+        Some(wildcard) if !is_named() => Err(too_wide("request.scope", wildcard)),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn strings(value: &Value) -> impl Iterator<Item = &str> {
+    let items = if let Value::List(all) = value { all.as_slice() } else { slice::from_ref(value) };
+    items.iter().filter_map(|it| if let Value::String(it) = it { Some(it.as_str()) } else { None })
+}
+
+fn too_wide(variable: &str, value: &str) -> ExecutionError {
+    let message = format!("'{value}' can include what the condition tests for; request less");
+    ExecutionError::function_error(variable, message)
+}
