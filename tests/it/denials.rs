@@ -135,7 +135,9 @@ async fn every_request_beyond_an_agents_limits_is_recorded() {
     assert_recorded("target_not_allowed", "read").await;
     bot.exchange(&stolen, &[("scope", "read")]).await;
     assert_recorded("subject_token_not_allowed", "read").await;
-    assert_eq!(denied(api, &bot.id).await, 6);
+    bot.exchange("forged", &[("scope", "hr")]).await;
+    assert_recorded("subject_token_not_allowed", "hr").await;
+    assert_eq!(denied(api, &bot.id).await, 7);
     node.stop().await;
 }
 

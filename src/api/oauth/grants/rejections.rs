@@ -40,6 +40,16 @@ pub(super) async fn read_or_record(
     result
 }
 
+/// Records an attempt to exchange a token that is forged, or that expired and was forgotten.
+pub(super) async fn record_unknown_subject(
+    request: &Request<'_>,
+    client: &AgentClient,
+    source: TokenSource,
+) {
+    let attempt = attempt(request.form, client, source, named_scopes(request.form));
+    record(request, client, attempt, DenialReason::NotAllowed(Rejected::SubjectToken)).await;
+}
+
 pub(super) async fn record(
     request: &Request<'_>,
     client: &AgentClient,

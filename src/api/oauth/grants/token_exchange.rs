@@ -19,13 +19,17 @@ const TYPES: [&str; 2] =
 
 /// Returns the request for the new token.
 pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> Answer<TokenRequest> {
-    let parent = Some(read_subject(request, &client.agent).await?);
+    let parent = read_subject(request, &client.agent).await?;
     let source = parameters::source(request, client, GrantType::TokenExchange);
+    if parent.is_none() {
+        Box::pin(rejections::record_unknown_subject(request, client, source)).await;
+        return Err(Exchange::not_valid().into());
+    }
     rejections::read_or_record(request, client, TokenSource { parent, ..source }, None).await
 }
 
-/// Returns the id of the token that `client` presents for the exchange.
-async fn read_subject(request: &Request<'_>, client: &Agent) -> Answer<TokenId> {
+/// Returns the id of the token that `client` presents for the exchange, or `None` if it is unknown.
+async fn read_subject(request: &Request<'_>, client: &Agent) -> Answer<Option<TokenId>> {
     let form = request.form;
     let is_type = |name| form.get(name).is_some_and(|given| TYPES.contains(&given));
     let Some(subject) = form.get("subject_token") else {
@@ -66,5 +70,5 @@ async fn read_subject(request: &Request<'_>, client: &Agent) -> Answer<TokenId> 
             ));
         }
     }
-    if is_unknown(&subject) { Err(Exchange::not_valid().into()) } else { Ok(subject.id) }
+    Ok((!is_unknown(&subject)).then_some(subject.id))
 }
