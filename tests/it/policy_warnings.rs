@@ -67,6 +67,7 @@ async fn only_selectors_that_match_nothing_get_a_warning() {
         Provider::new(api, json!({"default_role": "member", "groups": ["declared"]})).await;
     provider.sign_in(&Browser::new(&api.url), &json!({"groups": ["eu-staff"]})).await;
     for (selectors, field) in [
+        (json!({"effect": "allow", "max_ttl": 60}), ".max_ttl"),
         (json!({"agents": ["mailer", "mail*", "Mailer"]}), ".agents[2]"),
         (json!({"owners": ["sales", "sale"]}), ".owners[1]"),
         (json!({"frameworks": ["*", "crewai"]}), ".frameworks[1]"),
@@ -81,6 +82,11 @@ async fn only_selectors_that_match_nothing_get_a_warning() {
             ".approvers.groups",
         ),
         (json!({"condition": "agent.name == 'mailer' || agent.id == 'mailer'"}), ".condition"),
+        (json!({"condition": "person.groups.exists(g, g in ['eu-staff', 'staff'])"}), ".condition"),
+        (
+            json!({"condition": "agent.name.endsWith('ler') || agent.name.startsWith('ler')"}),
+            ".condition",
+        ),
         (json!({"agents": ["mailer"], "owners": ["ops"]}), ""),
     ] {
         let policy = denying(&selectors);
@@ -109,7 +115,7 @@ async fn renaming_an_agent_out_of_a_rule_warns() {
     assert_eq!(warned_fields(&update(json!({"owner": "ops"})).await), ["rules[1]"]);
     assert_eq!(
         warned_fields(&api.get("/v1/policies").await.expect(200)["data"][0]),
-        ["rules[0].agents[0]"]
+        ["rules[0].agents[0]", "rules[1].condition"]
     );
     node.stop().await;
 }

@@ -1,31 +1,46 @@
 //! Finds the string literals that a condition compares with variables, so they can be checked like selectors.
 
-use cel::common::ast::{Expr, IdedExpr, LiteralValue, operators};
+use cel::common::ast::{ComprehensionExpr, Expr, IdedExpr, LiteralValue, operators};
 
 use super::parse::{on_parser_stack, parse};
 
-/// Returns `(variable, literal)` for each `==`, `!=` and `in`, such as `("agent.name", "mailer")`.
-pub fn compared_literals(condition: &str) -> Vec<(String, String)> {
+/// Returns `(variable, value, is_pattern)` for each comparison. `startsWith('mail')` gives the pattern `mail*`.
+pub fn compared_literals(condition: &str) -> Vec<(String, String, bool)> {
     let search = || {
         let mut found = Vec::new();
-        collect(&parse(condition).ok()?.0, &mut found);
+        collect(&parse(condition).ok()?.0, None, &mut found);
         Some(found)
     };
     on_parser_stack(search).flatten().unwrap_or_default()
 }
 
-fn collect(node: &IdedExpr, found: &mut Vec<(String, String)>) {
-    if let Expr::Comprehension(comprehension) = &node.expr {
-        collect(&comprehension.loop_step, found);
+/// Within a loop, `enclosing` lets the loop variable stand for its list.
+fn collect(
+    node: &IdedExpr,
+    enclosing: Option<&ComprehensionExpr>,
+    found: &mut Vec<(String, String, bool)>,
+) {
+    if let Expr::Comprehension(of) = &node.expr {
+        collect(&of.iter_range, None, found);
+        collect(&of.loop_step, Some(of), found);
     }
     let Expr::Call(call) = &node.expr else { return };
-    if matches!(call.func_name.as_str(), operators::EQUALS | operators::NOT_EQUALS | operators::IN)
-        && let Some(variable) = call.args.iter().find_map(path)
-    {
-        found.extend(call.args.iter().flat_map(strings).map(|literal| (variable.clone(), literal)));
-    }
-    for argument in &call.args {
-        collect(argument, found);
+    let operands = || call.target.as_deref().into_iter().chain(&call.args);
+    operands().for_each(|operand| collect(operand, enclosing, found));
+    let variable = operands().find_map(path).and_then(|name| match enclosing {
+        Some(of) if of.iter_var == name => path(&of.iter_range),
+        Some(_) | None => Some(name),
+    });
+    let Some(variable) = variable else { return };
+    for literal in call.args.iter().flat_map(strings) {
+        let (value, is_pattern) = match call.func_name.as_str() {
+            operators::EQUALS | operators::NOT_EQUALS | operators::IN => (literal, false),
+            "startsWith" => (format!("{literal}*"), true),
+            "endsWith" => (format!("*{literal}"), true),
+            "contains" => (format!("*{literal}*"), true),
+            _ => return,
+        };
+        found.push((variable.clone(), value, is_pattern));
     }
 }
 

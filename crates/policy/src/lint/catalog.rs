@@ -63,8 +63,8 @@ impl Budget {
 }
 
 pub struct Catalog<'a> {
-    state: &'a State,
-    tenant: Tenant,
+    pub state: &'a State,
+    pub tenant: Tenant,
     indexes: BTreeMap<Kind, Values<'a>>,
     pub budget: Budget,
 }

@@ -4,6 +4,7 @@
 //! agent or group may be created later. Warnings are computed on demand and never stored.
 
 mod catalog;
+mod max_ttl;
 mod selector;
 
 use std::{cell::LazyCell, collections::BTreeMap};
@@ -88,6 +89,11 @@ impl<'a> Linter<'a> {
         {
             warnings
                 .push(Warning::on_rule(at, "No agent matches all of this rule's lists at once."));
+        }
+        if let Some(message) =
+            max_ttl::warning(self.0.state, self.0.tenant, rule, &mut self.0.budget)?
+        {
+            warnings.push(Warning { at, field: format!("rules[{}].max_ttl", at.rule), message });
         }
         Ok(warnings)
     }

@@ -130,10 +130,10 @@ pub fn relevant_condition(rule: &Rule) -> Option<&str> {
 
 /// Returns the literals that a condition compares with variables. The empty string only tests for absence.
 pub fn in_condition(condition: &str) -> Vec<Selector> {
-    let selector = |(variable, value): (String, String)| {
+    let selector = |(variable, value, is_pattern): (String, String, bool)| {
         let &(_, kind) =
             VARIABLES.iter().find(|(name, _)| *name == variable && !value.is_empty())?;
-        Some(Selector { field: "condition".into(), kind, value, is_pattern: false })
+        Some(Selector { field: "condition".into(), kind, value, is_pattern })
     };
     compared_literals(condition).into_iter().filter_map(selector).collect()
 }

@@ -55,7 +55,7 @@ fn either(patterns: &Value, reader: &Reader<'_>) -> Text {
 fn terms(rule: &Value, reader: &Reader<'_>) -> Vec<Text> {
     let seconds = |field: &str| rule[field].as_u64().map(units::duration);
     let mut terms = Vec::new();
-    terms.extend(seconds("max_ttl").map(|ttl| format!("tokens last at most {ttl}").into()));
+    terms.extend(seconds("max_ttl").map(|ttl| format!("for tokens of at most {ttl}").into()));
     if let (Some(limit), Some(window)) = (rule["limit"].as_u64(), seconds("window_seconds")) {
         let tokens = counted(units::number(limit), "token");
         let per = match rule["per"].as_str().unwrap_or("agent") {

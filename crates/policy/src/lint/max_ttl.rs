@@ -1,0 +1,50 @@
+//! `max_ttl` only narrows an `allow` rule, so it limits nothing if longer requests are allowed anyway.
+
+use authrai_core::{
+    State,
+    id::Tenant,
+    organization::DefaultEffect,
+    policy::{Effect, Rule},
+};
+
+use super::catalog::{Budget, OverBudget};
+
+/// Returns a warning if a request that exceeds the rule's `max_ttl` falls through to a default that allows it.
+pub fn warning(
+    state: &State,
+    tenant: Tenant,
+    rule: &Rule,
+    budget: &mut Budget,
+) -> Result<Option<String>, OverBudget> {
+    let Effect::Allow(allow) = rule.effect else { return Ok(None) };
+    let is_open = state.organizations.settings(tenant).default_effect == DefaultEffect::Allow;
+    let Some(max_ttl) = allow.max_ttl_s.filter(|_| is_open) else { return Ok(None) };
+    for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
+        budget.spend(policy.rules.len())?;
+        if policy.rules.iter().any(|other| is_fallback(other, rule)) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(format!(
+        "max_ttl does not stop longer tokens that the default_effect allows. To stop them, use a deny \
+         rule with the condition request.ttl > {max_ttl}."
+    )))
+}
+
+/// Whether `other` stops the requests that `rule` selects but does not allow.
+fn is_fallback(other: &Rule, rule: &Rule) -> bool {
+    let lists = [
+        (&other.scopes, &rule.scopes),
+        (&other.agents, &rule.agents),
+        (&other.owners, &rule.owners),
+        (&other.target_services, &rule.target_services),
+        (&other.model_providers, &rule.model_providers),
+        (&other.model_names, &rule.model_names),
+        (&other.frameworks, &rule.frameworks),
+        (&other.groups, &rule.groups),
+    ];
+    matches!(other.effect, Effect::Deny(()) | Effect::RequireApproval(_))
+        && other.signed.is_none()
+        && other.condition.as_ref().is_none_or(|it| it.contains("request.ttl"))
+        && lists.iter().all(|(wider, own)| wider.is_none() || wider == own)
+}
