@@ -5041,9 +5041,9 @@ export interface components {
             api_keys: components["schemas"]["SeenSecret"][];
             /** @description Whether a list has more than the 100 items that it shows. Rotate those, and ask again. */
             has_more: boolean;
-            /** @description Identity providers whose issuer, keys, client secret or SCIM secret the person set. */
+            /** @description Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret the person set. */
             identity_providers: components["schemas"]["SeenSecret"][];
-            /** @description Other people with a session or a grant from a sign-in link that the person has seen. */
+            /** @description Other people with a sign-in link that the person has seen, or a session or a grant from one. */
             sessions: components["schemas"]["SeenSecret"][];
             /** @description Trusted issuers that the person added, gave keys, or widened. */
             trusted_issuers: components["schemas"]["SeenSecret"][];

@@ -164,7 +164,7 @@ export class ApiKeys extends Resource {
    * leaves. The person still knows the secret: rotate the key then. The request needs every permission in the
    * live environment.
    *
-   * Fails with 403 `forbidden` if the key depends on no person.
+   * Fails with 403 `forbidden` if the key depends on no person, or is the calling key or one of its descendants.
    */
   adopt(id: string, options?: RequestOptions): Promise<m.ApiKey> {
     return this.api.call({ method: "POST", path: "/v1/api-keys/{id}/adopt", retry: "never", ids: [id], secrets: ["key"] }, options);

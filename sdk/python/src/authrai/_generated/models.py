@@ -4764,9 +4764,9 @@ class SeenSecrets(Model):
     has_more: bool
     """Whether a list has more than the 100 items that it shows. Rotate those, and ask again."""
     identity_providers: list[SeenSecret]
-    """Identity providers whose issuer, keys, client secret or SCIM secret the person set."""
+    """Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret the person set."""
     sessions: list[SeenSecret]
-    """Other people with a session or a grant from a sign-in link that the person has seen."""
+    """Other people with a sign-in link that the person has seen, or a session or a grant from one."""
     trusted_issuers: list[SeenSecret]
     """Trusted issuers that the person added, gave keys, or widened."""
     webhooks: list[SeenSecret]

@@ -254,7 +254,7 @@ class ApiKeys(_Resource):
         leaves. The person still knows the secret: rotate the key then. The request needs every permission in the
         live environment.
 
-        Fails with 403 `forbidden` if the key depends on no person.
+        Fails with 403 `forbidden` if the key depends on no person, or is the calling key or one of its descendants.
 
         Args:
             id: The key's id.
