@@ -71,8 +71,7 @@ impl Resources {
         let provider =
             text(&changer.post("/v1/identity-providers", &provider).await.expect(201), "id");
         let scopes = json!([{"name": "a"}]);
-        let resource =
-            json!({"identifier": "https://hidden.example", "name": "r", "scopes": scopes});
+        let resource = json!({"identifier": "https://hidden.example", "name": "r", "scopes": scopes, "allowed_people": "everyone"});
         let issuer = json!({"name": "i", "kind": "workload", "issuer": node.api.url});
         let mut ids = vec![
             ("resources", made("/v1/resources", resource).await),

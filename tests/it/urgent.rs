@@ -217,8 +217,7 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
     let key = create(api, "/v1/api-keys", json!({"name": "k", "environment": "live"})).await;
     let id = api.agent("a").await;
     let (agent, (_, token)) = (format!("/v1/agents/{id}"), api.token(&id, &["a"]).await);
-    let service =
-        json!({"identifier": "https://b.example", "name": "s", "scopes": [{"name": "a"}]});
+    let service = json!({"identifier": "https://b.example", "name": "s", "scopes": [{"name": "a"}], "allowed_people": "everyone"});
     create(api, "/v1/resources", service).await;
     let grant = async || any_grant(api, api, "https://b.example").await;
     let (ended, revoked) = (grant().await, grant().await);

@@ -31,8 +31,7 @@ async fn without_a_quorum_only_keys_metadata_and_the_status_are_answered() {
     let script = Script::new(dir.path());
     let info = script.start();
     let (api, operator) = (caller(&info, 0, "api_key"), caller(&info, 0, "operator_key"));
-    let body =
-        json!({"identifier": "https://mcp.example/mcp", "name": "mcp", "scopes": [{"name": "a"}]});
+    let body = json!({"identifier": "https://mcp.example/mcp", "name": "mcp", "scopes": [{"name": "a"}], "allowed_people": "everyone"});
     let resource = text(&api.post("/v1/resources", &body).await.expect(201), "id");
     let issuer = text(&api.get("/v1/session").await.expect(200), "issuer");
     let tenant = issuer.strip_prefix(&api.url).expect("an issuer below the URL");

@@ -111,7 +111,7 @@ function Selectors({ rule, set, error }: Fields) {
           <MultiPicker
             kind="agent"
             label="Agents"
-            placeholder={rule.agents ? undefined : "Every agent"}
+            placeholder={named.length ? `By name: ${named.join(", ")}` : rule.agents ? undefined : "Every agent"}
             value={picked}
             onChange={(ids) => setAgents([...ids, ...named])}
             onUnpicked={(name) => setAgents([...new Set([...picked, ...named, name])])}
