@@ -294,7 +294,7 @@ fn a_test_key_cannot_change_resources_of_the_whole_organization() {
         assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
     }
-    assert_eq!(organization_wide, 15);
+    assert_eq!(organization_wide, 16);
 }
 
 /// Returns whether a role gives a permission, as the documentation lists it.
