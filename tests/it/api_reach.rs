@@ -175,7 +175,12 @@ async fn assert_unreachable(outsider: &Caller, resources: &Resources, hidden: &[
                 assert_eq!(answer.status, refused, "{name}: {}", answer.text);
                 routes += 1;
             } else if route.method == "GET" {
-                call(outsider, &route, &resources.path(&route)).await.expect(200);
+                let passes = !is_test_key(outsider) || accepts_test_keys(&route);
+                call(outsider, &route, &resources.path(&route)).await.expect(if passes {
+                    200
+                } else {
+                    403
+                });
             }
         } else if route.method == "GET" && !route.path.ends_with("/stream") {
             let query = crate::harness::required_query(&route.path);
