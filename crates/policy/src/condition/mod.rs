@@ -20,6 +20,7 @@ mod parse;
 mod re2;
 mod rewrite;
 mod shape;
+mod strict_equality;
 mod variables;
 mod wildcards;
 
@@ -72,6 +73,10 @@ impl Condition {
             checked.map_err(|error| parse::locate(text, &places, error))?;
         rewrite::rewrite(&mut expression);
         wildcards::guard(&mut expression, None);
+        // All other types are checked at compile time.
+        if reads_details {
+            strict_equality::enforce(&mut expression);
+        }
         Ok(Self { expression, patterns, steps, reads_details })
     }
 

@@ -9,7 +9,7 @@ use cel::{Context, Env, ExecutionError, Value, extractors::This};
 use chrono::DateTime;
 use serde_json::Value as Json;
 
-use super::{Patterns, call, functions, wildcards};
+use super::{Patterns, call, functions, strict_equality, wildcards};
 use crate::PolicyInput;
 
 /// CEL's own functions, except `matches`, which is replaced to use precompiled expressions.
@@ -20,6 +20,7 @@ static ENVIRONMENT: LazyLock<Arc<Env>> =
 pub fn bare_context() -> Context<'static, 'static> {
     let mut context = Context::with_env(Arc::clone(&ENVIRONMENT));
     functions::add_to(&mut context);
+    strict_equality::add_to(&mut context);
     wildcards::add_to(&mut context);
     context
 }
