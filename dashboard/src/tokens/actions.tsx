@@ -20,14 +20,16 @@ type Token = Schema<"Token">;
 /** The API counts the tokens that end with their ancestor up to this number. */
 const DELEGATED_COUNTED_MAX = 1_000;
 
-export function revokeToken({ token_id, agent_id, scope, target_service, grant_id }: Token) {
+export function revokeToken({ token_id, agent_id, scope, target_service, grant_id, parent_token_id }: Token) {
   confirm({
     title: "Revoke this token?",
     body: (
       <Text>
         <Name id={agent_id} /> loses <Scopes scopes={scope} most={6} /> at <Target target={target_service} />. Every
-        token that was delegated from this one ends with it. The agent can still get new tokens.
-        {grant_id && " To stop it from refreshing this one, end the connection instead."}
+        token that was delegated from this one ends with it.{" "}
+        {grant_id && !parent_token_id
+          ? "Its connection ends too, so the person must connect the client again."
+          : "The agent can still get new tokens."}
       </Text>
     ),
     label: "Revoke token",

@@ -7,7 +7,7 @@ use authrai_core::{
     grant::RevokeRefreshToken,
     id::{ApprovalId, TokenId},
     limits,
-    token::{DenialReason, Rejected, TokenRef},
+    token::{DenialReason, Rejected, TokenRecord, TokenRef},
 };
 use axum::{
     extract::FromRequestParts,
@@ -221,7 +221,7 @@ async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> Answer<Js
 /// request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
 /// If an approval was collected more than once, revoking any of its tokens revokes them all and cancels it.
 ///
-/// A refresh token or an authorization code ends its whole grant, with all its tokens.
+/// Revoking a grant's live access token, refresh token or authorization code ends the whole grant.
 ///
 /// Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
 #[utoipa::path(
@@ -242,15 +242,18 @@ async fn revoke(
         TokenRef::Id(id) => id,
         TokenRef::Text(fingerprint) => fingerprint.id,
     };
-    let grant =
-        caller.app.views.without_lease().state.tokens.get(&id).and_then(|it| it.lineage().grant());
+    let views = &caller.app.views;
+    let count_derived = || {
+        let state = &views.without_lease().state;
+        state.count_derived(id, now_s(&caller.app, state), limits::DERIVED_COUNTED_MAX)
+    };
+    let grant = views.without_lease().state.tokens.get(&id).and_then(TokenRecord::renewed_by);
+    // Once the grant has ended, its tokens no longer count.
+    let counted = grant.map(|_| count_derived());
     let completed = caller.propose(authrai_core::token::RevokeToken(token)).await?;
-    let state = &caller.app.views.without_lease().state;
-    let now_s = now_s(&caller.app, state);
-    let most = limits::DERIVED_COUNTED_MAX;
-    Ok(Reply::ok(completed.map(|revoked| {
-        RevokedToken::new(&revoked, grant, state.count_derived(revoked.id, now_s, most))
-    })))
+    let ended = grant.filter(|id| views.without_lease().state.grants.get(id).is_none());
+    let derived = counted.unwrap_or_else(count_derived);
+    Ok(Reply::ok(completed.map(|revoked| RevokedToken::new(&revoked, ended, derived))))
 }
 
 /// Ends the grant of a refresh token or a code.

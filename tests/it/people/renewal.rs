@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{
     consent::assert_refused,
-    grants::{Scene, Tokens, assert_error},
+    grants::{Scene, Tokens, assert_error, post},
     host::Host,
 };
 use crate::harness::{Caller, assert_fields, text};
@@ -16,14 +16,26 @@ async fn revoking_an_agents_tokens_ends_its_refresh_tokens_and_codes() {
     for has_live_token in [true, false] {
         let (tokens, code) = (scene.connect().await, host.code(&scene.person.browser, &[]).await);
         if !has_live_token {
-            let revoked = api.post("/v1/tokens/revoke", &json!({"token": tokens.access})).await;
-            assert_eq!(revoked.expect(200)["grant_id"], tokens.claims["grant_id"]);
+            let form = [("client_id", host.client_id.as_str()), ("token", &tokens.access)];
+            assert_eq!(post(&api.with_key(None), host, "revoke", &form).await.status, 200);
+            assert_eq!(api.verdict(&tokens.access).await, "revoked");
+            api.get(&format!("/v1/grants/{}", text(&tokens.claims, "grant_id"))).await.expect(200);
         }
         let path = format!("/v1/agents/{}/revoke-tokens", text(&tokens.claims, "client_id"));
         api.post(&path, &json!({})).await.expect(200);
         scene.assert_ended(host, &tokens).await;
         assert_error(&host.redeem(&code, &[]).await, 400, "invalid_grant");
     }
+    scene.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_cannot_refresh_an_access_token_that_an_administrator_revoked() {
+    let scene = Scene::start().await;
+    let tokens = scene.connect().await;
+    let revoked = scene.node.api.post("/v1/tokens/revoke", &json!({"token": tokens.access})).await;
+    assert_error(&scene.host.refresh(&tokens.refresh).await, 400, "invalid_grant");
+    assert_eq!(revoked.expect(200)["grant_id"], tokens.claims["grant_id"]);
     scene.node.stop().await;
 }
 

@@ -306,6 +306,7 @@ stored_enum! {
 /// Revokes a token. A token that was revoked earlier keeps the time of that revocation.
 ///
 /// Revoking any token of an approval also revokes the newest one, and cancels the approval unless it was used.
+/// Revoking a grant's access token also ends the grant, unless the client itself discards the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeToken(pub TokenRef);
 
@@ -349,6 +350,11 @@ impl Decide for RevokeToken {
         let mut decision = Decision::one(tenant, event, TokenRevoked { id, at });
         let unused = approval.filter(|it| state.unconsumed_token(it, at).is_some());
         decision.events.extend(unused.map(|it| approval::cancel(it)));
+        // A snapshot omits the origin of a token that has ended.
+        if caller.agent().is_none() && !state.has_ended(token, at / 1000) {
+            let grant = token.renewed_by().and_then(|id| state.grants.get(&id)).cloned();
+            decision.events.extend(grant.map(|it| Event::new(tenant, GrantEvent::Revoked(it))));
+        }
         Ok(decision)
     }
 }

@@ -89,6 +89,11 @@ impl Lineage {
 }
 
 impl TokenRecord {
+    /// Returns the grant whose refresh token can replace this token. An exchanged token has none.
+    pub fn renewed_by(&self) -> Option<GrantId> {
+        self.origin.as_ref().filter(|origin| origin.ancestors.is_empty())?.mandate?.grant
+    }
+
     /// Returns the parties of the token, and the tokens from which it derives.
     pub fn lineage(&self) -> Lineage {
         let mut holders: Vec<_> = self.chain().map(|token| token.agent).collect();

@@ -117,8 +117,7 @@ pub struct RevokedToken {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub token_id: Option<schema::TokenId>,
-    /// The token's grant, if it has one. Revoking a refresh token or a code ends the grant; revoking an
-    /// access token does not.
+    /// The grant that ended with the token, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub grant_id: Option<schema::GrantId>,

@@ -89,8 +89,8 @@ fn ending(operation: &str, answer: &Value, reader: &Reader<'_>) -> Option<String
             return ending("deleteGrant", answer, reader);
         }
         "revokeToken" if answer["grant_id"].is_string() => &format!(
-            "Revoked the token {{}} and all that derive from it. Its grant can still issue new \
-             ones; to stop that, run: authrai grant revoke {}",
+            "Revoked the token {{}} and its grant {}. Every node now refuses the grant's tokens, \
+             and the person must connect the client again.",
             text(&answer["grant_id"])
         ),
         "revokeToken" => match number("delegated_tokens") {
