@@ -4849,10 +4849,7 @@ export interface components {
              *     are not counted.
              */
             delegated_tokens: number;
-            /**
-             * @description The token's grant, if it has one. Revoking a refresh token or a code ends the grant; revoking an
-             *     access token does not.
-             */
+            /** @description The grant that ended with the token, if any. */
             grant_id?: string;
             /** @description Always true. */
             revoked: boolean;

@@ -1597,10 +1597,7 @@ class RevokedToken(Model):
     are not counted.
     """
     grant_id: str | None = None
-    """
-    The token's grant, if it has one. Revoking a refresh token or a code ends the grant; revoking an
-    access token does not.
-    """
+    """The grant that ended with the token, if any."""
     revoked: bool
     """Always true."""
     revoked_at: datetime

@@ -2123,7 +2123,7 @@ class Tokens(_Resource):
         request has succeeded, every node rejects these tokens. Revoking a token twice succeeds.
         If an approval was collected more than once, revoking any of its tokens revokes them all and cancels it.
 
-        A refresh token or an authorization code ends its whole grant, with all its tokens.
+        Revoking a grant's live access token, refresh token or authorization code ends the whole grant.
 
         Fails with 404 `not_found` if the environment has no such token, or if the token has expired.
 
