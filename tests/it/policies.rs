@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
@@ -130,7 +131,8 @@ async fn a_throttle_is_exact_under_concurrent_requests() {
             let agent = agent.clone();
             tokio::spawn(async move {
                 let requests = (0..20).map(|_| ask_until_decided(&api, &agent, "db.read"));
-                futures_util::future::join_all(requests).await
+                // More would make a busy node shed requests faster than it decides them.
+                stream::iter(requests).buffer_unordered(4).collect::<Vec<_>>().await
             })
         })
         .collect();

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from conftest import running_node
+
 CHECKS = (
     "not_a_server_error",
     "status_code_conformance",
@@ -25,6 +27,13 @@ SCHEMATHESIS = Path(sys.executable).with_name("schemathesis")
 STREAM = "/audit/stream$"
 # A webhook test returns 502 if its target fails, and no target exists here.
 TEST = r"/webhooks/\{id\}/test$"
+
+
+# One node per test, because a run can delete the organization or the key that the next one needs.
+@pytest.fixture
+def node(tmp_path_factory, dns):
+    with running_node(tmp_path_factory.mktemp("node"), AUTHRAI_DNS__SERVERS=dns) as node:
+        yield node
 
 
 def run(node, key, folder, *options):

@@ -188,8 +188,9 @@ def test_events_show_the_thumbprints_of_keys_and_no_query_of_a_url(node):
     for scope, status in (("a", 201), ("denied", 403), ("asked", 202)):
         node.post("/v1/tokens", {"agent_id": agent["id"], "scope": [scope], "target_service": url}, status)
     log = node.call("GET", "/v1/audit?limit=100")
-    assert "hidden" not in log.text and log.text.count("https://a.example/x") == 9
+    assert "hidden" not in log.text and log.text.count("https://a.example/x") == 8
     data = {event["event"]: event["data"] for event in log.json()["data"]}
+    assert data["webhook.created"]["url"] == "https://a.example"
     assert data["trusted_issuer.updated"]["changes"]["jwks_uri"] == {"from": "https://a.example/x", "to": None}
     expected = [{"kid": key["kid"], "thumbprint": import_key(key).thumbprint()} for key in keys]
     assert data["trusted_issuer.updated"]["changes"]["jwks"]["to"] == data["agent.created"]["jwks"] == expected

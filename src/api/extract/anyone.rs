@@ -25,7 +25,7 @@ impl FromRequestParts<App> for Anyone {
                 wait_for_min_index(app, client, &parts.headers).await?;
             }
             Client::Anonymous(_) | Client::Node(_) => {
-                catch_up_for_min_index(app, client, &parts.headers).await?
+                catch_up_for_min_index(app, client, &parts.headers).await?;
             }
         }
         Ok(Self(client))

@@ -85,7 +85,7 @@ impl FailureLog {
     pub(crate) fn record(&self, provider: ProviderId, kind: FailureKind, topic: &str, cause: &str) {
         let (topic, cause) = (topic.to_owned(), shortened(cause, FAILURE_MAX_CHARS));
         self.change(provider, |it| {
-            it.add(Entry { kind, topic, cause, count: 1, last_at: clock::now_ms() })
+            it.add(Entry { kind, topic, cause, count: 1, last_at: clock::now_ms() });
         });
     }
 

@@ -42,6 +42,7 @@ pub struct Cluster {
     pub ahead_ms: BTreeMap<u64, Arc<AtomicI64>>,
     /// The number of entries between snapshots. The log keeps a tenth of them.
     pub snapshot_every: Option<u64>,
+    pub lease: Params,
 }
 
 impl Cluster {
@@ -52,16 +53,20 @@ impl Cluster {
 
     /// As above, with this number of entries between snapshots.
     pub async fn start_with(size: u64, snapshot_every: Option<u64>) -> Cluster {
-        let mut cluster = Cluster { snapshot_every, ..Cluster::new() };
-        cluster.found(1).await;
+        Cluster { snapshot_every, ..Cluster::new() }.with_voters(size).await
+    }
+
+    /// Starts voters 1 to `size` in an empty cluster.
+    pub async fn with_voters(mut self, size: u64) -> Cluster {
+        self.found(1).await;
         for id in 2..=size {
-            cluster.join(id, |_| {}).await.expect("joins");
+            self.join(id, |_| {}).await.expect("joins");
         }
         for id in 1..=size {
-            cluster.ready(id).await;
+            self.ready(id).await;
         }
-        cluster.voters(size as usize).await;
-        cluster
+        self.voters(size as usize).await;
+        self
     }
 
     /// Starts voters 1 to 3, and learners from 4 on.
@@ -86,6 +91,7 @@ impl Cluster {
             places: BTreeMap::new(),
             ahead_ms: (1..=9).map(|id| (id, Arc::default())).collect(),
             snapshot_every: None,
+            lease: Params::new(LEASE_NS, LEASE_NS / 8, 25_000).expect("valid"),
         }
     }
 
@@ -102,7 +108,7 @@ impl Cluster {
         let wall_clock = move || now_ms().saturating_add_signed(ahead_ms.load(Ordering::SeqCst));
         Config {
             node_id: id,
-            lease: Params::new(LEASE_NS, LEASE_NS / 8, 25_000).expect("valid"),
+            lease: self.lease,
             wall_clock: WallClock::new(wall_clock),
             snapshot_every_entries: every.unwrap_or(defaults.snapshot_every_entries),
             log_keep_entries: every.map_or(defaults.log_keep_entries, |every| every / 10),

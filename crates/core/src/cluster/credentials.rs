@@ -27,7 +27,7 @@ credentials! {
     Session = "dashboard sessions": "refused while their key is suspended or deleted";
     Agent = "agents": "suspended, with their secrets, public keys and `jwks`";
     TrustedIssuer = "trusted issuers": "suspended: their tokens identify no agent";
-    IdentityProvider = "identity providers": "suspended: nobody signs in, and SCIM is refused";
+    IdentityProvider = "identity providers": "suspended: nobody signs in, and SCIM can only read, deactivate and delete users";
     LocalPerson = "local people": "suspended: they get no sign-in link, and their keys stop";
     PersonSession = "sessions of people and sign-in links": "ended for good";
     Grant = "grants": "ended for good, with their codes and refresh tokens";

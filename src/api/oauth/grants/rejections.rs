@@ -32,8 +32,13 @@ pub(super) async fn read_or_record(
         Ok(_) => (Some(Rejected::Scope), dropped_scopes(request.form, client)),
         Err(problem) => (rejected_part(problem), named_scopes(request.form)),
     };
-    // A missing or malformed scope is a mistake, not a request for access.
-    if let Some(part) = part.filter(|part| *part != Rejected::Scope || !scope.is_empty()) {
+    // A missing scope or a malformed value is a mistake, not a request for access.
+    let names_access = |part: &Rejected| match part {
+        Rejected::Scope => !scope.is_empty(),
+        Rejected::Target => named_target(request.form).is_none_or(is_valid_target),
+        Rejected::SubjectToken => true,
+    };
+    if let Some(part) = part.filter(names_access) {
         let attempt = attempt(request.form, client, source, scope);
         Box::pin(record(request, client, attempt, DenialReason::NotAllowed(part))).await;
     }
@@ -69,6 +74,14 @@ fn rejected_part(problem: &Problem) -> Option<Rejected> {
     }
 }
 
+fn named_target(form: &Form) -> Option<&str> {
+    form.get("resource").or(form.get("audience"))
+}
+
+fn is_valid_target(target: &str) -> bool {
+    check_line(target, &(1..=limits::TARGET_SERVICE_MAX_CHARS)).is_ok()
+}
+
 fn named_scopes(form: &Form) -> Vec<String> {
     let mut named = read_scope_list(form.get("scope").unwrap_or_default()).unwrap_or_default();
     named.retain(|one| scope::is_valid(one) && one != "offline_access");
@@ -90,9 +103,7 @@ fn attempt(
     mut scope: Vec<String>,
 ) -> TokenRequest {
     scope.truncate(limits::SCOPES_MAX);
-    let target = form.get("resource").or(form.get("audience"));
-    let target =
-        target.filter(|it| check_line(it, &(1..=limits::TARGET_SERVICE_MAX_CHARS)).is_ok());
+    let target = named_target(form).filter(|it| is_valid_target(it));
     TokenRequest {
         agent: client.agent.id,
         scope,
