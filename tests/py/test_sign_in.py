@@ -89,7 +89,9 @@ def test_an_id_token_with_one_fault_signs_nobody_in(node, provider, page):
     }.items():
         log_in(page, f"{node.url}/sign-in", f"{fault}+staff")
         look_at(page, f"sign-in-{fault}", "answer is not valid", cause)
-        assert (me(node, page).status, node.log_index()) == (401, before), fault
+        assert me(node, page).status == 401, fault
+    # The node itself can write once meanwhile, to record when API keys were last used.
+    assert node.log_index() - before <= 1
     log_in(page, f"{node.url}/sign-in", "no-fault+staff")
     assert me(node, page).json()["name"] == "NO-FAULT"
 

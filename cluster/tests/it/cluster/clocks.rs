@@ -151,8 +151,7 @@ fn assert_monotonic(earlier: &[TimeBounds], later: &[TimeBounds]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn tokens_expired_at_one_node_are_valid_at_no_other_despite_wrong_wall_clocks() {
-    // The margin of the time bounds is proportional to the lease, so use the real one.
-    let mut cluster = Cluster { lease: Default::default(), ..Cluster::new() }.with_voters(3).await;
+    let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let mut before = all_time_bounds(&cluster).await;
     // The clock of a follower has no influence.

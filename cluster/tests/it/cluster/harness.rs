@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use authrai_cluster::lease::Params;
 use authrai_cluster::{
     ClusterId, Config, Handle, JoinTarget, Node, PeerConfig, ProposeError, Role, StartError,
     WallClock,
@@ -21,9 +20,6 @@ pub use crate::support::{DEADLINE, admission, admit, until, waiting};
 use crate::toy::{Counter, add};
 
 pub const CLUSTER: ClusterId = [0xc1; 16];
-/// Half the default, because most tests wait for a lease to expire. Shorter leases would lapse on
-/// a busy machine.
-const LEASE_NS: u64 = 1_000_000_000;
 
 /// The place of one node, whether the node runs or not.
 pub struct Place {
@@ -42,7 +38,6 @@ pub struct Cluster {
     pub ahead_ms: BTreeMap<u64, Arc<AtomicI64>>,
     /// The number of entries between snapshots. The log keeps a tenth of them.
     pub snapshot_every: Option<u64>,
-    pub lease: Params,
 }
 
 impl Cluster {
@@ -53,20 +48,16 @@ impl Cluster {
 
     /// As above, with this number of entries between snapshots.
     pub async fn start_with(size: u64, snapshot_every: Option<u64>) -> Cluster {
-        Cluster { snapshot_every, ..Cluster::new() }.with_voters(size).await
-    }
-
-    /// Starts voters 1 to `size` in an empty cluster.
-    pub async fn with_voters(mut self, size: u64) -> Cluster {
-        self.found(1).await;
+        let mut cluster = Cluster { snapshot_every, ..Cluster::new() };
+        cluster.found(1).await;
         for id in 2..=size {
-            self.join(id, |_| {}).await.expect("joins");
+            cluster.join(id, |_| {}).await.expect("joins");
         }
         for id in 1..=size {
-            self.ready(id).await;
+            cluster.ready(id).await;
         }
-        self.voters(size as usize).await;
-        self
+        cluster.voters(size as usize).await;
+        cluster
     }
 
     /// Starts voters 1 to 3, and learners from 4 on.
@@ -91,7 +82,6 @@ impl Cluster {
             places: BTreeMap::new(),
             ahead_ms: (1..=9).map(|id| (id, Arc::default())).collect(),
             snapshot_every: None,
-            lease: Params::new(LEASE_NS, LEASE_NS / 8, 25_000).expect("valid"),
         }
     }
 
@@ -108,7 +98,6 @@ impl Cluster {
         let wall_clock = move || now_ms().saturating_add_signed(ahead_ms.load(Ordering::SeqCst));
         Config {
             node_id: id,
-            lease: self.lease,
             wall_clock: WallClock::new(wall_clock),
             snapshot_every_entries: every.unwrap_or(defaults.snapshot_every_entries),
             log_keep_entries: every.map_or(defaults.log_keep_entries, |every| every / 10),

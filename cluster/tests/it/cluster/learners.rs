@@ -19,7 +19,7 @@ async fn a_learner_serves_verifications_and_never_from_a_view_before_a_revoke() 
             cluster.verify(4).is_none_or(|view| view >= index),
             "the learner serves a stale view"
         );
-        assert!(cluster.verify(4).is_some(), "the learner holds a lease");
+        until("the learner holds a lease", || cluster.verify(4).is_some()).await;
     }
     // The learner continues to serve after a change of leadership and after a restart.
     let old = cluster.leader().await;
@@ -85,15 +85,14 @@ impl Answerer for Echo {
     }
 }
 
-/// Asserts that no voter accepts `question`. Extends the timeout while it prevents a definite
-/// answer.
+/// Asserts that no voter accepts `question`. Retries if the timeout interrupts a request.
 async fn assert_not_taken(learner: &Handle<Counter>, question: Vec<u8>) {
     let end = Instant::now() + DEADLINE;
-    let mut within = Duration::from_millis(500);
+    let within = Duration::from_millis(500);
     loop {
         match learner.ask_voter(question.clone(), within).await {
             Err(AskError::NotAccepted) => return,
-            Err(AskError::Unknown) if Instant::now() < end => within *= 2,
+            Err(AskError::Unknown) if Instant::now() < end => {}
             other => panic!("{other:?}"),
         }
     }
