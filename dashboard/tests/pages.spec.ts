@@ -87,11 +87,11 @@ const OF_THE_SHELL = /^\/(v1\/(session|me)\?|readyz|v1\/approvals\?status,limit,
 
 test.describe.configure({ timeout: 900_000 });
 
-for (const [caller, colorScheme] of [
-  ["admin", "light"],
-  ["operator", "dark"],
+for (const [caller, colorScheme, tag] of [
+  ["admin", "light", "@nightly"],
+  ["operator", "dark", undefined],
 ] as const) {
-  test(`every page of the ${caller} is accessible, fits a phone, and shows each failed request`, async ({
+  test(`every page of the ${caller} is accessible, fits a phone, and shows each failed request`, { tag }, async ({
     page,
     visit,
   }) => {
