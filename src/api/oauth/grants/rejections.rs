@@ -34,6 +34,9 @@ pub(super) async fn read_or_record(
     };
     // A missing scope or a malformed value is a mistake, not a request for access.
     let names_access = |part: &Rejected| match part {
+        Rejected::Scope if scope.len() > limits::SCOPES_MAX => {
+            !dropped_scopes(request.form, client).is_empty()
+        }
         Rejected::Scope => !scope.is_empty(),
         Rejected::Target => named_target(request.form).is_none_or(is_valid_target),
         Rejected::SubjectToken => true,
