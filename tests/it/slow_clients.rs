@@ -10,12 +10,7 @@ use std::{
 
 use authrai::limits;
 use serde_json::json;
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    task::JoinSet,
-    time::timeout,
-};
+use tokio::{io::AsyncWriteExt, net::TcpStream, task::JoinSet, time::timeout};
 
 use crate::{
     harness::{Caller, TIMEOUT, TestNode, text, until_true},
@@ -97,6 +92,10 @@ async fn clients_that_read_nothing_use_bounded_memory_and_are_disconnected() {
     large_agents(&api, 100).await;
     api.get("/v1/agents?limit=100").await.expect(200);
     let before = node.resident_kib();
+    let open_files =
+        || std::fs::read_dir(format!("/proc/{}/fd", node.id())).expect("a node").count();
+    // Leave a margin for the files of the store.
+    let open_files_max = open_files() + 5;
     let mut held = Vec::new();
     for _ in 0..60 {
         let mut stream = request_without_reading(&api, "/v1/agents?limit=100").await;
@@ -107,7 +106,13 @@ async fn clients_that_read_nothing_use_bounded_memory_and_are_disconnected() {
                 format!("GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {key}\r\n\r\n");
             stream.write_all(more.as_bytes()).await.expect("sent");
         }
+        // Otherwise a connection that got only short 429s would stay open as an idle one.
+        let last = b"GET /healthz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+        stream.write_all(last).await.expect("sent");
         held.push(stream);
+    }
+    for stream in &held {
+        stream.readable().await.expect("the start of a response");
     }
     // A client that reads gets at most a 429, and is served after the other connections are closed.
     let most = Duration::from_secs(limits::connections::READ_PROGRESS_TIMEOUT_S) + TIMEOUT;
@@ -117,20 +122,16 @@ async fn clients_that_read_nothing_use_bounded_memory_and_are_disconnected() {
             grown = grown.max(node.resident_kib().saturating_sub(before));
             let answer = api.get("/v1/agents?limit=100").await;
             match answer.status.as_u16() {
-                200 => break,
+                200 if open_files() <= open_files_max => break,
+                200 => {}
                 429 => assert!(answer.header("retry-after").is_some()),
                 _ => panic!("{}", answer.text),
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(most, served).await.expect("served in the end");
+    timeout(most, served).await.expect("the connections are cut off");
     assert!(grown < GROWN_MAX_KIB, "{grown} KiB more");
-    for stream in &mut held {
-        let mut bytes = vec![0; 64 * 1024];
-        let ended = async { while matches!(stream.read(&mut bytes).await, Ok(1..)) {} };
-        timeout(most, ended).await.expect("the connection is cut off");
-    }
     node.stop();
 }
 
