@@ -1,6 +1,6 @@
 // What is wrong, or waits for the caller. "Nothing" is only said once every source has answered.
 
-import { serverNow } from "../api/clock";
+import { useTimeout } from "@mantine/hooks";
 import {
   type Icon,
   IconAlertTriangle,
@@ -13,9 +13,10 @@ import {
   IconWorld,
 } from "@tabler/icons-react";
 import { Link, type LinkProps } from "@tanstack/react-router";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { useAuthFailures } from "../agents/failures";
 import type { Schema } from "../api/client";
+import { serverNow } from "../api/clock";
 import { EVERY, type Query, useAll, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { WarningText } from "../policies/warnings";
@@ -35,6 +36,8 @@ const USAGE_MIN = 0.8;
 const KEY_EXPIRY_MS = 7 * 86_400_000;
 /** The most rows that one list adds. */
 const ROWS_MAX = 2;
+/** Details load after the page's first burst of requests, which nearly reaches the `free` plan's rate limit. */
+const DETAILS_DELAY_MS = 1_000;
 
 function Item({
   icon: Icon,
@@ -65,10 +68,12 @@ function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
 }
 
 function Denials({ agent: { key, denied } }: { agent: Stats["groups"][number] }) {
+  const [enabled, setEnabled] = useState(false);
+  useTimeout(() => setEnabled(true), DETAILS_DELAY_MS, { autoInvoke: true });
   const filter = { agent_id: key, group_by: "policy", order_by: "denied", limit: 1 } as const;
-  const policy = useStats(filter, "24h", { extra: "the policies that have denied" }).data?.groups[0];
+  const policy = useStats(filter, "24h", { enabled, extra: "the policies that have denied" }).data?.groups[0];
   const query = { agent_id: key, event: "token.denied", order: "desc", limit: 20 } as const;
-  const latest = useGet("/v1/audit", { query }, { extra: "the latest denials" }).data?.data;
+  const latest = useGet("/v1/audit", { query }, { enabled, extra: "the latest denials" }).data?.data;
   const isProbing = latest?.some((it) => it.event === "token.denied" && it.data.rejected === "scope");
   return (
     <Item
