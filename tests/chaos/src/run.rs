@@ -214,6 +214,9 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
         Settings { binary, upgrade, folder, network, own_disks, snapshot_every, archive };
     let mut cluster = Box::pin(Cluster::create(settings, size, recorder.clone())).await?;
     let load = cluster.world.start(seed, options.rate);
+    if options.rate.is_none() {
+        cluster.world.await_many_grants().await;
+    }
     let injecting = Box::pin(inject(options, &mut cluster, seed));
     let injected = store.fail_during(injecting, &recorder, seed).await;
     load.stop().await;

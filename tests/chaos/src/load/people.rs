@@ -5,7 +5,10 @@ use std::{sync::Arc, time::Duration};
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 
 use super::{
     AGAIN, World,
@@ -27,6 +30,20 @@ const TABS: usize = 4;
 const DEPTH_MAX: usize = 2;
 /// The pause for each consent between two people, which bounds the grants that the final checks refresh.
 const PAUSE: Duration = Duration::from_millis(250);
+
+impl World {
+    /// Waits up to a minute for the first hundred grants. Faults can lose so many consents that a short run
+    /// would otherwise never suspend a person with nearly the maximum.
+    pub async fn await_many_grants(&self) {
+        let enough = async {
+            while self.pool().grants.len() < GRANTS.iter().sum() {
+                sleep(AGAIN).await;
+            }
+        };
+        // The coverage check reports a shortfall.
+        let _ = timeout(Duration::from_secs(60), enough).await;
+    }
+}
 
 /// Lets one person after the other consent this many times and leave, until the load stops.
 pub async fn come_and_leave(world: World, consents: usize, mut rng: fastrand::Rng) {
