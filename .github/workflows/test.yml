@@ -1,4 +1,4 @@
-# Runs the same two commands as .ci/run in parallel. The first one also runs on Arm and macOS.
+# Runs the two tiers of .ci/run in parallel. The first one also runs on Arm and macOS.
 name: Test
 
 on:
