@@ -57,8 +57,16 @@ pub const REGISTRATION_JSON: Limits = Limits { values: 512, depth: 8 };
 
 /// Maximum people examined per search page, which is as many as an organization can have.
 pub const PEOPLE_SEARCHED_MAX: usize = authrai_core::limits::PEOPLE_PER_ORGANIZATION_MAX;
-/// Maximum keys, and separately agents, listed in the response to a person update.
+/// Maximum objects of each kind listed when a person leaves or a key leaks.
 pub const SEEN_SECRETS_MAX: usize = 100;
+/// Maximum tokens that containment revokes one by one. Beyond that, it revokes all of their agents'.
+pub const CONTAINED_TOKENS_MAX: usize = 10_000;
+/// Maximum agents in a configuration.
+pub const CONFIGURED_AGENTS_MAX: usize = 20_000;
+/// Maximum audit data of a plan's changes, which bounds its memory and its response.
+pub const PLAN_MAX_BYTES: usize = 12 * 1024 * 1024;
+/// Maximum warnings in a plan.
+pub const PLAN_WARNINGS_MAX: usize = 100;
 /// Minimum query length for matching against ids. Shorter strings occur in many ids by chance.
 pub const ID_PART_MIN_CHARS: usize = 6;
 /// A word with this many characters after a secret's prefix is treated as a secret rather than a
@@ -84,8 +92,6 @@ pub const ATTEMPTS_MAX: usize = 8;
 
 /// Maximum characters of untrusted text shown on a page.
 pub const UNTRUSTED_MAX_CHARS: usize = 200;
-/// Maximum characters of one value in a call's headline.
-pub const SUMMARY_VALUE_MAX_CHARS: usize = 60;
 /// Maximum characters of a string argument that the approval page shows next to its name.
 pub const ARGUMENT_LINE_MAX_CHARS: usize = 80;
 /// Maximum levels of nested arguments that the approval page indents.

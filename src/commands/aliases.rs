@@ -59,7 +59,10 @@ const FLAGS: Table = &[
     (&["roles"], &["role"]),
     (&["scope"], &["scopes"]),
     (&["required-scope", "allowed-scope"], &["scope"]),
-    (&["target-service"], &["target", "resource"]),
+    (&["target-service", "resource"], &["target", "resource"]),
+    (&["search"], &["q", "query"]),
+    (&["add-scope"], &["add-scopes"]),
+    (&["remove-scope"], &["remove-scopes"]),
 ];
 
 /// Adds the aliases to every command and flag of `program`.

@@ -10,7 +10,7 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const BORROWED_EXAMPLES: usize = 3;
 
 /// The headings of `authrai --help`, and their commands.
-const GROUPS: [(&str, &[&str]); 7] = [
+const GROUPS: [(&str, &[&str]); 8] = [
     ("Getting started", &["dev", "login", "logout", "whoami", "context"]),
     (
         "Agents and tokens",
@@ -19,6 +19,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("People and credentials", &["person", "grant", "key", "provider", "issuer"]),
     ("Activity", &["audit", "stats", "search", "webhook"]),
     ("Organization", &["settings", "domain", "billing"]),
+    ("Configuration as code", &["plan", "apply", "export", "schema"]),
     ("Operations", &["serve", "cluster", "org", "backup", "config", "health", "doctor"]),
     ("Additional commands", &["explain", "completions", "man", "openapi", "version"]),
 ];

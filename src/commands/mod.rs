@@ -15,6 +15,8 @@ mod overrides;
 mod run;
 mod stopped;
 mod stopped_export;
+#[cfg(test)]
+mod suggestion_tests;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -123,6 +123,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
         action: restore.into(),
         idempotency: None,
         credential: None,
+        client_address: None,
     }
 }
 

@@ -14,7 +14,6 @@ const PAY: &str = "https://pay.example";
 const TOOLS: &str = r#"[{"name": "refund", "scope": "refunds.create",
     "summary": "Refund {cents} cents of order {order}", "audit_arguments": ["order", "cents"]}]"#;
 const POLICIES: &str = "
-set: payments
 policies:
   - name: refunds
     rules:
@@ -45,7 +44,7 @@ impl Shop {
         let create = ["resource", "create", PAY, "--name", "Payments", "--tools", TOOLS];
         admin.get(&[&create[..], &["--scopes", "refunds.create"]].concat()).await;
         std::fs::write(admin.path("policies.yaml"), POLICIES).expect("written");
-        admin.get(&["policy", "apply", "-f", &admin.path("policies.yaml")]).await;
+        admin.get(&["apply", "-f", &admin.path("policies.yaml")]).await;
         let agent = node.api.agent("support-bot").await;
         let request =
             json!({"agent_id": agent, "scope": ["refunds.create"], "target_service": PAY});
@@ -147,8 +146,8 @@ async fn arguments_cannot_forge_a_line_or_hide_from_the_reviewer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn tools_and_call_rules_are_shown_in_words() {
     let Shop { node, admin, .. } = Shop::open().await;
-    let plan = admin.get(&["policy", "plan", "-f", &admin.path("policies.yaml")]).await;
-    assert_has(&plan, "The policies match the file.");
+    let plan = admin.get(&["plan", "-f", &admin.path("policies.yaml")]).await;
+    assert_has(&plan, "The environment matches the files.");
     let policy = admin.get(&["policy", "get", "refunds"]).await;
     assert_has(
         &policy,

@@ -70,7 +70,7 @@ fn a_file_that_is_not_an_export_is_reported_as_such() {
     fs::write(&file, "hello").expect("written");
     let text = error_of(&run(&["audit", "verify", file.to_str().expect("UTF-8")]));
     assert!(text.contains("notes.txt is not an exported audit log"), "{text}");
-    assert!(text.contains("/v1/audit/export") && !text.contains("intact"), "{text}");
+    assert!(text.contains("authrai audit export FILE") && !text.contains("intact"), "{text}");
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 mod audit_vectors;
 mod calls;
 mod client;
+mod fleet;
 mod mistakes;
 mod monitor;
 mod newcomer;

@@ -63,8 +63,16 @@ authrai person create Ada --email ada@example.com --role admn | 64 | Did you mea
 authrai person get ada@example.com -o json | 0 | "name": "Ada Lovelace"
 authrai resource create https://files.example.com --name Files --scopes a,b -q | 0 | res_
 authrai token issue crawler --scope a --target Files -o json | 0 | "https://files.example.com"
+authrai token issue crawler --scope a --target Fiels -q | 0 | Did you mean "Files"?
+authrai token issue crawler --scope a,z --target Files -q | 0 | Files does not define the scope 'z'
+authrai audit list --target https://file.example.com | 0 | Did you mean "https://files.example.com"?
+authrai token issue crawler --scope a,b..c | 1 | got 'b..c'
+authrai resource update Files --default-scope a,z | 1 | includes 'z'
+authrai resource update Files --add-scope 'c.*' | 1 | got 'c.*'
+authrai resource update Files --add-scope c --remove-scope b --json | 0 | "name": "c"
+authrai policy create p --rules '[{"effect":"deny","scopes":["a b"]}]' | 1 | in 'a b'
 authrai policy create p --rules '[{effect: deny}]' | 64 | single-quote the whole value
-authrai policy apply policies.yaml | 64 | --file <FILE>
+authrai apply policies.yaml | 64 | --file <PATH>
 authrai agent create -f - <<< '[1]' | 65 | one object
 authrai webhook update x --url https://example.com/hook --events '*' | 64 | --new-url
 AUTHRAI_KEY="Bearer $AUTHRAI_KEY" authrai whoami --url "${AUTHRAI_URL#http://}/v1" | 0 | from AUTHRAI_KEY
@@ -90,6 +98,9 @@ authrai key get rai_pk_live_…abcd | 64 | only part of a secret
 authrai person create Bob --email bob --roles member | 1 | --email: must be an email address
 AUTHRAI_KEY=$(authrai key create own --environment live -q) authrai key delete own --yes | 0 | no longer works
 authrai agent create bot --owner y --allowed-scope a,b -q > "$XDG_CONFIG_HOME/bot" && eval "$AS_BOT"; authrai token --scope a --may-act crawler --format env | 0 | AUTHRAI_TOKEN=
+eval "$AS_BOT"; authrai token --scope z | 1 | includes 'z', which is outside the agent's allowed_scope
+eval "$AS_BOT"; authrai token --scope b --resource https://files.example.com | 1 | includes 'b', which is outside the resource's scopes
+authrai policy simulate bot --scope z | 0 | The scope z is beyond
 eval "$AS_BOT"; authrai token --scope a --resource Files | 64 | full URL
 eval "$AS_BOT"; authrai policy create no --rules '[{"effect":"deny"}]' -q; authrai token --scope b | 1 | `authrai policy simulate`
 authrai login "$AUTHRAI_KEY" | 64 | standard input

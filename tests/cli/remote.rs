@@ -119,30 +119,30 @@ async fn operator_commands_use_the_stored_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_policy_file_is_applied_once_and_leaves_other_policies_alone() {
+async fn a_policy_file_is_applied_once_and_deletes_only_with_prune() {
     let node = TestNode::start().await;
     let user = User::log_in(&node.api.url, node.api.key.as_deref().expect("a key")).await;
     let rules = r#"[{"effect":"deny","scopes":["x"]}]"#;
     user.get(&["policy", "create", "by hand", "--rules", rules]).await;
     let file = user.path("policies.yaml");
     let write = |policies: &str| {
-        std::fs::write(&file, format!("set: payments\npolicies:{policies}\n")).expect("written");
+        std::fs::write(&file, format!("policies:{policies}\n")).expect("written");
     };
     write("\n  - name: slow\n    rules: [{effect: throttle, limit: 5, window_seconds: 60}]");
-    assert_eq!(user.run(&["policy", "plan", "-f", &file]).await.status.code(), Some(1));
-    assert!(user.get(&["policy", "apply", "-f", &file]).await.contains("+ slow"));
-    assert!(user.get(&["policy", "plan", "-f", &file]).await.contains("match the file"));
-    // Renaming deletes the old policy, which must survive if the new one is rejected.
+    assert_eq!(user.run(&["plan", "-f", &file]).await.status.code(), Some(1));
+    assert!(user.get(&["apply", "-f", &file]).await.contains("+ policy slow"));
+    assert!(user.get(&["plan", "-f", &file]).await.contains("matches the files"));
+    // The policies that would be pruned must survive if the new one is rejected.
     write("\n  - name: renamed\n    rules: [{effect: deny, scope: [x]}]");
-    for command in [&["policy", "plan"][..], &["policy", "apply", "--yes"]] {
+    for command in [&["plan", "--prune"][..], &["apply", "--prune", "--yes"]] {
         let rejected = user.run(&[command, &["-f", &file]].concat()).await;
         let said = String::from_utf8_lossy(&rejected.stderr);
         assert_eq!(rejected.status.code(), Some(65), "{said}");
-        assert!(said.contains(r#"policy "renamed", rules[0].scope"#), "{said}");
+        assert!(said.contains("policies.yaml:3: rules[0].scope"), "{said}");
     }
-    write(" []");
-    assert_eq!(user.run(&["policy", "apply", "-f", &file]).await.status.code(), Some(64));
-    assert!(user.get(&["policy", "apply", "-f", &file, "-y"]).await.contains("- slow"));
+    write(&format!(" [{{name: by hand, rules: {rules}}}]"));
+    assert_eq!(user.run(&["apply", "--prune", "-f", &file]).await.status.code(), Some(64));
+    assert!(user.get(&["apply", "--prune", "-f", &file, "-y"]).await.contains("- policy slow"));
     let left = node.api.get("/v1/policies").await.expect(200);
     assert_eq!((&left["total"], &left["data"][0]["name"]), (&json!(1), &json!("by hand")));
     node.stop().await;

@@ -198,6 +198,22 @@ async fn people_requests(api: &Caller) -> Vec<Prepared> {
     ]
 }
 
+/// Returns the requests for the commands that run several others.
+async fn batch_requests(api: &Caller) -> Vec<Prepared> {
+    let new = json!({"name": "k", "environment": "test"});
+    let create = async || api.post("/v1/api-keys", &new).await.expect(201);
+    // Otherwise the response could wait for the deletion alone.
+    let leaked = format!("/v1/api-keys/{}", text(&create().await, "id"));
+    api.delete(&leaked).await.expect(200);
+    // The other requests would outdate a plan for the live environment.
+    let of_test = api.with_key(create().await["key"].as_str());
+    let body = json!({"configuration": {"agents": [{"name": "a", "owner": "o"}]}});
+    vec![
+        ("ApplyChanges", of_test.request(Method::POST, "/v1/configuration/apply").json(&body)),
+        ("Contain", api.request(Method::POST, &format!("{leaked}/contain"))),
+    ]
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -212,6 +228,7 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     requests.extend(oauth_requests(&api).await);
     let mut requests: Vec<Prepared> = requests.into_iter().map(Request::prepare).collect();
     requests.extend(people_requests(&api).await);
+    requests.extend(batch_requests(&api).await);
     let provider =
         crate::testkit::identity_provider::Provider::new(&api, json!({"default_role": "member"}))
             .await;

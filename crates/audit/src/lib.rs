@@ -1,4 +1,5 @@
-//! The audit log outside a node: export formats, archive objects, offline verification and OCSF.
+//! The audit log outside a node: export formats, archive objects, offline verification,
+//! OCSF and sentences.
 
 pub mod archive;
 pub mod format;
@@ -9,6 +10,7 @@ pub mod period;
 pub mod record;
 #[cfg(any(test, feature = "testing"))]
 pub mod sample;
+pub mod sentence;
 pub mod table;
 
 pub use format::Format;

@@ -31,10 +31,18 @@ impl Confirm {
     /// # Errors
     /// If the user declines, or there is no terminal to ask on.
     pub fn ask(self, effect: &str) -> Result<(), Failure> {
+        self.warn(&format!("{effect} This cannot be undone."))
+    }
+
+    /// Like [`Confirm::ask`], with a complete `warning`.
+    ///
+    /// # Errors
+    /// As [`Confirm::ask`].
+    pub fn warn(self, warning: &str) -> Result<(), Failure> {
         if self.yes {
             return Ok(());
         }
-        let warning = format!("{} This cannot be undone.", untrusted::harmless(effect));
+        let warning = untrusted::harmless(warning);
         // A redirected prompt would look like a hang, and piped input is not a person's decision.
         if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
             let message = format!("{warning}\nNo changes were made. Add --yes to confirm.");

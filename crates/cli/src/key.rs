@@ -40,8 +40,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     };
     if io::stdout().is_terminal() {
         output::note(
-            "this key works only with `authrai dev --api-key`. For any other node, use `authrai \
-             key create`",
+            "this key works only with `authrai dev --api-key KEY`. For any other node, use \
+             `authrai key create`",
         );
     }
     print(&format!("{}\n", Secret::mint(kind).expose()))

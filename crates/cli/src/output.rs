@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+pub use authrai_sys::units::counted;
 use authrai_sys::untrusted;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use indicatif::ProgressBarIter;
@@ -78,14 +79,6 @@ pub fn new_file() -> impl TypedValueParser<Value = PathBuf> {
         true => Err("this command cannot write to standard output. Specify a file"),
         false => Ok(path),
     })
-}
-
-/// Formats a count with a regular noun: `1 agent`, `2 agents`.
-pub fn counted(number: impl Display, noun: &str) -> String {
-    match number.to_string().as_str() {
-        "1" => format!("1 {noun}"),
-        number => format!("{number} {noun}s"),
-    }
 }
 
 /// Runs `write` on its own thread, returning `None` on timeout. Otherwise a full pipe that nobody

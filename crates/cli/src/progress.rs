@@ -11,6 +11,23 @@ pub fn of_bytes(total: Option<u64>) -> ProgressBar {
         Some(total) => (ProgressBar::new(total), "{wide_bar} {bytes} of {total_bytes}, {eta} left"),
         None => (ProgressBar::new_spinner(), "{spinner} {bytes}, {bytes_per_sec}"),
     };
+    styled(bar, template)
+}
+
+/// Returns a progress bar for `total` items.
+pub fn of_items(total: usize) -> ProgressBar {
+    styled(ProgressBar::new(total as u64), "{wide_bar} {human_pos} of {human_len}, {eta} left")
+}
+
+/// Returns a spinner for work of unknown length.
+pub fn waiting(what: &'static str) -> ProgressBar {
+    let spinner =
+        styled(ProgressBar::new_spinner(), "{spinner} {msg}, {elapsed}").with_message(what);
+    spinner.enable_steady_tick(std::time::Duration::from_millis(100));
+    spinner
+}
+
+fn styled(bar: ProgressBar, template: &str) -> ProgressBar {
     match ProgressStyle::with_template(template) {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,

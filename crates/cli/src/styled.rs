@@ -80,6 +80,16 @@ impl Text {
         Self(self.0[..fitting(&self.0, columns.saturating_sub(1))].to_vec()) + Look::Faint.of("…")
     }
 
+    /// Like [`Text::cut`], but keeps the end too.
+    pub fn cut_in_middle(&self, columns: usize) -> Self {
+        if self.width() <= columns {
+            return self.clone();
+        }
+        let reversed: Vec<_> = self.0.iter().rev().copied().collect();
+        let end = Self(self.0[self.0.len() - fitting(&reversed, columns / 3)..].to_vec());
+        self.cut(columns - end.width()) + end
+    }
+
     /// Pads the text to `columns`.
     pub fn padded(self, columns: usize) -> Self {
         let missing = columns.saturating_sub(self.width());

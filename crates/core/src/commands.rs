@@ -4,6 +4,8 @@
 //!
 //! Tags and field order define the log format, and are pinned by golden vectors.
 
+use core::net::IpAddr;
+
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -20,12 +22,13 @@ use super::{
     },
     billing::{ChangePlan, SetPlans},
     call::DecideCall,
+    change_set::{ApplyChanges, Contain},
     cluster::{LiftSuspension, RecordClusterOperation, Restore},
     dns_domain::{CreateDomain, DeleteDomain, RecordDomainCheck},
     grant::{Consent, EndGrant, ReportReuse, RevokeRefreshToken},
     id::{
-        ApiKeyId, DomainId, GrantId, IdentityId, OperatorKeyId, PersonId, PolicyId, ProviderId,
-        ResourceId, ScimUserId, SessionId, TrustedIssuerId, WebhookId,
+        AgentId, ApiKeyId, DomainId, GrantId, IdentityId, OperatorKeyId, PersonId, PolicyId,
+        ProviderId, ResourceId, ScimUserId, SessionId, TrustedIssuerId, WebhookId,
     },
     idempotency::IdempotencyClaim,
     identity_provider::{
@@ -67,6 +70,8 @@ pub struct Command {
     pub idempotency: Option<IdempotencyClaim>,
     /// The API key's or agent's credential, unless the action already contains it.
     pub credential: Option<Credential>,
+    /// The client's address, if one of the organization's environments records it.
+    pub client_address: Option<IpAddr>,
 }
 
 /// When the caller gets the reply.
@@ -226,7 +231,7 @@ macro_rules! commands {
 }
 
 use Allowed::{
-    Agent, Key, KeyWithAll, KeyWithBoth, LiveKey, Node, Operator, Person, Provider, Setup,
+    Agent, AnyKey, Key, KeyWithAll, KeyWithBoth, LiveKey, Node, Operator, Person, Provider, Setup,
     SigningIn,
 };
 use Limited::{AtDouble, AtQuota, Never};
@@ -288,6 +293,8 @@ commands! { command;
     72  DeletePolicy: &[Key(PoliciesWrite)], Committed,
             Deletes(Resource::Policy(command.0)), Never;
     73  ApplyPolicies: &[Key(PoliciesWrite)], Committed, Harmless, AtQuota;
+    74  ApplyChanges: &[AnyKey], Everywhere, RestoresAccess, AtQuota;
+    75  Contain: &[KeyWithAll], Everywhere, Harmless, Never;
     80  Approve: &[Key(ApprovalsWrite), Person], Committed, Harmless, AtQuota;
     81  DenyApproval: &[Key(ApprovalsWrite), Person], Committed, Harmless, Never;
     // A webhook receives the audit log.
@@ -399,6 +406,16 @@ impl Action {
                 | Self::CreateIdentityProvider(_)
                 | Self::SetScimSecret(SetScimSecret { secret_hash: Some(_), .. })
         ) || matches!(self, Self::UpdateIdentityProvider(it) if !it.changes.only_disables())
+    }
+
+    /// Returns the agent whose tokens the command revokes in bulk.
+    pub(super) const fn revoked_agent(&self) -> Option<AgentId> {
+        let (Self::RevokeAgent(RevokeAgent(id)) | Self::RevokeAgentTokens(RevokeAgentTokens(id))) =
+            self
+        else {
+            return None;
+        };
+        Some(*id)
     }
 
     /// Whether the command revokes access or may otherwise be needed in an emergency.

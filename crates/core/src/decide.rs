@@ -2,14 +2,12 @@
 //! enforces limits on the result.
 
 use super::{
-    Action, Command, Decided, EventsSpent, Millis, Rejection, State, Visible,
-    agent::{RevokeAgent, RevokeAgentTokens},
-    approval,
+    Action, Command, Decided, EventsSpent, Millis, Rejection, State, Visible, approval,
     authority::caller,
     billing::{self, Allowance, Quota},
     capacity::{charges, sizes},
     commands::Limited,
-    id::{AgentId, Environment, Tenant},
+    id::{Environment, Tenant},
     idempotency,
     reply::Outcome,
     text,
@@ -43,7 +41,7 @@ impl State {
             // Every command that revokes access is `Visible::Everywhere`.
             if action.visible() == Visible::Everywhere {
                 let canceled =
-                    approval::canceled_by(self, at, revoked_agent(action), &decision.events);
+                    approval::canceled_by(self, at, action.revoked_agent(), &decision.events);
                 decision.events.extend(canceled);
             }
             Ok(decision)
@@ -65,16 +63,6 @@ impl State {
             Err(rejection) => decision.reject(rejection),
         }
     }
-}
-
-/// Returns the agent whose tokens `action` revokes in bulk.
-const fn revoked_agent(action: &Action) -> Option<AgentId> {
-    let (Action::RevokeAgent(RevokeAgent(id)) | Action::RevokeAgentTokens(RevokeAgentTokens(id))) =
-        action
-    else {
-        return None;
-    };
-    Some(*id)
 }
 
 /// Checks the storage and daily audit event quotas. A retried command changes nothing, so a full

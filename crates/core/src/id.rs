@@ -126,6 +126,7 @@ ids! {
     /// An audit event: `evt_…`.
     EventId = "evt",
     /// A webhook endpoint: `wh_…`.
+    #[derive(Default)]
     WebhookId = "wh",
     /// A webhook delivery: `dlv_…`.
     DeliveryId = "dlv",

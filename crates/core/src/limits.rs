@@ -108,6 +108,12 @@ pub const POLICY_MAX_BYTES: usize = 64 * 1024;
 pub const POLICY_CHANGES_MAX: usize = 1_000;
 /// Maximum total encoded size of the policies changed by one request.
 pub const POLICY_CHANGES_MAX_BYTES: usize = 512 * 1024;
+/// Maximum changes in a change set. All policy changes count as one.
+pub const CHANGES_MAX: usize = 1_000;
+/// Maximum audit data of a change set.
+pub const CHANGES_MAX_BYTES: usize = 4 * 1024 * 1024;
+/// Maximum suspensions in one log entry.
+pub const SUSPENSIONS_MAX: usize = 250;
 /// Maximum rules per policy.
 pub const RULES_MAX: usize = 100;
 /// Highest policy priority.
@@ -467,8 +473,8 @@ pub const WEBHOOKS_PER_ORGANIZATION_MAX: usize = 100;
 pub const WEBHOOKS_MAX: usize = 50_000;
 /// Maximum webhook URL length.
 pub const WEBHOOK_URL_MAX_BYTES: usize = 2_048;
-/// Maximum size of an encrypted signing secret.
-pub const WEBHOOK_SEALED_SECRET_MAX_BYTES: usize = 256;
+/// Maximum size of an encrypted signing secret or chat URL.
+pub const WEBHOOK_SEALED_SECRET_MAX_BYTES: usize = WEBHOOK_URL_MAX_BYTES + 128;
 /// Default grace period for the old signing secret after a rotation.
 pub const WEBHOOK_GRACE_DEFAULT_S: u64 = 86_400;
 /// How much of a response body is read, and stored for a failed delivery.

@@ -13,6 +13,11 @@ pub(super) fn invalid(field: &str, message: impl Into<String>) -> Rejection {
     Rejection::Invalid((field.to_owned(), message.into()))
 }
 
+/// Builds a validation error that names the `scope` in `field`. `fault` follows "which".
+pub(super) fn invalid_scope(field: &str, scope: &str, fault: &str) -> Rejection {
+    invalid(field, format!("includes {}, which {fault}", authrai_token::scope::shown(scope)))
+}
+
 fn check(field: &str, text: &str, most_chars: usize) -> Result<(), Rejection> {
     check_with(field, text, most_chars, char::is_control)
 }

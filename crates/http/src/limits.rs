@@ -74,6 +74,8 @@ pub const METRICS_UPKEEP_EVERY_S: u64 = 5;
 
 /// JSON limits for any body. Each route's schema tightens them.
 pub const BODY_JSON: Limits = Limits { values: 256 * 1024, depth: 32 };
+/// Maximum JSON values in a body that holds a whole configuration.
+pub const CONFIGURATION_VALUES_MAX: usize = 2 * BODY_JSON.values;
 /// Maximum JSON values in the body of an unauthenticated route.
 pub const OPEN_BODY_VALUES_MAX: usize = 16 * 1024;
 /// Headroom added to the limits derived from a body's schema, after the value count is doubled. It

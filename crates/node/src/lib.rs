@@ -3,9 +3,11 @@
 
 pub mod actors;
 pub mod audit;
+pub mod call_summary;
 pub mod config;
 pub mod delivery;
 pub mod host;
 pub mod limits;
 pub mod machine;
+pub mod objects;
 pub mod requests;

@@ -69,6 +69,8 @@ capacities! {
 
 /// Largest request body.
 pub const BODY_MAX_BYTES: usize = 1024 * 1024;
+/// Maximum size of a request body that holds a whole configuration.
+pub const CONFIGURATION_MAX_BYTES: usize = 4 * BODY_MAX_BYTES;
 /// Timeout from a request's first byte to its response.
 pub const REQUEST_TIMEOUT_S: u64 = 30;
 /// How long shutdown waits for actors to finish their work.
@@ -296,6 +298,27 @@ pub const WEBHOOK_IDLE_S: u64 = 5;
 pub const WEBHOOK_RETRY_STEPS_MAX: usize = 32;
 /// Maximum delay in the retry schedule: 30 days.
 pub const WEBHOOK_RETRY_STEP_MAX_S: u64 = 30 * 86_400;
+
+/// Minimum time between two messages to a chat. Slack allows one per second.
+pub const CHAT_INTERVAL_MS: u64 = 1_000;
+/// Maximum events in one chat message.
+pub const CHAT_EVENTS_MAX: usize = 200;
+/// Maximum events that a chat message spells out. The rest are counted.
+pub const CHAT_ENTRIES_MAX: usize = 10;
+/// Maximum lines in a chat message. Its approvals share those that the events leave.
+pub const CHAT_LINES_MAX: usize = 36;
+/// Maximum length of a line in a chat message. Keeps a full message within the 28 kB of Teams.
+pub const CHAT_LINE_MAX_BYTES: usize = 500;
+/// Maximum arguments of a call in a chat message.
+pub const CHAT_ARGUMENTS_MAX: usize = 10;
+/// How many 429s in a row only pause a chat's webhook. Further ones count as failed attempts.
+pub const CHAT_THROTTLED_MAX: u32 = 9;
+/// The pause after a 429 whose `Retry-After` is missing or not a number of seconds.
+pub const CHAT_RETRY_AFTER_DEFAULT_S: u64 = 30;
+/// The longest `Retry-After` that is honored.
+pub const CHAT_RETRY_AFTER_MAX_S: u64 = 3_600;
+/// Maximum characters of one value in a call's headline.
+pub const CALL_SUMMARY_VALUE_MAX_CHARS: usize = 60;
 
 // The core stores every URL that the outbound guard accepts.
 const _: () =

@@ -277,8 +277,9 @@ fn scope_error(pattern: &str) -> Option<String> {
     }
     if let Some(strange) = pattern.chars().find(|c| !known(*c)) {
         return Some(format!(
-            "contains {strange:?}; a scope may contain visible ASCII characters except `\"`, `\\` \
-             and `,`, and `*` matches any number of them"
+            "contains {strange:?} in {}; a scope may contain visible ASCII characters except `\"`, \
+             `\\` and `,`, and `*` matches any number of them",
+            scope::shown(pattern)
         ));
     }
     if pattern.len() > limits::SCOPE_MAX_BYTES {

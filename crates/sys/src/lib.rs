@@ -10,5 +10,6 @@ pub mod mint;
 pub mod platform;
 pub mod secrets;
 pub mod spelling;
+pub mod units;
 pub mod untrusted;
 pub mod variables;

@@ -17,6 +17,14 @@ pub fn is_valid(scope: &str) -> bool {
     scope.len() <= SCOPE_MAX_BYTES && names.split('.').all(is_name)
 }
 
+/// Quotes a scope, valid or not, for an error message. Hides what may be a pasted credential.
+pub fn shown(scope: &str) -> String {
+    match scope.len() > SCOPE_MAX_BYTES || ["rai_", "whsec_"].iter().any(|it| scope.contains(it)) {
+        true => "(hidden)".into(),
+        false => format!("'{}'", scope.escape_default()),
+    }
+}
+
 fn is_name(segment: &str) -> bool {
     !segment.is_empty() && segment.chars().all(is_name_char)
 }
@@ -59,6 +67,14 @@ mod tests {
         ];
         for bad in bad.into_iter().chain([too_long.as_str(), &star_too_long]) {
             assert!(!is_valid(bad), "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn an_error_names_a_scope_but_never_a_credential() {
+        assert_eq!(shown("db..read\n"), r"'db..read\n'");
+        for secret in ["Bearer rai_pk_live_x", "whsec_x", &"eyJ".repeat(50)] {
+            assert_eq!(shown(secret), "(hidden)");
         }
     }
 

@@ -171,7 +171,10 @@ impl Error {
             });
         for fault in body["errors"].as_array().into_iter().flatten() {
             let [field, fault] = ["field", "message"].map(|it| fault[it].as_str().unwrap_or("?"));
-            message += &format!(" {field}: {fault}.");
+            // The detail usually states the first errors already.
+            if !message.contains(&format!("{field} {fault}")) {
+                message += &format!(" {field}: {fault}.");
+            }
         }
         let approval = approval(body);
         if let Some(Approval { url, .. }) = &approval {

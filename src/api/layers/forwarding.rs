@@ -19,7 +19,7 @@ use authrai_http::{
     peers::handover::FORWARDED_REQUEST,
     problem::{Code, Problem, internal_error},
     request::{
-        client::{Client, FORWARDED_FOR, ForwardedBy, RateLimitKey},
+        client::{self, Client, FORWARDED_FOR, ForwardedBy, ForwardedFor, RateLimitKey},
         malformed,
         request_id::RequestId,
     },
@@ -265,10 +265,10 @@ async fn forward(
         false => Either::Right(forwarding.enter(client)?),
     };
     id.clone().write_to(&mut parts.headers);
-    if let Client::Anonymous(network) = limit_key.client
-        && let Ok(network) = HeaderValue::try_from(network.to_string())
-    {
-        parts.headers.insert(FORWARDED_FOR.clone(), network);
+    let address =
+        client::address(&parts.extensions).map(|it| HeaderValue::try_from(it.to_string()));
+    if let Some(Ok(address)) = address {
+        parts.headers.insert(FORWARDED_FOR.clone(), address);
     }
     let head = Head {
         method: parts.method.to_string(),
@@ -353,6 +353,10 @@ impl ForwardedRequests {
         *request.uri_mut() = head.target.parse::<Uri>().ok()?;
         *request.headers_mut() = from_fields(head.headers)?;
         request.extensions_mut().insert(ForwardedBy(from));
+        let address = request.headers().get(&FORWARDED_FOR).and_then(|it| it.to_str().ok());
+        if let Some(address) = address.and_then(|it| it.parse().ok()) {
+            request.extensions_mut().insert(ForwardedFor(address));
+        }
         let Ok(response) = self.router.oneshot(request).await;
         let (parts, body) = response.into_parts();
         let mut head = Head {

@@ -15,7 +15,7 @@ use authrai_core::{
 };
 use authrai_http::{extract::rules::check_line, problem::Problem};
 use authrai_protocol::oauth::{Bounds, Form, read_scope_list, resource_key, within};
-use authrai_token::target::is_same;
+use authrai_token::{scope::shown, target::is_same};
 
 use super::server::Server;
 use crate::api::wire::token::check_scope;
@@ -187,15 +187,20 @@ fn granted_scopes(
 ) -> Result<Vec<String>, Problem> {
     let names = |it: &ProtectedResource| it.scopes.iter().map(|it| it.name.clone()).collect();
     let of_resource: Option<Vec<String>> = target.resource.as_deref().map(names);
-    let own = [settings.allowed_scope.as_deref(), of_resource.as_deref()];
-    for bound in given.iter().copied().chain(own.into_iter().flatten()) {
-        scope = within(&scope, bound);
+    let given = given.iter().map(|it| (Some(*it), "the scopes of the assertion or consent"));
+    let own = [
+        (settings.allowed_scope.as_deref(), "the agent's allowed_scope"),
+        (of_resource.as_deref(), "the resource's scopes"),
+    ];
+    for (bound, name) in given.chain(own) {
+        let Some(kept) = bound.map(|bound| within(&scope, bound)) else { continue };
+        if let Some(dropped) = scope.first().filter(|_| kept.is_empty()) {
+            let message = format!("includes {}, which is outside {name}", shown(dropped));
+            return Err(Problem::invalid_field("scope", message));
+        }
+        scope = kept;
     }
-    let none = || {
-        let message = "has no scope that this agent may use for this resource; check the \
-                       spelling, the agent's allowed_scope, and the resource's scopes";
-        Problem::invalid_field("scope", message)
-    };
+    let none = || Problem::invalid_field("scope", "must name a scope other than offline_access");
     if scope.len() > limits::SCOPES_MAX {
         let (most, got) = (limits::SCOPES_MAX, scope.len());
         return Err(Problem::invalid_field(

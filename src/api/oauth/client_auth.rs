@@ -22,7 +22,7 @@ use authrai_http::{
     caller_rate::{self, RatedCaller},
     freshness::{catch_up::find, serving::serve},
     problem::{Code, Problem, error::organization_suspended},
-    request::request_id::RequestId,
+    request::context::context_of,
 };
 use authrai_node::actors::{CommandError, Lane, RequestContext};
 use authrai_protocol::oauth::{Assertion, CLIENT_ASSERTION, Form, Jws};
@@ -198,8 +198,7 @@ impl Request<'_> {
     /// Returns the context for an agent's command. `credential` is `None` only if the command
     /// itself carries it.
     pub fn context(&self, agent: AgentId, credential: Option<Credential>) -> RequestContext {
-        let request_id = RequestId::of(self.extensions);
-        let context = RequestContext::new(Actor::Agent(agent), self.server.tenant.org, request_id);
+        let context = context_of(Actor::Agent(agent), self.server.tenant.org, self.extensions);
         let is_test = self.server.tenant.environment == Environment::Test;
         let lane = Lane { is_agent: true, is_test, is_urgent: self.limit_key().is_urgent };
         RequestContext { lane, credential, ..context }

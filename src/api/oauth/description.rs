@@ -13,7 +13,8 @@ pub fn describe(document: &mut Value) {
         "Get authorization server metadata",
         "Returns authorization server metadata (RFC 8414). Each environment of an organization \
          has its own authorization server. If its issuer is `https://HOST/o/…`, append `/o/…` to \
-         this path, and prepend it to the other OAuth paths.",
+         this path, and prepend it to the other OAuth paths. Each issuer also serves it at \
+         `/.well-known/openid-configuration`.",
         ("The metadata.", &json!({"type": "object", "required": ["issuer", "token_endpoint"]})),
         None,
     );

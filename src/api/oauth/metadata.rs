@@ -13,16 +13,18 @@ use authrai_token::Algorithm;
 use axum::{
     Json,
     extract::State,
-    http::{HeaderName, header},
+    http::{HeaderName, Uri, header},
 };
 use serde_json::{Value, json};
 
-use super::server::Server;
+use super::server::{OPENID_METADATA, Server};
 
-/// `GET /.well-known/oauth-authorization-server/…`
+/// `GET /.well-known/oauth-authorization-server/…`, and `/.well-known/openid-configuration` for
+/// verifiers such as Vault that look only there.
 pub async fn document(
     State(app): State<App>,
     server: Server,
+    uri: Uri,
 ) -> (Stale, [(HeaderName, &'static str); 1], Json<Value>) {
     let issuer = &server.issuer;
     let public_url = &app.public_url;
@@ -60,6 +62,12 @@ pub async fn document(
         "protected_resources": resources,
         "service_documentation": format!("{public_url}/docs/"),
     });
+    // Discovery requires these. Verifiers take them to describe the access tokens, since there are
+    // no ID tokens.
+    if uri.path().contains(OPENID_METADATA) {
+        body["subject_types_supported"] = json!(["public"]);
+        body["id_token_signing_alg_values_supported"] = json!(["EdDSA"]);
+    }
     if state.organizations.settings(tenant).clients.dynamic_registration {
         body["registration_endpoint"] = json!(format!("{issuer}/oauth/register"));
     }

@@ -37,7 +37,7 @@ use axum::{
     routing::{get, post},
 };
 
-use server::METADATA;
+use server::{METADATA, OPENID_METADATA};
 
 pub(super) use access::is_of_another;
 pub(super) use client_auth::bearer_of_basic;
@@ -51,11 +51,14 @@ pub(super) use try_token::try_token;
 /// Returns the routes of all authorization servers.
 pub(super) fn router() -> Router<App> {
     let tenant = "/o/{organization}/{environment}";
-    let of_tenant = endpoints(tenant)
-        .route(&format!("{METADATA}{tenant}"), get(metadata::document))
-        .route(&format!("{tenant}{METADATA}"), get(metadata::document));
-    let of_root = endpoints("").route(METADATA, get(metadata::document));
-    let for_programs = of_root.merge(of_tenant).layer(middleware::from_fn(allow_browsers));
+    let paths = [METADATA, OPENID_METADATA].into_iter();
+    let paths =
+        paths.flat_map(|it| [it.to_owned(), format!("{it}{tenant}"), format!("{tenant}{it}")]);
+    let for_programs = paths
+        .fold(endpoints("").merge(endpoints(tenant)), |all, path| {
+            all.route(&path, get(metadata::document))
+        })
+        .layer(middleware::from_fn(allow_browsers));
     // These pages are for people, so they get no CORS headers.
     for_programs.route("/oauth/authorize", get(consent::authorize).post(consent::authorize)).route(
         &format!("{tenant}/oauth/authorize"),
@@ -93,7 +96,8 @@ pub(super) fn is_endpoint(path: &str) -> bool {
 
 /// Returns whether `path` is an authorization server's metadata.
 pub(super) fn is_metadata(path: &str) -> bool {
-    path.starts_with(METADATA) || path.starts_with("/o/") && path.ends_with(METADATA)
+    let is_at = |it: &str| path.starts_with(it) || path.starts_with("/o/") && path.ends_with(it);
+    is_at(METADATA) || is_at(OPENID_METADATA)
 }
 
 /// Enables CORS for these routes. They ignore cookies and sessions, so no site can use them to act

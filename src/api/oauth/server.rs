@@ -15,6 +15,8 @@ use axum::{extract::FromRequestParts, http::request::Parts};
 
 /// The well-known metadata path (RFC 8414, section 3).
 pub const METADATA: &str = "/.well-known/oauth-authorization-server";
+/// The same for OpenID Connect Discovery 1.0, section 4.
+pub const OPENID_METADATA: &str = "/.well-known/openid-configuration";
 
 /// An authorization server.
 pub struct Server {
@@ -36,7 +38,10 @@ impl FromRequestParts<App> for Server {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let path = parts.uri.path();
-        let path = path.strip_prefix(METADATA).unwrap_or(path);
+        let path = path
+            .strip_prefix(METADATA)
+            .or_else(|| path.strip_prefix(OPENID_METADATA))
+            .unwrap_or(path);
         let named = path
             .starts_with("/o/")
             .then(|| tenant_in(path).ok_or_else(no_such_route))

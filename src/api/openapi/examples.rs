@@ -75,6 +75,11 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
                 "name": "short tokens", "rules": [{"effect": "deny", "condition": "request.ttl > 600"}],
             }}],
         }),
+        "planConfiguration" | "applyConfiguration" => json!({
+            "configuration": {"agents": [{"name": "mailer", "owner": "sales", "allowed_scope": ["mail.send"]}]},
+        }),
+        "containApiKey" => json!({"since": "2026-07-01T14:00:00Z"}),
+        "offboardPerson" => json!({"contain": false}),
         "updateSettings" => json!({"default_effect": "allow"}),
         "denyApproval" => json!({"reason": "Payments wait until the audit is over"}),
         "createApiKey" => json!({

@@ -3,6 +3,7 @@
 //! utoipa collects each route's fields, success responses and permissions. This module adds the
 //! shared errors and headers.
 
+mod configuration;
 mod events;
 mod examples;
 mod lists;
@@ -72,6 +73,7 @@ write.";
         (name = "OAuth", description = "Get, introspect and revoke tokens as an agent, using any OAuth client."),
         (name = "Calls", description = "Decide whether a tool may run."),
         (name = "Policies", description = "Rules that decide which token requests are granted and which calls are admitted."),
+        (name = "Configuration", description = "Keep an environment's objects in files."),
         (name = "Approvals", description = "Token requests and calls waiting for a reviewer."),
         (name = "Webhooks", description = "Endpoints that receive events."),
         (name = "Audit Log", description = "A tamper-evident, hash-chained log of events."),
@@ -158,6 +160,7 @@ pub fn complete(description: utoipa::openapi::OpenApi) -> Value {
     let components = &mut document["components"];
     if let Some(schemas) = components["schemas"].as_object_mut() {
         rule_schema::split_by_effect(schemas);
+        configuration::extend_entries(schemas);
     }
     components["parameters"] = parameters();
     components["headers"] = headers();
@@ -334,11 +337,19 @@ const fn description_of(status: u16) -> &'static str {
     }
 }
 
-/// Whether a route writes to the log. Public routes, simulations, replays, webhook tests, external
+/// Whether a route writes to the log. Public routes, simulations, replays, plans, webhook tests, external
 /// token checks, searches, sessions and local clock confirmations do not.
 fn is_write(path: &str, method: &str, access: &Access) -> bool {
-    let exempt =
-        ["/simulate", "/replay", "/test", "/check", "/cluster/clock", "/session", "/search"];
+    let exempt = [
+        "/simulate",
+        "/replay",
+        "/test",
+        "/check",
+        "/cluster/clock",
+        "/session",
+        "/search",
+        "/configuration/plan",
+    ];
     let is_exempt = exempt.iter().any(|end| path.ends_with(end));
     method != "get" && !access.is_public() && !is_exempt
 }

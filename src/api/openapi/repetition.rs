@@ -8,14 +8,17 @@ use serde_json::Value;
 /// requests.
 const REPEATABLE_POSTS: &[&str] = &[
     "admitNode",
+    "applyConfiguration",
     "approveApproval",
     "checkIdentityProvider",
     "checkTrustedIssuer",
     "consumeToken",
+    "containApiKey",
     "createSession",
     "decideCall",
     "denyApproval",
     "offboardPerson",
+    "planConfiguration",
     "raiseVersion",
     "revokeAgentTokens",
     "revokePersonTokens",

@@ -3,6 +3,8 @@
 pub mod agents;
 pub mod audit;
 pub mod cluster;
+pub mod configuration;
+pub mod containment;
 pub mod health;
 pub mod identity_providers;
 pub mod organization;

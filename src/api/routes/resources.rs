@@ -1,6 +1,11 @@
 //! Routes for protected resources: the services that accept tokens.
 
-use authrai_core::{State, collections::Span, id::ResourceId, limits, protected_resource};
+use authrai_core::{
+    State,
+    collections::Span,
+    id::{OrgId, ResourceId},
+    protected_resource,
+};
 use authrai_http::{
     app::App,
     auth::{Anyone, Caller, perm},
@@ -9,7 +14,6 @@ use authrai_http::{
     problem::{ApiResult, Problem, error::not_found},
     schema,
 };
-use authrai_protocol::oauth::resource_key;
 use authrai_sys::mint;
 use axum::{
     extract::State as AppState,
@@ -23,10 +27,7 @@ use crate::api::{
     oauth::{allow_browsers, is_of_another},
     wire::{
         Deleted,
-        resource::{
-            CreateResource, PatchResource, Resource, ResourceMetadata,
-            allowed_people::AllowedPeople,
-        },
+        resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
     },
 };
 
@@ -58,29 +59,20 @@ async fn create(
     Json(body): Json<CreateResource>,
 ) -> WriteResult<Resource> {
     caller.check_unread_responses()?;
-    // The body was validated, so the URL has a key.
-    let key = resource_key(&body.identifier).unwrap_or_default();
-    if is_of_another(&caller.view().state, caller.org(), &key) {
-        let message = "belongs to another organization's verified domain";
-        return Err(Problem::invalid_field("identifier", message));
-    }
-    let create = protected_resource::CreateResource {
-        id: ResourceId::from_ulid(mint::ulid()),
-        identifier: body.identifier,
-        key,
-        name: body.name,
-        scopes: body.scopes,
-        default_scope: body.default_scope,
-        token_format: body.token_format.unwrap_or(protected_resource::TokenFormat::Jwt),
-        agent: body.agent_id,
-        documentation: body.documentation,
-        token_ttl_s: body.token_ttl.unwrap_or(limits::GRANT_TOKEN_TTL_DEFAULT_S),
-        person_claims: body.person_claims.unwrap_or_default(),
-        tools: body.tools,
-        allowed_people: AllowedPeople::stored(body.allowed_people),
-    };
+    let create = body.into_command(ResourceId::from_ulid(mint::ulid()));
+    check_identifier(&caller.view().state, caller.org(), &create.key)?;
     let completed = caller.propose_once(create).await?;
     Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))
+}
+
+/// Rejects a normalized URL that `org` may not register.
+pub(super) fn check_identifier(state: &State, org: OrgId, key: &str) -> ApiResult<()> {
+    let message = "belongs to another organization's verified domain";
+    if is_of_another(state, org, key) {
+        Err(Problem::invalid_field("identifier", message))
+    } else {
+        Ok(())
+    }
 }
 
 /// List resources

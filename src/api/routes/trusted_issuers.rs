@@ -52,19 +52,25 @@ async fn create(
     Json(body): Json<CreateTrustedIssuer>,
 ) -> WriteResult<TrustedIssuer> {
     caller.check_unread_responses()?;
+    check_issuer(&caller.app, &body)?;
+    let audience = caller.issuer();
+    let id = TrustedIssuerId::from_ulid(mint::ulid());
+    let completed = caller.propose_once(body.into_command(id, audience)).await?;
+    Ok(Reply::created(completed.map(|issuer| issuer.as_ref().into())))
+}
+
+/// Checks the fields that depend on each other or on this node's settings.
+pub(super) fn check_issuer(app: &App, body: &CreateTrustedIssuer) -> Result<(), Problem> {
     if body.kind == IssuerKind::Spiffe && !is_trust_domain(&body.issuer) {
         let message = "must be spiffe:// followed by a trust domain, as in spiffe://example.org";
         return Err(Problem::invalid_field("issuer", message));
     }
     let (has_keys, jwks_uri) = (body.jwks.is_some(), body.jwks_uri.as_deref());
-    check_source_of_keys(&caller.app, body.kind, &body.issuer, has_keys, jwks_uri)?;
+    check_source_of_keys(app, body.kind, &body.issuer, has_keys, jwks_uri)?;
     if body.dedicated == Some(true) {
         check_not_shared(&body.issuer)?;
     }
-    let audience = caller.issuer();
-    let id = TrustedIssuerId::from_ulid(mint::ulid());
-    let completed = caller.propose_once(body.into_command(id, audience)).await?;
-    Ok(Reply::created(completed.map(|issuer| issuer.as_ref().into())))
+    Ok(())
 }
 
 /// Rejects marking an issuer as dedicated if all of a platform's customers share it.

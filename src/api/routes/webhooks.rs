@@ -13,7 +13,9 @@ use authrai_http::{
     app::App,
     auth::{Caller, perm},
     extract::{Id, Ids, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
+    freshness::catch_up::catch_up,
     problem::{ApiResult, Code, Extension, Problem, ProblemBody},
+    request::client::Client,
     schema,
 };
 use authrai_node::delivery::fault;
@@ -36,7 +38,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 }
 
 /// Checks that `url` is allowed as a webhook destination.
-fn check_url(app: &App, url: &str) -> ApiResult<()> {
+pub(super) fn check_url(app: &App, url: &str) -> ApiResult<()> {
     app.requests.check_webhook_url(url).map_err(|fault| Problem::invalid_field("url", fault))
 }
 
@@ -46,6 +48,9 @@ fn check_url(app: &App, url: &str) -> ApiResult<()> {
 /// once, signed according to Standard Webhooks 1.0. The signing secret appears only in this
 /// response. Because webhooks deliver audit events, this also requires the `audit:read` permission.
 ///
+/// A Slack or Teams webhook gets readable messages instead, at most one per second. It has no signing
+/// secret.
+///
 /// Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
 #[utoipa::path(
     post, path = "/v1/webhooks", tag = "Webhooks", operation_id = "createWebhook",
@@ -54,11 +59,11 @@ fn check_url(app: &App, url: &str) -> ApiResult<()> {
 )]
 async fn create(
     caller: Caller<(perm::WebhooksWrite, perm::AuditRead)>,
-    Json(CreateWebhook { url, events, description }): Json<CreateWebhook>,
+    Json(body): Json<CreateWebhook>,
 ) -> WriteResult<Webhook> {
-    check_url(&caller.app, &url)?;
+    check_url(&caller.app, &body.url)?;
     let (context, tenant) = (caller.idempotent_context(), caller.tenant());
-    let created = caller.app.requests.create_webhook(context, tenant, url, events, description);
+    let created = caller.app.requests.create_webhook(context, tenant, body.into_new()?);
     let (created, view) = (created.await?, caller.view());
     Ok(Reply::created(created.map(|made| Webhook::with_secret(&view.state, &made))))
 }
@@ -124,12 +129,21 @@ async fn find_webhook<P>(
 async fn update(
     caller: Caller<(perm::WebhooksWrite, perm::AuditRead)>,
     Id(id): Id<WebhookId>,
-    Json(PatchWebhook { url, events, description, enabled }): Json<PatchWebhook>,
+    Json(body): Json<PatchWebhook>,
 ) -> WriteResult<Webhook> {
-    if let Some(url) = &url {
-        check_url(&caller.app, url)?;
-    }
-    let completed = caller.propose(UpdateWebhook { id, url, events, description, enabled }).await?;
+    let PatchWebhook { url, events, name, include_arguments, description, enabled } = body;
+    let moved = match url {
+        Some(url) => {
+            check_url(&caller.app, &url)?;
+            // A chat's URL is compared with the current one, and sealed for its next version.
+            catch_up(&caller.app, Client::Organization(caller.org())).await?;
+            caller.app.requests.webhook_move(&*find_webhook(&caller, id).await?, url)?
+        }
+        None => UpdateWebhook::default(),
+    };
+    let update =
+        UpdateWebhook { id, name, include_arguments, events, description, enabled, ..moved };
+    let completed = caller.propose(update).await?;
     let state = &caller.view().state;
     Ok(Reply::ok(completed.map(|webhook| Webhook::new(state, &webhook))))
 }
@@ -152,7 +166,7 @@ async fn delete(
 
 /// Test a webhook
 ///
-/// Sends a signed `webhook.test` message to the endpoint, even if the webhook is disabled, and
+/// Sends a signed `webhook.test` message to the endpoint, or a greeting to a chat, even if the webhook is disabled, and
 /// returns the endpoint's response. The message is not retried and does not appear in the list of
 /// deliveries.
 ///

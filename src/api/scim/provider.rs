@@ -23,7 +23,7 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem},
     request::{
         client::{Client, RateLimitKey},
-        request_id::RequestId,
+        context::context_of,
     },
 };
 use authrai_node::actors::RequestContext;
@@ -205,8 +205,7 @@ impl Provider {
 
     /// Returns the context for a command with the provider's authority.
     pub fn context(&self) -> RequestContext {
-        let request_id = RequestId::of(&self.parts.extensions);
-        let context = RequestContext::new(Actor::Provider(self.id), self.org, request_id);
+        let context = context_of(Actor::Provider(self.id), self.org, &self.parts.extensions);
         RequestContext { credential: Some(Credential::ScimSecret(self.secret_hash)), ..context }
     }
 }

@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 
 use authrai_core::{
+    SearchTerms,
     agent::AgentStatus,
     approval::{Approval, ApprovalStatus},
     collections::{Record, Span, Table},
@@ -32,6 +33,8 @@ enum MatchQuality {
     StartOfWord,
     Inside,
     InAddress,
+    /// Every word is somewhere in the name, the address or an agent's owner.
+    AllWords,
     InId,
 }
 
@@ -52,6 +55,7 @@ struct Matches<'a> {
     sight: CallerView<'a>,
     /// The query, in lowercase.
     wanted: String,
+    terms: SearchTerms,
     /// The resource whose normalized URL equals the query.
     resource: Option<Object<'a>>,
     /// The best matches so far, up to twice `limit`.
@@ -72,6 +76,7 @@ pub fn find(
     let mut matches = Matches {
         sight,
         wanted: text.to_lowercase(),
+        terms: SearchTerms::new(text),
         resource: Object::with_url(sight.state, sight.reader.tenant, text),
         found: Vec::new(),
         limit,
@@ -218,10 +223,16 @@ impl<'a> Matches<'a> {
         let of_name = object.name().and_then(|it| self.fit(&it));
         let is_in_id =
             || self.wanted.len() >= ID_PART_MIN_CHARS && self.fit(&object.id()).is_some();
+        let has_words = || {
+            let owner =
+                if let Object::Agent(it) = object { Some(it.owner.as_str().into()) } else { None };
+            self.terms.are_in([object.name(), object.address(), owner].into_iter().flatten())
+        };
         of_name
             .into_iter()
             .chain(of_address)
             .min()
+            .or_else(|| has_words().then_some(MatchQuality::AllWords))
             .or_else(|| is_in_id().then_some(MatchQuality::InId))
     }
 

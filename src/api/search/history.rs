@@ -58,8 +58,17 @@ impl<'a> History<'a> {
 
     /// Returns the `limit` newest events, for a caller who can list them.
     pub async fn newest(&mut self, limit: usize) -> ApiResult<SearchResults> {
-        let (events, next) =
-            self.page(Filter::default(), Order::Descending, Span::new(0, limit)).await?;
+        self.list(Filter::default(), limit).await
+    }
+
+    /// Returns up to `limit` events that the request with this `X-Request-Id` caused.
+    pub async fn of_request(&mut self, id: String, limit: usize) -> ApiResult<SearchResults> {
+        let filter = Filter { request_id: Some(id), ..Filter::default() };
+        self.list(filter, limit).await
+    }
+
+    async fn list(&mut self, filter: Filter, limit: usize) -> ApiResult<SearchResults> {
+        let (events, next) = self.page(filter, Order::Descending, Span::new(0, limit)).await?;
         let data = events.iter().map(of_event).collect();
         Ok(SearchResults { data, truncated: next.is_some(), ..SearchResults::default() })
     }

@@ -25,7 +25,10 @@ use authrai_http::{
 use axum::response::Response;
 
 use self::{by_secret::SecretMatch, history::History, results::CallerView};
-use super::wire::search::{SearchKind, SearchResults};
+use super::wire::{
+    audit::filter::request_id,
+    search::{SearchKind, SearchResults},
+};
 
 pub use crate::api::search::query::ParsedQuery;
 
@@ -66,6 +69,9 @@ pub async fn answer(
             let _permit = search.permit().await?;
             History::new(search.sight(), &search.app.audit).newest(limit).await?
         }
+        ParsedQuery::Text(text) if kind == Some(SearchKind::Event) && request_id(&text).is_ok() => {
+            search.by_request(&text, limit).await?
+        }
         ParsedQuery::Text(text) if !text.is_empty() && has_no_name => {
             return Err(Problem::invalid_field(
                 "q",
@@ -74,7 +80,20 @@ pub async fn answer(
             ));
         }
         ParsedQuery::Text(text) => {
-            return search.render(move |it| by_text::find(it, &text, kind, limit)).await;
+            // Clients choose request IDs, so any word may be one.
+            let events = if kind.is_none() {
+                search.by_request(&text, limit).await?
+            } else {
+                SearchResults::default()
+            };
+            let find = move |it: CallerView<'_>| {
+                let mut found = by_text::find(it, &text, kind, limit);
+                found.data.extend(events.data);
+                found.truncated |= events.truncated || found.data.len() > limit;
+                found.data.truncate(limit);
+                found
+            };
+            return search.render(find).await;
         }
         ParsedQuery::Keys(keys) => search.by_keys(&keys).await?,
         ParsedQuery::Secret(secret) => search.by_secret(secret).await?,
@@ -118,6 +137,14 @@ impl Search {
             SearchResults { names: Names::of(&self.view.state, &self.reader, &found.data), ..found }
         };
         pages.render(org, make).await
+    }
+
+    /// Returns the events of the request whose ID is `text`, if the caller can see them.
+    async fn by_request(&self, text: &str, limit: usize) -> ApiResult<SearchResults> {
+        let id = request_id(text).ok().filter(|_| self.sight().can_list(SearchKind::Event));
+        let Some(id) = id else { return Ok(SearchResults::default()) };
+        let _permit = self.permit().await?;
+        History::new(self.sight(), &self.app.audit).of_request(id, limit).await
     }
 
     /// Looks up each key in the state, falling back to the audit log.

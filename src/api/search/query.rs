@@ -35,6 +35,9 @@ impl ParsedQuery {
         if let Some(secret) = secret_in(text) {
             return Ok(Self::Secret(secret.to_owned()));
         }
+        if let Some(id) = generated_request_id(text) {
+            return Ok(Self::Text(id.to_owned()));
+        }
         let parts = || text.split(',').map(str::trim).filter(|part| !part.is_empty());
         let is_list_of_urls = parts().count() > 1 && parts().any(|part| part.contains("://"));
         if !is_list_of_urls && ids_in(text).next().is_none() {
@@ -49,6 +52,16 @@ impl ParsedQuery {
             more => Err(format!("must have at most {PAGE_MAX} IDs or URLs; got {more}")),
         }
     }
+}
+
+/// Returns the first request ID in `text` that a node generated. An error body or a log line has
+/// other IDs too, and its events lead to those.
+fn generated_request_id(text: &str) -> Option<&str> {
+    let is_generated = |word: &&str| {
+        word.strip_prefix("req-")
+            .is_some_and(|rest| rest.len() == 24 && rest.bytes().all(|it| it.is_ascii_hexdigit()))
+    };
+    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').find(is_generated)
 }
 
 /// Returns the first secret in `text`, which may be a whole log line.
@@ -93,6 +106,10 @@ mod tests {
             ("https://a.example,urn:b".into(), "keys https://a.example|urn:b".into()),
             ("https://a.example".into(), "text https://a.example".into()),
             (" sk_test_runner ".into(), "text sk_test_runner".into()),
+            (
+                format!(r#"{{"detail":"{id}","request_id":"req-{:024}"}}"#, 7),
+                format!("text req-{:024}", 7),
+            ),
             ("Lovelace, Ada".into(), "text Lovelace, Ada".into()),
             (
                 "nightly_export_of_the_sales_tables".into(),

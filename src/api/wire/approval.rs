@@ -2,23 +2,27 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use authrai_core::{Millis, Party, State, agent::Agent, approval::ApprovalStatus, grant::Grant};
+use authrai_core::{
+    Millis, Party, SearchTerms, State,
+    agent::Agent,
+    approval::ApprovalStatus,
+    grant::Grant,
+    id::{AgentId, Tenant},
+    limits,
+};
 use authrai_http::{
     extract::{FromQuery, Parameters, request_body},
     objects::names::Names,
 };
-use authrai_node::audit::Order;
+use authrai_node::{audit::Order, call_summary};
+use authrai_token::target::normalized;
 use serde::Serialize;
 use url::Url;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{
-    description,
-    policy::approvers::Approvers,
-    schema,
-    summary::{SummaryPart, summary},
-    time,
-    token::details::shown,
+    AN_AGENT_ID, audit::filter::one_tool, description, policy::approvers::Approvers, schema,
+    target_of, time, token::details::shown,
 };
 
 /// A token request that is waiting for approval. Retry it until you get the token.
@@ -211,6 +215,23 @@ pub fn grant_of<'a>(
     state.grants.get(&approval.source.as_ref()?.on_behalf_of?.grant?).map(Arc::as_ref)
 }
 
+/// A part of a call's headline.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SummaryPart {
+    /// What the part is.
+    pub kind: schema::SummaryPartKind,
+    /// The text to show, on one line and with invisible characters escaped. A value longer than 60
+    /// characters is truncated, and ends in `…`.
+    #[schema(examples("4900"))]
+    pub text: String,
+}
+
+impl From<call_summary::SummaryPart> for SummaryPart {
+    fn from(part: call_summary::SummaryPart) -> Self {
+        Self { kind: schema::SummaryPartKind(part.kind.as_str()), text: part.text }
+    }
+}
+
 /// A token request or call that a policy held for review, and its outcome.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Approval {
@@ -284,7 +305,8 @@ impl Approval {
             id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(approval.status_at(at).as_str()),
             tool: approval.call.as_ref().map(|call| call.tool.clone()),
-            summary: summary(state, approval),
+            summary: call_summary::summary(state, approval)
+                .map(|all| all.into_iter().map(Into::into).collect()),
             request: ApprovalRequest::new(state, approval),
             client: grant_of(state, approval).map(Into::into),
             agent: agent.map(|agent| agent.as_ref().into()),
@@ -320,15 +342,61 @@ pub struct ApprovalFilter {
     /// Only return approvals with this status.
     #[param(value_type = Option<schema::ApprovalStatus>, nullable = false)]
     pub status: Option<ApprovalStatus>,
+    /// Only return this agent's requests.
+    #[param(value_type = Option<schema::AgentId>, nullable = false)]
+    pub agent_id: Option<AgentId>,
+    /// Only return requests for this resource: its ID, its URL, or any other `target_service`.
+    #[param(value_type = Option<schema::TargetService>, nullable = false)]
+    pub resource: Option<String>,
+    /// Only return calls to this tool.
+    #[param(value_type = Option<schema::ToolName>, nullable = false)]
+    pub tool: Option<String>,
+    /// Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
+    /// the scopes, or the resource's name or URL.
+    #[param(value_type = Option<schema::Name>, nullable = false)]
+    pub q: Option<String>,
     /// `asc` for oldest first. Defaults to `desc`, newest first.
     #[param(value_type = Option<schema::OrderName>, nullable = false)]
     pub order: Order,
+}
+
+impl ApprovalFilter {
+    /// Returns a predicate for all filters except `status`, or `None` if there are none.
+    pub fn matcher(
+        &self,
+        state: &State,
+        tenant: Tenant,
+    ) -> Option<impl Fn(&authrai_core::approval::Approval) -> bool> {
+        let target = self.resource.as_deref().map(|it| target_of(state, tenant, it));
+        let terms = self.q.as_deref().map(SearchTerms::new);
+        let is_set =
+            self.agent_id.is_some() || target.is_some() || self.tool.is_some() || terms.is_some();
+        is_set.then_some(move |it: &authrai_core::approval::Approval| {
+            let tool = it.call.as_ref().map(|call| &call.tool);
+            let has_terms = |terms: &SearchTerms| {
+                let agent =
+                    state.agents.get(&it.agent).into_iter().flat_map(|it| [&it.name, &it.owner]);
+                let resource = state.resources.at(tenant, &it.target_service).map(|it| &it.name);
+                terms.are_in(
+                    agent.chain(tool).chain(&it.scope).chain(resource).chain([&it.target_service]),
+                )
+            };
+            self.agent_id.is_none_or(|id| id == it.agent)
+                && target.iter().all(|target| *target == normalized(&it.target_service))
+                && self.tool.iter().all(|wanted| tool == Some(wanted))
+                && terms.iter().all(has_terms)
+        })
+    }
 }
 
 impl FromQuery for ApprovalFilter {
     fn read(parameters: &mut Parameters) -> Self {
         Self {
             status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
+            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
+            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
+            tool: parameters.read_with("tool", one_tool),
+            q: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
             order: parameters
                 .one_of("order", Order::ALL, Order::as_str)
                 .unwrap_or(Order::Descending),

@@ -120,8 +120,10 @@ pub fn needed_scope(
         count if count > SCOPES_MAX => {
             format!("must have at most {SCOPES_MAX} scopes, including the tool's own")
         }
-        _ if required.iter().any(|one| one.contains('*')) => "must not contain *".to_owned(),
-        _ => return Ok(required),
+        _ => match required.iter().find(|one| one.contains('*')) {
+            Some(one) => format!("must not contain *; got {}", authrai_token::scope::shown(one)),
+            None => return Ok(required),
+        },
     })
 }
 

@@ -9,6 +9,8 @@ pub mod approval;
 pub mod audit;
 pub mod call;
 pub mod cluster;
+pub mod configuration;
+pub mod footprint;
 pub mod grant;
 pub mod identity_provider;
 pub mod keys;
@@ -17,14 +19,17 @@ pub mod person;
 pub mod policy;
 pub mod resource;
 pub mod search;
-pub mod summary;
 pub mod token;
 pub mod trust;
 pub mod webhook;
 
 use std::fmt;
 
-use authrai_core::{Millis, Seconds, id::Environment, limits, rfc3339};
+use authrai_core::{
+    Millis, Seconds, State,
+    id::{Environment, Tenant},
+    limits, rfc3339,
+};
 use authrai_http::{
     extract::{Checked, Reply, rules},
     schema,
@@ -83,6 +88,12 @@ fn name(value: Value) -> Checked<String> {
 /// Validates a description.
 pub(super) fn description(value: Value) -> Checked<String> {
     rules::lines(0..=limits::DESCRIPTION_MAX_CHARS)(value)
+}
+
+/// Returns the normalized target for a `resource` filter, which may be a resource's ID.
+fn target_of(state: &State, tenant: Tenant, resource: &str) -> String {
+    let known = resource.parse().ok().and_then(|id| state.resources.find(tenant, id));
+    authrai_token::target::normalized(known.map_or(resource, |it| &it.identifier)).into_owned()
 }
 
 fn environment(value: Value) -> Checked<Environment> {

@@ -2,18 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::{Permission, Permissions, State, event_names, limits, origin_only, webhook};
+use authrai_core::{
+    Permission, Permissions, State, event_names, limits, origin_only,
+    webhook::{self, WebhookFormat},
+};
 use authrai_http::{
     extract::{Checked, request_body, rules},
-    problem::TargetAnswer,
+    problem::{ApiResult, Problem, TargetAnswer},
 };
 use authrai_node::delivery::fault;
-use authrai_node::{delivery::DeliveryResult, requests::WebhookWithSecret};
+use authrai_node::{
+    delivery::DeliveryResult,
+    requests::{NewWebhook, WebhookWithSecret},
+};
+use authrai_protocol::webhook::format_of;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{description, schema, time};
+use super::{description, name, schema, time};
 
 request_body! {
     /// Parameters for creating a webhook.
@@ -21,13 +28,59 @@ request_body! {
         /// The public HTTPS URL that receives the events.
         required url: String as schema::WebhookUrl = rules::string,
         /// The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
-        required events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// Required, except for Slack and Teams: there it defaults to `approval.requested`, which
+        /// includes each approval's outcome.
+        optional events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// The webhook's name. Lists show its URL's host if it has none.
+        optional name: String as schema::Name = name,
+        /// `slack` or `teams` for an incoming webhook of that service, whose URL is then stored encrypted
+        /// and never shown again. Recognized from the URL by default. Cannot be changed later.
+        optional format: WebhookFormat as schema::WebhookFormat = format,
+        /// Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+        /// Requires the `approvals:read` permission. Defaults to false.
+        optional include_arguments: bool,
         /// What the webhook is for.
         optional description: String as schema::Description = description,
     }
 }
 
-fn events(value: Value) -> Checked<BTreeSet<String>> {
+impl CreateWebhook {
+    /// Fills in the defaults.
+    ///
+    /// # Errors
+    ///
+    /// If a standard webhook has no `events`.
+    pub fn into_new(self) -> ApiResult<NewWebhook> {
+        let format = self.format.unwrap_or_else(|| format_of(&self.url));
+        Ok(NewWebhook {
+            name: self.name,
+            url: self.url,
+            format,
+            include_arguments: self.include_arguments.unwrap_or(false),
+            events: events_or_default(self.events, format)?,
+            description: self.description,
+        })
+    }
+}
+
+/// Returns the given events, or the default for a chat.
+///
+/// # Errors
+///
+/// If a standard webhook has none.
+pub fn events_or_default(
+    events: Option<BTreeSet<String>>,
+    format: WebhookFormat,
+) -> ApiResult<BTreeSet<String>> {
+    let default = || format.is_chat().then(|| [webhook::APPROVAL_REQUESTED.to_owned()].into());
+    events.or_else(default).ok_or_else(|| Problem::invalid_field("events", "is required"))
+}
+
+pub(super) fn format(value: Value) -> Checked<WebhookFormat> {
+    rules::one_of(WebhookFormat::ALL, WebhookFormat::as_str)(value)
+}
+
+pub(super) fn events(value: Value) -> Checked<BTreeSet<String>> {
     let names: BTreeSet<String> =
         rules::set(1..=webhook::choices().count(), event_name)(value)?.into_iter().collect();
     if !webhook::is_valid_filter(&names) {
@@ -56,6 +109,11 @@ request_body! {
         changeable url: String as schema::WebhookUrl = rules::string,
         /// The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
         changeable events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// The webhook's name.
+        clearable name: String as schema::Name = name,
+        /// Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+        /// Requires the `approvals:read` permission.
+        changeable include_arguments: bool,
         /// What the webhook is for.
         clearable description: String as schema::Description = description,
         /// Whether the webhook receives events. Events that occur while it is disabled are never
@@ -80,8 +138,15 @@ pub struct Webhook {
     /// The webhook's unique identifier.
     pub id: schema::WebhookId,
     /// The URL that receives the events. Its path may contain a secret, so callers without
-    /// `webhooks:write` see only its origin.
+    /// `webhooks:write` see only its origin. For Slack and Teams, nobody sees more.
     pub url: schema::WebhookUrl,
+    /// The webhook's name, or null.
+    #[schema(required)]
+    pub name: Option<String>,
+    /// What the webhook receives.
+    pub format: schema::WebhookFormat,
+    /// Whether Slack and Teams messages show the arguments of calls.
+    pub include_arguments: bool,
     /// The names of the events to send, or `*` for all, and `audit.checkpoint` for checkpoints.
     pub events: schema::WebhookEvents,
     /// What the webhook is for.
@@ -110,7 +175,8 @@ pub struct Webhook {
     /// it was disabled, and were pruned before it was enabled again. Null if there are none.
     #[schema(required)]
     pub missed_events: Option<MissedEvents>,
-    /// The signing secret. Present only in the response that creates or rotates it.
+    /// The signing secret. Present only in the response that creates or rotates it. Slack and Teams
+    /// webhooks have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = schema::WebhookSecret, required = false)]
     pub secret: Option<String>,
@@ -143,6 +209,9 @@ impl Webhook {
         Self {
             id: schema::WebhookId(webhook.id.to_string()),
             url: schema::WebhookUrl(webhook.url.clone()),
+            name: webhook.name.clone(),
+            format: schema::WebhookFormat(webhook.format.as_str()),
+            include_arguments: webhook.include_arguments,
             events: schema::WebhookEvents(webhook.events.iter().cloned().collect()),
             description: webhook.description.clone(),
             enabled,
@@ -172,7 +241,10 @@ impl Webhook {
 
     /// Describes a webhook with its new secret.
     pub fn with_secret(state: &State, made: &WebhookWithSecret) -> Self {
-        Self { secret: Some(made.secret.text().to_string()), ..Self::new(state, &made.value) }
+        Self {
+            secret: made.secret.as_ref().map(|it| it.text().to_string()),
+            ..Self::new(state, &made.value)
+        }
     }
 }
 
@@ -265,7 +337,7 @@ impl TestResult {
     ///
     /// The receiver's response, if it did not accept the message.
     pub fn of(response: DeliveryResult) -> Result<Self, TargetAnswer> {
-        let DeliveryResult { status, fault, latency_ms, body } = response;
+        let DeliveryResult { status, fault, latency_ms, body, .. } = response;
         match (fault, status) {
             (None, Some(response_status)) => {
                 Ok(Self { delivered: true, response_status, latency_ms, response_body: body })

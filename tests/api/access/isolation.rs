@@ -58,7 +58,9 @@ impl Resources {
             text(&response.expect(201), "id")
         };
         let rules = json!([{"effect": "require_approval", "scopes": ["guarded"]}]);
-        let policy = made("/v1/policies", json!({"name": "hidden", "rules": rules})).await;
+        // An exported configuration has no ids of its own.
+        let policy = json!({"name": "hidden", "description": agent, "rules": rules});
+        let policy = made("/v1/policies", policy).await;
         let guarded = json!({"agent_id": agent, "scope": ["guarded"]});
         let pending = owner.post("/v1/tokens", &guarded).await.expect(202);
         let key = made("/v1/api-keys", json!({"name": "hidden", "environment": environment})).await;
@@ -136,7 +138,8 @@ impl Resources {
 }
 
 fn keyed_routes() -> impl Iterator<Item = Route> {
-    route_table().into_iter().filter(|route| !route.access.permissions.is_empty())
+    let is_keyed = |route: &Route| !route.access.permissions.is_empty();
+    route_table().into_iter().filter(move |it| is_keyed(it) || kind(it) == "configuration")
 }
 
 /// Returns a valid body for routes that change an existing resource.
@@ -216,7 +219,13 @@ async fn assert_ids_find_nothing(outsider: &Caller, resources: &Resources) {
     ] {
         outsider.post(path, body).await.expect_problem(404, "not_found");
     }
+    let renamed = json!({"configuration": {"agents": [{"id": agent, "name": "n", "owner": "o"}]}});
+    for path in ["/v1/configuration/plan", "/v1/configuration/apply"] {
+        let problem = outsider.post(path, &renamed).await.expect_problem(422, "validation_failed");
+        assert_eq!(problem["errors"][0]["field"], "configuration.agents[0].id");
+    }
     for query in [
+        format!("/v1/approvals?agent_id={agent}"),
         format!("/v1/tokens?agent_id={agent}"),
         format!("/v1/audit?agent_id={agent}&token_id={token_id}"),
     ] {

@@ -12,6 +12,10 @@ use crate::testkit::harness::{Caller, TestNode, TestResponse, text, until_true};
 
 /// Returns the route's path, filled with nonexistent ids.
 fn path(route: &Route) -> String {
+    // An export needs the permissions of its sections.
+    if route.path == "/v1/configuration" {
+        return format!("{}?only=agents", route.path);
+    }
     let ulid = "01j1qz4zk8e6m2v7x9c3b5n0ah";
     let prefix = match route.path.split('/').nth(2) {
         Some("agents") => "agent",
@@ -117,7 +121,7 @@ async fn invalid_callers(node: &TestNode) -> Vec<(&'static str, Caller)> {
 pub fn accepts_test_keys(route: &Route) -> bool {
     let of_organization = ["domains:write", "billing:write", "people:write"];
     !route.access.permissions.iter().any(|held| of_organization.contains(&held.as_str()))
-        && route.path != "/v1/people/{id}/revoke-tokens"
+        && !["/v1/people/{id}/revoke-tokens", "/v1/api-keys/{id}/contain"].contains(&&*route.path)
 }
 
 async fn assert_admitted(caller: &Caller, route: &Route, who: &str) {
@@ -207,5 +211,42 @@ async fn every_route_accepts_only_the_callers_in_its_description() {
         cells += invalid.len() + 4 + 2 * permissions.len();
     }
     assert!(routes > 50 && cells > 1_000, "{routes} routes, {cells} cells");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn each_section_of_a_configuration_needs_its_own_permissions() {
+    let node = TestNode::start().await;
+    let all = authrai_core::Permission::ALL.map(authrai_core::Permission::as_str);
+    for (section, needed) in [
+        ("settings", &["policies:read"][..]),
+        ("agents", &["agents:read"]),
+        ("resources", &["resources:read", "agents:read"]),
+        ("policies", &["policies:read"]),
+        ("webhooks", &["webhooks:read"]),
+        ("trusted_issuers", &["trusted_issuers:read", "agents:read"]),
+    ] {
+        let export = format!("/v1/configuration?only={section}");
+        let body = json!({"configuration": node.api.get(&export).await.expect(200)});
+        let statuses = async |caller: Caller| {
+            [
+                caller.get(&export).await.status.as_u16(),
+                caller.post("/v1/configuration/plan", &body).await.status.as_u16(),
+                caller.post("/v1/configuration/apply", &body).await.status.as_u16(),
+            ]
+        };
+        assert_eq!(statuses(node.key("live", needed).await).await, [200; 3], "{section}");
+        for lacking in needed {
+            let others: Vec<&str> = all.into_iter().filter(|it| it != lacking).collect();
+            let caller = node.key("live", &others).await;
+            assert_eq!(statuses(caller).await, [403; 3], "{section} without {lacking}");
+        }
+    }
+    let reader = node.key("live", &["agents:read"]).await;
+    let body = json!({"configuration": {"agents": [{"name": "a", "owner": "o"}]}});
+    let plan = reader.post("/v1/configuration/plan", &body).await.expect(200);
+    assert_eq!(plan["missing_permissions"], json!(["agents:write"]));
+    reader.post("/v1/configuration/apply", &body).await.expect_problem(403, "missing_permission");
+    assert_eq!(reader.get("/v1/agents").await.expect(200)["total"], 0);
     node.stop().await;
 }

@@ -6,7 +6,7 @@ mod body;
 
 use std::{collections::BTreeMap, path::Path};
 
-use authrai_node::limits::BODY_MAX_BYTES;
+use authrai_node::limits::{BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -72,8 +72,13 @@ fn case(route: &str) -> Option<Case> {
         | "PATCH /v1/settings"
         | "POST /v1/tokens/consume"
         | "POST /v1/tokens/verify"
-        | "POST /v1/tokens/verify/batch"
-        | "POST /v1/webhooks" => PLAIN,
+        | "POST /v1/tokens/verify/batch" => PLAIN,
+        // The generated format is `standard`.
+        "POST /v1/webhooks" => Case { without: &["include_arguments"], ..PLAIN },
+        "POST /v1/configuration/plan" => Case { names: &["configuration"], ..PLAIN },
+        "POST /v1/configuration/apply" => {
+            Case { names: &["configuration"], without: &["digest", "prune"], ..PLAIN }
+        }
         "POST /v1/policies/simulate" => {
             Case { names: &["agent_id", "changes"], without: &["call", "delegated_by"], ..PLAIN }
         }
@@ -110,15 +115,18 @@ fn case(route: &str) -> Option<Case> {
         }
         "POST /v1/tokens/revoke" => Case { names: &["token"], ..PLAIN },
         "PATCH /v1/agents/{id}" => Case { of: Some(Kind::Agent), without: &["jwks"], ..PLAIN },
-        "PATCH /v1/api-keys/{id}" | "POST /v1/api-keys/{id}/rotate" => {
-            Case { of: Some(Kind::ApiKey), ..PLAIN }
-        }
+        "PATCH /v1/api-keys/{id}"
+        | "POST /v1/api-keys/{id}/rotate"
+        | "POST /v1/api-keys/{id}/contain" => Case { of: Some(Kind::ApiKey), ..PLAIN },
         "POST /v1/approvals/{id}/deny" => Case { of: Some(Kind::Approval), ..PLAIN },
-        "PATCH /v1/people/{id}" => Case { of: Some(Kind::Person), ..PLAIN },
-        "PATCH /v1/policies/{id}" => Case { of: Some(Kind::Policy), ..PLAIN },
-        "PATCH /v1/webhooks/{id}" | "POST /v1/webhooks/{id}/rotate-secret" => {
-            Case { of: Some(Kind::Webhook), ..PLAIN }
+        "PATCH /v1/people/{id}" | "POST /v1/people/{id}/offboard" => {
+            Case { of: Some(Kind::Person), ..PLAIN }
         }
+        "PATCH /v1/policies/{id}" => Case { of: Some(Kind::Policy), ..PLAIN },
+        "PATCH /v1/webhooks/{id}" => {
+            Case { of: Some(Kind::Webhook), without: &["include_arguments"], ..PLAIN }
+        }
+        "POST /v1/webhooks/{id}/rotate-secret" => Case { of: Some(Kind::Webhook), ..PLAIN },
         // No plan has a name of maximum length.
         "PUT /v1/billing/plan" => Case { accepted: false, ..PLAIN },
         "POST /v1/organizations" => Case { names: &["plan"], ..OPERATOR },
@@ -203,6 +211,15 @@ impl Callers {
                 let policy = json!({"name": "p", "is_active": false, "rules": vec![rule; 4]});
                 vec![json!({"action": "create", "policy": policy}); 2].into()
             }
+            // Nor would 20,000 agents. These exceed both an ordinary body and a log entry.
+            "configuration" => {
+                let long = FILLS[3].to_string().repeat(1_000);
+                let agent = |n| {
+                    json!({"name": format!("large {n}"), "owner": "o", "description": long,
+                        "model_provider": long, "model_name": long, "framework": long})
+                };
+                json!({"agents": (0..70).map(agent).collect::<Vec<_>>()})
+            }
             "token" => {
                 let agent = self.create(Kind::Agent).await;
                 // The largest possible token.
@@ -236,9 +253,11 @@ impl Callers {
 /// Sends `body`, shrinking it until it is accepted or cannot shrink further. Each response must be
 /// a success or a well-formed error. Returns whether any body was accepted.
 async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body: Value) -> bool {
+    let is_configuration = path.starts_with("/v1/configuration/");
+    let most = if is_configuration { CONFIGURATION_MAX_BYTES } else { BODY_MAX_BYTES };
     let mut body = Some(body);
     while let Some(next) = body {
-        if next.to_string().len() > BODY_MAX_BYTES {
+        if next.to_string().len() > most {
             // The node does not read larger bodies.
             body = halved(&next);
             continue;
@@ -255,8 +274,9 @@ async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body:
             "{method} {path}: {}",
             response.text
         );
-        if status < 300 {
-            return true;
+        if status < 300 || is_configuration {
+            // A smaller configuration would prove nothing.
+            return status < 300;
         }
         body = halved(&next);
     }

@@ -49,6 +49,9 @@ async fn a_query_ranks_the_best_match_first_among_what_the_caller_can_read() {
         ["Mail active", "mail revoked", "Mailer active", "bulk-mail active", "hotmail active"];
     assert_eq!(get(api, "q=MAIL").await, agents.map(|it| format!("agent {it}")));
     assert_eq!(get(api, "q=MAIL&limit=2").await, ["agent Mail active", "agent mail revoked"]);
+    assert_eq!(get(api, "q=MAIL+bulk").await, ["agent bulk-mail active"]);
+    assert_eq!(get(api, "q=engineering+hot").await, ["agent hotmail active"]);
+    assert_eq!(get(api, "q=bulk+hot").await, [""; 0]);
     assert_eq!(get(api, "q=%C3%A4rg").await, ["agent ÄRGER active"]);
     assert_eq!(get(api, &format!("q={}", &best[20..])).await, ["agent Mail active"]);
     assert_eq!(get(api, "q=ada@example").await, ["person Ada active"]);
@@ -170,6 +173,31 @@ async fn the_audit_log_finds_events_and_objects_removed_from_the_state() {
     assert_eq!(paste(&later, &token).await, ["token mailer expired"]);
     assert_eq!(paste(&later.with_key(only_live.key.as_deref()), &token).await, [""; 0]);
     scene.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_request_id_finds_its_events_for_those_who_can_read_them() {
+    let node = TestNode::start().await;
+    let (api, body) = (&node.api, json!({"name": "mailer", "owner": "o"}));
+    let created = api.post("/v1/agents", &body).await;
+    let generated = created.header("x-request-id").expect("a request ID");
+    let path = format!("/v1/agents/{}", text(&created.expect(201), "id"));
+    api.send_with(Method::DELETE, &path, None, &[("X-Request-Id", "deploy-7")]).await.expect(200);
+
+    let line = format!("POST {path} failed (request_id={generated})");
+    assert_eq!(paste(api, &line).await, ["event agent.created -"]);
+    for query in ["q=deploy-7", "q=deploy-7&kind=event"] {
+        assert_eq!(get(api, query).await, ["event agent.revoked -"]);
+    }
+    assert_eq!(get(api, "q=deploy").await, [""; 0]);
+    for outsider in [
+        node.key("live", &["agents:read"]).await,
+        node.key("test", &["audit:read"]).await,
+        node.operator.organization("other", "unlimited").await,
+    ] {
+        assert_eq!(get(&outsider, "q=deploy-7").await, [""; 0]);
+    }
+    node.stop().await;
 }
 
 /// Serves the API of `node` from its state as of one minute after its tokens expire.

@@ -50,10 +50,16 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
             });
             let path = path.replace("{id}", id.unwrap_or_default());
             let method: Method = method.to_uppercase().parse().expect("a method");
-            // Only policies, lists of tools and arguments legitimately contain many JSON values.
+            // Only configurations, policies, tools and arguments legitimately have many values.
             let is_large = ["/v1/calls", "/v1/tokens"].contains(&path.as_str())
-                || ["/v1/policies", "/v1/resources"].iter().any(|start| path.starts_with(start));
-            let count = if is_large { 33_000 } else { 2_500 };
+                || ["/v1/policies", "/v1/resources", "/v1/configuration"]
+                    .iter()
+                    .any(|start| path.starts_with(start));
+            let count = match is_large {
+                true if path.starts_with("/v1/configuration") => 66_000,
+                true => 33_000,
+                false => 2_500,
+            };
             let rejected = send(caller, method.clone(), &path, objects(count)).await;
             assert!(
                 rejected.text.contains("too many values"),

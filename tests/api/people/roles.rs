@@ -45,7 +45,10 @@ async fn every_route_admits_exactly_the_roles_with_its_permissions() {
             for route in route_table().iter().filter(|it| !it.access.is_public() && is_for_keys(it))
             {
                 let needed = &route.access.permissions;
+                // `status` exports only agents, and plans or applies no section.
+                let has_sections = route.method == "POST" || held.contains(&"agents:read");
                 let is_admitted = route.access.any_person
+                    || route.path.starts_with("/v1/configuration") && has_sections
                     || !needed.is_empty()
                         && needed.iter().all(|it| held.contains(&it.as_str()))
                         && (environment == "live" || accepts_test_keys(route));

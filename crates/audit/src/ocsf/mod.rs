@@ -106,6 +106,9 @@ impl Source<'_> {
                 "log_name": self.tenant.environment.as_str(),
             },
         });
+        if let Some(address) = event["actor"]["address"].as_str() {
+            object["src_endpoint"] = json!({ "ip": address });
+        }
         set(&mut object, ["category_uid", "category_name"], Class::CATEGORY);
         set(&mut object, ["class_uid", "class_name"], class.term());
         set(&mut object, ["activity_id", "activity_name"], activity.term());

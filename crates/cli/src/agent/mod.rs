@@ -28,7 +28,7 @@ use super::{Exit, Failure, flag, output::print, pasted, remote, times};
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 const WITH_API_KEY: &str =
-    "To issue a token with an API key instead, run `authrai token issue AGENT`.";
+    "To issue a token with an API key instead, run `authrai token issue AGENT --scope SCOPE`.";
 
 const ENVIRONMENT: &str = "\
 The agent authenticates with one of these:

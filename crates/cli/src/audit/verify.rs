@@ -112,7 +112,8 @@ impl Verify {
         if self.checkpoint.is_some() || self.head.is_some() || self.after_seq.is_some() {
             return Err(usage(
                 "a receipt has its own checkpoint and takes only --key and --origin. To compare \
-                 it with the log you know, run `authrai audit monitor --checkpoint RECEIPT`",
+                 it with the log you know, run `authrai audit monitor --state FILE --checkpoint \
+                 RECEIPT`",
             ));
         }
         let origin = self.origin.as_ref().ok_or_else(|| {
@@ -209,7 +210,7 @@ fn not_intact(name: &str, failure: &offline::ExportError) -> Failure {
         offline::ExportError::Bad(BadRow { defect: RowError::NotAnExport(why), .. }) => {
             let why = untrusted::line(why);
             let message = format!(
-                "{name} is not an exported audit log: {why}.\nGET /v1/audit/export returns one"
+                "{name} is not an exported audit log: {why}.\n`authrai audit export FILE` saves one"
             );
             return Failure::new(Exit::Negative, message);
         }

@@ -25,8 +25,8 @@ pub use self::api::{
 
 use self::{
     api::{contexts, flags, operations},
-    generated::{arguments, call},
-    manual::{doctor, follow, login, policies, session, tree, watch},
+    generated::call,
+    manual::{configuration, doctor, follow, login, session, tree, watch},
 };
 use crate::Failure;
 
@@ -34,10 +34,8 @@ use crate::Failure;
 type Combined = (&'static str, fn() -> Command);
 
 /// Commands that do not map to a single API operation.
-const COMBINED: [Combined; 6] = [
+const COMBINED: [Combined; 4] = [
     ("token", tree::command),
-    ("policy", policies::plan_command),
-    ("policy", policies::apply_command),
     ("approval", watch::command),
     ("audit", follow::tail_command),
     ("webhook", follow::listen_command),
@@ -51,8 +49,12 @@ pub fn extend(program: Command) -> Command {
         .subcommand(session::whoami_command())
         .subcommand(session::version_command())
         .subcommand(contexts::context_command())
-        .subcommand(doctor::command());
-    let single = operations::all().map(|it| (it.noun, arguments::command(it)));
+        .subcommand(doctor::command())
+        .subcommand(configuration::plan_command())
+        .subcommand(configuration::apply_command())
+        .subcommand(configuration::export_command())
+        .subcommand(configuration::schema_command());
+    let single = operations::all().map(|it| (it.noun, call::command(it)));
     let combined = COMBINED.iter().map(|(noun, command)| (*noun, flags::with_flags(command())));
     for (noun, command) in single.chain(combined) {
         program = match program.find_subcommand(noun) {
@@ -82,6 +84,10 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
         "version" => return Some(session::version(inner).boxed_local()),
         "context" => return Some(async { contexts::choose(inner) }.boxed_local()),
         "doctor" => return Some(doctor::run(inner).boxed_local()),
+        "plan" => return Some(configuration::plan(inner).boxed_local()),
+        "apply" => return Some(configuration::apply(inner).boxed_local()),
+        "export" => return Some(configuration::export(inner).boxed_local()),
+        "schema" => return Some(async { configuration::schema() }.boxed_local()),
         _ => {}
     }
     let (verb, flags) = inner.subcommand().unwrap_or(("", inner));
@@ -89,8 +95,6 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
         return Some(call::run(operation, flags).boxed_local());
     }
     Some(match (noun, verb) {
-        ("policy", "plan") => policies::plan(flags).boxed_local(),
-        ("policy", "apply") => policies::apply(flags).boxed_local(),
         ("approval", "watch") => watch::run(flags).boxed_local(),
         ("token", "tree") => tree::run(flags).boxed_local(),
         ("audit", "tail") => follow::tail(flags).boxed_local(),

@@ -9,6 +9,7 @@ mod commands;
 mod events;
 mod records;
 mod revoked;
+mod search;
 #[cfg(test)]
 mod tests;
 
@@ -18,4 +19,5 @@ pub use commands::{
 };
 pub(crate) use commands::{check_new, find, find_unrevoked};
 pub use events::AgentEvent;
-pub use records::{Agent, AgentConditions, AgentStatus, Agents, ClientSettings};
+pub use records::{Agent, AgentStatus, Agents, ClientSettings};
+pub use search::{AgentConditions, AgentCursor, AgentSort};

@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 use crate::{
     Hash, Millis, Seconds, SecretHolders,
     codec::{self, stored_tags},
-    collections::{Counts, Found, Record, Span, Table, Tree, deref_to_table},
-    id::{AgentId, OrgId, PersonId, Tenant},
+    collections::{Counts, Record, Table, Tree, deref_to_table},
+    id::{AgentId, OrgId, Tenant},
     limits,
 };
 
@@ -143,13 +143,6 @@ impl Agent {
         ))
     }
 
-    /// Returns index entries for the people who may hold one of the agent's valid keys.
-    fn seen_entries(&self) -> impl Iterator<Item = (PersonId, AgentId)> {
-        let of_jwks = self.keys_set_by.people().filter(|_| !self.client.keys.is_empty());
-        let people = self.secret_set_by.people().chain(of_jwks);
-        people.filter(|_| self.status != AgentStatus::Revoked).map(|person| (person, self.id))
-    }
-
     /// Hashes all fields visible to policies. A policy evaluation remains valid as long as this
     /// digest is unchanged.
     pub fn policy_digest(&self) -> Hash {
@@ -217,37 +210,6 @@ impl Default for ClientSettings {
     }
 }
 
-/// A filter for agents. All conditions must match.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct AgentConditions {
-    pub status: Option<AgentStatus>,
-    pub owner: Option<String>,
-    /// A name prefix.
-    pub name: Option<String>,
-    /// A lowercase substring of the name or owner, or the id.
-    pub text: Option<String>,
-    /// Required metadata entries.
-    pub metadata: BTreeMap<String, String>,
-}
-
-impl AgentConditions {
-    /// Whether the filter is on status alone, which is indexed.
-    fn only_status(&self) -> bool {
-        *self == Self { status: self.status, ..Self::default() }
-    }
-
-    fn are_met_by(&self, agent: &Agent) -> bool {
-        let has_text = |wanted: &String| {
-            let mut texts = [&agent.name, &agent.owner].into_iter();
-            texts.any(|it| it.to_lowercase().contains(wanted)) || wanted.parse() == Ok(agent.id)
-        };
-        self.text.as_ref().is_none_or(has_text)
-            && self.owner.as_ref().is_none_or(|owner| agent.owner == *owner)
-            && self.name.as_ref().is_none_or(|start| agent.name.starts_with(start))
-            && self.metadata.iter().all(|(key, value)| agent.metadata.get(key) == Some(value))
-    }
-}
-
 /// State bytes used by revoked agents and their identities.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct RevokedBytes {
@@ -269,7 +231,6 @@ pub struct Agents {
     /// token does not copy it.
     pub(crate) last_token: Tree<AgentId, Seconds>,
     hosts: OrdSet<HostEntry>,
-    seen_by: OrdSet<(PersonId, AgentId)>,
 }
 
 /// Host agent index entry: (tenant, is revoked, [`Agent::host_key`], id).
@@ -294,21 +255,10 @@ impl Agents {
         }
     }
 
-    /// Returns a page of the tenant's matching agents, newest first.
-    pub fn search(
-        &self,
-        tenant: Tenant,
-        conditions: &AgentConditions,
-        span: Span<AgentId>,
-    ) -> Found<AgentId, Arc<Agent>> {
-        let statuses = AgentStatus::ALL.into_iter();
-        let statuses = statuses.filter(|one| conditions.status.is_none_or(|status| status == *one));
-        let lists: Vec<_> = statuses.map(|status| (tenant, status)).collect();
-        if conditions.only_status() {
-            return self.page(&lists, span);
-        }
-        let most = limits::SEARCHED_MAX_ITEMS;
-        self.table.search(&lists, most, span, |agent| conditions.are_met_by(agent))
+    /// Returns the tenant's agents that are not revoked.
+    pub fn unrevoked(&self, tenant: Tenant) -> impl Iterator<Item = &Arc<Agent>> {
+        let statuses = [AgentStatus::Active, AgentStatus::Paused];
+        statuses.into_iter().flat_map(move |status| self.list(&(tenant, status)))
     }
 
     /// Counts the tenant's agents.
@@ -349,20 +299,9 @@ impl Agents {
         self.hosts.range(first..end).count()
     }
 
-    /// Returns the agents whose secret key, public key or `jwks` a person has set, directly or
-    /// through an API key.
-    pub fn seen_by(&self, person: PersonId) -> impl Iterator<Item = &Arc<Agent>> {
-        let [first, last] = [0, u8::MAX].map(|byte| (person, AgentId([byte; 16])));
-        self.seen_by.range(first..=last).filter_map(|(_, id)| self.get(id))
-    }
-
     fn unindex(&mut self, id: AgentId) {
-        let Some(old) = self.table.get(&id) else { return };
-        if let Some(entry) = old.host_entry() {
+        if let Some(entry) = self.table.get(&id).and_then(|old| old.host_entry()) {
             self.hosts.remove(&entry);
-        }
-        for entry in old.seen_entries() {
-            self.seen_by.remove(&entry);
         }
     }
 
@@ -382,7 +321,6 @@ impl Agents {
         }
         self.unindex(agent.id);
         self.hosts.extend(agent.host_entry());
-        self.seen_by.extend(agent.seen_entries());
         self.table.insert(agent);
     }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use proptest::{collection::vec, prelude::*, sample::select};
+
 use crate::{
     agent::*, api_key::*, collections::Table, id::*, limits, reply::*, testing::world::*, *,
 };
@@ -180,11 +182,9 @@ fn agents_are_listed_newest_first_with_optional_status_filter() {
     world.events(ALICE, RevokeAgent(agent(14)).into());
     let page = |status, offset, limit| -> (Vec<AgentId>, u64) {
         let conditions = AgentConditions { status, ..AgentConditions::default() };
-        world
-            .state
-            .agents
-            .search(ALICE_TENANT, &conditions, collections::Span::new(offset, limit))
-            .ids()
+        let (order, span) = ((AgentSort::CreatedAt, true), collections::Span::new(offset, limit));
+        let found = world.state.agents.search(ALICE_TENANT, &conditions, order, span);
+        (found.page.iter().map(|(_, agent)| agent.id).collect(), found.total)
     };
     let ids = |ids: &[u128]| ids.iter().map(|n| agent(*n)).collect::<Vec<_>>();
     assert_eq!(page(None, 0, 4), (ids(&[15, 14, 13, 12]), 7));
@@ -242,4 +242,65 @@ fn changing_the_credentials_of_an_agent_that_must_sign_needs_api_keys_write() {
     assert_eq!(world.events(weak, require_signature(true)), [""; 0]);
     world.events(ALICE, rotate(1, 71));
     assert_eq!(world.events(ALICE, require_signature(false)), ["agent.updated"]);
+}
+
+#[test]
+fn a_cursor_from_another_tenant_ends_a_sorted_list() {
+    let (world, all) = (World::new(), AgentConditions::default());
+    for (after, count) in [(None, 1), (Some(agent(3)), 0), (Some(agent(99)), 0)] {
+        let span = collections::Span { after: after.map(Into::into), offset: 0, limit: 9 };
+        let found = world.state.agents.search(ALICE_TENANT, &all, (AgentSort::Name, true), span);
+        assert_eq!(found.page.len(), count, "{after:?}");
+    }
+}
+
+/// Names and owners, each with its rank when case is ignored.
+const RANKED: [(&str, u64); 5] = [("a", 0), ("B", 1), ("b", 1), ("c", 2), ("Ä", 3)];
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+
+    #[test]
+    fn paging_in_any_order_lists_every_matching_agent_exactly_once(
+        agents in vec((select(RANKED.to_vec()), select(RANKED.to_vec()), 0u64..3, 0u64..3), 0..12),
+        sort in select(AgentSort::ALL.to_vec()),
+        is_descending in any::<bool>(),
+        limit in 1usize..5,
+    ) {
+        let (mut world, mut expected) = (World::new(), Vec::new());
+        for (n, ((name, by_name), (owner, by_owner), status, last_token)) in (10u8..).zip(agents) {
+            let id = agent(n.into());
+            let (name, owner) = (format!("Fleet {name}"), owner.to_owned());
+            world.events(ALICE, CreateAgent { name, owner, ..new_agent(n) }.into());
+            if last_token > 0 {
+                world.state.agents.note_token(id, last_token);
+            }
+            let pause = UpdateAgent { paused: Some(status == 1), ..UpdateAgent::nothing(id) };
+            world.events(ALICE, if status == 2 { RevokeAgent(id).into() } else { pause.into() });
+            let rank = match sort {
+                AgentSort::CreatedAt => 0,
+                AgentSort::Name => by_name,
+                AgentSort::Owner => by_owner,
+                AgentSort::Status => status,
+                AgentSort::LastTokenAt => last_token,
+            };
+            expected.push((rank, id));
+        }
+        expected.sort_unstable();
+        let mut expected: Vec<AgentId> = expected.into_iter().map(|(_, id)| id).collect();
+        if is_descending {
+            expected.reverse();
+        }
+        let fleet = AgentConditions { text: Some("fleet".into()), ..AgentConditions::default() };
+        let (mut span, mut seen) = (collections::Span::new(0, limit), Vec::<AgentId>::new());
+        loop {
+            let found = world.state.agents.search(ALICE_TENANT, &fleet, (sort, is_descending), span);
+            prop_assert_eq!(found.total, expected.len() as u64);
+            seen.extend(found.page.iter().map(|(_, agent)| agent.id));
+            prop_assert!(expected.starts_with(&seen), "{:?} instead of {:?}", seen, expected);
+            let Some(next) = found.next else { break };
+            span.after = Some(next);
+        }
+        prop_assert_eq!(seen, expected);
+    }
 }

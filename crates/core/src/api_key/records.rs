@@ -181,7 +181,7 @@ impl ApiKeys {
     }
 
     /// Returns whether `ancestor` created `id` or one of its ancestors.
-    pub(crate) fn descends_from(&self, id: ApiKeyId, ancestor: ApiKeyId) -> bool {
+    pub fn descends_from(&self, id: ApiKeyId, ancestor: ApiKeyId) -> bool {
         self.ancestors(id).any(|id| id == ancestor)
     }
 

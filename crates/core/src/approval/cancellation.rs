@@ -48,6 +48,8 @@ fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Ar
     if !approvals.is_empty() {
         let mut after = state.clone();
         events.iter().for_each(|event| after.apply(event));
+        // `events` may already cancel some.
+        approvals.retain(|it| after.approvals.get(&it.id).is_some_and(|it| it.status.is_open()));
         approvals.retain(|it| !after.source_holds(it, at) && state.source_holds(it, at));
     }
     approvals

@@ -10,6 +10,8 @@
 //! `roots` are the roots of the subtrees this event completes, from [`STORED_LEVEL`] up. Copying,
 //! repairing or removing records therefore does the same to the Merkle tree.
 
+use core::net::IpAddr;
+
 use serde::Serialize;
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
@@ -52,7 +54,7 @@ pub enum ChainError {
 pub fn link(
     head: &mut Head,
     at: Millis,
-    actor: &Actor,
+    (actor, address): (&Actor, Option<IpAddr>),
     request_id: &str,
     event: &Event,
 ) -> Option<Row> {
@@ -61,7 +63,7 @@ pub fn link(
     let subject = event.fact.subject();
     let id = event_id(event.chain, &head.hash, seq, at);
     let content = Content {
-        actor: actor.to_json(),
+        actor: actor.to_json(address),
         agent_id: subject.agent.map(Text),
         at: rfc3339::millis(at),
         data: event.fact.data(),
@@ -239,7 +241,7 @@ mod tests {
 
     fn linked(mut head: Head, event: &Event) -> (Head, Row) {
         let actor = Actor::ApiKey(ApiKeyId::from_ulid(4));
-        let row = link(&mut head, 1_782_914_400_123, &actor, "req \"1\" é", event);
+        let row = link(&mut head, 1_782_914_400_123, (&actor, None), "req \"1\" é", event);
         (head, row.expect("audited"))
     }
 
@@ -300,7 +302,7 @@ mod tests {
     fn bookkeeping_events_are_not_chained() {
         let fact = ApiKeyEvent::RetiredSecretForgotten([1; 32]).into();
         let event = Event { chain: Tenant::SYSTEM, fact };
-        assert_eq!(link(&mut Head::default(), 1, &Actor::Node(1), "", &event), None);
+        assert_eq!(link(&mut Head::default(), 1, (&Actor::Node(1), None), "", &event), None);
     }
 
     #[test]

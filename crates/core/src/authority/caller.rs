@@ -3,6 +3,8 @@
 //! The API authenticated the caller against an older state, so the core checks again and rejects
 //! the command if the key or session has since stopped working.
 
+use core::net::IpAddr;
+
 use serde::Serialize;
 
 use super::credential::Credential;
@@ -46,10 +48,12 @@ impl Actor {
     pub const TYPES: [&'static str; 7] =
         ["api_key", "operator_key", "node", "setup", "agent", "person", "identity_provider"];
 
-    /// Returns the audit log representation: `{"id":…,"type":…}`.
-    pub fn to_json(&self) -> impl Serialize {
+    /// Returns the audit log representation: `{"address":…,"id":…,"type":…}`.
+    pub fn to_json(&self, address: Option<IpAddr>) -> impl Serialize {
         #[derive(Serialize)]
         struct Json {
+            #[serde(skip_serializing_if = "Option::is_none")]
+            address: Option<IpAddr>,
             id: String,
             r#type: &'static str,
         }
@@ -63,7 +67,7 @@ impl Actor {
             Self::Person(_) => person,
             Self::Provider(_) => provider,
         };
-        Json { id: self.id(), r#type: kind }
+        Json { address, id: self.id(), r#type: kind }
     }
 
     /// Returns the `id` that the audit log shows.
@@ -151,14 +155,17 @@ impl<'a> Caller<'a> {
 
     /// Returns the caller and its secret holders.
     pub(crate) fn secret_holders(self) -> SecretHolders {
-        self.party().into_iter().fold(self.holders_of_new_secret(), SecretHolders::with)
+        match self.api_key() {
+            Some(key) => key.secret_holders().with(Party::ApiKey(key.id)),
+            None => self.holders_of_new_secret(),
+        }
     }
 
-    /// Returns the holders of a secret set by the caller: the caller's own secret holders,
-    /// excluding a root key.
+    /// Returns the holders of a secret set by the caller: the caller's own secret holders, with a
+    /// root key listed apart.
     pub(crate) fn holders_of_new_secret(self) -> SecretHolders {
         match (self.api_key(), self.session()) {
-            (Some(key), _) if key.created_by.is_none() => key.secret_holders(),
+            (Some(key), _) if key.created_by.is_none() => key.secret_holders().with_root(key.id),
             (Some(key), _) => key.secret_holders().with(Party::ApiKey(key.id)),
             (_, Some(session)) => session.link_issuers.clone().with(Party::Person(session.person)),
             (None, None) => SecretHolders::default(),
@@ -222,6 +229,8 @@ pub(crate) type Callers = &'static [Allowed];
 /// permissions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Allowed {
+    /// Any API key. The command does its own authorization.
+    AnyKey,
     /// An API key with this permission.
     Key(Permission),
     /// An API key with both permissions.
@@ -250,6 +259,7 @@ impl Allowed {
             ([first, second].into_iter().collect(), first.requires_live_key())
         };
         match self {
+            Self::AnyKey => Some((Permissions::default(), false)),
             Self::Key(needed) => Some(of(needed, needed)),
             Self::KeyWithBoth(needed, second) => Some(of(needed, second)),
             Self::LiveKey(needed) => Some((of(needed, needed).0, true)),
@@ -365,7 +375,11 @@ fn provider<'a>(
 }
 
 /// Checks an API key's or person's permissions and environment.
-fn permit<'a>(caller: Caller<'a>, callers: Callers, name: &str) -> Result<Caller<'a>, Rejection> {
+pub(crate) fn permit<'a>(
+    caller: Caller<'a>,
+    callers: Callers,
+    name: &str,
+) -> Result<Caller<'a>, Rejection> {
     let needs = callers.iter().find_map(|allowed| allowed.needs());
     let (needed, takes_live) = needs.ok_or_else(|| cannot(name))?;
     if !caller.holds(needed) {

@@ -2,8 +2,8 @@
 //!
 //! Two callers are independent if they share no secret holder, and only an independent caller may
 //! approve a request. Each credential records its holders when its secret is set, so deleting a key
-//! does not erase that history. A root key does not count as a holder of the secrets it creates;
-//! otherwise no two callers in an organization would be independent.
+//! does not erase that history. A root key that sets a secret matters only if it leaks; if it
+//! counted toward independence, no two callers in an organization would be independent.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -57,6 +57,8 @@ pub struct SecretHolders {
     direct: BTreeSet<Party>,
     /// Parties included only because they issued a sign-in link.
     link_issuers: BTreeSet<Party>,
+    /// The root keys that set a secret. Only [`Self::includes`] sees them.
+    roots: BTreeSet<ApiKeyId>,
 }
 
 impl SecretHolders {
@@ -66,10 +68,17 @@ impl SecretHolders {
         self
     }
 
+    /// Returns this set with the root key `id`.
+    pub(crate) fn with_root(mut self, id: ApiKeyId) -> Self {
+        self.roots.insert(id);
+        self
+    }
+
     /// Returns the union of both sets.
     pub(crate) fn and(mut self, other: &Self) -> Self {
         self.direct.extend(&other.direct);
         self.link_issuers.extend(&other.link_issuers);
+        self.roots.extend(&other.roots);
         self
     }
 
@@ -93,9 +102,16 @@ impl SecretHolders {
         })
     }
 
-    /// Returns whether `person` is in the set.
-    pub fn includes(&self, person: PersonId) -> bool {
-        self.people().any(|it| it == person)
+    /// Returns whether `party` may know the secret.
+    pub fn includes(&self, party: Party) -> bool {
+        self.direct.contains(&party)
+            || self.link_issuers.contains(&party)
+            || matches!(party, Party::ApiKey(id) if self.roots.contains(&id))
+    }
+
+    /// Returns the number of entries.
+    pub(crate) fn count(&self) -> usize {
+        self.direct.len() + self.link_issuers.len() + self.roots.len()
     }
 
     /// Returns a party present in both sets, if any.
@@ -107,6 +123,6 @@ impl SecretHolders {
 
     /// Returns the size charged against quotas, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        self.parties(false).count() as u64 * size_of::<Party>() as u64
+        self.count() as u64 * size_of::<Party>() as u64
     }
 }

@@ -49,7 +49,7 @@ impl SecretHolders {
     /// Returns the set if it is small enough to store.
     pub(crate) fn bounded(self) -> Result<Self, Rejection> {
         let most = limits::SECRET_HOLDERS_MAX;
-        if self.parties(false).count() <= most {
+        if self.count() <= most {
             return Ok(self);
         }
         let what = "keys and people linked to one credential or request";

@@ -200,7 +200,7 @@ shapes! {
     /// An environment's settings.
     Settings {
         default_effect: Text, verify_requires_target: Boolean, registered_resources_only: Boolean,
-        clients: Record(&ClientSettings), audit_retention: Text,
+        record_client_address: Boolean, clients: Record(&ClientSettings), audit_retention: Text,
     }
     /// The environment settings that changed.
     SettingsUpdated { environment: Text, changes: Changes(&Settings) }
@@ -216,7 +216,10 @@ shapes! {
     ApiKeyRotated { api_key_id: Text, name: Text, last_four: Text, old_secret_works_until: TIME_OR_NULL }
 
     /// A webhook. Parts of the URL that may contain a secret are omitted.
-    WebhookEndpoint { webhook_id: Text, url: Text, events: TEXTS, description: TEXT_OR_NULL }
+    WebhookEndpoint {
+        webhook_id: Text, name: TEXT_OR_NULL, url: Text, format: Text, events: TEXTS, include_arguments: Boolean,
+        description: TEXT_OR_NULL,
+    }
     /// The webhook fields that changed.
     WebhookUpdated { webhook_id: Text, url: Text, changes: Changes(&WebhookEndpoint) }
     /// Whether a webhook is now enabled and, if not, why.

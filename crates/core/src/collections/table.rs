@@ -137,10 +137,7 @@ impl<R: Record> Table<R> {
 
     /// Returns a page from the union of `lists`, oldest first.
     pub fn page_from_oldest(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
-        let newer = (span.after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let ranges = lists.iter().filter_map(|list| self.lists.get(list));
-        let ranges = ranges.map(|ids| ids.range::<_, R::Id>(newer).map(|id| (Reverse(*id), ())));
-        self.page_in(merge(ranges).map(|(id, ())| id.0), lists, span)
+        self.page_in(self.oldest(lists, span.after), lists, span)
     }
 
     /// Returns a page from `lists`, given the ordered `ids` that follow [`Span::after`].
@@ -166,6 +163,26 @@ impl<R: Record> Table<R> {
     ) -> Found<R::Id, Arc<R>> {
         let find = |id: &R::Id| self.get(id).filter(|record| is_wanted(record)).cloned();
         span.search(|after| self.newest(lists, after), most, find)
+    }
+
+    /// Like [`Table::search`], but oldest first.
+    pub fn search_from_oldest(
+        &self,
+        lists: &[R::List],
+        most: usize,
+        span: Span<R::Id>,
+        is_wanted: impl Fn(&R) -> bool,
+    ) -> Found<R::Id, Arc<R>> {
+        let find = |id: &R::Id| self.get(id).filter(|record| is_wanted(record)).cloned();
+        span.search(|after| self.oldest(lists, after), most, find)
+    }
+
+    /// Returns the ids in the union of `lists` that are newer than `after`, oldest first.
+    fn oldest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
+        let newer = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let lists = lists.iter().filter_map(|list| self.lists.get(list));
+        let lists = lists.map(move |ids| ids.range::<_, R::Id>(newer).map(|id| (Reverse(*id), ())));
+        merge(lists).map(|(id, ())| id.0)
     }
 
     /// Returns the ids in the union of `lists` that are older than `after`, newest first.

@@ -117,15 +117,18 @@ pub struct UpdateSettings {
     pub documents: Option<Option<Vec<String>>>,
     pub dynamic_registration: Option<bool>,
     pub redirects: Option<Option<Vec<String>>>,
+    /// Whether events include the client's IP address.
+    pub record_client_address: Option<bool>,
 }
 
 impl UpdateSettings {
-    /// Returns whether the command can make a setting less strict.
+    /// Returns whether the command can make a setting less strict, or changes what is recorded.
     pub(crate) fn expands_access(&self) -> bool {
         self.default_effect == Some(DefaultEffect::Allow)
             || self.verify_requires_target == Some(false)
             || self.registered_resources_only == Some(false)
             || self.dynamic_registration == Some(true)
+            || self.record_client_address.is_some()
     }
 
     /// Whether the command replaces a client list. This may expand or restrict access, depending on
@@ -148,6 +151,8 @@ impl Decide for UpdateSettings {
         set(target, &self.verify_requires_target, "verify_requires_target", &mut changed);
         let resources = &mut new.registered_resources_only;
         set(resources, &self.registered_resources_only, "registered_resources_only", &mut changed);
+        let address = &mut new.record_client_address;
+        set(address, &self.record_client_address, "record_client_address", &mut changed);
         let clients = &mut new.clients;
         set(&mut clients.documents, &self.documents, "clients", &mut changed);
         set(&mut clients.dynamic_registration, &self.dynamic_registration, "clients", &mut changed);

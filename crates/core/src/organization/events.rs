@@ -56,6 +56,7 @@ fn settings_data(tenant: Tenant, settings: &Settings) -> Data {
         "default_effect": settings.default_effect.as_str(),
         "verify_requires_target": settings.verify_requires_target,
         "registered_resources_only": settings.registered_resources_only,
+        "record_client_address": settings.record_client_address,
         "clients": {
             "documents": settings.clients.documents,
             "dynamic_registration": settings.clients.dynamic_registration,

@@ -72,6 +72,8 @@ pub struct Settings {
     /// Whether agents can get OAuth tokens only for registered resources.
     pub registered_resources_only: bool,
     pub clients: Clients,
+    /// Whether events include the client's IP address.
+    pub record_client_address: bool,
 }
 
 /// The clients people may consent to, in addition to agents. `None` selects a list's default.
@@ -161,6 +163,11 @@ impl Organizations {
     pub fn settings(&self, tenant: Tenant) -> &Settings {
         static DEFAULT: LazyLock<Settings> = LazyLock::new(Settings::default);
         self.configured.get(&tenant).unwrap_or(&DEFAULT)
+    }
+
+    /// Returns whether one of the organization's environments records client addresses.
+    pub fn records_addresses(&self, org: OrgId) -> bool {
+        org.tenants().into_iter().any(|tenant| self.settings(tenant).record_client_address)
     }
 
     /// Replaces the settings of an environment.

@@ -271,8 +271,11 @@ fn the_state_knows_the_agents_whose_secret_a_person_has_seen() {
     let mut world = world_with_keys();
     world.accepts(&by_person(2, new_agent(8)));
     world.events(Actor::ApiKey(key(10)), new_agent(9).into());
-    let seen =
-        |world: &World| world.state.agents.seen_by(usr(2)).map(|it| it.id).collect::<Vec<_>>();
+    let seen = |world: &World| {
+        let agents = world.state.agents.values();
+        let seen = agents.filter(|it| it.secret_set_by.includes(crate::Party::Person(usr(2))));
+        seen.map(|it| it.id).collect::<Vec<_>>()
+    };
     assert_eq!(seen(&world), [agent(8), agent(9)]);
     let rotate =
         agent::RotateAgentKey { id: agent(8), public_key: [50; 32], secret_hash: [50; 32] };

@@ -113,23 +113,21 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
     for (place, one) in resource.scopes.iter().enumerate() {
         let is_repeated = resource.scopes[..place].iter().any(|other| other.name == one.name);
         if !scope::is_valid(&one.name) || one.name.ends_with('*') || is_repeated {
-            return Err(invalid(
-                "scopes",
-                format!("entry {place} must be a valid, unique scope without *"),
-            ));
+            let fault = if is_repeated { "is a duplicate" } else { "is not a scope without *" };
+            return Err(text::invalid_scope("scopes", &one.name, fault));
         }
         text::description(one.description.as_deref())?;
     }
     let is_known = |name: &String| resource.scopes.iter().any(|scope| scope.name == *name);
-    if let Some(default) = &resource.default_scope
-        && (default.is_empty()
-            || default.len() > limits::SCOPES_MAX
-            || !default.iter().all(is_known))
-    {
-        return Err(invalid(
-            "default_scope",
-            "must be a non-empty subset of the resource's scopes",
-        ));
+    if let Some(default) = &resource.default_scope {
+        let most = limits::SCOPES_MAX;
+        if !(1..=most).contains(&default.len()) {
+            return Err(invalid("default_scope", format!("must have 1 to {most} scopes")));
+        }
+        if let Some(one) = default.iter().find(|one| !is_known(one)) {
+            let fault = "is not one of the resource's scopes";
+            return Err(text::invalid_scope("default_scope", one, fault));
+        }
     }
     if let Some(page) = &resource.documentation {
         text::filled("documentation", page, limits::DOCUMENTATION_URL_MAX_CHARS)?;

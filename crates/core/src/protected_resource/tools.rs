@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use authrai_token::call::check_tool_name;
+use authrai_token::{call::check_tool_name, scope};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -51,7 +51,9 @@ impl Tool {
     fn check(&self, field: &str, is_scope: impl Fn(&String) -> bool) -> Result<(), Rejection> {
         check_tool_name(&self.name).map_err(|rule| invalid(&format!("{field}.name"), rule))?;
         if !is_scope(&self.scope) {
-            return Err(invalid(&format!("{field}.scope"), "must be one of the resource's scopes"));
+            let (tool, scope) = (&self.name, scope::shown(&self.scope));
+            let message = format!("must be one of the resource's scopes, but {tool} needs {scope}");
+            return Err(invalid(&format!("{field}.scope"), message));
         }
         if let Some(summary) = &self.summary {
             check_summary(&format!("{field}.summary"), summary)?;

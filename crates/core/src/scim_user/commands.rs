@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{ScimStatus, ScimUser, ScimUserEvent};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, PersonRejection, Rejection, ResourceKind, State,
+    Decide, Decided, Decision, Fact, Hash, Millis, Party, PersonRejection, Rejection, ResourceKind,
+    State,
     authority::caller::{Caller, check_organization},
     cluster::TrustAnchor,
     id::{ProviderId, ScimUserId, Tenant},
@@ -155,7 +156,7 @@ fn check_room(state: &State, provider: ProviderId) -> Result<(), Rejection> {
 fn follow(state: &State, at: Millis, user: &ScimUser) -> Option<Fact> {
     let mut person = Arc::clone(state.people.linked(user.provider, &user.link?)?);
     let set_by = &state.identity_providers.get(&user.provider)?.scim_secret_set_by;
-    let knows_secret = set_by.includes(person.id);
+    let knows_secret = set_by.includes(Party::Person(person.id));
     match user.status {
         // Otherwise a former administrator could use the SCIM secret to reactivate themselves.
         ScimStatus::Active if knows_secret => None,

@@ -89,7 +89,10 @@ pub fn wh(n: u128) -> WebhookId {
 pub fn new_webhook(n: u8) -> CreateWebhook {
     CreateWebhook {
         id: wh(n.into()),
+        name: None,
         url: "https://a.example/hook?token=secret".into(),
+        format: Default::default(),
+        include_arguments: false,
         events: BTreeSet::from(["*".into()]),
         description: None,
         sealed_secret: vec![n; 72],
@@ -97,7 +100,7 @@ pub fn new_webhook(n: u8) -> CreateWebhook {
 }
 
 pub fn update_webhook(n: u128) -> UpdateWebhook {
-    UpdateWebhook { id: wh(n), url: None, events: None, description: None, enabled: None }
+    UpdateWebhook { id: wh(n), ..UpdateWebhook::default() }
 }
 
 pub fn dom(n: u128) -> DomainId {

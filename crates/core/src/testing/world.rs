@@ -237,7 +237,14 @@ pub fn new_signing_key(n: u8) -> RegisterSigningKey {
 }
 
 pub fn command(actor: Actor, action: Action) -> Command {
-    Command { actor, request_id: "req_1".into(), action, idempotency: None, credential: None }
+    Command {
+        actor,
+        request_id: "req_1".into(),
+        action,
+        idempotency: None,
+        credential: None,
+        client_address: None,
+    }
 }
 
 /// Returns the commands that create the state of [`World::new`].

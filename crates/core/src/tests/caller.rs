@@ -9,6 +9,7 @@ use crate::{
     audit::*,
     authority::caller::admit,
     billing::*,
+    change_set::{ApplyChanges, Contain, Precondition},
     cluster::*,
     dns_domain::*,
     grant::*,
@@ -35,7 +36,8 @@ use crate::{
 /// A command and the callers allowed to run it.
 struct Row {
     command: Action,
-    /// The permissions an API key needs. Empty if API keys cannot run the command.
+    admits_keys: bool,
+    /// The permissions an API key needs.
     permissions: &'static [Permission],
     /// Other callers allowed to run the command.
     others: &'static [Actor],
@@ -61,7 +63,7 @@ fn row(
     permissions: &'static [Permission],
     others: &'static [Actor],
 ) -> Row {
-    Row { command: command.into(), permissions, others }
+    Row { command: command.into(), admits_keys: !permissions.is_empty(), permissions, others }
 }
 
 /// Returns the expected authorization rules, at least one row per command.
@@ -72,6 +74,7 @@ fn rows() -> Vec<Row> {
         WebhooksWrite,
     };
     let denied = evaluation(1, S0, PolicyDecision::Deny(None));
+    let changes = ApplyChanges { precondition: Precondition::default(), changes: Vec::new() };
     vec![
         row(new_org(9), &[], &[OPERATOR, SETUP]),
         row(update_org(1, Some("New")), &[], &[OPERATOR]),
@@ -121,6 +124,8 @@ fn rows() -> Vec<Row> {
         row(update_policy(1), &[PoliciesWrite], &[]),
         row(DeletePolicy(pol(1)), &[PoliciesWrite], &[]),
         row(apply_policies([]), &[PoliciesWrite], &[]),
+        // Each change is authorized on its own.
+        Row { admits_keys: true, ..row(changes, &[], &[PERSON]) },
         row(Approve(apr(1)), &[ApprovalsWrite], &[PERSON]),
         row(DenyApproval { id: apr(1), reason: None }, &[ApprovalsWrite], &[PERSON]),
         row(new_webhook(1), &[WebhooksWrite, AuditRead], &[]),
@@ -168,6 +173,7 @@ fn rows_of_people() -> Vec<Row> {
     };
     vec![
         row(AdoptApiKey(key(2)), ALL, &[]),
+        row(Contain(Vec::new()), ALL, &[]),
         row(new_provider(9), ALL, &[]),
         row(update_provider(1, |it| it.enabled = Some(false)), ALL, &[]),
         row(SetScimSecret { id: idp(1), secret_hash: None }, ALL, &[]),
@@ -262,14 +268,14 @@ fn the_table_has_a_row_for_every_command() {
 #[test]
 fn command_needs_exactly_the_permissions_in_its_row() {
     let world = world();
-    for Row { command, permissions, others } in rows() {
+    for Row { command, admits_keys, permissions, others } in rows() {
         for actor in [AGENT, OPERATOR, NODE, SETUP, SIGNING_IN, PROVIDER, PERSON] {
             let result = check_caller(&world, actor, &command);
             let is_allowed = others.contains(&actor);
             assert_eq!(result.is_ok(), is_allowed, "{actor:?}: {command:?}");
             assert_eq!(is_forbidden(&result), !is_allowed, "{actor:?}: {command:?}");
         }
-        let is_allowed = !permissions.is_empty();
+        let is_allowed = admits_keys;
         let result = check_caller(&world, ALICE, &command);
         assert_eq!(result.is_ok(), is_allowed, "{command:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}");
@@ -290,15 +296,15 @@ fn a_test_key_cannot_change_resources_of_the_whole_organization() {
     let world = World::new();
     let mut organization_wide = 0;
     for row in rows() {
-        let (is_organization_wide, Row { command, permissions, .. }) =
+        let (is_organization_wide, Row { command, admits_keys, .. }) =
             (row.is_organization_wide(), row);
         organization_wide += usize::from(is_organization_wide);
         let result = check_caller(&world, ALICE_TEST, &command);
-        let is_allowed = !permissions.is_empty() && !is_organization_wide;
+        let is_allowed = admits_keys && !is_organization_wide;
         assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
     }
-    assert_eq!(organization_wide, 16);
+    assert_eq!(organization_wide, 17);
 }
 
 /// Whether a role grants a permission, according to the documentation.
@@ -325,7 +331,7 @@ fn person_can_run_the_same_commands_as_a_key_with_their_permissions() {
         let held = world.state.permissions_of(&world.state.people[&usr(3)], environment);
         assert_eq!(held, Permission::ALL.into_iter().filter(has).collect(), "{role:?}");
         for row in rows() {
-            let is_permitted = !row.permissions.is_empty()
+            let is_permitted = row.admits_keys
                 && row.permissions.iter().all(has)
                 && (environment == Environment::Live || !row.is_organization_wide());
             let is_allowed = is_permitted || row.others.contains(&PERSON);
@@ -415,13 +421,13 @@ fn caller_without_a_working_key_can_run_no_command() {
 fn suspended_organizations_keys_and_people_can_run_no_command() {
     let mut world = world();
     world.events(OPERATOR, restrict_org(1, Some(true)));
-    for Row { command, permissions, .. } in rows() {
+    for Row { command, admits_keys, .. } in rows() {
         for actor in [ALICE, ALICE_TEST, PERSON] {
             let result = check_caller(&world, actor, &command);
             assert_eq!(result, Err(Rejection::OrganizationSuspended(())), "{command:?}");
         }
         let of_another = check_caller(&world, BOB, &command);
-        assert_eq!(of_another.is_ok(), !permissions.is_empty(), "{command:?}");
+        assert_eq!(of_another.is_ok(), admits_keys, "{command:?}");
     }
 }
 

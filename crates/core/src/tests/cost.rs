@@ -18,6 +18,7 @@ use crate::{
     approval::*,
     audit::*,
     billing::*,
+    change_set::{ApplyChanges, Change, Contain, Precondition},
     cluster::*,
     dns_domain::*,
     id::*,
@@ -243,6 +244,17 @@ fn large() -> World {
     world
 }
 
+fn planned(world: &World, changes: Vec<Change>) -> Action {
+    let precondition = Precondition::of(&world.state, ALICE_TENANT, &changes);
+    ApplyChanges { precondition, changes }.into()
+}
+
+/// Returns the command that revokes the tokens of these agents by containment.
+fn contain(agents: impl Iterator<Item = u128>) -> Action {
+    let revoke = |n| (change_set::Suspension::RevokeAgentTokens(agent(n)), Environment::Live);
+    Contain(agents.map(revoke).collect()).into()
+}
+
 /// Returns every command except [`UNMEASURED`], in a form both states accept.
 fn commands(world: &World) -> Vec<Command> {
     let most = limits::THROTTLES_PER_EVALUATION_MAX as u16;
@@ -311,6 +323,8 @@ fn commands(world: &World) -> Vec<Command> {
         (ALICE, Action::UpdatePolicy(UpdatePolicy { name: Some("q".into()), ..update_policy(1) })),
         (ALICE, DeletePolicy(pol(1)).into()),
         (ALICE, apply_policies([PolicyCommand::Create(new_policy(9, rules()))])),
+        (ALICE, planned(world, vec![Change::CreateAgent(new_agent(9))])),
+        (ALICE, contain(1..2)),
         (approver, Approve(apr(1)).into()),
         (approver, DenyApproval { id: apr(1), reason: None }.into()),
         (NODE, Tick.into()),

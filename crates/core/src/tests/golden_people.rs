@@ -22,6 +22,7 @@ pub(crate) fn some_secret_holders() -> SecretHolders {
         .with(Party::Person(usr(2)))
         .into_link_issuers()
         .with(Party::ApiKey(key(1)))
+        .with_root(key(3))
 }
 
 pub(crate) fn an_on_behalf_of() -> OnBehalfOf {

@@ -57,6 +57,7 @@ pub(crate) fn a_policy() -> Policy {
 
 pub(crate) fn some_settings() -> Settings {
     Settings {
+        record_client_address: true,
         default_effect: DefaultEffect::Deny,
         verify_requires_target: true,
         registered_resources_only: false,
@@ -180,6 +181,7 @@ fn policy_action_encodings_are_stable() {
         ),
         (
             UpdateSettings {
+                record_client_address: Some(true),
                 registered_resources_only: Some(true),
                 documents: Some(None),
                 dynamic_registration: Some(false),

@@ -13,6 +13,9 @@ use crate::{
 
 pub(crate) fn a_webhook() -> Webhook {
     Webhook {
+        name: Some("n".into()),
+        format: crate::webhook::WebhookFormat::Slack,
+        include_arguments: true,
         id: wh(1),
         tenant: Tenant::live(org(1)),
         url: "u".into(),
@@ -71,6 +74,9 @@ fn an_attempt(result: AttemptResult) -> DeliveryAttempt {
 #[test]
 fn webhook_action_encodings_are_stable() {
     let create = CreateWebhook {
+        name: Some("n".into()),
+        format: crate::webhook::WebhookFormat::Teams,
+        include_arguments: true,
         id: wh(1),
         url: "u".into(),
         events: BTreeSet::from(["*".into()]),
@@ -78,6 +84,9 @@ fn webhook_action_encodings_are_stable() {
         sealed_secret: vec![2, 3],
     };
     let update = UpdateWebhook {
+        name: Some(None),
+        sealed_url: None,
+        include_arguments: Some(true),
         id: wh(1),
         url: Some("u".into()),
         events: Some(BTreeSet::from(["a".into()])),

@@ -9,6 +9,7 @@ mod event;
 mod expiry;
 pub(crate) mod golden;
 pub(crate) mod golden_calls;
+mod golden_changes;
 pub(crate) mod golden_clients;
 pub(crate) mod golden_people;
 pub(crate) mod golden_plans;

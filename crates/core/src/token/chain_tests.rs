@@ -315,8 +315,8 @@ fn tokens_are_found_by_their_relations() {
     };
     let any = TokenSearch::default;
     let by_parent = TokenSearch { parent: Some(tok(4)), ..any() };
-    assert_eq!(find(by_parent), [tok(20), tok(5)]);
-    assert_eq!(find(TokenSearch { agent: Some(agent(5)), ..by_parent }), [tok(5)]);
+    assert_eq!(find(by_parent.clone()), [tok(20), tok(5)]);
+    assert_eq!(find(TokenSearch { agent: Some(agent(5)), ..by_parent.clone() }), [tok(5)]);
     assert_eq!(find(TokenSearch { root: Some(tok(4)), ..any() }).len(), 8);
     let subject = Some(TokenSubject::Agent(agent(4)));
     assert_eq!(find(TokenSearch { subject, ..any() }).len(), 9);

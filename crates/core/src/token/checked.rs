@@ -169,8 +169,8 @@ impl TokenRequest {
         if self.target_service != *resource.identifier {
             return Err(invalid("target_service", "must be the grant's resource"));
         }
-        if !self.scope.iter().all(|one| grant.scope.contains(one)) {
-            return Err(invalid("scope", "exceeds the grant's scope"));
+        if let Some(one) = self.scope.iter().find(|one| !grant.scope.contains(one)) {
+            return Err(text::invalid_scope("scope", one, "exceeds the grant's scope"));
         }
         Ok(used)
     }

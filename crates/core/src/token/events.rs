@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json, value::RawValue};
 
 use super::{
-    Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes, RequestId,
-    TokenContext, TokenDetails, TokenRecord,
+    ClientAuth, Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes,
+    RequestId, TokenContext, TokenDetails, TokenRecord,
 };
 use crate::{
     Data, Hash, Millis, Seconds, SecretHolders, State, Subject,
@@ -202,7 +202,7 @@ impl TokenEvent {
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
             Self::Issued(details, live, count, context, from) => {
-                state.issue_token(details, *live, *count, context.as_ref(), &from.requesters);
+                state.issue_token(details, *live, *count, context.as_ref(), from);
             }
             Self::Revoked(id, agent, at) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {
@@ -259,7 +259,7 @@ impl State {
         live: LiveToken,
         count: TokenCount,
         context: Option<&Arc<TokenContext>>,
-        requesters: &SecretHolders,
+        from: &Provenance,
     ) {
         // An agent's creation always precedes its tokens' events.
         let Some(tenant) = self.agents.tenant_of(details.agent) else { return };
@@ -269,7 +269,7 @@ impl State {
         if let Some(context) = context {
             self.tokens.set_context(tenant, details.id, Arc::clone(context));
         }
-        self.tokens.list(tenant, details, requesters);
+        self.tokens.list(tenant, details, (&from.requesters, from.client_auth));
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }
 
@@ -293,7 +293,7 @@ impl State {
         self.tokens.unlist(tenant, id);
         self.tokens.set_context(tenant, id, context);
         // The record already has its requesters.
-        self.tokens.list(tenant, &details, &SecretHolders::default());
+        self.tokens.list(tenant, &details, (&SecretHolders::default(), ClientAuth::None));
     }
 
     fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {

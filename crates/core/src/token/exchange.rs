@@ -13,7 +13,7 @@ use crate::{
     agent::Agent,
     id::{Tenant, TokenId},
     limits,
-    text::invalid,
+    text::{invalid, invalid_scope},
 };
 
 /// The field blamed when the subject token is rejected.
@@ -145,9 +145,9 @@ impl Exchange<'_> {
 
     /// Checks that the token covers every scope, or that its grant allows it with an approval.
     pub(super) fn check_scope(&self, requested: &[String]) -> Result<(), Rejection> {
-        match requested.iter().all(|one| self.covers(one) || self.on_approval.contains(one)) {
-            true => Ok(()),
-            false => Err(invalid("scope", "exceeds the subject token's scope")),
+        match requested.iter().find(|one| !self.covers(one) && !self.on_approval.contains(one)) {
+            None => Ok(()),
+            Some(one) => Err(invalid_scope("scope", one, "exceeds the subject token's scope")),
         }
     }
 

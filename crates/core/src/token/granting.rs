@@ -112,10 +112,10 @@ impl Granting<'_> {
             return Ok(());
         };
         let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
-        match self.request.scope.iter().position(|one| !is_allowed(one)) {
+        match self.request.scope.iter().find(|one| !is_allowed(one)) {
             None => Ok(()),
-            Some(place) => {
-                Err(invalid("scope", format!("entry {place} is outside the agent's allowed_scope")))
+            Some(one) => {
+                Err(text::invalid_scope("scope", one, "is outside the agent's allowed_scope"))
             }
         }
     }
@@ -314,14 +314,14 @@ pub(super) fn check_scope(scope: &[String]) -> Result<(), Rejection> {
         if !scope::is_valid(one) {
             let most = limits::SCOPE_MAX_BYTES;
             let message = format!(
-                "entry {place} is not a valid scope: use dot-separated names of visible ASCII \
+                "is not a valid scope: use dot-separated names of visible ASCII \
                  characters other than \", \\, comma and *, optionally ending in a * segment, up \
                  to {most} bytes"
             );
-            return Err(invalid("scope", message));
+            return Err(text::invalid_scope("scope", one, &message));
         }
         if scope[..place].contains(one) {
-            return Err(invalid("scope", format!("entry {place} is a duplicate")));
+            return Err(text::invalid_scope("scope", one, "is a duplicate"));
         }
     }
     Ok(())

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::{
-    LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint, TokenLists, TokenRecord,
+    ClientAuth, LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint, TokenLists,
+    TokenRecord,
 };
 use crate::{
     Hash, Millis, SecretHolders, codec,
@@ -106,8 +107,13 @@ impl Tokens {
         self.counts.add(tenant, 1);
     }
 
-    /// Lists a token. A new record also gets its details, and `by` as its requesters.
-    pub(crate) fn list(&mut self, tenant: Tenant, details: &TokenDetails, by: &SecretHolders) {
+    /// Lists a token. A new record also gets its details, and who requested it `by` which means.
+    pub(crate) fn list(
+        &mut self,
+        tenant: Tenant,
+        details: &TokenDetails,
+        by: (&SecretHolders, ClientAuth),
+    ) {
         let Some(record) = self.records.get_mut(&details.id) else { return };
         if record.access.is_none() {
             record.issued_at = u32::try_from(details.issued_at).unwrap_or(u32::MAX);
@@ -129,12 +135,13 @@ impl Tokens {
     fn intern(
         known: &mut OrdMap<Arc<TokenAccess>, u64>,
         details: &TokenDetails,
-        requesters: &SecretHolders,
+        (requesters, client_auth): (&SecretHolders, ClientAuth),
     ) -> Arc<TokenAccess> {
         let access = Arc::new(TokenAccess {
             target_service: Arc::clone(&details.target_service),
             scope: Arc::clone(&details.scope),
             requesters: requesters.clone(),
+            used_agent_key: matches!(client_auth, ClientAuth::Secret | ClientAuth::Key),
         });
         let (shared, records) = match known.get_key_value(&access) {
             Some((shared, records)) => (Arc::clone(shared), *records),

@@ -57,6 +57,8 @@ pub struct TokenAccess {
     /// The secret holders behind the requests for the token and its ancestors. They cannot approve
     /// its calls.
     pub requesters: SecretHolders,
+    /// Whether the request was authenticated with the agent's own secret or keys.
+    pub used_agent_key: bool,
 }
 
 /// An issued token's record. Has everything verification needs, so that claims are never parsed.

@@ -2,6 +2,8 @@
 
 use std::str::FromStr;
 
+use authrai_token::{scope, target::normalized};
+
 use super::{EffectiveStatus, TokenDetails, TokenRecord, lists::Dependency};
 use crate::{
     Seconds, State,
@@ -29,7 +31,7 @@ impl FromStr for TokenSubject {
 }
 
 /// A token filter. `None` matches anything.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TokenSearch {
     /// The agent that holds the token.
     pub agent: Option<AgentId>,
@@ -41,6 +43,10 @@ pub struct TokenSearch {
     pub subject: Option<TokenSubject>,
     /// The grant it derives from.
     pub grant: Option<GrantId>,
+    /// Its target, in any equivalent spelling.
+    pub target: Option<String>,
+    /// A scope that it grants, even through a wildcard.
+    pub scope: Option<String>,
 }
 
 impl State {
@@ -73,6 +79,12 @@ impl State {
         let span = Span { offset: span.offset - skipped, ..span };
         let found = span.scan(rest, most, live, listed.saturating_sub(ended));
         Found { searched: found.searched.or((!is_exact).then_some(most as u64)), ..found }
+    }
+
+    /// Returns the records of all of the tenant's tokens that are not revoked or expired at `now`.
+    pub fn live_tokens(&self, tenant: Tenant, now: Seconds) -> impl Iterator<Item = &TokenRecord> {
+        let listed = self.tokens.lists.newest(tenant, None, None, 0);
+        listed.filter_map(|id| self.tokens.get(&id)).filter(move |it| !self.has_ended(it, now))
     }
 
     /// Counts the agent's tokens that a revocation at `now` would invalidate. If they have more
@@ -163,7 +175,10 @@ impl State {
                     && delegation_chain.holders.first() == Some(&agent)
             }
         };
+        let grants = |wanted: &String| token.scope.iter().any(|own| scope::covers(own, wanted));
         is_for
+            && search.target.iter().all(|it| normalized(it) == normalized(&token.target_service))
+            && search.scope.iter().all(grants)
             && search.grant.is_none_or(|grant| delegation_chain.grant() == Some(grant))
             && search.agent.is_none_or(|agent| agent == token.agent)
             && is(search.parent, delegation_chain.ancestors.last())

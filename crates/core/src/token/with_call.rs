@@ -13,7 +13,7 @@ use crate::{
     id::Tenant,
     limits,
     policy::{Charge, Evaluation},
-    text::invalid,
+    text::{invalid, invalid_scope},
 };
 
 impl TokenRequest {
@@ -27,8 +27,8 @@ impl TokenRequest {
             Ok(())
         } else if self.target_service == ANY_TARGET {
             Err(invalid("target_service", "must name the resource that runs the call"))
-        } else if self.scope.iter().any(|scope| scope.contains('*')) {
-            Err(invalid("scope", "must list the scopes that the call needs, without *"))
+        } else if let Some(one) = self.scope.iter().find(|scope| scope.contains('*')) {
+            Err(invalid_scope("scope", one, "has a *; list the scopes that the call needs"))
         } else {
             Ok(())
         }

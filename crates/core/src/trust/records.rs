@@ -161,7 +161,7 @@ pub struct Identities {
     table: Table<Identity>,
     by_issuer: OrdSet<(TrustedIssuerId, IdentityId)>,
     /// The number of identities at each issuer.
-    pub(super) at_issuer: Counts<TrustedIssuerId>,
+    pub(crate) at_issuer: Counts<TrustedIssuerId>,
 }
 
 deref_to_table!(Identities, Identity);

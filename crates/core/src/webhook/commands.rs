@@ -5,10 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DisabledReason, Outbox, PreviousSigningSecret, SealedSecret, events::digest, is_valid_filter,
+    CHECKPOINT_NAME, DisabledReason, Outbox, PreviousSigningSecret, SealedSecret, WebhookFormat,
+    events::digest, is_valid_filter,
 };
 use crate::{
-    Decide, Decided, Decision, Fact, Millis, Rejection, ResourceKind, State,
+    Decide, Decided, Decision, Fact, Millis, Permission, Rejection, ResourceKind, State,
     api_key::check_retired_secrets,
     audited::set,
     authority::caller::Caller,
@@ -16,7 +17,7 @@ use crate::{
     capacity::shares::{self, Bound},
     cluster::TrustAnchor,
     id::{OrgId, WebhookId},
-    limits,
+    limits, origin_only,
     reply::Deleted,
     text::{self, invalid},
     webhook::{Webhook, WebhookEvent},
@@ -28,13 +29,18 @@ const KIND: ResourceKind = ResourceKind::Webhook(());
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateWebhook {
     pub id: WebhookId,
-    /// The URL, validated by a node.
+    /// 1 to 100 characters.
+    pub name: Option<String>,
+    /// The URL, validated by a node. For a chat, only its origin.
     pub url: String,
+    pub format: WebhookFormat,
+    /// Whether chat messages show the arguments of calls.
+    pub include_arguments: bool,
     /// An event filter accepted by [`is_valid_filter`].
     pub events: BTreeSet<String>,
     /// Up to 1,000 characters.
     pub description: Option<String>,
-    /// The signing secret, sealed for this tenant, this id and version 1.
+    /// The signing secret or the chat's URL, sealed for this tenant, this id and version 1.
     pub sealed_secret: Vec<u8>,
 }
 
@@ -48,7 +54,10 @@ impl Decide for CreateWebhook {
         let webhook = Webhook {
             id: self.id,
             tenant,
+            name: self.name.clone(),
             url: self.url.clone(),
+            format: self.format,
+            include_arguments: self.include_arguments,
             events: Arc::new(self.events.clone()),
             past: Vec::new(),
             description: self.description.clone(),
@@ -62,6 +71,7 @@ impl Decide for CreateWebhook {
             secret_set_by: caller.holders_of_new_secret(),
         };
         check(&webhook)?;
+        check_can_read_arguments(caller, &webhook)?;
         if let Some(known) = known {
             let changed_since = known.updated_at != created_at;
             let is_same = known.tenant == tenant && (changed_since || **known == webhook);
@@ -104,12 +114,37 @@ fn check(webhook: &Webhook) -> Result<(), Rejection> {
     if url.chars().any(char::is_control) {
         return Err(invalid("url", "contains a control character"));
     }
+    webhook.name.iter().try_for_each(|name| text::name("name", name))?;
     text::description(webhook.description.as_deref())?;
+    check_format(webhook)?;
     check_secret(&webhook.secret)?;
     match is_valid_filter(&webhook.events) {
         true => Ok(()),
         false => Err(invalid("events", "must be audit event names, or \"*\" for all")),
     }
+}
+
+fn check_format(webhook: &Webhook) -> Result<(), Rejection> {
+    match webhook.format.is_chat() {
+        true if webhook.url != origin_only(&webhook.url) => Err(invalid("url", "must be sealed")),
+        true if webhook.events.contains(CHECKPOINT_NAME) => {
+            Err(invalid("events", "can include audit.checkpoint only in the standard format"))
+        }
+        false if webhook.include_arguments => Err(invalid(
+            "include_arguments",
+            "applies only to the slack and teams formats; standard messages have the audited \
+             arguments",
+        )),
+        true | false => Ok(()),
+    }
+}
+
+/// Arguments come from approvals, and the audit log has only some of them.
+fn check_can_read_arguments(caller: Caller<'_>, webhook: &Webhook) -> Result<(), Rejection> {
+    if !webhook.include_arguments || caller.has(Permission::ApprovalsRead) {
+        return Ok(());
+    }
+    Err(Rejection::forbidden("include_arguments also requires the approvals:read permission"))
 }
 
 fn check_secret(secret: &SealedSecret) -> Result<(), Rejection> {
@@ -130,10 +165,15 @@ pub(super) fn find<'a>(
 
 /// Updates, enables or disables an endpoint. `None` leaves a field unchanged; `Some(None)` clears
 /// it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateWebhook {
     pub id: WebhookId,
+    pub name: Option<Option<String>>,
+    /// The URL or, for a chat, only its origin.
     pub url: Option<String>,
+    /// A chat's full URL, sealed for this tenant, this id and the next version.
+    pub sealed_url: Option<SealedSecret>,
+    pub include_arguments: Option<bool>,
     /// An event filter accepted by [`is_valid_filter`].
     pub events: Option<BTreeSet<String>>,
     pub description: Option<Option<String>>,
@@ -144,8 +184,27 @@ pub struct UpdateWebhook {
 impl UpdateWebhook {
     /// Whether the command only disables the endpoint.
     pub(crate) fn only_disables(&self) -> bool {
-        let Self { id: _, url, events, description, enabled } = self;
-        *enabled == Some(false) && url.is_none() && events.is_none() && description.is_none()
+        *self == Self { id: self.id, enabled: Some(false), ..Self::default() }
+    }
+
+    /// Updates every field except the status and returns the names of those that changed.
+    fn change_fields(&self, webhook: &mut Webhook) -> Result<Vec<&'static str>, Rejection> {
+        if self.sealed_url.is_some() != (webhook.format.is_chat() && self.url.is_some()) {
+            return Err(invalid("url", "must be sealed if and only if it belongs to a chat"));
+        }
+        let next = webhook.secret.version.saturating_add(1);
+        if self.sealed_url.iter().any(|it| it.version != next && *it != webhook.secret) {
+            return Err(Rejection::WebhookSecretChanged(()));
+        }
+        let mut changed = Vec::new();
+        set(&mut webhook.name, &self.name, "name", &mut changed);
+        set(&mut webhook.url, &self.url, "url", &mut changed);
+        set(&mut webhook.secret, &self.sealed_url, "url", &mut changed);
+        set(&mut webhook.events, &self.events.clone().map(Arc::new), "events", &mut changed);
+        let arguments = &mut webhook.include_arguments;
+        set(arguments, &self.include_arguments, "include_arguments", &mut changed);
+        set(&mut webhook.description, &self.description, "description", &mut changed);
+        Ok(changed)
     }
 }
 
@@ -160,12 +219,12 @@ impl Decide for UpdateWebhook {
         if self.events.as_ref().is_some_and(|events| *events != *old.events) {
             webhook.preserve_filter(end, position);
         }
-        let mut changed = Vec::new();
-        set(&mut webhook.url, &self.url, "url", &mut changed);
-        set(&mut webhook.events, &self.events.clone().map(Arc::new), "events", &mut changed);
-        set(&mut webhook.description, &self.description, "description", &mut changed);
+        let changed = self.change_fields(&mut webhook)?;
         check(&webhook)?;
-        if webhook.url != old.url {
+        if changed.contains(&"url") || changed.contains(&"include_arguments") {
+            check_can_read_arguments(caller, &webhook)?;
+        }
+        if changed.contains(&"url") {
             webhook.url_set_by = caller.holders_of_new_secret().bounded()?;
         }
         let mut facts: Vec<Fact> = Vec::new();
@@ -214,6 +273,11 @@ impl Decide for RotateWebhookSecret {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.id)?;
+        if old.format.is_chat() {
+            return Err(Rejection::forbidden(
+                "a Slack or Teams webhook has no signing secret; replace its url instead",
+            ));
+        }
         check_secret(&self.secret)?;
         if old.secret == self.secret {
             return Ok(Decision::unchanged(Arc::clone(old)));

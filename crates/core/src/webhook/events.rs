@@ -44,6 +44,9 @@ fn data(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
         "url": origin_only(&webhook.url),
+        "name": webhook.name,
+        "format": webhook.format.as_str(),
+        "include_arguments": webhook.include_arguments,
         "events": webhook.events,
         "description": webhook.description,
     }))

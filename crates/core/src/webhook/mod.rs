@@ -24,5 +24,6 @@ pub use deliveries::{
 pub use events::WebhookEvent;
 pub use outbox::{Delivery, DeliveryError, DeliveryStatus, OpenRetry, Outbox, Progress};
 pub use records::{
-    DisabledReason, EVERY_EVENT, PastFilter, PreviousSigningSecret, SealedSecret, Webhook, Webhooks,
+    APPROVAL_REQUESTED, DisabledReason, EVERY_EVENT, PastFilter, PreviousSigningSecret,
+    SealedSecret, Webhook, WebhookFormat, Webhooks,
 };

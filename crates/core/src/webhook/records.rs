@@ -29,7 +29,33 @@ stored_tags! {
     }
 }
 
-/// A signing secret, sealed outside the core for its tenant, endpoint and version.
+stored_tags! {
+    /// What an endpoint receives.
+    #[derive(Default)]
+    pub enum WebhookFormat {
+        /// One signed JSON message per event (Standard Webhooks 1.0).
+        #[default]
+        1 => Standard = "standard",
+        /// Messages for a Slack incoming webhook.
+        2 => Slack = "slack",
+        /// Adaptive Cards for a Microsoft Teams workflow.
+        3 => Teams = "teams",
+    }
+}
+
+impl WebhookFormat {
+    /// Whether people read the messages. Such an endpoint's URL is its secret.
+    pub const fn is_chat(self) -> bool {
+        matches!(self, Self::Slack | Self::Teams)
+    }
+}
+
+/// The event that opens an approval.
+pub const APPROVAL_REQUESTED: &str = "approval.requested";
+/// The events that a chat receives along with [`APPROVAL_REQUESTED`].
+const APPROVAL_OUTCOMES: [&str; 3] = ["approval.approved", "approval.denied", "approval.canceled"];
+
+/// A signing secret or a chat's URL, sealed outside the core for its tenant, endpoint and version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedSecret {
     /// The secret's version, starting at 1.
@@ -62,14 +88,21 @@ pub struct Webhook {
     pub id: WebhookId,
     /// The tenant whose events the endpoint receives.
     pub tenant: Tenant,
+    /// The display name.
+    pub name: Option<String>,
+    /// The URL or, for a chat, only its origin.
     pub url: String,
+    /// Immutable.
+    pub format: WebhookFormat,
+    /// Whether chat messages show the arguments of calls.
+    pub include_arguments: bool,
     /// An event filter accepted by [`super::is_valid_filter`].
     pub events: Arc<BTreeSet<String>>,
     /// Previous filters that still apply to unsent events, oldest first.
     pub past: Vec<PastFilter>,
     /// A description of the endpoint's purpose.
     pub description: Option<String>,
-    /// The secret that signs messages.
+    /// The secret that signs messages or, for a chat, the full URL.
     pub secret: SealedSecret,
     /// The previous secret, during its grace period.
     pub previous: Option<PreviousSigningSecret>,
@@ -93,7 +126,10 @@ impl Webhook {
     pub fn chose(&self, seq: u64, event: &str) -> bool {
         let past = self.past.iter().find(|past| seq <= past.through);
         let events = past.map_or(&self.events, |past| &past.events);
-        events.contains(EVERY_EVENT) || events.contains(event)
+        let is_outcome = self.format.is_chat() && APPROVAL_OUTCOMES.contains(&event);
+        events.contains(EVERY_EVENT)
+            || events.contains(event)
+            || is_outcome && events.contains(APPROVAL_REQUESTED)
     }
 
     /// Preserves the current filter for events up to `through` before it changes. `position` is the

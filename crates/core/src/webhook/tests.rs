@@ -1,5 +1,6 @@
 //! Webhook endpoint tests.
 
+mod chat;
 mod delivery;
 mod retention;
 
@@ -55,7 +56,8 @@ fn validation_error_names_the_invalid_endpoint_field() {
     assert_eq!(faulty(&|new| new.events = names(&["token.isued"])), "events");
     assert_eq!(faulty(&|new| new.description = Some("x".repeat(1_001))), "description");
     assert_eq!(faulty(&|new| new.sealed_secret.clear()), "secret");
-    assert_eq!(faulty(&|new| new.sealed_secret = vec![0; 300]), "secret");
+    let too_long = limits::WEBHOOK_SEALED_SECRET_MAX_BYTES + 1;
+    assert_eq!(faulty(&|new| new.sealed_secret = vec![0; too_long]), "secret");
 }
 
 #[test]

@@ -31,7 +31,8 @@ pub enum Purpose {
 }
 
 /// Final path segments of urgent POST routes.
-const URGENT_POSTS: [&str; 8] = [
+const URGENT_POSTS: [&str; 9] = [
+    "/contain",
     "/offboard",
     "/revoke",
     "/revoke-tokens",

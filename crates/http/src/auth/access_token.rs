@@ -24,7 +24,7 @@ use crate::{
         verdicts::{Verifier, VerifyOutcome, VerifyParams},
     },
     problem::{ApiResult, Code, Extension, Problem},
-    request::{client::Client, request_id::RequestId},
+    request::{client::Client, context::context_of},
 };
 
 /// A valid access token from `Authorization: Bearer`, verified before the body is read. Its target
@@ -35,7 +35,7 @@ pub struct AccessToken {
     pub agent: AgentId,
     /// The person on whose behalf the agent acts.
     pub person: Option<PersonId>,
-    request_id: String,
+    context: RequestContext,
 }
 
 impl FromRequestParts<App> for AccessToken {
@@ -57,8 +57,8 @@ impl FromRequestParts<App> for AccessToken {
             rates.check(client)?;
         }
         let (tenant, agent, person) = holder?;
-        let request_id = RequestId::of(&parts.extensions);
-        let token = Self { text: text.to_owned(), tenant, agent, person, request_id };
+        let context = context_of(Actor::Agent(agent), tenant.org, &parts.extensions);
+        let token = Self { text: text.to_owned(), tenant, agent, person, context };
         token.charge(app, &mut parts.extensions)?;
         wait_for_min_index(app, Client::Calls(tenant.org), &parts.headers).await?;
         Ok(token)
@@ -102,9 +102,10 @@ impl AccessToken {
     /// Returns the context for the caller's commands.
     pub fn context(&self) -> RequestContext {
         let is_test = self.tenant.environment == Environment::Test;
-        let context =
-            RequestContext::new(Actor::Agent(self.agent), self.tenant.org, self.request_id.clone());
-        RequestContext { lane: Lane { is_agent: true, is_test, is_urgent: false }, ..context }
+        RequestContext {
+            lane: Lane { is_agent: true, is_test, is_urgent: false },
+            ..self.context.clone()
+        }
     }
 }
 

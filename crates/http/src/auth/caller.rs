@@ -7,7 +7,7 @@
 use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
 use authrai_core::{
-    Action, Decide, Permission, Permissions, ResourceKind, State,
+    Action, Decide, Permission, Permissions, ResourceKind, SecretHolders, State,
     agent::Agent,
     cluster::ClusterOperation,
     collections::{Found, Span},
@@ -203,6 +203,16 @@ impl<P> Caller<P> {
         self.principal.permissions()
     }
 
+    /// Requires permissions that depend on the request.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::MISSING_PERMISSION`], naming the first that the caller lacks.
+    pub fn require(&self, needed: impl IntoIterator<Item = Permission>) -> ApiResult<()> {
+        let missing = needed.into_iter().find(|it| !self.permissions().contains(*it));
+        missing.map_or(Ok(()), |it| Err(lacks(&self.principal, it, false)))
+    }
+
     /// Returns the `iss` of the tenant's tokens.
     pub fn issuer(&self) -> String {
         self.app.issuer_of(&self.view().state, self.tenant())
@@ -211,6 +221,16 @@ impl<P> Caller<P> {
     /// Returns the caller if it is a person.
     pub fn person(&self) -> Option<&Arc<Person>> {
         self.principal.signed_in().map(|it| &it.person)
+    }
+
+    /// Returns the caller, and everyone who may know its credential.
+    pub fn secret_holders(&self) -> SecretHolders {
+        let others = match &self.principal {
+            Principal::ApiKey(key) => key.secret_holders(),
+            Principal::Person(it, ..) => it.session.link_issuers.clone(),
+            Principal::Operator(_) => SecretHolders::default(),
+        };
+        self.reader().party.into_iter().fold(others, SecretHolders::with)
     }
 
     /// Looks up an agent in the caller's tenant.
@@ -311,7 +331,8 @@ fn require_permissions<P: Requires>(principal: &Principal) -> ApiResult<Tenant> 
     let (tenant, held) = (principal.tenant(), principal.permissions());
     let missing = P::permissions().find(|needed| !held.contains(*needed));
     if let Some(missing) = missing.filter(|_| !(P::ADMITS_ANY_PERSON && is_person)) {
-        return Err(lacks::<P>(principal, missing));
+        let takes_all = P::permissions().collect::<Permissions>() == Permissions::all();
+        return Err(lacks(principal, missing, takes_all));
     }
     let takes_live = P::TAKES_LIVE || P::permissions().any(Permission::requires_live_key);
     match (takes_live && tenant.environment == Environment::Test, is_person) {
@@ -410,9 +431,8 @@ fn wrong_kind(wanted: &str, got: &str) -> Problem {
     Code::WRONG_KIND_OF_KEY.problem(format!("This route requires {wanted}, but you used {got}."))
 }
 
-fn lacks<P: Requires>(principal: &Principal, permission: Permission) -> Problem {
+fn lacks(principal: &Principal, permission: Permission, takes_all: bool) -> Problem {
     let permission = permission.as_str();
-    let takes_all = P::permissions().collect::<Permissions>() == Permissions::all();
     Code::MISSING_PERMISSION.problem(match (principal.signed_in(), takes_all) {
         (None, false) => {
             format!("This key does not have the permission {permission}. Use a key that has it.")

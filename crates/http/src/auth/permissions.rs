@@ -46,6 +46,12 @@ impl<P: Requires> Requires for perm::OrSubject<P> {
     }
 }
 
+impl Requires for perm::PerSection {
+    fn permissions() -> impl Iterator<Item = Permission> {
+        std::iter::empty()
+    }
+}
+
 impl Requires for perm::Live {
     const TAKES_LIVE: bool = true;
 
@@ -67,6 +73,10 @@ macro_rules! permissions {
             /// Requires the permissions `P`, unless the caller is the person that the record is
             /// about.
             pub struct OrSubject<P>(std::marker::PhantomData<P>);
+
+            /// Any key or person. The handler requires permissions for each section of a
+            /// configuration.
+            pub enum PerSection {}
 
             /// Any caller in the live environment.
             pub enum Live {}

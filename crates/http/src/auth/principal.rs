@@ -24,7 +24,7 @@ use crate::{
     freshness::serving::serve,
     objects::Reader,
     problem::{Problem, error},
-    request::{client::Client, request_id::RequestId},
+    request::{client::Client, context::context_of},
 };
 
 /// A person with a valid session.
@@ -168,7 +168,7 @@ impl Principal {
             is_test: environment == Environment::Test,
             is_urgent: Purpose::of(extensions) == Purpose::Urgent,
         };
-        let context = RequestContext::new(actor, org, RequestId::of(extensions));
+        let context = context_of(actor, org, extensions);
         RequestContext { lane, credential, ..context }
     }
 }

@@ -190,10 +190,14 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
 /// Receives the whole body.
 pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
     let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+    let most = match parts.uri.path().starts_with("/v1/configuration/") {
+        true => authrai_node::limits::CONFIGURATION_MAX_BYTES,
+        false => authrai_node::limits::BODY_MAX_BYTES,
+    };
     if declared > limits::BODY_DRAIN_MAX_BYTES {
-        return Err(too_large());
+        return Err(too_large(most));
     }
-    in_time(collect(body, declared, &parts.extensions)).await?
+    in_time(collect(body, declared, most, &parts.extensions)).await?
 }
 
 /// Collects the body. If it is too large, drains some bytes past the limit, because closing a
@@ -201,6 +205,7 @@ pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
 async fn collect(
     mut body: Body,
     declared: usize,
+    most: usize,
     extensions: &Extensions,
 ) -> Result<Vec<u8>, Problem> {
     let large = extensions.get::<LargeBody>();
@@ -221,7 +226,7 @@ async fn collect(
             Box::pin(large.work.pay(large.client.into(), pause)).await?;
             paid += limits::SHORT_BODY_MAX_BYTES;
         }
-        if received <= authrai_node::limits::BODY_MAX_BYTES {
+        if received <= most {
             if received > counted
                 && let Some(large) = large
             {
@@ -235,7 +240,7 @@ async fn collect(
             break;
         }
     }
-    if received > authrai_node::limits::BODY_MAX_BYTES { Err(too_large()) } else { Ok(whole) }
+    if received > most { Err(too_large(most)) } else { Ok(whole) }
 }
 
 /// Returns the error for a truncated body or malformed chunks.
@@ -246,8 +251,7 @@ fn incomplete(error: &axum::Error) -> Problem {
     ))
 }
 
-fn too_large() -> Problem {
-    let most = authrai_node::limits::BODY_MAX_BYTES;
+fn too_large(most: usize) -> Problem {
     Code::BODY_TOO_LARGE.problem(format!("The request body must be at most {most} bytes."))
 }
 

@@ -10,7 +10,7 @@ use authrai_token::json::{Limits, OBJECT_VALUES};
 use axum::http::Method;
 use serde_json::Value;
 
-use crate::limits::{BODY_JSON, BODY_JSON_MARGIN, OPEN_BODY_VALUES_MAX};
+use crate::limits::{BODY_JSON, BODY_JSON_MARGIN, CONFIGURATION_VALUES_MAX, OPEN_BODY_VALUES_MAX};
 
 /// Body limits by path and method. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -22,7 +22,11 @@ impl BodyLimits {
         let of_operation = |(method, operation): (&String, &Value)| {
             let schema = operation["requestBody"]["content"]["application/json"].get("schema")?;
             let Limits { values, depth } = largest(document, schema);
-            let most = if is_open(operation) { OPEN_BODY_VALUES_MAX } else { BODY_JSON.values };
+            let most = match operation["tags"][0].as_str() {
+                _ if is_open(operation) => OPEN_BODY_VALUES_MAX,
+                Some("Configuration") => CONFIGURATION_VALUES_MAX,
+                _ => BODY_JSON.values,
+            };
             let values = (2 * values + BODY_JSON_MARGIN.values).min(most);
             let depth = (depth + BODY_JSON_MARGIN.depth).min(BODY_JSON.depth);
             Some((method.to_uppercase(), Limits { values, depth }))

@@ -18,6 +18,13 @@ pub trait FromFields: Sized + Send + 'static {
     fn read(fields: &mut Fields) -> Option<Self>;
 }
 
+/// An object with the fields of both.
+impl<A: FromFields, B: FromFields> FromFields for (A, B) {
+    fn read(fields: &mut Fields) -> Option<Self> {
+        A::read(fields).zip(B::read(fields))
+    }
+}
+
 /// Declares a request body: its struct, its schema in the OpenAPI document, and its [`FromFields`].
 ///
 /// A field has the form `presence name: T as Schema = rule,`; a `bool` needs no schema and no rule.

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use authrai_core::{Permissions, State, id::Tenant};
+use authrai_core::{State, id::Tenant};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -42,7 +42,7 @@ impl Names {
     /// Returns the names for these IDs and URLs in `tenant`, regardless of the caller's
     /// permissions. Never falls back to an email address.
     pub fn revealed(state: &State, tenant: Tenant, keys: impl IntoIterator<Item = String>) -> Self {
-        let reader = Reader { tenant, permissions: Permissions::all(), party: None };
+        let reader = Reader::administrator(tenant);
         let named = |key: String| {
             let name = reader.find(state, &key)?.name()?.into_owned();
             Some((key, name))

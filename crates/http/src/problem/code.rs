@@ -119,6 +119,8 @@ codes! {
     409 POLICY_CHANGED = "policy_changed", "The policy has changed since it was read",
         "Fetch the policies again, check your changes against them, and retry with the new \
          revisions.";
+    409 CONFIGURATION_CHANGED = "configuration_changed", "The configuration has changed since it was planned",
+        "Plan again, review the changes, and apply the new plan.";
     409 APPROVAL_STALE = "approval_stale", "The approval is outdated",
         "The agent or its policies have changed since the request. Request the token again.";
     409 APPROVAL_PENDING = "approval_pending", "The approval is still pending",

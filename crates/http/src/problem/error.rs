@@ -180,6 +180,9 @@ impl From<Rejection> for Problem {
                 "The policy {id} was changed or deleted since you read it. No changes were made. \
                  Fetch the policies again, and retry if the request still applies."
             )),
+            Rejection::ConfigurationChanged(()) => Code::CONFIGURATION_CHANGED.problem(
+                "The environment changed after these changes were planned. Plan and apply again.",
+            ),
             Rejection::WebhookDisabled(()) => Code::WEBHOOK_DISABLED.problem(
                 "The webhook is disabled, so nothing is sent to it. Enable it first: PATCH it with \
                  {\"enabled\": true}.",
@@ -192,7 +195,7 @@ impl From<Rejection> for Problem {
                 ))
                 .with(Extension::FirstSeq(first_seq)),
             Rejection::WebhookSecretChanged(()) => Code::CONFLICT.problem(
-                "A concurrent request rotated the webhook's secret. Rotate it again if you still \
+                "A concurrent request replaced the webhook's secret or URL. Retry if you still \
                  need to.",
             ),
             Rejection::DomainListed(id) => Code::DOMAIN_EXISTS.problem(format!(

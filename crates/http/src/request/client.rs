@@ -9,7 +9,7 @@ use axum::{
     http::{Extensions, HeaderName, request::Parts},
 };
 
-/// The original client's subnet, on requests that a learner forwards.
+/// The original client's address, on requests that a learner forwards.
 pub static FORWARDED_FOR: HeaderName = HeaderName::from_static("authrai-forwarded-for");
 
 /// The client of a request.
@@ -31,6 +31,16 @@ pub enum Client {
 /// Marks a request that a learner forwarded over mutual TLS. No address or header can spoof it.
 #[derive(Debug, Clone, Copy)]
 pub struct ForwardedBy(pub u64);
+
+/// The client's address according to the learner that forwarded its request.
+#[derive(Debug, Clone, Copy)]
+pub struct ForwardedFor(pub IpAddr);
+
+/// Returns the address of the original client, behind any trusted proxy or learner.
+pub fn address(extensions: &Extensions) -> Option<IpAddr> {
+    let direct = extensions.get::<ConnectInfo<SocketAddr>>().map(|it| it.ip());
+    direct.or_else(|| Some(extensions.get::<ForwardedFor>()?.0)).map(|it| it.to_canonical())
+}
 
 /// Who is charged, up front, for checking a credential or reading a body.
 ///
@@ -66,8 +76,7 @@ impl Client {
     /// so use it only for limits that protect another server.
     pub fn first_sender(parts: &Parts) -> Self {
         let direct = Self::anonymous(&parts.extensions);
-        let named = parts.headers.get(&FORWARDED_FOR).filter(|_| direct.is_node());
-        named.and_then(|it| it.to_str().ok()?.parse().ok()).map_or(direct, Self::Anonymous)
+        address(&parts.extensions).map_or(direct, |it| Self::Anonymous(network(it)))
     }
 
     /// Returns whether this is a forwarding node.

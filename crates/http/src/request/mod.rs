@@ -2,6 +2,7 @@
 
 pub mod body_timeout;
 pub mod client;
+pub mod context;
 pub mod malformed;
 pub mod request_id;
 pub mod route;

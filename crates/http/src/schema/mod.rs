@@ -307,7 +307,24 @@ schemas! {
     HashHex(String) = limited(64, "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")
         .pattern(Some("^[0-9a-f]{64}$"));
     ExportFormatName = words(Format::ALL.map(Format::as_str));
-    /// The sort order of audit events or approvals.
+    /// A field to sort agents by.
+    AgentSort = words(authrai_core::agent::AgentSort::ALL.map(authrai_core::agent::AgentSort::as_str));
+    /// What a part of a headline is. `text` comes from the tool's `summary` or from AuthRAI. `tool` is
+    /// the tool's name. `value` is chosen by the agent, so always mark it. `missing` stands for an
+    /// argument that the call lacks. `resource` is the resource's name. `omitted` counts the arguments
+    /// that the headline does not show.
+    SummaryPartKind(Word) = words(authrai_node::call_summary::SummaryPartKind::ALL.map(authrai_node::call_summary::SummaryPartKind::as_str));
+    /// The name of an object or, if that is ambiguous, its ID.
+    Reference = limited(limits::NAME_MAX_CHARS, "mailer").min_length(Some(1));
+    /// The name of an environment variable.
+    VariableName = limited(2 * limits::NAME_MAX_CHARS, "SLACK_URL").min_length(Some(1));
+    /// Sections of a configuration, separated by commas.
+    SectionNames = string()
+        .pattern(Some("^(settings|agents|resources|policies|webhooks|trusted_issuers)(,(settings|agents|resources|policies|webhooks|trusted_issuers))*$"))
+        .examples([json!("agents,policies")]);
+    /// Identifies a plan's changes.
+    PlanDigest(String) = limited(64, "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08").min_length(Some(64));
+    /// A sort order.
     OrderName = words(Order::ALL.map(Order::as_str));
     /// The length of a statistics bucket, in seconds.
     IntervalSeconds(u64) = integer(1, crate::limits::STATS_INTERVAL_MAX_S).examples([3_600]);
@@ -328,6 +345,9 @@ schemas! {
         authrai_core::webhook::choices().count(),
     )
         .examples([json!(["token.issued", "token.denied"]), json!(["*"])]);
+    /// What a webhook receives: signed JSON (`standard`), or messages for a Slack or Microsoft Teams
+    /// channel.
+    WebhookFormat(Word) = words(authrai_core::webhook::WebhookFormat::ALL.map(authrai_core::webhook::WebhookFormat::as_str));
     /// The status of a webhook endpoint.
     WebhookStatus(Word) = words([true, false].map(webhook_status));
     /// Why an endpoint is disabled.

@@ -1,5 +1,7 @@
 //! Context, result and error types for the commands that this node proposes.
 
+use std::net::IpAddr;
+
 use authrai_cluster::ProposeError;
 use authrai_core::{Actor, Credential, Hash, Rejection, id::OrgId};
 use authrai_sys::{
@@ -24,6 +26,8 @@ pub struct RequestContext {
     pub idempotency: Option<IdempotentRequest>,
     /// The API key or agent credential, which the core rechecks.
     pub credential: Option<Credential>,
+    /// The client's address, which reaches the log only if the organization records addresses.
+    pub client_address: Option<IpAddr>,
 }
 
 /// A request's traffic class. One lane cannot exhaust another's rate limits or queues.
@@ -40,7 +44,15 @@ pub struct Lane {
 impl RequestContext {
     /// Creates a context with no `Idempotency-Key` and no credential.
     pub fn new(actor: Actor, org: OrgId, request_id: String) -> Self {
-        Self { actor, org, lane: Lane::default(), request_id, idempotency: None, credential: None }
+        Self {
+            actor,
+            org,
+            lane: Lane::default(),
+            request_id,
+            idempotency: None,
+            credential: None,
+            client_address: None,
+        }
     }
 
     /// Creates a context, with a new request id, for a command initiated by `node` itself.

@@ -130,8 +130,9 @@ impl Proposals {
         context: RequestContext,
         command: C,
     ) -> Result<C::Reply, CommandError> {
-        let dry_run = Proposal::new(context.clone(), command.clone().into(), None).command;
         let view = self.views.load_full();
+        let dry_run =
+            Proposal::new(&view.state, context.clone(), command.clone().into(), None).command;
         let decided = view.state.decide(self.now_ms(), &dry_run).map_err(CommandError::Refused)?;
         let outcome = decided.reply.map_err(CommandError::Refused)?;
         match Reply::read(outcome).filter(|_| decided.events.is_empty()) {
@@ -176,7 +177,8 @@ impl Proposals {
     ) -> Result<Admitted, CommandError> {
         let lane = Lane { is_urgent: context.lane.is_urgent || action.is_urgent(), ..context.lane };
         let permit = self.queue_of(lane).limiter.enter((context.org, lane))?;
-        Ok(Admitted { proposal: Proposal::new(context, action, secret), permit })
+        let proposal = Proposal::new(&self.views.load().state, context, action, secret);
+        Ok(Admitted { proposal, permit })
     }
 
     /// Waits in the queue, then proposes the command as its own log entry.
@@ -235,17 +237,22 @@ impl Proposal {
     /// Builds the command for a request. `secret` is the part of the reply that must not appear in
     /// the log.
     pub(super) fn new(
+        state: &State,
         context: RequestContext,
         action: Action,
         secret: Option<ReplySecret>,
     ) -> Self {
-        let RequestContext { actor, request_id, idempotency, credential, .. } = context;
+        let RequestContext {
+            actor, org, request_id, idempotency, credential, client_address, ..
+        } = context;
+        let client_address = client_address.filter(|_| state.organizations.records_addresses(org));
         let sealed = idempotency.as_ref().zip(secret.as_ref());
         let sealed = sealed.map(|(it, secret)| it.key.seal(secret.as_bytes())).unwrap_or_default();
         let claim = idempotency.as_ref().map(|IdempotentRequest { key, request }| {
             IdempotencyClaim { record: key.record(), request: *request, sealed: sealed.clone() }
         });
-        let command = Command { actor, request_id, action, idempotency: claim, credential };
+        let command =
+            Command { actor, request_id, action, idempotency: claim, credential, client_address };
         Self { command, reader: ReplyReader { secret, idempotency, sealed } }
     }
 }

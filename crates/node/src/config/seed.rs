@@ -43,7 +43,7 @@ impl Config {
             Some(format!(
                 "{origin}: `{key}` is {own:?}, which differs from the cluster's {actual:?} and is \
                  ignored: the key only seeds a new cluster. Remove it, or change the cluster with \
-                 `authrai cluster update-settings {flag}`"
+                 `authrai cluster update-settings {flag} VALUE`"
             ))
         });
         warnings.collect()

@@ -4,6 +4,7 @@
 //! body. Connections are kept alive briefly for the next delivery. Tenants can create many targets,
 //! so the number of open connections is limited.
 
+pub mod chat;
 pub mod fault;
 
 use std::{
@@ -12,12 +13,20 @@ use std::{
     time::Duration,
 };
 
-use authrai_core::webhook::DeliveryError;
+use authrai_core::{
+    Millis,
+    webhook::{DeliveryError, Webhook},
+};
 use authrai_net::outbound::{Client, Guard, Network, check_url};
-use authrai_protocol::webhook::{SigningSecret, signature};
-use authrai_sys::descriptors;
-use reqwest::{Method, RequestBuilder, Response, header};
+use authrai_protocol::webhook::{SigningSecret, open_url, signature};
+use authrai_sys::{
+    descriptors,
+    secrets::{KeyFile, OpenError},
+};
+use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
 use tokio::time::Instant;
+use url::Position;
+use zeroize::Zeroizing;
 
 use crate::limits;
 
@@ -32,7 +41,7 @@ pub struct OutgoingMessage<'a> {
     pub id: &'a str,
     /// The `webhook-timestamp`: when this attempt started, in seconds since the Unix epoch.
     pub timestamp_s: u64,
-    /// The signing secrets: one, or two during a rotation.
+    /// The signing secrets: one, two during a rotation, or none if the URL is the secret.
     pub secrets: &'a [SigningSecret],
     /// The JSON payload.
     pub body: Vec<u8>,
@@ -49,6 +58,35 @@ pub struct DeliveryResult {
     pub latency_ms: u32,
     /// The beginning of the response body.
     pub body: String,
+    /// How long a 429 response asks to wait.
+    pub retry_after: Option<Duration>,
+}
+
+/// A webhook's decrypted URL and signing secrets.
+pub struct Destination {
+    url: Zeroizing<String>,
+    secrets: Vec<SigningSecret>,
+}
+
+impl Destination {
+    /// Decrypts what is needed to send to `webhook` at `at`.
+    ///
+    /// # Errors
+    ///
+    /// If the key file cannot decrypt it.
+    pub fn open(keys: &KeyFile, webhook: &Webhook, at: Millis) -> Result<Self, OpenError> {
+        let signing = webhook.secrets_at(at).filter(|_| !webhook.format.is_chat());
+        let open = |sealed| SigningSecret::open(keys, webhook.tenant, webhook.id, sealed);
+        Ok(Self {
+            url: open_url(keys, webhook)?,
+            secrets: signing.map(open).collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// Addresses the message with this `webhook-id`, sent at `at`.
+    pub fn message<'a>(&'a self, id: &'a str, at: Millis, body: Vec<u8>) -> OutgoingMessage<'a> {
+        OutgoingMessage { url: &self.url, id, timestamp_s: at / 1000, secrets: &self.secrets, body }
+    }
 }
 
 /// Sends webhooks. Clones share their connections.
@@ -151,18 +189,21 @@ impl Deliverer {
     /// Makes one delivery attempt.
     pub async fn post(&self, parcel: OutgoingMessage<'_>) -> DeliveryResult {
         let began = Instant::now();
-        let (status, fault, body) = match self.exchange(parcel).await {
-            Ok((status, body)) => {
+        let (status, fault, body, retry_after) = match self.exchange(parcel).await {
+            Ok((status, body, retry_after)) => {
                 let fault = (!(200..300).contains(&status)).then_some(DeliveryError::Status);
-                (Some(status), fault, body)
+                (Some(status), fault, body, retry_after)
             }
-            Err(fault) => (None, Some(fault), String::new()),
+            Err(fault) => (None, Some(fault), String::new(), None),
         };
         let latency_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
-        DeliveryResult { status, fault, latency_ms, body }
+        DeliveryResult { status, fault, latency_ms, body, retry_after }
     }
 
-    async fn exchange(&self, parcel: OutgoingMessage<'_>) -> Result<(u16, String), DeliveryError> {
+    async fn exchange(
+        &self,
+        parcel: OutgoingMessage<'_>,
+    ) -> Result<(u16, String, Option<Duration>), DeliveryError> {
         // IP literals are never resolved, so the guard would not see them.
         let url =
             check_url(parcel.url, self.allow_private).map_err(|_| DeliveryError::Forbidden)?;
@@ -171,18 +212,42 @@ impl Deliverer {
         let deadline = Instant::now() + self.timeout;
         let signature = signature(parcel.secrets, parcel.id, parcel.timestamp_s, &parcel.body);
         let fill = |request: RequestBuilder| {
-            request
-                .header(header::CONTENT_TYPE, "application/json")
-                .header("webhook-id", parcel.id)
-                .header("webhook-timestamp", parcel.timestamp_s)
-                .header("webhook-signature", signature)
-                .body(parcel.body)
+            let request =
+                request.header(header::CONTENT_TYPE, "application/json").body(parcel.body);
+            match parcel.secrets {
+                [] => request,
+                _ => request
+                    .header("webhook-id", parcel.id)
+                    .header("webhook-timestamp", parcel.timestamp_s)
+                    .header("webhook-signature", signature),
+            }
         };
         let response = client.send(Method::POST, &url, fill).await.map_err(fault::stored)?;
-        let status = response.status().as_u16();
+        let (status, retry_after) = (response.status().as_u16(), retry_after(&response));
         let soon = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
-        Ok((status, excerpt(&beginning(response, deadline.min(soon)).await)))
+        let mut body = beginning(response, deadline.min(soon)).await;
+        if parcel.secrets.is_empty() {
+            body = redacted(&String::from_utf8_lossy(&body), &url[Position::BeforePath..]).into();
+        }
+        Ok((status, excerpt(&body), retry_after))
     }
+}
+
+/// Returns how long to wait after a 429 (RFC 6585, section 4).
+fn retry_after(response: &Response) -> Option<Duration> {
+    let given = response.headers().get(header::RETRY_AFTER);
+    let seconds = given.and_then(|it| it.to_str().ok()?.trim().parse().ok());
+    let seconds = seconds.unwrap_or(limits::CHAT_RETRY_AFTER_DEFAULT_S);
+    let wait = Duration::from_secs(seconds.min(limits::CHAT_RETRY_AFTER_MAX_S));
+    (response.status() == StatusCode::TOO_MANY_REQUESTS).then_some(wait)
+}
+
+/// Removes a URL's secret path and query from a response. Error pages echo them, in any encoding,
+/// so each long run of letters and digits is removed too.
+fn redacted(body: &str, secret: &str) -> String {
+    let runs = secret.split(|c: char| !c.is_ascii_alphanumeric());
+    let parts = std::iter::once(secret).chain(runs).filter(|part| part.len() > 5);
+    parts.fold(body.to_owned(), |body, part| body.replace(part, "…"))
 }
 
 /// Reads a body until it ends, fails, reaches the size limit, or `deadline` passes.

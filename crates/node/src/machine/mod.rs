@@ -11,7 +11,7 @@ mod relations;
 #[cfg(feature = "skewed-clock")]
 mod test_version;
 
-use std::{io, sync::Arc};
+use std::{io, net::IpAddr, sync::Arc};
 
 use authrai_cluster::{
     Applied, Checker, LogEvent, LogPosition, Machine, Record, RetainedRange, Undecodable,
@@ -54,8 +54,12 @@ impl AuthMachine {
     fn run(&mut self, at: Millis, command: &Command, records: &mut Vec<Record>) -> CommandResult {
         let decision = self.state.decide(at, command)?;
         for event in &decision.events {
+            // Check first, so that the event that turns the setting off still has the address.
+            let is_recorded =
+                |_: &_| self.state.organizations.settings(event.chain).record_client_address;
+            let actor = (&command.actor, command.client_address.filter(is_recorded));
             self.state.apply(event);
-            records.extend(self.link(at, &command.actor, &command.request_id, event));
+            records.extend(self.link(at, actor, &command.request_id, event));
         }
         Ok(decision.reply.unwrap_or_else(Outcome::Refused))
     }
@@ -70,14 +74,14 @@ impl AuthMachine {
         let at = self.advance(position);
         let event = Event { chain: Tenant::SYSTEM, fact: event.into() };
         self.state.apply(&event);
-        self.link(at, actor, "", &event).into_iter().collect()
+        self.link(at, (actor, None), "", &event).into_iter().collect()
     }
 
     /// Appends `event` to its audit chain. Returns `None` if events of this kind are not audited.
     fn link(
         &mut self,
         at: Millis,
-        actor: &Actor,
+        actor: (&Actor, Option<IpAddr>),
         request_id: &str,
         event: &Event,
     ) -> Option<Record> {

@@ -45,7 +45,7 @@ impl Requests {
     pub async fn consume(
         &self,
         tenant: Tenant,
-        request_id: String,
+        context: RequestContext,
         attempt: ConsumeToken,
     ) -> Result<(), CommandError> {
         let Consumptions { waiting, of_token, proposed } = &self.consumptions;
@@ -57,7 +57,6 @@ impl Requests {
         }
         let is_test = tenant.environment == Environment::Test;
         let lane = Lane { is_agent: true, is_test, ..Lane::default() };
-        let context = RequestContext { org: tenant.org, lane, request_id, ..self.node_context() };
-        self.propose(context, attempt).await.map(drop)
+        self.propose(RequestContext { lane, ..context }, attempt).await.map(drop)
     }
 }

@@ -32,6 +32,7 @@ use crate::{
 
 pub use keys::{NewApiKey, api_key_kind, new_operator_key};
 pub use people::{NewPerson, sign_in_url};
+pub use webhooks::NewWebhook;
 
 /// Handles requests on this node. Clones share its limits.
 #[derive(Clone)]
@@ -51,8 +52,8 @@ pub struct WithSecret<T, S = Secret> {
     pub secret: S,
 }
 
-/// A webhook endpoint with its new signing secret.
-pub type WebhookWithSecret = WithSecret<authrai_core::webhook::Webhook, SigningSecret>;
+/// A webhook endpoint with its new signing secret. A chat has none.
+pub type WebhookWithSecret = WithSecret<authrai_core::webhook::Webhook, Option<SigningSecret>>;
 
 impl Requests {
     /// Creates a request handler backed by these actors.

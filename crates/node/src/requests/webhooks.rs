@@ -5,19 +5,33 @@ use std::{collections::BTreeSet, sync::Arc};
 use authrai_core::{
     Action, Decide,
     id::{EventId, Tenant, WebhookId},
-    rfc3339,
-    webhook::{CreateWebhook, RotateWebhookSecret, Webhook},
+    origin_only, rfc3339,
+    webhook::{CreateWebhook, RotateWebhookSecret, UpdateWebhook, Webhook, WebhookFormat},
 };
 use authrai_net::outbound;
-use authrai_protocol::webhook::{Message, SigningSecret, TEST_NAME};
+use authrai_protocol::webhook::{Message, SigningSecret, TEST_NAME, open_url, seal_url};
 use authrai_sys::{clock, mint};
 use serde_json::json;
+use sha2::{Digest, Sha256};
 
 use super::{Requests, WebhookWithSecret, WithSecret};
 use crate::{
     actors::{CommandError, ProposalResult, RequestContext},
-    delivery::{DeliveryResult, OutgoingMessage},
+    delivery::{DeliveryResult, Destination, chat},
 };
+
+/// Parameters for creating a webhook.
+pub struct NewWebhook {
+    pub name: Option<String>,
+    /// The full URL.
+    pub url: String,
+    pub format: WebhookFormat,
+    /// Whether chat messages show the arguments of calls.
+    pub include_arguments: bool,
+    /// An event filter.
+    pub events: BTreeSet<String>,
+    pub description: Option<String>,
+}
 
 impl Requests {
     /// Validates an endpoint's URL.
@@ -29,8 +43,65 @@ impl Requests {
         outbound::check_url(url, self.actors.node.deliverer.allows_private()).map(|_| ())
     }
 
-    /// Creates an endpoint with a new signing secret. Its URL must have passed
-    /// [`Requests::check_webhook_url`].
+    /// Returns the command that creates an endpoint, and its signing secret unless it is a chat.
+    /// The URL must have passed [`Requests::check_webhook_url`].
+    ///
+    /// # Errors
+    ///
+    /// If this node lacks the key file's active key.
+    pub fn webhook_creation(
+        &self,
+        tenant: Tenant,
+        new: NewWebhook,
+    ) -> Result<(CreateWebhook, Option<SigningSecret>), CommandError> {
+        let NewWebhook { name, url, format, include_arguments, events, description } = new;
+        let (id, key) = (WebhookId::from_ulid(mint::ulid()), self.actors.node.key_file.active()?);
+        let secret = (!format.is_chat()).then(SigningSecret::mint);
+        let (sealed, url) = match &secret {
+            Some(secret) => (secret.seal(&key, tenant, id, 1), url),
+            None => (seal_url(&url, &key, tenant, id, 1), origin_only(&url)),
+        };
+        let sealed_secret = sealed.sealed;
+        Ok((
+            CreateWebhook {
+                id,
+                name,
+                url,
+                format,
+                include_arguments,
+                events,
+                description,
+                sealed_secret,
+            },
+            secret,
+        ))
+    }
+
+    /// Returns the command that gives an endpoint this URL, which is a no-op if it has it already.
+    ///
+    /// # Errors
+    ///
+    /// If this node lacks the key file's active key.
+    pub fn webhook_move(
+        &self,
+        webhook: &Webhook,
+        url: String,
+    ) -> Result<UpdateWebhook, CommandError> {
+        let (&Webhook { tenant, id, .. }, keys) = (webhook, &self.actors.node.key_file);
+        let nothing = UpdateWebhook { id, ..UpdateWebhook::default() };
+        if !webhook.format.is_chat() {
+            return Ok(UpdateWebhook { url: Some(url), ..nothing });
+        }
+        // Compare hashes, so that the time taken reveals nothing about the secret.
+        if open_url(keys, webhook).is_ok_and(|old| Sha256::digest(&*old) == Sha256::digest(&url)) {
+            return Ok(nothing);
+        }
+        let sealed =
+            seal_url(&url, &keys.active()?, tenant, id, webhook.secret.version.saturating_add(1));
+        Ok(UpdateWebhook { url: Some(origin_only(&url)), sealed_url: Some(sealed), ..nothing })
+    }
+
+    /// Creates an endpoint, and returns it with its signing secret unless it is a chat.
     ///
     /// # Errors
     ///
@@ -39,15 +110,17 @@ impl Requests {
         &self,
         context: RequestContext,
         tenant: Tenant,
-        url: String,
-        events: BTreeSet<String>,
-        description: Option<String>,
+        new: NewWebhook,
     ) -> ProposalResult<WebhookWithSecret> {
-        let id = WebhookId::from_ulid(mint::ulid());
-        let secret = SigningSecret::mint();
-        let sealed_secret = secret.seal(&self.actors.node.key_file.active()?, tenant, id, 1).sealed;
-        let create = CreateWebhook { id, url, events, description, sealed_secret };
-        self.propose_with_signing_secret(context, create, &secret).await
+        match self.webhook_creation(tenant, new)? {
+            (create, Some(secret)) => {
+                self.propose_with_signing_secret(context, create, &secret).await
+            }
+            (create, None) => Ok(self
+                .propose(context, create)
+                .await?
+                .map(|value| WithSecret { value, secret: None })),
+        }
     }
 
     /// Rotates an endpoint's signing secret. For `grace_s` seconds, messages are signed with both
@@ -82,11 +155,11 @@ impl Requests {
         let completed = proposals.propose_with_secret(context, command, &secret.text()).await?;
         completed.try_map(|(value, secret)| {
             let secret = SigningSecret::read(&secret).ok_or(CommandError::Unrecoverable)?;
-            Ok(WithSecret { value, secret })
+            Ok(WithSecret { value, secret: Some(secret) })
         })
     }
 
-    /// Sends a signed test message to an endpoint, even if it is disabled. The message contains no
+    /// Sends a test message to an endpoint, even if it is disabled. The message contains no
     /// event and is not retried.
     ///
     /// # Errors
@@ -98,9 +171,8 @@ impl Requests {
         let at = clock::now_ms();
         let key_file = &self.actors.node.key_file;
         key_file.active()?;
-        let open = |sealed| SigningSecret::open(key_file, tenant, id, sealed);
-        let secrets = webhook.secrets_at(at).map(open).collect::<Result<Vec<_>, _>>();
-        let secrets = secrets.map_err(|error| CommandError::Failed(error.to_string()))?;
+        let destination = Destination::open(key_file, webhook, at);
+        let destination = destination.map_err(|error| CommandError::Failed(error.to_string()))?;
         let event = EventId::from_ulid(mint::ulid());
         let data = [
             ("webhook_id".to_owned(), json!(id.to_string())),
@@ -108,13 +180,10 @@ impl Requests {
         ];
         let data = data.into_iter().collect();
         let message = Message::new(tenant, event, TEST_NAME.to_owned(), &rfc3339::millis(at), data);
-        let parcel = OutgoingMessage {
-            url: &webhook.url,
-            id: &event.to_string(),
-            timestamp_s: at / 1000,
-            secrets: &secrets,
-            body: message.body,
+        let body = match webhook.format.is_chat() {
+            true => chat::message(webhook, &self.actors.node.public_url, vec![chat::Entry::test()]),
+            false => message.body,
         };
-        Ok(self.actors.node.deliverer.post(parcel).await)
+        Ok(self.actors.node.deliverer.post(destination.message(&event.to_string(), at, body)).await)
     }
 }

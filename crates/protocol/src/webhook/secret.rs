@@ -10,7 +10,7 @@ use std::fmt;
 use authrai_core::{
     id::{Tenant, WebhookId},
     key_file::SecretOwner,
-    webhook::SealedSecret,
+    webhook::{SealedSecret, Webhook},
 };
 use authrai_sys::secrets::{self, Key, KeyFile, OpenError};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -73,6 +73,28 @@ impl SigningSecret {
         let bytes = opened.as_slice().try_into().map_err(|_| OpenError::NotSealed)?;
         Ok(Self(Zeroizing::new(bytes)))
     }
+}
+
+/// Encrypts a chat's URL, which takes the place of a signing secret.
+pub fn seal_url(url: &str, key: &Key, tenant: Tenant, id: WebhookId, version: u32) -> SealedSecret {
+    SealedSecret {
+        version,
+        sealed: key.seal(&associated_data(tenant, id, version), url.as_bytes()),
+    }
+}
+
+/// Returns a webhook's full URL, which is encrypted for a chat.
+///
+/// # Errors
+///
+/// As [`SigningSecret::open`].
+pub fn open_url(keys: &KeyFile, webhook: &Webhook) -> Result<Zeroizing<String>, OpenError> {
+    let Webhook { tenant, id, secret, .. } = webhook;
+    if !webhook.format.is_chat() {
+        return Ok(webhook.url.clone().into());
+    }
+    let opened = keys.open(&associated_data(*tenant, *id, secret.version), &secret.sealed)?;
+    Ok(str::from_utf8(&opened).map_err(|_| OpenError::NotSealed)?.to_owned().into())
 }
 
 /// Returns the `webhook-signature` header value: one `v1,…` per secret, separated by spaces. During

@@ -28,7 +28,7 @@ export interface components {
             /** @description Whether the node becomes a voter or a learner. */
             role: components["schemas"]["MemberRole"];
         };
-        /** @description An object that a person's departure affects. */
+        /** @description An object that a person's departure or a leaked key affects. */
         AffectedObject: {
             /** @description Its environment; `live` if both share it. */
             environment: components["schemas"]["Environment"];
@@ -419,6 +419,8 @@ export interface components {
             total: number;
         };
         /** @enum {string} */
+        AgentSort: "created_at" | "name" | "owner" | "status" | "last_token_at";
+        /** @enum {string} */
         AgentStatus: "active" | "paused" | "revoked";
         /** @description An agent's new status. */
         AgentStatusData: {
@@ -751,6 +753,17 @@ export interface components {
             dry_run: boolean;
             /** @description The first 1,000 warnings about the created and updated policies. Null if the node was too busy to check. */
             warnings: components["schemas"]["PolicyWarning"][] | null;
+        };
+        ApplyConfigurationParams: {
+            /** @description The objects that the environment should have. */
+            configuration: components["schemas"]["Configuration"];
+            /** @description The `digest` of the plan that you reviewed. The request fails if the changes would now differ. */
+            digest?: string | null;
+            /**
+             * @description Whether to delete the objects that a section of `configuration` does not list. Agents are
+             *     revoked. Defaults to false.
+             */
+            prune?: boolean | null;
         };
         ApplyPoliciesParams: {
             /** @description The changes, at most one per policy. Their order does not matter. */
@@ -1198,6 +1211,8 @@ export interface components {
         Audiences: string[];
         /** @description The actor that caused an event. */
         AuditActor: {
+            /** @description The client's IP address. Present only if the environment had `record_client_address` on. */
+            address?: string;
             /** @description A key ID, a node ID, or `setup`. */
             id: string;
             /** @description The type of actor, which determines what `id` refers to. */
@@ -1988,6 +2003,232 @@ export interface components {
             /** @description The address that other nodes can use to reach the node. */
             address: string;
         };
+        /**
+         * @description An environment's objects. A section that is omitted is not managed. Within an entry, an omitted
+         *     field gets its default, except that `status` and `enabled` keep their values.
+         */
+        Configuration: {
+            /** @description The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored. */
+            agents?: components["schemas"]["ConfiguredAgent"][] | null;
+            /** @description The policies, matched by `id` or else by name. A rule's `target_services` may name resources. */
+            policies?: components["schemas"]["ConfiguredPolicy"][] | null;
+            /** @description The resources, matched by `identifier`. */
+            resources?: components["schemas"]["ConfiguredResource"][] | null;
+            /** @description The settings. Omitted fields keep their values. */
+            settings?: components["schemas"]["PatchSettings"] | null;
+            /** @description The trusted issuers, matched by `issuer`. */
+            trusted_issuers?: components["schemas"]["ConfiguredIssuer"][] | null;
+            /** @description The webhooks, matched by `id` or else by name. */
+            webhooks?: components["schemas"]["ConfiguredWebhook"][] | null;
+        };
+        /** @description The changes that make an environment match a configuration. */
+        ConfigurationPlan: {
+            /** @description The changes. Empty if the environment matches. */
+            changes: components["schemas"]["PlannedChange"][];
+            /** @description Identifies the changes. Send it with the apply request. */
+            digest: string;
+            /** @description The permissions that applying the changes requires and the caller lacks. */
+            missing_permissions: components["schemas"]["Permission"][];
+            /** @description The changes to policies, as `POST /v1/policies/replay` takes them. */
+            policy_changes: components["schemas"]["PolicyChange"][];
+            /** @description The number of objects that `prune` would delete. 0 if it is set. */
+            unlisted: number;
+            /** @description Up to 100 things that are valid, but probably not intended. */
+            warnings: components["schemas"]["PlanWarning"][];
+        };
+        /** @description An agent in a configuration. */
+        ConfiguredAgent: {
+            /**
+             * @description The scopes that the agent's tokens may have. If omitted, the agent cannot get any scope
+             *     itself unless a rule allows it, but an API key can request any scope for it.
+             */
+            allowed_scope?: components["schemas"]["Scopes"] | null;
+            /**
+             * @description The URL of the metadata document of the MCP host that this agent represents. If
+             *     `redirect_uris` is also set, the host is pinned and the document is never fetched.
+             *     Cannot be changed later.
+             */
+            client_metadata_url?: string | null;
+            /** @description The scopes to use when the agent's OAuth request specifies none. */
+            default_scope?: components["schemas"]["Scopes"] | null;
+            /** @description What the agent is for. */
+            description?: string | null;
+            /** @description The agent framework, such as `langchain` or `autogen`. */
+            framework?: string | null;
+            /** @description The agent's ID. Needed only to rename it, or if several agents have its name. */
+            id?: string | null;
+            /**
+             * @description Additional public keys that verify the agent's assertions: a JWK Set (RFC 7517) of up to
+             *     4 Ed25519, P-256, P-384 or RSA keys. Required for OAuth clients that cannot use Ed25519.
+             */
+            jwks?: components["schemas"]["AgentJwks"] | null;
+            /**
+             * @description How many times the agent's tokens can be delegated by token exchange. Defaults to 3.
+             *     With 0, no other agent can exchange them.
+             */
+            max_delegation_depth?: number | null;
+            /** @description Additional key-value pairs of your choice. */
+            metadata?: components["schemas"]["Metadata"] | null;
+            /** @description The model name, such as `gpt-4` or `claude-3`. */
+            model_name?: string | null;
+            /** @description The model provider, such as `openai` or `anthropic`. */
+            model_provider?: string | null;
+            /** @description The agent's name. Policies can refer to it. */
+            name: string;
+            /** @description The team or service that owns the agent. Policies can refer to it. */
+            owner: string;
+            /**
+             * @description Whether the agent redeems codes and refresh tokens without a credential, like an app on
+             *     a person's device. Defaults to false, or to true if `client_metadata_url` is set and
+             *     `jwks` is not.
+             */
+            public_client?: boolean | null;
+            /**
+             * @description Your own Ed25519 public key. If set, AuthRAI does not create a secret key, and the agent
+             *     authenticates to the OAuth endpoints with signed assertions.
+             */
+            public_key?: string | null;
+            /**
+             * @description Where a person's browser may be redirected after consent: HTTPS, HTTP on any loopback
+             *     port, or an app's custom scheme. People cannot connect the agent unless it has at least
+             *     one.
+             */
+            redirect_uris?: components["schemas"]["RedirectUris"] | null;
+            /** @description Whether the agent must sign its token requests with its secret key. Defaults to false. */
+            require_signature?: boolean | null;
+            /** @description `active` or `paused`. If omitted, an existing agent keeps its status. */
+            status?: components["schemas"]["SettableStatus"] | null;
+        };
+        /** @description A workload identity in a configuration. */
+        ConfiguredIdentity: {
+            /** @description The agent that the workload authenticates as. */
+            agent: string;
+            /** @description The claims that a token must have. */
+            claims: components["schemas"]["IdentityClaims"];
+        };
+        /** @description A trusted issuer in a configuration. */
+        ConfiguredIssuer: {
+            /** @description The accepted algorithms. Defaults to all. */
+            algorithms?: components["schemas"]["Algorithms"] | null;
+            /** @description The accepted `aud` values. Defaults to the issuer of your own tokens. */
+            audiences?: components["schemas"]["Audiences"] | null;
+            /**
+             * @description Whether only your own workloads can get tokens from the issuer. Defaults to false, in
+             *     which case each identity needs a `sub` with no `*` except at the end or, for an issuer
+             *     known to be shared, a claim that identifies the owner.
+             */
+            dedicated?: boolean | null;
+            /** @description Whether the issuer's tokens are accepted. Defaults to true. */
+            enabled?: boolean | null;
+            /** @description The workloads that can get tokens as an agent. */
+            identities?: components["schemas"]["ConfiguredIdentity"][] | null;
+            /**
+             * @description The `iss` of its tokens, as an HTTPS URL. For `spiffe`, use `spiffe://` followed by the
+             *     trust domain.
+             */
+            issuer: string;
+            /**
+             * @description The issuer's public keys (RFC 7517). By default, each node fetches them. Unusable keys
+             *     are skipped.
+             */
+            jwks?: components["schemas"]["TrustedJwks"] | null;
+            /**
+             * @description The URL of the keys, as an alternative to `jwks`. By default, it comes from the issuer's
+             *     OpenID configuration.
+             */
+            jwks_uri?: string | null;
+            /** @description The kind of token it issues: `spiffe` for JWT-SVIDs, or `workload` for all others. */
+            kind: components["schemas"]["IssuerKind"];
+            /** @description The maximum token age, in seconds. Defaults to 3600. */
+            max_age_seconds?: number | null;
+            /** @description A name that describes the issuer. */
+            name: string;
+            /**
+             * @description Whether each of the issuer's tokens can be used only once. Defaults to false, because
+             *     platforms give a workload the same token repeatedly.
+             */
+            single_use?: boolean | null;
+        };
+        /**
+         * @description A kind of object in a configuration.
+         * @enum {string}
+         */
+        ConfiguredKind: "settings" | "agent" | "resource" | "policy" | "webhook" | "trusted_issuer" | "identity";
+        /** @description A policy in a configuration. */
+        ConfiguredPolicy: {
+            /** @description What the policy is for. */
+            description?: string | null;
+            /** @description The policy's ID. Needed only to rename it, or if several policies have its name. */
+            id?: string | null;
+            /** @description Whether the policy applies to token requests. Defaults to true. */
+            is_active?: boolean | null;
+            /** @description The policy's display name. */
+            name: string;
+            /**
+             * @description The priority of the policy's rules. The matching rule with the highest priority wins.
+             *     Defaults to 100.
+             */
+            priority?: number | null;
+            /** @description The rules to evaluate token requests against. All have the policy's `priority`. */
+            rules: components["schemas"]["Rule"][];
+        };
+        /** @description A resource in a configuration. */
+        ConfiguredResource: {
+            /** @description The resource's own agent, which can introspect and exchange the tokens that the resource receives. */
+            agent?: string | null;
+            /**
+             * @description The ID of the resource's own agent, which can introspect and exchange the tokens that
+             *     the resource receives.
+             */
+            agent_id?: string | null;
+            /** @description The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody. */
+            allowed_people?: components["schemas"]["AllowedPeople"] | null;
+            /** @description The scopes to use when a request specifies none. */
+            default_scope?: components["schemas"]["Scopes"] | null;
+            /** @description The URL of the resource's developer documentation. */
+            documentation?: string | null;
+            /** @description The resource's URL, which is the `aud` of its tokens. Cannot be changed later. */
+            identifier: string;
+            /** @description The resource's name. */
+            name: string;
+            /**
+             * @description The claims about a person that tokens, introspection and forward auth reveal to the
+             *     resource. By default, none.
+             */
+            person_claims?: components["schemas"]["PersonClaims"] | null;
+            /** @description The scopes that the resource defines. */
+            scopes: components["schemas"]["ResourceScope"][];
+            /**
+             * @description The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
+             *     `rai_test_`.
+             */
+            token_format?: components["schemas"]["TokenFormat"] | null;
+            /** @description The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900. */
+            token_ttl?: number | null;
+            /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
+            tools?: components["schemas"]["Tool"][] | null;
+        };
+        /** @description A webhook in a configuration. */
+        ConfiguredWebhook: {
+            /** @description What the webhook is for. */
+            description?: string | null;
+            /** @description Whether the webhook receives events. If omitted, an existing webhook keeps its status. */
+            enabled?: boolean | null;
+            /** @description The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`. */
+            events?: components["schemas"]["WebhookEvents"] | null;
+            /** @description What the webhook receives. Cannot be changed later. */
+            format?: components["schemas"]["WebhookFormat"] | null;
+            /** @description The webhook's ID. Needed only to rename it, or if it has no name of its own. */
+            id?: string | null;
+            /** @description Whether Slack and Teams messages show the arguments of calls. Defaults to false. */
+            include_arguments?: boolean | null;
+            /** @description The webhook's name. Required without `id`. */
+            name?: string | null;
+            /** @description The URL that receives the events. If omitted, an existing webhook keeps its URL. */
+            url?: string | null;
+            /** @description The environment variable from which the CLI reads `url`, so that files hold no secret. */
+            url_env?: string | null;
+        };
         /** @description The result of confirming a node's clock. */
         ConfirmedClock: {
             /**
@@ -2034,6 +2275,45 @@ export interface components {
             target_service: string;
             /** @description The token to consume. */
             token: string;
+        };
+        ContainApiKeyParams: {
+            /**
+             * @description The earliest time at which the key may have leaked. Spares objects that have not changed
+             *     since, and older tokens. By default, nothing is spared.
+             */
+            since?: string | null;
+        };
+        /** @description How many objects containment suspends or has suspended, in both environments. */
+        Contained: {
+            /** @description Agents that are paused. */
+            agents: number;
+            /** @description Keys that are disabled. */
+            api_keys: number;
+            /** @description Workload identities that are removed. */
+            identities: number;
+            /** @description Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people. */
+            identity_providers: number;
+            /** @description People who are signed out. */
+            people: number;
+            /** @description Tokens that are revoked, not counting those derived from them. */
+            tokens: number;
+            /** @description Trusted issuers that are disabled. */
+            trusted_issuers: number;
+            /** @description Webhooks that are disabled. */
+            webhooks: number;
+        };
+        /** @description What containing a leaked key revokes and suspends, and what it leaves for you to rotate. */
+        Containment: {
+            /** @description What is suspended. */
+            contains: components["schemas"]["Contained"];
+            /** @description The key's ID. */
+            id: string;
+            /** @description The key's name. */
+            name: string;
+            /** @description What ends with the key. */
+            revokes: components["schemas"]["RevokedAccess"];
+            /** @description What to rotate or review afterward. */
+            secrets_seen: components["schemas"]["SeenSecrets"];
         };
         /** @description What one agent, person, owner or organization has spent of a throttle's limit. */
         Counter: {
@@ -2350,8 +2630,24 @@ export interface components {
         CreateWebhookParams: {
             /** @description What the webhook is for. */
             description?: string | null;
-            /** @description The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints. */
-            events: components["schemas"]["WebhookEvents"];
+            /**
+             * @description The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
+             *     Required, except for Slack and Teams: there it defaults to `approval.requested`, which
+             *     includes each approval's outcome.
+             */
+            events?: components["schemas"]["WebhookEvents"] | null;
+            /**
+             * @description `slack` or `teams` for an incoming webhook of that service, whose URL is then stored encrypted
+             *     and never shown again. Recognized from the URL by default. Cannot be changed later.
+             */
+            format?: components["schemas"]["WebhookFormat"] | null;
+            /**
+             * @description Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+             *     Requires the `approvals:read` permission. Defaults to false.
+             */
+            include_arguments?: boolean | null;
+            /** @description The webhook's name. Lists show its URL's host if it has none. */
+            name?: string | null;
             /** @description The public HTTPS URL that receives the events. */
             url: string;
         };
@@ -2731,8 +3027,24 @@ export interface components {
             /** @description That organization's environment. Defaults to `live`. */
             environment?: components["schemas"]["Environment"];
         };
+        ExportConfigurationParams: {
+            /**
+             * @description The sections to export, separated by commas: `settings`, `agents`, `resources`, `policies`,
+             *     `webhooks` and `trusted_issuers`. Defaults to all.
+             */
+            only?: string;
+        };
         /** @enum {string} */
         ExportFormatName: "json" | "jsonl" | "csv" | "ocsf";
+        /** @description A field's old and new value. */
+        FieldChange: {
+            /** @description The field's name in a configuration. */
+            field: string;
+            /** @description The new value, or null. */
+            new: unknown;
+            /** @description The current value, or null. */
+            old: unknown;
+        };
         /** @description A problem with an identity provider. */
         Finding: {
             /** @description What is wrong. */
@@ -3339,17 +3651,21 @@ export interface components {
             offset?: number;
             /** @description Only return agents with this status. */
             status?: components["schemas"]["AgentStatus"];
-            /** @description Only return agents with this owner. */
+            /** @description Only return agents with this owner, in any case. */
             owner?: string;
-            /** @description Only return agents whose name starts with this string. */
+            /** @description Only return agents whose name starts with this string, in any case. */
             name?: string;
             /**
-             * @description Only return agents whose name or owner contains this string (case-insensitive), or whose ID
-             *     equals it.
+             * @description Only return agents with all of these words, in any case, in their name or owner, or with this
+             *     ID.
              */
             q?: string;
             /** @description Only return agents with this metadata: `metadata.<key>=<value>` for each entry. */
             metadata?: components["schemas"]["MetadataFilter"];
+            /** @description The field to sort by. Defaults to `created_at`. */
+            sort?: components["schemas"]["AgentSort"];
+            /** @description `asc` or `desc`. Defaults to `desc` for times, and to `asc` otherwise. */
+            order?: components["schemas"]["OrderName"];
         };
         ListApiKeysParams: {
             /** @description The maximum number of results to return. */
@@ -3380,6 +3696,17 @@ export interface components {
             offset?: number;
             /** @description Only return approvals with this status. */
             status?: components["schemas"]["ApprovalStatus"];
+            /** @description Only return this agent's requests. */
+            agent_id?: string;
+            /** @description Only return requests for this resource: its ID, its URL, or any other `target_service`. */
+            resource?: string;
+            /** @description Only return calls to this tool. */
+            tool?: string;
+            /**
+             * @description Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
+             *     the scopes, or the resource's name or URL.
+             */
+            q?: string;
             /** @description `asc` for oldest first. Defaults to `desc`, newest first. */
             order?: components["schemas"]["OrderName"];
         };
@@ -3581,8 +3908,8 @@ export interface components {
             /** @description Only return people with this role, whether assigned or from the identity provider. */
             role?: components["schemas"]["Role"];
             /**
-             * @description Only return people whose name or email address contains this string (case-insensitive), or
-             *     whose subject equals it.
+             * @description Only return people with all of these words, in any case, in their name or email address, or
+             *     with this subject.
              */
             q?: string;
             /** @description The maximum number of results to return. */
@@ -3693,6 +4020,13 @@ export interface components {
             subject?: string;
             /** @description Only return tokens derived from the grant with this ID. */
             grant_id?: string;
+            /**
+             * @description Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens
+             *     that are valid anywhere match only `any`.
+             */
+            resource?: string;
+            /** @description Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`. */
+            scope?: string;
         };
         ListTrustedIssuersParams: {
             /** @description The maximum number of results to return. */
@@ -3884,8 +4218,17 @@ export interface components {
             /** @description Denials beyond a requester's audit budget, which were counted without their details. */
             summarized: number;
         };
+        OffboardPersonParams: {
+            /**
+             * @description Whether to also suspend everything in `secrets_seen` that can be suspended, and revoke the
+             *     tokens that the person requested. Requires all permissions. Defaults to false.
+             */
+            contain?: boolean | null;
+        };
         /** @description What offboarding a person revokes, and what it leaves for you to rotate. */
         Offboarding: components["schemas"]["Person"] & {
+            /** @description What was suspended or, in a preview, what `contain` would suspend. */
+            contains: components["schemas"]["Contained"];
             /** @description What is revoked, in both environments. */
             revokes: components["schemas"]["RevokedAccess"];
             /** @description What to rotate or review afterward. */
@@ -4177,6 +4520,28 @@ export interface components {
             priority?: number;
             /** @description The new rules, which replace all existing ones. */
             rules?: components["schemas"]["Rule"][];
+        };
+        /** @description Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values. */
+        PatchSettings: {
+            /** @description The clients that people can connect, in addition to agents with `redirect_uris`. */
+            clients?: components["schemas"]["PatchClients"];
+            /**
+             * @description The decision for token requests that match no policy. An agent that requests its own
+             *     tokens also needs an `allowed_scope`.
+             */
+            default_effect?: components["schemas"]["DefaultEffect"];
+            /**
+             * @description Whether events include the client's IP address. The audit log cannot be erased, and an address
+             *     can be personal data.
+             */
+            record_client_address?: boolean;
+            /** @description Whether agents can get OAuth tokens only for registered resources. */
+            registered_resources_only?: boolean;
+            /**
+             * @description Whether a verification must specify `target_service` to accept a token issued for a
+             *     specific resource.
+             */
+            verify_requires_target?: boolean;
         };
         Patterns: string[];
         /** @description A token request that is waiting for approval. Retry it until you get the token. */
@@ -4487,6 +4852,15 @@ export interface components {
              */
             type: "billing.plan_upgraded" | "billing.plan_downgraded";
         };
+        PlanConfigurationParams: {
+            /** @description The objects that the environment should have. */
+            configuration: components["schemas"]["Configuration"];
+            /**
+             * @description Whether to delete the objects that a section of `configuration` does not list. Agents are
+             *     revoked. Defaults to false.
+             */
+            prune?: boolean | null;
+        };
         /** @description A plan's limits, shared by both environments. Null means unlimited. */
         PlanLimits: {
             /** @description The maximum number of agents, excluding revoked ones. */
@@ -4532,6 +4906,33 @@ export interface components {
             searched?: number;
             /** @description The total number of results across all pages. */
             total: number;
+        };
+        /** @description A part of a configuration that is probably not intended. */
+        PlanWarning: {
+            /** @description What is wrong, as a complete sentence. */
+            message: string;
+            /** @description The place in the configuration. */
+            path: string;
+        };
+        /**
+         * @description What happens to an object. Deleting an agent revokes it.
+         * @enum {string}
+         */
+        PlannedAction: "create" | "update" | "delete";
+        /** @description A change to one object. */
+        PlannedChange: {
+            /** @description What happens to the object. */
+            action: components["schemas"]["PlannedAction"];
+            /** @description The fields that change or, for a new object, that differ from their defaults. */
+            fields: components["schemas"]["FieldChange"][];
+            /** @description Its ID. Null for the settings, and for an object that does not exist yet. */
+            id: string | null;
+            /** @description The kind of object. */
+            kind: components["schemas"]["ConfiguredKind"];
+            /** @description Its name. */
+            name: string;
+            /** @description Its entry in the configuration, or null if it has none. */
+            path: string | null;
         };
         /** @description The cluster's old and new plans. */
         PlansUpdatedData: {
@@ -4784,6 +5185,14 @@ export interface components {
             policy_name: string | null;
             /** @description The zero-based index of the rule in the policy. */
             rule: number;
+        };
+        PreviewContainmentParams: {
+            /**
+             * Format: date-time
+             * @description The earliest time at which the key may have leaked. Spares objects that have not changed since,
+             *     and older tokens. By default, nothing is spared.
+             */
+            since?: string;
         };
         ProviderGroups: string[];
         ProviderScopes: string[];
@@ -5269,20 +5678,17 @@ export interface components {
             /** @description The ID of the token to revoke. */
             token_id?: string;
         };
-        /** @description The access that offboarding revokes, along with every token issued on the person's behalf. */
+        /** @description The access that ends with a person or a key, along with every token issued on such a person's behalf. */
         RevokedAccess: {
-            /** @description The keys that depend on the person. Adopt a key first to keep it. */
+            /** @description The keys that depend on it. Adopt a person's key first to keep it. */
             api_keys: components["schemas"]["AffectedObject"][];
-            /** @description The number of the person's active grants. */
+            /** @description The number of the person's active grants. 0 for a key. */
             grants: number;
             /** @description Whether any list was truncated to 100 items. */
             has_more: boolean;
-            /** @description The number of the person's active sessions. */
+            /** @description The number of the person's active sessions. 0 for a key. */
             sessions: number;
-            /**
-             * @description Other people who lose a session, grant or unused link because this person issued their
-             *     sign-in link.
-             */
+            /** @description People who lose a session, grant or unused link because it issued their sign-in link. */
             signs_out: components["schemas"]["AffectedObject"][];
         };
         /** @description The result of revoking a token. */
@@ -5476,29 +5882,28 @@ export interface components {
              */
             q: string;
         };
-        /** @description An object whose credential a person may hold. It is listed once per remedy. */
+        /** @description An object whose credential someone else may hold. It is listed once per remedy. */
         SeenSecret: components["schemas"]["AffectedObject"] & {
+            /** @description Whether the object is already paused or disabled. Apply the remedy before you turn it on again. */
+            contained: boolean;
             /** @description How to fix it. */
             remedy: string;
         };
-        /** @description What to rotate or review when a person leaves. Includes what they did through an API key or a sign-in link. */
+        /** @description What to rotate or review when a person leaves or a key leaks. Includes what was done through other keys and sign-in links. */
         SeenSecrets: {
-            /** @description Agents whose secret key, public key, `jwks` or workload identity the person set. */
+            /** @description Agents whose secret key, public key, `jwks` or workload identity it set. */
             agents: components["schemas"]["SeenSecret"][];
-            /** @description Keys that keep working without the person, such as adopted ones. */
+            /** @description Keys that keep working on their own, such as adopted ones. */
             api_keys: components["schemas"]["SeenSecret"][];
             /** @description Whether any list was truncated to 100 items. Rotate those, then request the list again. */
             has_more: boolean;
-            /** @description Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret the person set. */
+            /** @description Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set. */
             identity_providers: components["schemas"]["SeenSecret"][];
-            /**
-             * @description Other people whose sign-in link the person has seen, or who have a session or grant from
-             *     such a link.
-             */
+            /** @description People whose sign-in link it has seen, or who have a session or grant from such a link. */
             sessions: components["schemas"]["SeenSecret"][];
-            /** @description Trusted issuers that the person added, set keys for, or broadened. */
+            /** @description Trusted issuers that it added, set keys for, or broadened. */
             trusted_issuers: components["schemas"]["SeenSecret"][];
-            /** @description Webhooks whose URL or signing secret the person set. */
+            /** @description Webhooks whose URL or signing secret it set. */
             webhooks: components["schemas"]["SeenSecret"][];
         };
         /** @description A person's browser session. */
@@ -5581,6 +5986,8 @@ export interface components {
             environment: components["schemas"]["Environment"];
             /** @description The `iss` of the environment's tokens, and the URL of its OAuth authorization server. */
             issuer: string;
+            /** @description Whether events include the client's IP address. */
+            record_client_address: boolean;
             /** @description Whether agents can get OAuth tokens only for registered resources. */
             registered_resources_only: boolean;
             /**
@@ -5913,13 +6320,7 @@ export interface components {
              */
             text: string;
         };
-        /**
-         * @description What a part of a headline is. `text` comes from the tool's `summary` or from AuthRAI. `tool` is
-         *     the tool's name. `value` is chosen by the agent, so always mark it. `missing` stands for an
-         *     argument that the call lacks. `resource` is the resource's name. `omitted` counts the arguments
-         *     that the headline does not show.
-         * @enum {string}
-         */
+        /** @enum {string} */
         SummaryPartKind: "text" | "tool" | "value" | "missing" | "resource" | "omitted";
         /** @description A suspended API key, agent or trust anchor. */
         Suspended: {
@@ -6787,6 +7188,11 @@ export interface components {
              *     tokens also needs an `allowed_scope`.
              */
             default_effect?: components["schemas"]["DefaultEffect"];
+            /**
+             * @description Whether events include the client's IP address. The audit log cannot be erased, and an address
+             *     can be personal data.
+             */
+            record_client_address?: boolean;
             /** @description Whether agents can get OAuth tokens only for registered resources. */
             registered_resources_only?: boolean;
             /**
@@ -6828,6 +7234,13 @@ export interface components {
             enabled?: boolean;
             /** @description The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints. */
             events?: components["schemas"]["WebhookEvents"];
+            /**
+             * @description Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+             *     Requires the `approvals:read` permission.
+             */
+            include_arguments?: boolean;
+            /** @description The webhook's name. */
+            name?: string | null;
             /** @description The public HTTPS URL that receives the events. */
             url?: string;
         };
@@ -7051,8 +7464,12 @@ export interface components {
              *     there was none. After five days of failures, the webhook is disabled.
              */
             failing_since: string | null;
+            /** @description What the webhook receives. */
+            format: components["schemas"]["WebhookFormat"];
             /** @description The webhook's unique identifier. */
             id: string;
+            /** @description Whether Slack and Teams messages show the arguments of calls. */
+            include_arguments: boolean;
             /**
              * @description A short explanation of why the last attempt failed, or null if the webhook is not failing.
              *     See the list of deliveries for how to fix it.
@@ -7063,11 +7480,14 @@ export interface components {
              *     it was disabled, and were pruned before it was enabled again. Null if there are none.
              */
             missed_events: components["schemas"]["MissedEvents"] | null;
+            /** @description The webhook's name, or null. */
+            name: string | null;
             /** @description When messages stop being signed with the previous secret, or null if there is none. */
             previous_secret_expires_at: string | null;
             /**
              * Format: password
-             * @description The signing secret. Present only in the response that creates or rotates it.
+             * @description The signing secret. Present only in the response that creates or rotates it. Slack and Teams
+             *     webhooks have none.
              */
             secret?: string;
             /** @description The same as `enabled`, as a string. */
@@ -7079,7 +7499,7 @@ export interface components {
             updated_at: string;
             /**
              * @description The URL that receives the events. Its path may contain a secret, so callers without
-             *     `webhooks:write` see only its origin.
+             *     `webhooks:write` see only its origin. For Slack and Teams, nobody sees more.
              */
             url: string;
         };
@@ -7123,6 +7543,9 @@ export interface components {
         WebhookEndpointData: {
             description: string | null;
             events: string[];
+            format: string;
+            include_arguments: boolean;
+            name: string | null;
             url: string;
             webhook_id: string;
         };
@@ -7136,6 +7559,8 @@ export interface components {
             type: "webhook.created" | "webhook.deleted";
         };
         WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
+        /** @enum {string} */
+        WebhookFormat: "standard" | "slack" | "teams";
         /** @description One page of a list. */
         WebhookList: {
             /** @description The results, newest first. */
@@ -7287,6 +7712,7 @@ export type AgentRevokedMessage = components['schemas']['AgentRevokedMessage'];
 export type AgentRevokedMessageData = components['schemas']['AgentRevokedMessageData'];
 export type AgentRule = components['schemas']['AgentRule'];
 export type AgentRules = components['schemas']['AgentRules'];
+export type AgentSort = components['schemas']['AgentSort'];
 export type AgentStatus = components['schemas']['AgentStatus'];
 export type AgentStatusData = components['schemas']['AgentStatusData'];
 export type AgentStatusMessage = components['schemas']['AgentStatusMessage'];
@@ -7319,6 +7745,7 @@ export type ApiKeyUpdatedEvent = components['schemas']['ApiKeyUpdatedEvent'];
 export type ApiKeyUpdatedMessage = components['schemas']['ApiKeyUpdatedMessage'];
 export type AppliedChange = components['schemas']['AppliedChange'];
 export type AppliedChanges = components['schemas']['AppliedChanges'];
+export type ApplyConfigurationParams = components['schemas']['ApplyConfigurationParams'];
 export type ApplyPoliciesParams = components['schemas']['ApplyPoliciesParams'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalAgent = components['schemas']['ApprovalAgent'];
@@ -7416,9 +7843,21 @@ export type ClusterVersion = components['schemas']['ClusterVersion'];
 export type ClusterVersionRaiseOrderedEvent = components['schemas']['ClusterVersionRaiseOrderedEvent'];
 export type ClusterVersionRaisedEvent = components['schemas']['ClusterVersionRaisedEvent'];
 export type ClusterWaiting = components['schemas']['ClusterWaiting'];
+export type Configuration = components['schemas']['Configuration'];
+export type ConfigurationPlan = components['schemas']['ConfigurationPlan'];
+export type ConfiguredAgent = components['schemas']['ConfiguredAgent'];
+export type ConfiguredIdentity = components['schemas']['ConfiguredIdentity'];
+export type ConfiguredIssuer = components['schemas']['ConfiguredIssuer'];
+export type ConfiguredKind = components['schemas']['ConfiguredKind'];
+export type ConfiguredPolicy = components['schemas']['ConfiguredPolicy'];
+export type ConfiguredResource = components['schemas']['ConfiguredResource'];
+export type ConfiguredWebhook = components['schemas']['ConfiguredWebhook'];
 export type ConfirmedClock = components['schemas']['ConfirmedClock'];
 export type ConsistencyProof = components['schemas']['ConsistencyProof'];
 export type ConsumeTokenParams = components['schemas']['ConsumeTokenParams'];
+export type ContainApiKeyParams = components['schemas']['ContainApiKeyParams'];
+export type Contained = components['schemas']['Contained'];
+export type Containment = components['schemas']['Containment'];
 export type Counter = components['schemas']['Counter'];
 export type Counts = components['schemas']['Counts'];
 export type CreateAgentParams = components['schemas']['CreateAgentParams'];
@@ -7464,7 +7903,9 @@ export type EntrySkippedData = components['schemas']['EntrySkippedData'];
 export type EntrySkippedMessage = components['schemas']['EntrySkippedMessage'];
 export type Environment = components['schemas']['Environment'];
 export type ExportAuditLogParams = components['schemas']['ExportAuditLogParams'];
+export type ExportConfigurationParams = components['schemas']['ExportConfigurationParams'];
 export type ExportFormatName = components['schemas']['ExportFormatName'];
+export type FieldChange = components['schemas']['FieldChange'];
 export type Finding = components['schemas']['Finding'];
 export type FirstRoles = components['schemas']['FirstRoles'];
 export type ForwardAuthParams = components['schemas']['ForwardAuthParams'];
@@ -7554,6 +7995,7 @@ export type NodeMessage = components['schemas']['NodeMessage'];
 export type NodeRole = components['schemas']['NodeRole'];
 export type NotReady = components['schemas']['NotReady'];
 export type NotReplayed = components['schemas']['NotReplayed'];
+export type OffboardPersonParams = components['schemas']['OffboardPersonParams'];
 export type Offboarding = components['schemas']['Offboarding'];
 export type OperatorKey = components['schemas']['OperatorKey'];
 export type OperatorKeyCreatedEvent = components['schemas']['OperatorKeyCreatedEvent'];
@@ -7581,6 +8023,7 @@ export type OrganizationUpdatedEvent = components['schemas']['OrganizationUpdate
 export type OrganizationUpdatedMessage = components['schemas']['OrganizationUpdatedMessage'];
 export type PatchClients = components['schemas']['PatchClients'];
 export type PatchPolicy = components['schemas']['PatchPolicy'];
+export type PatchSettings = components['schemas']['PatchSettings'];
 export type Patterns = components['schemas']['Patterns'];
 export type PendingApproval = components['schemas']['PendingApproval'];
 export type Per = components['schemas']['Per'];
@@ -7614,8 +8057,12 @@ export type PersonWithLink = components['schemas']['PersonWithLink'];
 export type Plan = components['schemas']['Plan'];
 export type PlanChangedData = components['schemas']['PlanChangedData'];
 export type PlanChangedMessage = components['schemas']['PlanChangedMessage'];
+export type PlanConfigurationParams = components['schemas']['PlanConfigurationParams'];
 export type PlanLimits = components['schemas']['PlanLimits'];
 export type PlanList = components['schemas']['PlanList'];
+export type PlanWarning = components['schemas']['PlanWarning'];
+export type PlannedAction = components['schemas']['PlannedAction'];
+export type PlannedChange = components['schemas']['PlannedChange'];
 export type PlansUpdatedData = components['schemas']['PlansUpdatedData'];
 export type PlansUpdatedEvent = components['schemas']['PlansUpdatedEvent'];
 export type PlansUpdatedMessage = components['schemas']['PlansUpdatedMessage'];
@@ -7638,6 +8085,7 @@ export type PolicyUpdatedMessage = components['schemas']['PolicyUpdatedMessage']
 export type PolicyUpdatedMessageData = components['schemas']['PolicyUpdatedMessageData'];
 export type PolicyUsage = components['schemas']['PolicyUsage'];
 export type PolicyWarning = components['schemas']['PolicyWarning'];
+export type PreviewContainmentParams = components['schemas']['PreviewContainmentParams'];
 export type ProviderGroups = components['schemas']['ProviderGroups'];
 export type ProviderScopes = components['schemas']['ProviderScopes'];
 export type Readiness = components['schemas']['Readiness'];
@@ -7811,6 +8259,7 @@ export type WebhookEnabledEvent = components['schemas']['WebhookEnabledEvent'];
 export type WebhookEndpointData = components['schemas']['WebhookEndpointData'];
 export type WebhookEndpointMessage = components['schemas']['WebhookEndpointMessage'];
 export type WebhookEvents = components['schemas']['WebhookEvents'];
+export type WebhookFormat = components['schemas']['WebhookFormat'];
 export type WebhookList = components['schemas']['WebhookList'];
 export type WebhookMessage = components['schemas']['WebhookMessage'];
 export type WebhookMessageBase = components['schemas']['WebhookMessageBase'];

@@ -55,10 +55,10 @@ export class Agents extends Resource {
   /**
    * List agents.
    *
-   * Returns the environment's agents that match all filters, newest first. Revoked agents are
-   * included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
+   * Returns the environment's agents that match all filters, newest first unless you set `sort` or
+   * `order`. Revoked agents are included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
    * there are more, `searched` is set, and a page may be short or empty even though more results
-   * follow.
+   * follow. Sorting covers only the newest 100,000.
    */
   list(params: m.ListAgentsParams = {}, options?: RequestOptions): Listing<m.AgentList> {
     return this.api.list({ method: "GET", path: "/v1/agents", retry: "always", params }, options);
@@ -172,6 +172,24 @@ export class ApiKeys extends Resource {
   }
 
   /**
+   * Contain a leaked key.
+   *
+   * Deletes the key, and suspends everything through which a thief could keep access, in both
+   * environments. It revokes the tokens requested with the key or with a secret that it has seen. It
+   * pauses such agents, disables such keys, trusted issuers, identity providers and webhooks, and removes
+   * such workload identities and SCIM secrets. Once you have the response, no node accepts any of them.
+   * If more than 10,000 tokens are affected, their agents lose all of their tokens and grants.
+   *
+   * It does not undo other changes, such as to policies: find those with `GET /v1/audit?actor=`. You can
+   * repeat the request, even after the key is deleted.
+   *
+   * Fails with 403 `forbidden` if the key may know your own credential.
+   */
+  contain(id: string, params: m.ContainApiKeyParams = {}, options?: RequestOptions): Promise<m.Containment> {
+    return this.api.call({ method: "POST", path: "/v1/api-keys/{id}/contain", retry: "always", ids: [id], params }, options);
+  }
+
+  /**
    * Create an API key.
    *
    * Creates an API key for one of your organization's environments. The key appears only in this
@@ -216,6 +234,16 @@ export class ApiKeys extends Resource {
    */
   list(params: m.ListApiKeysParams = {}, options?: RequestOptions): Listing<m.ApiKeyList> {
     return this.api.list({ method: "GET", path: "/v1/api-keys", retry: "always", params }, options);
+  }
+
+  /**
+   * Preview containing a leaked key.
+   *
+   * Lists what the key created or may know, in both environments, and counts what containing it would
+   * suspend. Changes nothing. It also works for a deleted key, and shows what is left to rotate.
+   */
+  previewContainment(id: string, params: m.PreviewContainmentParams = {}, options?: RequestOptions): Promise<m.Containment> {
+    return this.api.call({ method: "GET", path: "/v1/api-keys/{id}/contain", retry: "always", ids: [id], params }, options);
   }
 
   /**
@@ -700,6 +728,50 @@ export class Cluster extends Resource {
   }
 }
 
+export class Configuration extends Resource {
+  /**
+   * Apply a configuration.
+   *
+   * Makes the environment match a configuration, and returns the changes. Each change requires the same
+   * permissions as its own route. If one is invalid or not permitted, nothing changes. The secrets of new
+   * agents and webhooks are discarded: rotate them to get one.
+   *
+   * Up to 1,000 changes take effect at once. Beyond that, revocations come first, then everything that
+   * affects existing objects at once, then additions. An interrupted request therefore never grants more
+   * than the old or the new configuration does, and repeating it finishes it.
+   *
+   * Fails with 409 `configuration_changed` if the changes differ from those in `digest`, or if another
+   * request interferes.
+   */
+  apply(params: m.ApplyConfigurationParams, options?: RequestOptions): Promise<m.ConfigurationPlan> {
+    return this.api.call({ method: "POST", path: "/v1/configuration/apply", retry: "always", params }, options);
+  }
+
+  /**
+   * Export the configuration.
+   *
+   * Returns the environment's settings, agents, resources, policies, webhooks and trusted issuers as one
+   * document, without secrets. Applying it changes nothing. Requires the read permission for each
+   * section, and `agents:read` for resources and trusted issuers.
+   */
+  export(params: m.ExportConfigurationParams = {}, options?: RequestOptions): Promise<m.Configuration> {
+    return this.api.call({ method: "GET", path: "/v1/configuration", retry: "always", params }, options);
+  }
+
+  /**
+   * Plan a configuration.
+   *
+   * Compares a configuration with the environment, and returns the changes that applying it would make.
+   * Changes nothing, and requires only the permissions that exporting its sections does. The body can be
+   * up to 4 MiB.
+   *
+   * Fails with 422 `validation_failed` if applying it would.
+   */
+  plan(params: m.PlanConfigurationParams, options?: RequestOptions): Promise<m.ConfigurationPlan> {
+    return this.api.call({ method: "POST", path: "/v1/configuration/plan", retry: "always", params }, options);
+  }
+}
+
 export class Domains extends Resource {
   /**
    * Add a domain.
@@ -1112,9 +1184,10 @@ export class People extends Resource {
    * cannot reactivate the person. An administrator can, but that restores nothing.
    *
    * Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
+   * With `contain`, they are suspended meanwhile, as for a leaked key.
    */
-  offboard(id: string, options?: RequestOptions): Promise<m.Offboarding> {
-    return this.api.call({ method: "POST", path: "/v1/people/{id}/offboard", retry: "always", ids: [id] }, options);
+  offboard(id: string, params: m.OffboardPersonParams = {}, options?: RequestOptions): Promise<m.Offboarding> {
+    return this.api.call({ method: "POST", path: "/v1/people/{id}/offboard", retry: "always", ids: [id], params }, options);
   }
 
   /**
@@ -1672,6 +1745,9 @@ export class Webhooks extends Resource {
    * once, signed according to Standard Webhooks 1.0. The signing secret appears only in this
    * response. Because webhooks deliver audit events, this also requires the `audit:read` permission.
    *
+   * A Slack or Teams webhook gets readable messages instead, at most one per second. It has no signing
+   * secret.
+   *
    * Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
    */
   create(params: m.CreateWebhookParams, options?: CreateOptions): Promise<m.Webhook> {
@@ -1742,7 +1818,7 @@ export class Webhooks extends Resource {
   /**
    * Test a webhook.
    *
-   * Sends a signed `webhook.test` message to the endpoint, even if the webhook is disabled, and
+   * Sends a signed `webhook.test` message to the endpoint, or a greeting to a chat, even if the webhook is disabled, and
    * returns the endpoint's response. The message is not retried and does not appear in the list of
    * deliveries.
    *
@@ -1771,6 +1847,7 @@ export class Methods {
   readonly audit: Audit;
   readonly billing: Billing;
   readonly cluster: Cluster;
+  readonly configuration: Configuration;
   readonly domains: Domains;
   readonly grants: Grants;
   readonly health: Health;
@@ -1795,6 +1872,7 @@ export class Methods {
     this.audit = new Audit(api);
     this.billing = new Billing(api);
     this.cluster = new Cluster(api);
+    this.configuration = new Configuration(api);
     this.domains = new Domains(api);
     this.grants = new Grants(api);
     this.health = new Health(api);

@@ -18,7 +18,11 @@ use maud::html;
 
 use super::{client::Client, parameters::Parameters};
 use crate::api::{
-    oauth::{consent::error::ConsentError, scope_decisions::decide_scopes, server::Server},
+    oauth::{
+        consent::error::{ConsentError, shell_word},
+        scope_decisions::decide_scopes,
+        server::Server,
+    },
     pages::layout::untrusted,
 };
 
@@ -106,10 +110,12 @@ fn known_scopes(request: &Parameters, client: &Client) -> Result<Vec<String>, Co
             code { (untrusted(&requested.join(" "))) }
         })),
         0 => {
-            let cause =
-                html! { "Its agent's allowed_scope includes none of the requested scopes." };
-            let command =
-                format!("authrai agent update {} --allowed-scope SCOPES", client.agent.id);
+            let cause = html! {
+                "Its agent's allowed_scope includes none of the requested scopes: "
+                code { (untrusted(&known.join(" "))) }
+            };
+            let scopes = shell_word(&known.join(","));
+            let command = format!("authrai agent update {} --add-scope={scopes}", client.agent.id);
             Err(rejected(cause).with_command("add them", &command))
         }
         1..=SCOPES_MAX => Ok(scope),

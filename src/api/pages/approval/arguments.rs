@@ -4,14 +4,12 @@
 //! that the node vouches for, and different arguments never look the same.
 
 use authrai_core::call::Call;
+use authrai_node::call_summary::string_argument;
 use authrai_sys::untrusted::{is_hidden, line};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
-use crate::{
-    api::wire::summary::string_argument,
-    limits::{ARGUMENT_INDENTS_MAX, ARGUMENT_LINE_MAX_CHARS},
-};
+use crate::limits::{ARGUMENT_INDENTS_MAX, ARGUMENT_LINE_MAX_CHARS};
 
 /// Members whose markup differs by less than this stay in alphabetical order.
 const SIMILAR_BYTES: usize = 512;

@@ -112,8 +112,14 @@ impl<'a> ApprovalViewer<'a> {
     /// it.
     fn rehearse(&self, state: &State, action: impl Into<Action>) -> ApiResult<bool> {
         let RequestContext { actor, request_id, credential, .. } = self.context();
-        let command =
-            Command { actor, request_id, action: action.into(), idempotency: None, credential };
+        let command = Command {
+            actor,
+            request_id,
+            action: action.into(),
+            idempotency: None,
+            credential,
+            client_address: None,
+        };
         let decided = state.decide(now_ms(self.app, state), &command);
         let changes = decided.and_then(|it| it.reply.map(|_| !it.events.is_empty()));
         Ok(changes.map_err(CommandError::Refused)?)

@@ -15,16 +15,14 @@ use authrai_http::{
     auth::session::FORM_TOKEN_FIELD,
     problem::{ApiResult, Code},
 };
+use authrai_node::call_summary::{SummaryPart, SummaryPartKind, address, summary};
 use authrai_sys::untrusted::{line, shortened};
 use maud::{Markup, html};
 
 use super::{arguments, earlier};
 use crate::api::{
     pages::layout::{Page, untrusted, untrusted_whole},
-    wire::{
-        approval::{ApprovalClient, grant_of, name_of, subject_name},
-        summary::{SummaryPart, SummaryPartKind, address, summary},
-    },
+    wire::approval::{ApprovalClient, grant_of, name_of, subject_name},
 };
 
 /// What the person can do with an approval.
@@ -121,8 +119,15 @@ fn name(name: Option<String>, id: &impl ToString) -> Markup {
     html! { span.name { (untrusted(&name.unwrap_or_else(|| id.to_string()))) } }
 }
 
+/// Names are not unique, so this adds the owner and the end of the ID.
 fn agent(state: &State, id: AgentId) -> Markup {
-    name(state.agents.get(&id).map(|agent| agent.name.clone()), &id)
+    let (agent, text) = (state.agents.get(&id), id.to_string());
+    html! {
+        (name(agent.map(|agent| agent.name.clone()), &id))
+        @if let Some(agent) = agent {
+            span.muted { " (" (untrusted(&agent.owner)) " · …" (text[text.len() - 5..]) ")" }
+        }
+    }
 }
 
 /// Quotes untrusted text. It is truncated only if escaping makes it too long.

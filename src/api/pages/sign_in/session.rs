@@ -13,9 +13,9 @@ use authrai_http::{
         session::mint_cookie,
         session_proof,
     },
-    request::request_id::RequestId,
+    request::context::context_of,
 };
-use authrai_node::actors::{CommandError, RequestContext};
+use authrai_node::actors::CommandError;
 use authrai_sys::mint;
 use axum::{
     http::{header, request::Parts},
@@ -43,7 +43,7 @@ pub(super) async fn open<C: Decide<Reply = SignedIn> + Into<Action> + Clone>(
     let value = mint_cookie(app, org, proof.as_deref());
     let secret_hash = Sha256::digest(value.as_bytes()).into();
     let session = NewSession { id: SessionId::from_ulid(mint::ulid()), secret_hash };
-    let context = RequestContext::new(Actor::Person(person), org, RequestId::of(&parts.extensions));
+    let context = context_of(Actor::Person(person), org, &parts.extensions);
     if app.requests.propose_if_it_changes(context, command(session)).await?.session.is_none() {
         return Err(CommandError::Refused(Rejection::PersonRejected(PersonRejection::NoRole)));
     }

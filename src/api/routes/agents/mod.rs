@@ -59,10 +59,10 @@ async fn create(
 
 /// List agents
 ///
-/// Returns the environment's agents that match all filters, newest first. Revoked agents are
-/// included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
+/// Returns the environment's agents that match all filters, newest first unless you set `sort` or
+/// `order`. Revoked agents are included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
 /// there are more, `searched` is set, and a page may be short or empty even though more results
-/// follow.
+/// follow. Sorting covers only the newest 100,000.
 #[utoipa::path(
     get, path = "/v1/agents", tag = "Agents", operation_id = "listAgents",
     params(Page, AgentFilter),
@@ -71,14 +71,13 @@ async fn create(
 )]
 async fn list(
     caller: Caller<perm::AgentsRead>,
-    Query(query): Query<(AgentQuery, Span<AgentId>)>,
+    Query(query): Query<(AgentQuery, Span<agent::AgentCursor>)>,
 ) -> ApiResult<Response> {
-    let (AgentQuery(filter), span) = query;
+    let (AgentQuery { conditions, sort }, span) = query;
     let tenant = caller.tenant();
     let make = move |state: &State| {
-        List::of(&span, state.agents.search(tenant, &filter, span), |agent| {
-            Agent::of(&agent, state)
-        })
+        let found = state.agents.search(tenant, &conditions, sort, span);
+        List::of(&span, found, |agent| Agent::of(&agent, state))
     };
     caller.list(make).await
 }

@@ -7,6 +7,7 @@ pub mod session;
 use std::sync::Arc;
 
 use authrai_core::{
+    Party, Permission,
     collections::Span,
     id::PersonId,
     person::{self, PersonStatus},
@@ -14,8 +15,8 @@ use authrai_core::{
 use authrai_http::{
     app::App,
     auth::{Caller, perm},
-    extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
-    freshness::{catch_up::catch_up, serving::now_ms},
+    extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
+    freshness::catch_up::catch_up,
     problem::ApiResult,
     request::client::Client,
     schema,
@@ -24,12 +25,18 @@ use authrai_node::{actors::Completed, requests::WithSecret};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use super::containment::Scope;
 use crate::{
     api::wire::{
         Deleted,
+        footprint::{
+            Footprint,
+            reports::{OffboardPerson, Offboarding, RevokedAccess},
+            suspensions::{Contained, Suspensions},
+        },
         person::{
             CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked, PersonWithLink,
-            UpdatedPerson, offboarding::Offboarding, seen_secrets::Footprint,
+            UpdatedPerson,
         },
     },
     limits::PEOPLE_SEARCHED_MAX,
@@ -137,11 +144,13 @@ async fn update(
     Json(body): Json<PatchPerson>,
 ) -> WriteResult<UpdatedPerson> {
     let completed = caller.propose(body.into_update(id)).await?;
-    let updated = inspect(&caller, &completed.value, |it| UpdatedPerson {
-        person: Person::new(it.state, it.person),
-        secrets_seen: it.secrets_seen(),
-    })
-    .await?;
+    let person = Arc::clone(&completed.value);
+    let updated = scope_of(id)
+        .inspect(&caller, move |it| UpdatedPerson {
+            person: Person::new(it.state, &person),
+            secrets_seen: it.secrets_seen(),
+        })
+        .await?;
     Ok(Reply::ok(completed.map(|_| updated)))
 }
 
@@ -162,7 +171,13 @@ async fn preview_offboarding(
     catch_up(&caller.app, Client::Organization(caller.org())).await?;
     let person =
         caller.find(PersonId::KIND, |state| state.people.of(caller.org(), id).cloned()).await?;
-    inspect(&caller, &person, |now| Offboarding::new(now, now)).await.map(Json)
+    let report = scope_of(id).inspect(&caller, move |now| Offboarding {
+        person: Person::new(now.state, &person),
+        revokes: RevokedAccess::of(now),
+        secrets_seen: now.secrets_seen(),
+        contains: Contained::default().and(&Suspensions::of(now)),
+    });
+    report.await.map(Json)
 }
 
 /// Offboard a person
@@ -172,35 +187,42 @@ async fn preview_offboarding(
 /// cannot reactivate the person. An administrator can, but that restores nothing.
 ///
 /// Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
+/// With `contain`, they are suspended meanwhile, as for a leaked key.
 #[utoipa::path(
     post, path = "/v1/people/{id}/offboard", tag = "People", operation_id = "offboardPerson",
     params(("id" = schema::PersonId, Path, description = "The person's ID.")),
+    request_body = Option<OffboardPerson>,
     responses((status = 200, description = "The person was offboarded.", body = Offboarding)),
     security(("api_key" = ["people:write"])),
 )]
 async fn offboard(
     caller: Caller<perm::PeopleWrite>,
     Id(id): Id<PersonId>,
+    OptionalBody(OffboardPerson { contain }): OptionalBody<OffboardPerson>,
 ) -> WriteResult<Offboarding> {
+    let (scope, contain) = (scope_of(id), contain.unwrap_or(false));
+    if contain {
+        caller.require(Permission::ALL)?;
+        scope.check_independent(&caller)?;
+    }
     let before = caller.view();
     let completed = caller.propose(person::OffboardPerson(id)).await?;
-    let report = inspect(&caller, &completed.value, move |after| {
-        Offboarding::new(Footprint { state: &before.state, ..after }, after)
-    })
-    .await?;
-    Ok(Reply::ok(completed.map(|_| report)))
+    let person = Arc::clone(&completed.value);
+    let Completed { index, value: contains, replayed } = match contain {
+        true => scope.contain(&caller).await?,
+        false => completed.map(|_| Contained::default()),
+    };
+    let report = scope.inspect(&caller, move |after| Offboarding {
+        person: Person::new(after.state, &person),
+        revokes: RevokedAccess::of(Footprint { state: &before.state, ..after }),
+        secrets_seen: after.secrets_seen(),
+        contains,
+    });
+    Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
 }
 
-/// Builds a report on the person's current footprint, off the serving threads.
-async fn inspect<P, T: Send + 'static>(
-    caller: &Caller<P>,
-    person: &Arc<person::Person>,
-    report: impl FnOnce(Footprint<'_>) -> T + Send + 'static,
-) -> ApiResult<T> {
-    let (app, view, person) = (&caller.app, caller.view(), Arc::clone(person));
-    let (limit_key, at) = (Client::Urgent(person.org).into(), now_ms(app, &view.state));
-    let work = move || report(Footprint { state: &view.state, person: &person, at });
-    app.cpu_pool.run_unmetered(limit_key, work).await
+const fn scope_of(person: PersonId) -> Scope {
+    Scope { party: Party::Person(person), since: 0 }
 }
 
 /// Revoke a person's tokens

@@ -7,6 +7,7 @@ use authrai_core::{
     approval::{ApprovalStatus, Approve},
     collections::Span,
     id::ApprovalId,
+    limits::SEARCHED_MAX_ITEMS,
 };
 use authrai_http::{
     app::App,
@@ -62,9 +63,15 @@ async fn list(
         let at = now_ms(&app, state);
         let statuses = filter.status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
         let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
-        let mut found = match filter.order {
-            Order::Ascending => state.approvals.page_from_oldest(&lists, span),
-            Order::Descending => state.approvals.page(&lists, span),
+        let mut found = match (filter.matcher(state, tenant), filter.order) {
+            (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
+            (None, Order::Descending) => state.approvals.page(&lists, span),
+            (Some(is_wanted), Order::Ascending) => {
+                state.approvals.search_from_oldest(&lists, SEARCHED_MAX_ITEMS, span, is_wanted)
+            }
+            (Some(is_wanted), Order::Descending) => {
+                state.approvals.search(&lists, SEARCHED_MAX_ITEMS, span, is_wanted)
+            }
         };
         // For up to a second after an approval expires, `total` may still count it as open.
         found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));

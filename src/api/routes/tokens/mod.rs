@@ -208,7 +208,8 @@ async fn list(
     let issuer = caller.issuer();
     let make = move |state: &State| {
         // For up to a second after a token expires, `total` may still count it.
-        let found = state.tokens_page(tenant, &(&filter).into(), now_s(&app, state), span);
+        let found =
+            state.tokens_page(tenant, &filter.into_search(state, tenant), now_s(&app, state), span);
         List::of(&span, found, |token| Token::of(&token, state, &issuer))
     };
     caller.list(make).await

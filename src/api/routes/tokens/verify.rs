@@ -15,7 +15,7 @@ use authrai_http::{
         verdicts::{Verifier, VerifyOutcome},
     },
     problem::{ApiResult, internal_error},
-    request::request_id::RequestId,
+    request::context::context_of,
 };
 use axum::{
     extract::State,
@@ -129,7 +129,8 @@ async fn consume(
         Err(tenant) => tenant,
     };
     let command = token::ConsumeToken { token: TokenFingerprint::of(&request.token), attempt };
-    app.requests.consume(tenant, RequestId::of(&extensions), command).await?;
+    let context = context_of(app.requests.node_context().actor, tenant.org, &extensions);
+    app.requests.consume(tenant, context, command).await?;
     // The log may have rejected the token for a reason that no longer applies, such as a pause.
     let response = Verifier::new(&app, client).verify(question, show_consumed).await?;
     response.map_err(|_| unavailable(&app))

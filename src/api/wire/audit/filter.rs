@@ -67,16 +67,16 @@ pub(super) fn history_id(text: &str) -> Result<String, String> {
     }
 }
 
-pub(super) fn one_scope(text: &str) -> Result<String, String> {
+pub fn one_scope(text: &str) -> Result<String, String> {
     let scope = scope::is_valid(text).then(|| text.to_owned());
     scope.ok_or_else(|| "must be one scope, such as db.read or db.*".to_owned())
 }
 
-pub(super) fn one_tool(text: &str) -> Result<String, String> {
+pub fn one_tool(text: &str) -> Result<String, String> {
     check_tool_name(text).map(|()| text.to_owned())
 }
 
-pub(super) fn request_id(text: &str) -> Result<String, String> {
+pub fn request_id(text: &str) -> Result<String, String> {
     let is_valid = (1..=REQUEST_ID_MAX_BYTES).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_graphic());
     is_valid.then(|| text.to_owned()).ok_or_else(|| {

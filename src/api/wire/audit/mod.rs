@@ -82,6 +82,9 @@ pub struct AuditActor {
     /// A key ID, a node ID, or `setup`.
     #[schema(examples("key_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
     pub id: String,
+    /// The client's IP address. Present only if the environment had `record_client_address` on.
+    #[schema(nullable = false, examples("203.0.113.7"))]
+    pub address: Option<String>,
 }
 
 /// A server-sent event (`text/event-stream`).
@@ -410,7 +413,7 @@ mod tests {
             Event { chain: chain_of, fact: OrganizationEvent::Created(organization.into()).into() };
         let actor = Actor::Setup(());
         let mut head = Head::START;
-        let linked = chain::link(&mut head, 1, &actor, "req-1", &event).unwrap();
+        let linked = chain::link(&mut head, 1, (&actor, None), "req-1", &event).unwrap();
         let entry = authrai_audit::Entry::read(1, Head::START.hash, &linked.bytes).unwrap();
         let described: AuditEvent = serde_json::from_str(&entry.json()).unwrap();
         assert_eq!((described.seq, described.hash), (1, hex::encode(head.hash)));

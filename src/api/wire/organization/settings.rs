@@ -26,6 +26,9 @@ request_body! {
         changeable verify_requires_target: bool,
         /// Whether agents can get OAuth tokens only for registered resources.
         changeable registered_resources_only: bool,
+        /// Whether events include the client's IP address. The audit log cannot be erased, and an address
+        /// can be personal data.
+        changeable record_client_address: bool,
         /// The clients that people can connect, in addition to agents with `redirect_uris`.
         changeable clients: PatchClients as PatchClients = fields::object,
     }
@@ -64,6 +67,7 @@ impl From<PatchSettings> for UpdateSettings {
             default_effect,
             verify_requires_target,
             registered_resources_only,
+            record_client_address,
             clients,
         } = body;
         let PatchClients { documents, dynamic_registration, redirects } =
@@ -75,6 +79,7 @@ impl From<PatchSettings> for UpdateSettings {
             documents,
             dynamic_registration,
             redirects,
+            record_client_address,
         }
     }
 }
@@ -94,6 +99,8 @@ pub struct Settings {
     pub verify_requires_target: bool,
     /// Whether agents can get OAuth tokens only for registered resources.
     pub registered_resources_only: bool,
+    /// Whether events include the client's IP address.
+    pub record_client_address: bool,
     /// The clients that people can connect, in addition to agents with `redirect_uris`.
     pub clients: Clients,
     /// How long the nodes keep the organization's audit events. Only an operator can change it.
@@ -131,6 +138,7 @@ impl Settings {
             default_effect: schema::DefaultEffect(settings.default_effect.as_str()),
             verify_requires_target: settings.verify_requires_target,
             registered_resources_only: settings.registered_resources_only,
+            record_client_address: settings.record_client_address,
             clients: Clients { documents, dynamic_registration, redirects },
             audit_retention: schema::Retention(retention.to_string()),
         }

@@ -1,11 +1,9 @@
 //! DTOs for people.
 
-pub mod offboarding;
-pub mod seen_secrets;
 pub mod session;
 
 use authrai_core::{
-    Role, Roles, State,
+    Role, Roles, SearchTerms, State,
     id::{OrgId, PersonId},
     limits,
     person::{self, PersonStatus, UpdatePerson},
@@ -17,7 +15,7 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{name, schema, time};
-use crate::api::wire::person::seen_secrets::SeenSecrets;
+use crate::api::wire::footprint::seen_secrets::SeenSecrets;
 
 request_body! {
     /// Parameters for creating a local person.
@@ -82,8 +80,8 @@ pub struct PersonFilter {
     /// Only return people with this role, whether assigned or from the identity provider.
     #[param(value_type = Option<schema::Role>, nullable = false)]
     pub role: Option<Role>,
-    /// Only return people whose name or email address contains this string (case-insensitive), or
-    /// whose subject equals it.
+    /// Only return people with all of these words, in any case, in their name or email address, or
+    /// with this subject.
     #[param(value_type = Option<schema::PersonQuery>, nullable = false)]
     pub q: Option<String>,
 }
@@ -101,11 +99,10 @@ impl FromQuery for PersonFilter {
 impl PersonFilter {
     /// Returns a predicate for the role and query filters.
     pub fn matcher(&self, state: &State) -> impl Fn(&person::Person) -> bool {
-        let lowercase = self.q.as_deref().unwrap_or_default().to_lowercase();
+        let terms = SearchTerms::new(self.q.as_deref().unwrap_or_default());
         move |person| {
             let has_text = |q: &String| {
-                let mut shown = person.name.iter().chain(&person.email);
-                shown.any(|text| text.to_lowercase().contains(&lowercase))
+                terms.are_in(person.name.iter().chain(&person.email))
                     || person.link.as_ref().is_some_and(|link| link.subject == *q)
             };
             self.q.as_ref().is_none_or(has_text)

@@ -243,14 +243,20 @@ impl CreatePolicy {
         tenant: Tenant,
         id: PolicyId,
     ) -> Result<policy::CreatePolicy, Vec<RuleError>> {
-        Ok(policy::CreatePolicy {
+        let rules = check_rules(state, tenant, &self.rules)?;
+        Ok(self.into_command(id, rules))
+    }
+
+    /// Returns the command with these validated rules.
+    pub fn into_command(self, id: PolicyId, rules: policy::CheckedRules) -> policy::CreatePolicy {
+        policy::CreatePolicy {
             id,
             name: self.name,
             description: self.description,
             priority: self.priority.unwrap_or(limits::PRIORITY_DEFAULT),
-            rules: check_rules(state, tenant, &self.rules)?,
+            rules,
             is_active: self.is_active.unwrap_or(true),
-        })
+        }
     }
 }
 

@@ -39,7 +39,10 @@ fn scope_name(value: Value) -> Checked<String> {
     let text = rules::string(value)?;
     match scope::is_valid(&text) && !text.ends_with('*') {
         true => Ok(text),
-        false => Err("must be a scope without *, such as files.read".into()),
+        false => {
+            let got = scope::shown(&text);
+            Err(format!("must be a scope without *, such as files.read; got {got}").into())
+        }
     }
 }
 
@@ -112,6 +115,31 @@ request_body! {
         optional tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody.
         optional allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
+    }
+}
+
+impl CreateResource {
+    /// Builds the command, with the defaults filled in.
+    pub fn into_command(
+        self,
+        id: authrai_core::id::ResourceId,
+    ) -> authrai_core::protected_resource::CreateResource {
+        authrai_core::protected_resource::CreateResource {
+            id,
+            // The body was validated, so the URL has a key.
+            key: resource_key(&self.identifier).unwrap_or_default(),
+            identifier: self.identifier,
+            name: self.name,
+            scopes: self.scopes,
+            default_scope: self.default_scope,
+            token_format: self.token_format.unwrap_or(TokenFormat::Jwt),
+            agent: self.agent_id,
+            documentation: self.documentation,
+            token_ttl_s: self.token_ttl.unwrap_or(limits::GRANT_TOKEN_TTL_DEFAULT_S),
+            person_claims: self.person_claims.unwrap_or_default(),
+            tools: self.tools,
+            allowed_people: AllowedPeople::stored(self.allowed_people),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use std::{borrow::Cow, sync::Arc};
 use authrai_core::{
     State,
     call::Call,
+    id::Tenant,
     id::{AgentId, ApprovalId, GrantId, TokenId},
     limits,
     token::{
@@ -106,9 +107,11 @@ pub fn check_scope(text: &str) -> Result<(), String> {
     }
     match scope::is_valid(text) {
         true => Ok(()),
-        false => Err("must be names separated by dots, using visible ASCII characters other than \
-                 quotation marks, backslashes, commas and *; the last name can be *"
-            .into()),
+        false => Err(format!(
+            "must be names separated by dots, using visible ASCII characters other than \
+             quotation marks, backslashes, commas and *; the last name can be *; got {}",
+            scope::shown(text)
+        )),
     }
 }
 
@@ -271,12 +274,29 @@ pub struct TokenFilter {
     /// Only return tokens derived from the grant with this ID.
     #[param(value_type = Option<schema::GrantId>, nullable = false)]
     pub grant_id: Option<GrantId>,
+    /// Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens
+    /// that are valid anywhere match only `any`.
+    #[param(value_type = Option<schema::TargetService>, nullable = false)]
+    pub resource: Option<String>,
+    /// Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`.
+    #[param(value_type = Option<schema::AnyScope>, nullable = false)]
+    pub scope: Option<String>,
 }
 
-impl From<&TokenFilter> for TokenSearch {
-    fn from(filter: &TokenFilter) -> Self {
-        let TokenFilter { agent_id, parent_id, root_id, subject, grant_id } = *filter;
-        Self { agent: agent_id, parent: parent_id, root: root_id, subject, grant: grant_id }
+impl TokenFilter {
+    /// Resolves the filter in `tenant`.
+    pub fn into_search(self, state: &State, tenant: Tenant) -> TokenSearch {
+        let Self { agent_id, parent_id, root_id, subject, grant_id, resource, scope } = self;
+        let target = resource.map(|it| super::target_of(state, tenant, &it));
+        TokenSearch {
+            agent: agent_id,
+            parent: parent_id,
+            root: root_id,
+            subject,
+            grant: grant_id,
+            target,
+            scope,
+        }
     }
 }
 
@@ -288,6 +308,8 @@ impl FromQuery for TokenFilter {
             root_id: parameters.parsed("root_id", A_TOKEN_ID),
             subject: parameters.parsed("subject", "an agent ID or a person ID"),
             grant_id: parameters.parsed("grant_id", "a grant ID (grt_ followed by 26 characters)"),
+            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
+            scope: parameters.read_with("scope", super::audit::filter::one_scope),
         }
     }
 }
@@ -328,7 +350,7 @@ mod tests {
                 "scope",
                 json!(["a", "a..b"]),
                 "scope[1] must be names separated by dots, using visible ASCII characters other than \
-                 quotation marks, backslashes, commas and *; the last name can be *",
+                 quotation marks, backslashes, commas and *; the last name can be *; got 'a..b'",
             ),
             ("ttl", json!(86_401), "ttl must be between 1 and 86400 seconds; got 86401"),
             ("ttl", json!("300"), "ttl must be a whole number; got a string"),

@@ -23,7 +23,7 @@ request_body! {
     }
 }
 
-fn claims(value: Value) -> Checked<BTreeMap<String, ClaimValue>> {
+pub fn claims(value: Value) -> Checked<BTreeMap<String, ClaimValue>> {
     match rules::map(limits::IDENTITY_CLAIMS_MAX, 1..=limits::CLAIM_MAX_CHARS, claim)(value)? {
         claims if claims.is_empty() => Err("must have at least one claim".into()),
         claims => Ok(claims),

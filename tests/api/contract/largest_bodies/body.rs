@@ -87,8 +87,9 @@ impl Largest<'_> {
     fn text(&self, field: &str, schema: &Value) -> String {
         let most = bound(field, schema, "maxLength") as usize;
         match field {
-            "expires_at" | "to" => {
-                let (start, end) = ("2098-12-31T23:59:59.", "+00:00");
+            "expires_at" | "to" | "since" => {
+                let year = if field == "since" { 2020 } else { 2098 };
+                let (start, end) = (format!("{year}-12-31T23:59:59."), "+00:00");
                 return format!("{start}{}{end}", "9".repeat(most - start.len() - end.len()));
             }
             "email" => return padded("x@", most),

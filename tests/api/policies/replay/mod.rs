@@ -198,12 +198,14 @@ async fn a_plan_says_why_it_has_no_replay() {
     let key = node.key("live", &["policies:read", "policies:write"]).await.key.expect("a key");
     let user = User::log_in(&node.api.url, &key).await;
     let file = user.path("policies.yaml");
-    std::fs::write(&file, "{set: s, policies: [{name: p, rules: [{effect: deny}]}]}")
-        .expect("written");
+    std::fs::write(&file, "{policies: [{name: p, rules: [{effect: deny}]}]}").expect("written");
     for (flag, is_explained) in [("--since=1h", true), ("--no-replay", false)] {
-        let planned = user.run(&["policy", "plan", "-f", &file, flag]).await;
+        let planned = user.run(&["plan", "-f", &file, flag]).await;
         let said = String::from_utf8_lossy(&planned.stdout);
-        assert!(planned.status.code() == Some(1) && said.starts_with("+ p\n"), "{planned:?}");
+        assert!(
+            planned.status.code() == Some(1) && said.starts_with("+ policy p\n"),
+            "{planned:?}"
+        );
         assert_eq!(said.contains("lacks the permission audit:read"), is_explained, "{said}");
     }
     node.stop().await;

@@ -14,6 +14,9 @@ use super::{
 };
 use crate::{Exit, Failure, http, pasted};
 
+/// The largest page that every list returns.
+const PAGE_MAX: usize = 100;
+
 /// The result of a request that may require confirmation.
 pub enum Outcome {
     /// The body of a successful response.
@@ -106,15 +109,30 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn send_unconfirmed(&self, request: &Request) -> Result<Outcome, Failure> {
+        match self.send_or_problem(request).await? {
+            Ok(body) => Ok(Outcome::Done(body)),
+            Err((problem, _)) if problem["code"] == "confirmation_required" => {
+                Ok(Outcome::NeedsConfirmation(render::text(&problem["detail"])))
+            }
+            Err((_, failure)) => Err(failure),
+        }
+    }
+
+    /// Like [`Client::send`], but returns a rejection's body along with its failure.
+    ///
+    /// # Errors
+    /// If no node responds.
+    pub async fn send_or_problem(
+        &self,
+        request: &Request,
+    ) -> Result<Result<Value, (Value, Failure)>, Failure> {
         let response = self.exchange(self.prepare(request)).await?;
         let (status, body) = (response.status(), http::json_of(&self.url, response).await?);
         if status.is_success() {
-            Ok(Outcome::Done(body))
-        } else if body["code"] == "confirmation_required" {
-            Ok(Outcome::NeedsConfirmation(render::text(&body["detail"])))
-        } else {
-            Err(self.rejection(status, &body))
+            return Ok(Ok(body));
         }
+        let failure = self.rejection(status, &body);
+        Ok(Err((body, failure)))
     }
 
     /// Sends a request, and returns the text of a successful response.
@@ -181,12 +199,34 @@ impl Client {
         Ok(Some(page))
     }
 
+    /// Fetches as many pages as the request's `limit` needs, and merges them into one.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn up_to_limit(&self, request: &Request) -> Result<Value, Failure> {
+        let limit = request.parameter("limit").and_then(|it| it.parse::<usize>().ok());
+        let Some(limit) = limit.filter(|it| *it > PAGE_MAX) else {
+            return self.send(request).await;
+        };
+        let (mut next, mut last) = (Some(request.clone()), Value::Null);
+        let (mut data, mut names) = (Vec::new(), serde_json::Map::new());
+        while let Some(mut this) = next.take().filter(|_| data.len() < limit) {
+            this.query.retain(|(name, _)| name != "limit");
+            next = Some(this.or_query("limit", &PAGE_MAX.min(limit - data.len()).to_string()));
+            last = self.next_page(&mut next).await?.unwrap_or_default();
+            data.extend_from_slice(render::items(&last["data"]));
+            names.extend(last["names"].as_object().cloned().unwrap_or_default());
+        }
+        (last["data"], last["names"]) = (data.into(), names.into());
+        Ok(last)
+    }
+
     /// Fetches all pages and merges their `data` and `names`.
     ///
     /// # Errors
     /// As [`Client::open`].
     pub async fn all(&self, request: Request) -> Result<Value, Failure> {
-        let mut request = Some(request.or_query("limit", "100"));
+        let mut request = Some(request.or_query("limit", &PAGE_MAX.to_string()));
         let (mut data, mut names) = (Vec::new(), serde_json::Map::new());
         while let Some(page) = self.next_page(&mut request).await? {
             data.extend_from_slice(render::items(&page["data"]));
@@ -204,6 +244,8 @@ fn is_retryable(Request { method, path, .. }: &Request) -> bool {
         path.starts_with("/v1/cluster/") || path.ends_with("/test") || path.ends_with("/retry");
     match *method {
         Method::GET => !["/readyz", "/v1/cluster/backup"].contains(&path.as_str()),
-        _ => !acts_twice && path != "/v1/policies/replay",
+        _ => {
+            !acts_twice && path != "/v1/policies/replay" && !path.starts_with("/v1/configuration/")
+        }
     }
 }

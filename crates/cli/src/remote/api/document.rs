@@ -6,8 +6,7 @@ use serde_json::Value;
 
 /// The embedded OpenAPI document. A test checks that it matches the server's.
 pub static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
-    serde_json::from_str(include_str!("../../../../../docs/reference/openapi.json"))
-        .expect("the file is JSON")
+    include_str!("../../../../../docs/reference/openapi.json").parse().expect("the file is JSON")
 });
 
 /// Returns the lowercase method, path and definition of the operation with this ID.

@@ -22,7 +22,8 @@ use crate::{Exit, Failure, flag, pasted};
 /// Maximum number of candidates listed in a message.
 const CANDIDATES_MAX: usize = 10;
 
-/// How many leading characters of an unknown name are used to search a long list for suggestions.
+/// How many characters at each end of an unknown name are used to search a long list for
+/// suggestions. Numbered names differ only at the end.
 const STEM_CHARS: usize = 3;
 
 /// Terminal statuses. The name of such an object may be reused.
@@ -164,17 +165,6 @@ fn safe(given: &str) -> String {
     if pasted::is_secret(given) { "SECRET".into() } else { quoted(given) }
 }
 
-/// Returns the URL of the only resource with exactly this name. A target can be any string, so it
-/// is not an error if there is no match or the key cannot read resources.
-pub async fn service(flags: &ArgMatches, name: &str) -> Option<String> {
-    let noun = nouns::with_prefix("res").filter(|_| !name.contains("://"))?;
-    let resources = containing(flags, &[noun], name).await.ok()?;
-    match named(&resources, name, Match::Exact)[..] {
-        [only] => only.item["identifier"].as_str().map(str::to_owned),
-        _ => None,
-    }
-}
-
 /// Returns a warning if another unrevoked agent has the same name as `agent`.
 pub async fn namesakes(flags: &ArgMatches, agent: &Value) -> Option<String> {
     let name = agent["name"].as_str()?;
@@ -305,7 +295,8 @@ async fn unknown(
         Client::new(flags, nouns[0].is_of_operators()).ok()?.send(&request).await.ok()
     };
     let stem: String = name.chars().take(STEM_CHARS).collect();
-    for part in [stem.as_str(), ""] {
+    let end: String = name.chars().skip(name.chars().count().saturating_sub(STEM_CHARS)).collect();
+    for part in [stem.as_str(), end.as_str(), ""] {
         let page = get(list(nouns[0], part)).await.unwrap_or_default();
         all.extend(Found::all(nouns[0], &page));
     }

@@ -42,7 +42,7 @@ pub const ALL: &[Noun] = nouns! {
     key "API key" "key list" "/v1/api-keys" [name];
     pol "policy" "policy list" "/v1/policies" [name];
     res "resource" "resource list" "/v1/resources" [name identifier];
-    wh "webhook" "webhook list" "/v1/webhooks" [url description];
+    wh "webhook" "webhook list" "/v1/webhooks" [name url description];
     dom "domain" "domain list" "/v1/domains" [domain];
     idp "provider" "provider list" "/v1/identity-providers" [name issuer];
     tis "issuer" "issuer list" "/v1/trusted-issuers" [name issuer];

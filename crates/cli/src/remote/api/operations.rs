@@ -1,5 +1,7 @@
 //! Maps each API operation to a command.
 
+use serde_json::Value;
+
 /// An API operation exposed as a command.
 #[derive(Debug)]
 pub struct Operation {
@@ -24,6 +26,13 @@ pub struct Preset {
     pub body: &'static str,
     /// The command's description.
     pub about: &'static str,
+}
+
+impl Preset {
+    /// Returns the request body.
+    pub fn json(&self) -> Value {
+        self.body.parse().expect("a preset is JSON")
+    }
 }
 
 impl Operation {
@@ -65,6 +74,11 @@ pub fn all() -> impl Iterator<Item = &'static Operation> {
         let shortcuts = SHORTCUTS.iter().filter(move |shortcut| shortcut.id == operation.id);
         std::iter::once(operation).chain(shortcuts)
     })
+}
+
+/// Returns one of the [`OPERATIONS`].
+pub fn with_id(id: &str) -> &'static Operation {
+    OPERATIONS.iter().find(|it| it.id == id).expect("a listed operation")
 }
 
 /// Help text for each noun.
@@ -130,7 +144,9 @@ pub const OPERATIONS: &[Operation] = operations! {
     key "rotate" rotateApiKey [];
     key "adopt" adoptApiKey [];
     key "delete" deleteApiKey [];
-    webhook "list" listWebhooks [url status events | failing_since last_error id];
+    key "preview-containment" previewContainment [];
+    key "contain" containApiKey [];
+    webhook "list" listWebhooks [url status events | name format failing_since last_error id];
     webhook "get" getWebhook [];
     webhook "create" createWebhook ("url") [];
     webhook "update" updateWebhook [];

@@ -3,29 +3,32 @@
 //! API messages refer to routes and fields. This module adds the equivalent commands.
 
 use authrai_sys::untrusted;
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::{
-    access, document,
+    access, document, nouns,
     operations::OPERATIONS,
     render::{items, text},
+    request::Request,
 };
 
 /// The prefix of each invalid field's line.
 pub const FIELD: &str = "\n  ";
 
 /// API sentences and their CLI equivalents.
-const TRANSLATED: [(&str, &str); 8] = [
+const TRANSLATED: [(&str, &str); 9] = [
     ("POST /v1/calls", "`authrai call`"),
-    ("POST /v1/policies/apply", "`authrai policy apply`"),
+    ("POST /v1/policies/apply", "`authrai apply -f FILE`"),
     ("GET /v1/cluster lists", "`authrai cluster status` lists"),
+    ("`GET /v1/cluster`", "`authrai cluster status`"),
     ("PATCH it with {\"enabled\": true}", "`authrai webhook enable WEBHOOK`"),
     ("Set its status to active first", "Resume it: `authrai agent resume AGENT`"),
     ("Create a new agent", "Create a new one: `authrai agent create NAME --owner OWNER`"),
     (
-        "beyond the agent's allowed_scope",
-        "beyond the agent's allowed_scope, which `authrai agent get AGENT` shows and `authrai agent \
-         update AGENT --allowed-scope SCOPES` changes",
+        "outside the agent's allowed_scope",
+        "outside the agent's allowed_scope. To allow it, run `authrai agent update AGENT \
+         --add-scope SCOPE`",
     ),
     ("This route requires", "This command requires"),
 ];
@@ -68,6 +71,20 @@ pub fn translated(mut text: String) -> String {
         }
     }
     text
+}
+
+/// Replaces placeholders such as `AGENT` in suggested commands with the IDs in `request`.
+pub fn with_ids(mut message: String, request: &Request) -> String {
+    let path = percent_decode_str(&request.path).decode_utf8_lossy();
+    let agent = request.body.as_ref().and_then(|body| body["agent_id"].as_str());
+    for id in path.split('/').chain(agent) {
+        let Some(noun) = nouns::prefix_of(id).and_then(nouns::with_prefix) else { continue };
+        for end in ["`", " --"] {
+            let placeholder = format!(" {}{end}", noun.word.to_uppercase());
+            message = message.replace(&placeholder, &format!(" {id}{end}"));
+        }
+    }
+    message
 }
 
 fn remedy(code: &str, detail: &str, url: &str, source: Option<&str>) -> Option<String> {

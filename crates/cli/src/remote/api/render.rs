@@ -48,6 +48,10 @@ pub fn print_response(response: &Value, is_list: bool, format: Format) -> Result
     })
 }
 
+/// The fields that come first in YAML, because they say what an object is.
+const LEADING: [&str; 8] =
+    ["name", "id", "effect", "agent", "owner", "identifier", "issuer", "description"];
+
 /// A value that double-quotes strings with hidden characters, so that YAML can escape them.
 struct Yaml<'a>(&'a Value);
 
@@ -59,7 +63,11 @@ impl Serialize for Yaml<'_> {
             }
             Value::Array(items) => serializer.collect_seq(items.iter().map(Yaml)),
             Value::Object(members) => {
-                serializer.collect_map(members.iter().map(|(name, value)| (name, Yaml(value))))
+                let mut members = Vec::from_iter(members);
+                members.sort_by_key(|(name, _)| {
+                    LEADING.iter().position(|it| it == name).unwrap_or(LEADING.len())
+                });
+                serializer.collect_map(members.into_iter().map(|(name, value)| (name, Yaml(value))))
             }
             other => other.serialize(serializer),
         }

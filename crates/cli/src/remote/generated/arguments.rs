@@ -1,15 +1,14 @@
 //! Generates a command's flags from an OpenAPI operation, and parses them into a request.
 
-use authrai_sys::untrusted::word;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use super::{help, ids, values::Kind};
+use super::{approvals, help, ids, scopes, targets, values::Kind};
 use crate::{
     Exit, Failure,
     confirm::Confirm,
-    flag, output, pasted,
+    flag, pasted,
     remote::api::{
         document::{resolved, route},
         flags::{file_flag, read_document, with_flags},
@@ -35,7 +34,8 @@ const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "fi
 impl Input<'_> {
     /// Returns the flag name, which is also the clap argument ID.
     fn flag(&self) -> String {
-        let name = self.name.replace('_', "-");
+        // `--q` would be too close to `-q`.
+        let name = if self.name == "q" { "search".into() } else { self.name.replace('_', "-") };
         if RESERVED.contains(&name.as_str()) { format!("new-{name}") } else { name }
     }
 
@@ -49,10 +49,17 @@ impl Input<'_> {
         }
     }
 
+    /// Returns whether this is the approval that a command acts on, which an agent can stand for.
+    fn is_approval(&self) -> bool {
+        self.is_positional && matches!(&self.kind, Kind::Id(nouns) if nouns[0].prefix == "apr")
+    }
+
     fn arg(&self, operation: &Described<'_>) -> Arg {
         let help = operation.help(self.help);
         let help = if matches!(self.kind, Kind::Seconds) { help::with_unit(&help) } else { help };
-        let more = self.kind.help().map(|more| format!(" [{more}]")).unwrap_or_default();
+        let agent = self.is_approval().then(|| "or an agent that has one pending request".into());
+        let more =
+            agent.or_else(|| self.kind.help()).map(|more| format!(" [{more}]")).unwrap_or_default();
         let arg = Arg::new(self.flag()).help(help.trim_end_matches('.').to_owned() + &more);
         let arg = match self.is_positional {
             true => arg.value_name(self.label()),
@@ -69,23 +76,22 @@ impl Input<'_> {
             }
             Kind::Word(words) => arg.value_parser(words.clone()).ignore_case(true),
             Kind::Id(nouns) => arg.add(ids::candidates(nouns[0])),
+            Kind::Number if self.name == "limit" => arg.short('L'),
             _ => arg,
         }
     }
 
     /// Returns the flag's value, with names resolved to IDs or URLs.
     async fn value(&self, flags: &ArgMatches, how: Match) -> Result<Option<Value>, Failure> {
-        let Some(texts) = flags.get_many::<String>(&self.flag()) else { return Ok(None) };
+        // A bulk command has only some of a list's flags.
+        let Ok(Some(texts)) = flags.try_get_many::<String>(&self.flag()) else { return Ok(None) };
         let value = self.kind.read(&self.label(), &texts.collect::<Vec<_>>())?;
         Ok(Some(match (&self.kind, value.as_str()) {
+            (_, Some(given)) if self.is_approval() && approvals::is_agent(given) => {
+                approvals::of_agent(flags, given, how).await?.into()
+            }
             (Kind::Id(nouns), Some(given)) => lookup::id(flags, nouns, given, how).await?.into(),
-            (Kind::Service, Some(name)) => match lookup::service(flags, name).await {
-                Some(url) => {
-                    output::note(&format!("{} is the resource {}", word(name), word(&url)));
-                    url.into()
-                }
-                None => value,
-            },
+            (Kind::Service, Some(given)) => targets::resolve(flags, given).await?.into(),
             _ => value,
         }))
     }
@@ -166,7 +172,7 @@ impl<'a> Described<'a> {
     /// Builds the request body, if the operation has one.
     async fn body(&self, flags: &ArgMatches, how: Match) -> Result<Option<Value>, Failure> {
         if self.in_body.is_empty() {
-            return Ok(self.preset.map(|it| it.body.parse().expect("a preset is JSON")));
+            return Ok(self.preset.map(Preset::json));
         }
         let file = flags.get_one::<String>("file");
         let Value::Object(mut fields) = file.map_or(Ok(json!({})), |file| read_document(file))?
@@ -199,6 +205,7 @@ impl<'a> Described<'a> {
             _ if self.method == "patch"
                 && self.preset.is_none()
                 && !has("file")
+                && !scopes::are_edited(flags)
                 && !self.in_body.iter().any(|it| has(&it.flag())) =>
             {
                 let labels: Vec<_> = self.in_body.iter().map(Input::label).collect();
@@ -232,6 +239,7 @@ pub fn command(operation: &Operation) -> Command {
             _ => arg,
         });
     }
+    command = command.args(scopes::flags(operation));
     if operation.has_pages() {
         command = command.arg(flag::switch("all", "Show all pages"));
     }
@@ -287,6 +295,27 @@ pub async fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, 
     })
 }
 
+/// Builds the request of a command whose only input is the `id` of its object.
+pub fn request_for(operation: &Operation, id: &str) -> Request {
+    let (method, path, _) = route(operation.id).expect("a documented operation");
+    let path = path.replace("{id}", &utf8_percent_encode(id, NON_ALPHANUMERIC).to_string());
+    let request = Request::new(method.to_uppercase().parse().unwrap_or_default(), &path);
+    Request { body: operation.preset.as_ref().map(Preset::json), ..request }
+}
+
+/// Keeps secrets out of the request's URL, which proxies log.
+///
+/// # Errors
+/// If a filter is a token or key.
+pub fn check_filters(request: &Request) -> Result<(), Failure> {
+    if !request.query.iter().any(|(_, value)| pasted::is_secret(value)) {
+        return Ok(());
+    }
+    let message = "filters do not accept tokens or keys. Use `authrai search` to find the object \
+        that a secret belongs to";
+    Err(Failure::new(Exit::Usage, message))
+}
+
 /// Formats a value for use in a URL.
 fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
@@ -315,9 +344,6 @@ pub fn in_terms_of_flags(
     {
         failure.message += "\nRemove these fields from the file: `get` also prints read-only \
             fields. To change a few fields, pass only their flags.";
-    }
-    if operation.has_pages() && failure.message.contains(&format!("{FIELD}--limit:")) {
-        failure.message += "\nUse --all to show all pages.";
     }
     failure
 }

@@ -1,11 +1,11 @@
 //! Runs a single-operation command: builds the request, sends it, and prints the response.
 
 use authrai_core::{id::TokenId, rfc3339};
-use authrai_sys::{clock, secrets::KeyKind};
-use clap::ArgMatches;
+use authrai_sys::{clock, secrets::KeyKind, untrusted};
+use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 
-use super::{arguments, irreversible};
+use super::{approvals, arguments, bulk, irreversible, scopes};
 use crate::{
     Exit, Failure, output, pasted,
     remote::{
@@ -17,7 +17,6 @@ use crate::{
             render::{self, Format},
             request::Request,
         },
-        manual::policies,
         show,
     },
 };
@@ -32,22 +31,42 @@ const REVOKES_KEYS: [&str; 4] =
 /// Operations whose responses may include rule warnings.
 const WARNING_ABOUT_RULES: [&str; 4] = ["createPolicy", "updatePolicy", "getPolicy", "updateAgent"];
 
+/// The list sections of a configuration file, none of which is a field of a create request.
+const SECTIONS: [&str; 5] = ["agents", "resources", "policies", "webhooks", "trusted_issuers"];
+
+/// Returns the command of `operation`.
+pub fn command(operation: &Operation) -> Command {
+    bulk::with_selection(arguments::command(operation), operation)
+}
+
 /// Runs the command of `operation`.
 ///
 /// # Errors
 /// If the flags are invalid, the node rejects the request, or the result is negative.
 pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failure> {
+    if let Some(action) = bulk::Action::requested(operation, flags) {
+        return bulk::run(operation, &action, flags).await;
+    }
     let format = Format::of(flags);
-    let request = adapted(operation, arguments::read(operation, flags).await?, format);
+    let mut request = adapted(operation, arguments::read(operation, flags).await?, format);
+    arguments::check_filters(&request)?;
     if let Some(mistake) = mistake(operation, &request) {
         return Err(Failure::new(Exit::Usage, mistake));
     }
     let client = Client::new(flags, request.by_operator)?;
+    scopes::edit(&client, operation, flags, &mut request).await?;
+    if operation.id == "approveApproval" {
+        approvals::review(&client, &request, flags).await?;
+    }
     irreversible::confirm(&client, operation, &request, flags).await?;
-    let response = match operation.has_pages() && flags.get_flag("all") {
-        true => client.all(request.clone()).await,
+    let response = match operation.has_pages() {
+        true if flags.get_flag("all") => client.all(request.clone()).await,
+        true => client.up_to_limit(&request).await,
         false => irreversible::send(&client, &request, flags).await,
     };
+    let response = response.map_err(|Failure { exit, message }| {
+        Failure::new(exit, rejection::with_ids(message, &request))
+    });
     let mut response = match response {
         Err(Failure { exit, message })
             if operation.id == "issueToken" && message.contains(" pol_") =>
@@ -65,7 +84,7 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         output::note(&format!("warning: {warning}"));
     }
     if WARNING_ABOUT_RULES.contains(&operation.id) {
-        policies::warn(&response);
+        warn_about_rules(&response);
         if let Some(fields) = response.as_object_mut().filter(|_| format == Format::Table) {
             fields.remove("warnings");
         }
@@ -79,6 +98,19 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     }
     // Lets scripts test the result by exit code.
     negative(operation, &response).map_or(Ok(()), |why| Err(Failure::new(Exit::Negative, why)))
+}
+
+/// Prints a response's policy warnings to standard error.
+fn warn_about_rules(response: &Value) {
+    for warning in render::items(&response["warnings"]) {
+        let policy = Some(&warning["policy_name"])
+            .filter(|it| it.is_string())
+            .unwrap_or(&warning["policy_id"]);
+        let [policy, field, message] = [policy, &warning["field"], &warning["message"]]
+            .map(|it| it.as_str().unwrap_or_default());
+        let (policy, message) = (untrusted::quoted(policy), untrusted::line(message));
+        output::note(&format!("warning: policy {policy}, {field}: {message}"));
+    }
 }
 
 /// Warns if the node no longer accepts the client's key.
@@ -121,11 +153,6 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
     let token = body["token"].as_str().unwrap_or_default();
     let is_id = token.parse::<TokenId>().is_ok();
     Some(match operation.id {
-        _ if request.query.iter().any(|(_, value)| pasted::is_secret(value)) => {
-            "filters do not accept tokens or keys. Use `authrai search` to find the object that a \
-             secret belongs to"
-                .into()
-        }
         _ if KeyKind::ALL.iter().any(|kind| token.starts_with(kind.prefix())) => {
             "this is a key, not a token. `authrai search KEY` shows its owner and status. To \
              revoke a key, use `authrai key delete` or `authrai agent rotate-key`"
@@ -141,8 +168,10 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
             "{token} is a token ID, and only the token itself can be verified. Run `authrai token \
              get {token}` to see whether it is active"
         ),
-        "createPolicy" if body["policies"].is_array() => {
-            "this file contains a policy set. Use `authrai policy apply`".into()
+        _ if operation.id.starts_with("create")
+            && SECTIONS.iter().any(|it| body[it].is_array()) =>
+        {
+            "this file contains a configuration. Use `authrai apply -f FILE`".into()
         }
         _ => return empty_period(request),
     })

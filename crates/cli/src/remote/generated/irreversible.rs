@@ -33,6 +33,7 @@ fn effect(operation: &Operation) -> Option<&'static str> {
         "deleteApiKey" => {
             "deletes the API key {} and revokes all keys and sessions derived from it"
         }
+        "containApiKey" => "deletes the API key {} and suspends everything that it may know",
         "deleteWebhook" => "deletes the webhook {} and its pending deliveries",
         "rotateWebhookSecret" => "replaces the signing secret of the webhook {}",
         "deleteResource" => "deletes the resource {}",
@@ -66,18 +67,26 @@ pub async fn confirm(
     flags: &ArgMatches,
 ) -> Result<(), Failure> {
     let Some(effect) = effect(operation).filter(|_| !Confirm::of(flags).yes) else { return Ok(()) };
-    if operation.id == "offboardPerson" && Format::of(flags) == Format::Table {
-        Box::pin(preview_offboarding(client, request)).await?;
+    if let Some(shown) = preview_of(operation).filter(|_| Format::of(flags) == Format::Table) {
+        Box::pin(preview(client, shown, request)).await?;
     }
     let effect = effect.replace("{}", &object(client, request).await);
     Confirm::of(flags).ask(&format!("This {effect}."))
 }
 
-/// Shows what an offboarding `request` would revoke.
-async fn preview_offboarding(client: &Client, request: &Request) -> Result<(), Failure> {
-    let operation =
-        OPERATIONS.iter().find(|it| it.id == "previewOffboarding").expect("a listed operation");
-    let request = Request::get(&request.path);
+fn preview_of(operation: &Operation) -> Option<&'static Operation> {
+    let previews =
+        [("offboardPerson", "previewOffboarding"), ("containApiKey", "previewContainment")];
+    let (_, preview) = previews.into_iter().find(|(id, _)| *id == operation.id)?;
+    OPERATIONS.iter().find(|it| it.id == preview)
+}
+
+/// Shows what `request` would revoke. A preview has the same path.
+async fn preview(client: &Client, operation: &Operation, request: &Request) -> Result<(), Failure> {
+    let since = request.body.as_ref().and_then(|body| body["since"].as_str());
+    let request = since
+        .into_iter()
+        .fold(Request::get(&request.path), |it, since| it.or_query("since", since));
     let preview = client.send(&request).await?;
     show::answer(client, operation, &request, &preview).await
 }
@@ -123,7 +132,7 @@ mod tests {
     fn every_destructive_operation_needs_confirmation() {
         // An agent simply requests another token, and a retired signing key's tokens stay valid.
         let harmless = ["revokeToken", "rotateSigningKey"];
-        let verbs = ["delete", "erase", "offboard", "remove", "revoke", "rotate"];
+        let verbs = ["contain", "delete", "erase", "offboard", "remove", "revoke", "rotate"];
         for operation in OPERATIONS.iter().filter(|it| !harmless.contains(&it.id)) {
             let (method, ..) = route(operation.id).unwrap();
             let destroys =

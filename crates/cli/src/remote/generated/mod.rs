@@ -1,8 +1,12 @@
 //! Commands that map to one API operation. Their flags and help come from the OpenAPI document.
 
-pub mod arguments;
+mod approvals;
+mod arguments;
+mod bulk;
 pub mod call;
 mod help;
 mod ids;
 mod irreversible;
+mod scopes;
+mod targets;
 mod values;

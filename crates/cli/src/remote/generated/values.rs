@@ -1,6 +1,7 @@
 //! Flag value types, and how they are parsed into JSON.
 
 use authrai_sys::{clock, spelling::nearest_in_parts, untrusted::word};
+use clap::ArgMatches;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -85,7 +86,7 @@ impl Kind {
             ("event", _) => Self::Patterns,
             ("token", _) => Self::Token,
             ("target_service" | "resource", _) => Self::Service,
-            ("from", Some("date-time")) => Self::Time(Purpose::From),
+            ("from" | "since", Some("date-time")) => Self::Time(Purpose::From),
             ("to", Some("date-time")) => Self::Time(Purpose::To),
             (_, Some("date-time")) => Self::Time(Purpose::Expiry),
             _ => Self::Text,
@@ -126,7 +127,7 @@ impl Kind {
             Self::Seconds => "such as 90s, 15m, 1h or 7d".into(),
             Self::Time(_) => "also a date, or a duration such as 2h or 30d".into(),
             Self::List(words) if !words.is_empty() => {
-                format!("possible values: {}", words.join(", "))
+                format!("possible values: {}; '*' means all", words.join(", "))
             }
             _ => return None,
         })
@@ -165,8 +166,13 @@ impl Kind {
                 json!(times::moment(first, *purpose, clock::now_ms() / 1_000).map_err(invalid)?)
             }
             Self::Flag => json!(first == "true"),
-            Self::List(_) | Self::Pairs | Self::Objects { by_name: false } if first == "null" => {
+            Self::List(_) | Self::Scopes | Self::Pairs | Self::Objects { by_name: false }
+                if first == "null" =>
+            {
                 Value::Null
+            }
+            Self::List(words) if first == "*" && !words.is_empty() && !words.contains(texts[0]) => {
+                json!(words)
             }
             Self::List(words) => {
                 let items = texts.iter().flat_map(|text| items(text)).map(|it| known(&it, words));
@@ -204,6 +210,12 @@ fn items(text: &str) -> Vec<String> {
 /// Scopes cannot contain spaces, and OAuth uses spaces to separate them.
 fn scopes(text: &str) -> Vec<String> {
     items(text).iter().flat_map(|item| item.split_whitespace()).map(str::to_owned).collect()
+}
+
+/// Returns the scopes given for `flag`, which the command need not have.
+pub fn scopes_of(flags: &ArgMatches, flag: &str) -> Vec<String> {
+    let texts = flags.try_get_many::<String>(flag).ok().flatten();
+    texts.into_iter().flatten().flat_map(|text| scopes(text)).collect()
 }
 
 /// Matches `text` against `words` case-insensitively. If `words` is empty, accepts any `text`.

@@ -184,8 +184,8 @@ fn forecast(forecast: &Value) -> Check {
             None,
         );
     };
-    let remedy = "Enlarge the disk, or run `authrai cluster update-settings --audit-retention` \
-                  with a shorter period. A failing archive or an active webhook \
+    let remedy = "Enlarge the disk, or run `authrai cluster update-settings --audit-retention \
+                  PERIOD` with a shorter period. A failing archive or an active webhook \
                   that lags keeps old events on the disk. See docs/runbooks/full-disk.md.";
     let remedy = (days < DISK_LEFT_MIN_DAYS).then(|| remedy.to_owned());
     Check::new(what, format!("{rate}; the disk will be full in {days:.1} days"), remedy)
@@ -248,7 +248,7 @@ fn members(cluster: &Value) -> Vec<Check> {
         }
         if let Some(reason) = member["not_ready"].as_str().or(member["lease_refused"].as_str()) {
             let remedy =
-                "Run `authrai cluster status --url` against that node for details.".to_owned();
+                "For details, run `authrai cluster status --url URL` with its URL.".to_owned();
             return Check::new(&what, reason, Some(remedy));
         }
         let lag = member["lag"].as_u64().unwrap_or_default();

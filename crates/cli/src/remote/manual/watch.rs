@@ -54,7 +54,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
             let question = Prompt::of(approval);
             // Discard anything typed before this prompt appeared. Pipes are not affected.
             let _ = tcflush(io::stdin(), QueueSelector::IFlush);
-            print(&question.text)?;
+            print(&format!("{}{}", question.facts, question.question))?;
             let Some(response) = read_reply().await? else { return Ok(()) };
             let said = match question.request(&id, &response) {
                 None => "skipped".to_owned(),
@@ -85,9 +85,15 @@ async fn waiting(client: &Client, asked: &HashSet<String>) -> Result<Vec<Value>,
     Ok(Vec::new())
 }
 
+/// Describes who requests what, in full lines that the agent cannot forge.
+pub fn facts(approval: &Value) -> String {
+    Prompt::of(approval).facts
+}
+
 /// The prompt for one approval.
 struct Prompt {
-    text: String,
+    facts: String,
+    question: String,
     /// Whether part of the requested access may have scrolled off screen.
     is_long: bool,
 }
@@ -139,14 +145,14 @@ impl Prompt {
         let details = details(approval).unwrap_or_default();
         out += &details;
         let is_long = target.len() + scopes.len() + details.len() > ACCESS_MAX_CHARS;
-        out += &match is_long {
+        let question = match is_long {
             true => format!(
                 "This may not fit on the screen: read the target, all {number} scopes and any \
                  details.\nType \"{APPROVE_ALL}\", [d]eny [REASON], [s]kip? "
             ),
             false => "[a]pprove, [d]eny [REASON], [s]kip? ".to_owned(),
         };
-        Self { text: out, is_long }
+        Self { facts: out, question, is_long }
     }
 
     /// Maps the user's input to a request, or `None` to skip the approval.

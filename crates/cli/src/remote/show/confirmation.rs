@@ -213,9 +213,6 @@ fn change(operation: &Operation, response: &Value) -> Option<String> {
         ("updateAgent", "paused") => {
             "{} is paused. It gets no new tokens, and every node rejects its existing ones."
         }
-        ("offboardPerson", _) => {
-            "Offboarded {}. Every node now rejects their sessions, grants, tokens and API keys."
-        }
         ("updatePerson", "suspended") => {
             "{} is suspended. Every node now rejects their sessions, grants and tokens."
         }

@@ -1,6 +1,6 @@
 //! Renders a page as a table, with a hint if it is empty or more rows follow.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use serde_json::Value;
 
@@ -63,12 +63,28 @@ fn columns(fields: &[&str], rows: &[Value], reader: &Reader<'_>) -> Vec<Column> 
     let names: HashSet<_> = rows.iter().map(|row| row[fields[0]].as_str()).collect();
     let needs_id = names.len() < rows.len() || names.contains(&None);
     let column = |(place, field): (usize, &&str)| {
-        let cells = rows.iter().map(|row| cell(field, row, reader));
+        let mut cells: Vec<_> = rows.iter().map(|row| cell(field, row, reader)).collect();
+        if *field == "agent_id" {
+            add_ids_to_namesakes(&mut cells, &rows);
+        }
         let column = Column::new(&heading(field), fit(field, &rows), cells);
         let is_optional = place > required && !(needs_id && value::is_own_id(field));
         if is_optional { column.optional() } else { column }
     };
     fields.iter().enumerate().filter(|(_, field)| **field != OPTIONAL).map(column).collect()
+}
+
+/// Appends the agent's ID to each name that different agents share.
+fn add_ids_to_namesakes(names: &mut [Text], rows: &[Value]) {
+    let mut agents: HashMap<String, HashSet<&Value>> = HashMap::new();
+    for (name, row) in names.iter().zip(rows) {
+        agents.entry(name.to_string()).or_default().insert(&row["agent_id"]);
+    }
+    for (name, row) in names.iter_mut().zip(rows) {
+        if agents[&name.to_string()].len() > 1 {
+            *name = name.clone() + " " + Look::Faint.of(format!("({})", text(&row["agent_id"])));
+        }
+    }
 }
 
 fn heading(field: &str) -> String {

@@ -4,8 +4,10 @@
 //! [`value`] formats a single value, [`list`] and [`object`] arrange values, and [`table`] fits
 //! them to the terminal. Scripts should read JSON, so this output may change.
 
+pub mod changes;
 mod confirmation;
 pub mod events;
+mod footprint;
 pub mod headline;
 pub mod list;
 pub mod names;
@@ -16,10 +18,10 @@ pub mod sentence;
 mod simulation;
 mod stats;
 pub mod table;
-pub mod units;
 mod usage;
 pub mod value;
 
+pub use authrai_sys::units;
 use serde_json::Value;
 
 use self::value::Reader;
@@ -44,6 +46,9 @@ pub async fn answer(
     styled::show(&match operation.id {
         "getStats" => stats::lines(request, answer, room),
         "getBilling" | "changePlan" => plans::lines(answer, room),
+        "previewOffboarding" | "offboardPerson" | "previewContainment" | "containApiKey" => {
+            footprint::lines(request, answer, room)
+        }
         "getPolicyUsage" => usage::lines(answer, room),
         "replayPolicies" => replay::lines(answer, "this period", room),
         "simulatePolicies" => simulation::lines(request, answer, room),
@@ -95,9 +100,6 @@ fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
         // Already conveyed by the sentence above or the exit code.
         "valid" | "ok" => false,
         "id" => true,
-        _ if begins(&["offboard", "preview-offboarding"]) => {
-            ["name", "status", "revokes", "secrets_seen"].contains(&field)
-        }
         _ if operation.id.starts_with("update") => {
             is_given || ["status", "roles", "secrets_seen"].contains(&field)
         }

@@ -16,7 +16,7 @@ use crate::remote::api::{
 
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 /// Maximum number of IDs per search.
-const IDS_MAX: usize = 100;
+pub const IDS_MAX: usize = 100;
 
 /// Returns names by ID, and by URL for targets that are resources.
 pub async fn of(client: &Client, response: &Value) -> Map<String, Value> {

@@ -1,4 +1,4 @@
-//! The part of `authrai policy plan` that shows how the changes would have affected past token
+//! The part of `authrai plan` that shows how the changes would have affected past token
 //! requests and calls.
 
 use std::collections::BTreeSet;

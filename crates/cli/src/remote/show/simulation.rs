@@ -22,6 +22,10 @@ pub fn lines(request: &Request, response: &Value, room: usize) -> Vec<Text> {
     if let Some(message) = response["message"].as_str().filter(|_| is_call) {
         lines.extend((Look::Faint.of("The caller would see: ") + message).wrapped(room));
     }
+    if let Some(cause) = response["message"].as_str().filter(|_| !is_call && has_no_rule(response))
+    {
+        lines.extend(Text::from(cause).wrapped(room));
+    }
     let matched = items(&response["matched"]);
     if !matched.is_empty() {
         lines.push(Text::default());
@@ -31,6 +35,11 @@ pub fn lines(request: &Request, response: &Value, room: usize) -> Vec<Text> {
         lines.extend(footnote(&format!("Not shown: {}.", counted(more, "more rule")), room));
     }
     lines
+}
+
+/// Returns whether only the response's message explains the denial.
+fn has_no_rule(response: &Value) -> bool {
+    response["decision"] == "deny" && response["rule"].is_null()
 }
 
 fn decision(response: &Value, is_call: bool) -> Text {
@@ -46,7 +55,7 @@ fn decision(response: &Value, is_call: bool) -> Text {
     let cause = match response["rule"].as_u64() {
         Some(rule) => Text::from(format!(", by rule {rule} of ")) + Look::Strong.of(name),
         // Calls have no default effect.
-        None if is_call => Text::default(),
+        None if is_call || has_no_rule(response) => Text::default(),
         None => ", by default".into(),
     };
     Text::from(if is_call { "The call would " } else { "The request would " })

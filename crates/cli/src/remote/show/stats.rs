@@ -91,7 +91,8 @@ fn chart(sums: &[u64], look: Look) -> Text {
 
 fn summary(stats: &Value) -> String {
     let of = |field: &str, noun| stats[field].as_u64().map(|it| counted(number(it), noun));
-    let active = of("active_agents", "active agent").map(|it| format!("{it} in this period."));
+    let active =
+        of("active_agents", "agent").map(|it| format!("{it} made requests in this period."));
     let live = of("live_tokens", "live token").map(|it| format!("{it} now."));
     let pruned = stats["complete_from"].as_str();
     let pruned = pruned

@@ -3,6 +3,8 @@
 //! If a table is too wide, its optional columns are dropped from the right, and then its widest
 //! cells are truncated.
 
+use std::collections::HashMap;
+
 use crate::styled::{Look, Text, UNLIMITED};
 
 const GAP_COLUMNS: usize = 2;
@@ -59,6 +61,15 @@ impl Column {
         widest.min(most).max(self.heading.len())
     }
 
+    /// Truncates cells in the middle if they would otherwise look alike, as numbered names do.
+    fn keep_distinct(&mut self, width: usize) {
+        let mut seen = HashMap::new();
+        let mut cells = self.cells.iter();
+        if cells.any(|cell| *seen.entry(cell.cut(width).to_string()).or_insert(cell) != cell) {
+            self.cells = self.cells.iter().map(|cell| cell.cut_in_middle(width)).collect();
+        }
+    }
+
     /// Returns a cell's lines, each padded to `width`.
     fn lines(&self, cell: &Text, width: usize, is_piped: bool) -> Vec<Text> {
         let lines = match self.fit {
@@ -83,6 +94,11 @@ pub fn table(mut columns: Vec<Column>, room: usize) -> Vec<Text> {
         true => columns.iter().map(|it| it.width(PIPED_COLUMNS, PROSE_COLUMNS)).collect(),
         false => fitted(&mut columns, room),
     };
+    for (column, width) in columns.iter_mut().zip(&widths) {
+        if column.fit == Fit::Cut && !is_piped {
+            column.keep_distinct(*width);
+        }
+    }
     let row = |cell: &dyn Fn(&Column) -> Text| {
         let cells = columns.iter().zip(&widths);
         let cells: Vec<_> =
@@ -154,6 +170,15 @@ mod tests {
             assert_eq!(text.contains("tok_"), text.contains(ID), "{text}");
             assert_eq!((text.contains(ID), text.contains("OWNER")), (room >= 40, room >= 70));
         }
+    }
+
+    #[test]
+    fn names_that_differ_only_at_the_end_stay_distinct() {
+        let names =
+            ["0001", "0002"].map(|end| Text::from("reconciliation-worker-".to_owned() + end));
+        let lines = table(vec![Column::new("name", Fit::Cut, names)], 18);
+        let rows: Vec<_> = lines[1..].iter().map(Text::to_string).collect();
+        assert_eq!(rows, ["reconciliat…r-0001", "reconciliat…r-0002"]);
     }
 
     #[test]

@@ -18,7 +18,11 @@ fn batches(world: &World) -> Vec<(Actor, Action, u32)> {
         (0..90).map(|rank| new_plan(&format!("plan-{rank}"), rank + 10, None)).collect();
     let mut throttles = new_policy(9, vec![throttle(1, Per::Agent); limits::RULES_MAX]);
     throttles.rules.steps = limits::RULES_MAX as u64;
+    let pause = |n| Change::UpdateAgent(UpdateAgent { paused: Some(true), ..update_agent(n) });
+    let pauses = (1_000..).take(limits::CHANGES_MAX).map(pause).collect();
     vec![
+        (ALICE, planned(world, pauses), 10_000),
+        (ALICE, contain((1_000..).take(limits::SUSPENSIONS_MAX)), 3_000),
         (NODE, TouchApiKeys(keys).into(), 150),
         (NODE, Action::RecordDeliveries(report), 50),
         (OPERATOR, SetPlans(plans).into(), 150),

@@ -103,7 +103,7 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
         let PendingRequest { permit, context, evaluated, reply, .. } = waiting;
         match builder.command(evaluated, id, entropy) {
             Ok((action, token)) => {
-                proposals.push(Proposal::new(context, action, token));
+                proposals.push(Proposal::new(&view.state, context, action, token));
                 handlers.push((permit, reply));
             }
             // Fails if the client has disconnected.

@@ -54,6 +54,34 @@ pub struct NewAgent {
     pub client: ClientSettings,
 }
 
+impl NewAgent {
+    /// Returns the command, and a new secret key unless the agent has its own public key.
+    pub fn into_command(self) -> (CreateAgent, Option<Secret>) {
+        let (public_key, secret) = match self.public_key {
+            Some(own) => (own, None),
+            None => {
+                let (public_key, secret) = key_pair(self.tenant.environment);
+                (public_key, Some(secret))
+            }
+        };
+        let create = CreateAgent {
+            id: AgentId::from_ulid(mint::ulid()),
+            name: self.name,
+            owner: self.owner,
+            description: self.description,
+            model_provider: self.model_provider,
+            model_name: self.model_name,
+            framework: self.framework,
+            metadata: self.metadata,
+            public_key,
+            require_signature: self.require_signature,
+            secret_hash: secret.as_ref().map(Secret::hash),
+            client: self.client,
+        };
+        (create, secret)
+    }
+}
+
 impl Agents {
     /// Creates an agent. The reply includes a secret key unless the request supplied a public key.
     ///
@@ -65,27 +93,7 @@ impl Agents {
         context: RequestContext,
         new: NewAgent,
     ) -> ProposalResult<(Arc<Agent>, Option<Secret>)> {
-        let (public_key, secret) = match new.public_key {
-            Some(own) => (own, None),
-            None => {
-                let (public_key, secret) = key_pair(new.tenant.environment);
-                (public_key, Some(secret))
-            }
-        };
-        let create = CreateAgent {
-            id: AgentId::from_ulid(mint::ulid()),
-            name: new.name,
-            owner: new.owner,
-            description: new.description,
-            model_provider: new.model_provider,
-            model_name: new.model_name,
-            framework: new.framework,
-            metadata: new.metadata,
-            public_key,
-            require_signature: new.require_signature,
-            secret_hash: secret.as_ref().map(Secret::hash),
-            client: new.client,
-        };
+        let (create, secret) = new.into_command();
         self.change_with_secret(context, create, secret.as_ref()).await
     }
 

@@ -192,7 +192,7 @@ impl From<ArchiveError> for TurnError {
             ArchiveError::Damaged { .. } => format!(
                 "{error}. The nodes still have these events but never overwrite files: delete \
                  both of the object's files, or choose a new prefix with `authrai cluster \
-                 update-settings --archive-url`"
+                 update-settings --archive-url URL`"
             ),
         })
     }

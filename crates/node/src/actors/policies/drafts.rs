@@ -66,8 +66,14 @@ impl Policies {
         let RequestContext { actor, org, request_id, credential, .. } = context;
         let _permit = self.limiter.enter(org)?;
         let (view, cost) = (self.views.load_full(), cost_of_deciding(&changes));
-        let command =
-            Command { actor, request_id, action: changes.into(), idempotency: None, credential };
+        let command = Command {
+            actor,
+            request_id,
+            action: changes.into(),
+            idempotency: None,
+            credential,
+            client_address: None,
+        };
         self.run(org, cost, move || decide(&view, &command)).await?
     }
 

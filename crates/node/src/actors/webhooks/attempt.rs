@@ -3,23 +3,26 @@
 //!
 //! Just before sending, it checks that this node is still allowed to deliver.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
     Millis,
-    id::{Tenant, WebhookId},
+    id::{EventId, Tenant, WebhookId},
     webhook::{
         AttemptResult, CHECKPOINT_SEQ, DeliveryAttempt, DeliveryError, FailedAttempt, Webhook,
     },
 };
-use authrai_protocol::webhook::{Message, SigningSecret};
+use authrai_protocol::webhook::Message;
 use authrai_sys::{clock, log_limit::log_limited, secrets};
 use metrics::{counter, histogram};
 
 use super::{context::DeliveryContext, queue::PlannedAttempt};
 use crate::{
     actors::NodeContext,
-    delivery::{DeliveryResult, OutgoingMessage},
+    delivery::{
+        DeliveryResult, Destination,
+        chat::{self, Entry},
+    },
 };
 
 /// Delivery attempts by outcome.
@@ -47,59 +50,89 @@ pub(super) fn register_metrics() {
     let _ = histogram!(ATTEMPT_SECONDS_METRIC);
 }
 
-/// Attempts a delivery and returns the result to record in the state.
+/// The outcome of one message.
+pub(super) struct Sent {
+    /// The result to record for each of its events.
+    pub(super) attempts: Vec<DeliveryAttempt>,
+    /// How long the endpoint asks to wait.
+    pub(super) retry_after: Option<Duration>,
+}
+
+/// Sends one message with the `planned` events. Only a chat gets more than one.
 pub(super) async fn make(
     context: &DeliveryContext,
     id: WebhookId,
-    planned: PlannedAttempt,
+    planned: &[PlannedAttempt],
     is_struggling: bool,
-) -> Result<DeliveryAttempt, NotSent> {
+) -> Result<Sent, NotSent> {
     let node = &context.node;
-    let tenant = node.views.load().state.webhooks.get(&id).map(|webhook| webhook.tenant);
-    let tenant = tenant.ok_or(NotSent::NotAllowed)?;
-    let _slot = context.attempt_slots.take(tenant.org, is_struggling).await;
+    let webhook = node.views.load().state.webhooks.get(&id).cloned().ok_or(NotSent::NotAllowed)?;
+    let _slot = context.attempt_slots.take(webhook.tenant.org, is_struggling).await;
     // Load the message only now, so that queued attempts hold none in memory.
-    let message = match planned.seq {
-        CHECKPOINT_SEQ => sign_checkpoint(node, id, tenant),
-        seq => read(node, id, tenant, seq).await,
-    };
-    let message = message.ok_or(NotSent::Unreadable)?;
+    let (events, body) = compose(node, &webhook, planned).await.ok_or(NotSent::Unreadable)?;
     // Load after all waiting is done, to use the endpoint's current URL and secrets.
     let view = node.views.load_full();
-    let enabled = |webhook: &&Arc<Webhook>| webhook.disabled.is_none();
-    let webhook = view.state.webhooks.get(&id).filter(enabled).ok_or(NotSent::NotAllowed)?;
+    let is_current = |now: &&Arc<Webhook>| {
+        now.disabled.is_none() && now.include_arguments == webhook.include_arguments
+    };
+    let webhook = view.state.webhooks.get(&id).filter(is_current).ok_or(NotSent::NotAllowed)?;
     let at = clock::now_ms();
-    let signing = open_secrets(node, webhook, at.max(view.state.clock));
-    let signing = signing.ok_or(NotSent::Unreadable)?;
+    let destination = open(node, webhook, at.max(view.state.clock)).ok_or(NotSent::Unreadable)?;
     if !context.can_deliver() {
         return Err(NotSent::NotAllowed);
     }
-    let parcel = OutgoingMessage {
-        url: &webhook.url,
-        id: &message.event.to_string(),
-        timestamp_s: at / 1000,
-        secrets: &signing,
-        body: message.body,
-    };
-    let response = node.deliverer.post(parcel).await;
+    let message_id = events.first().map(|(event, _)| event.to_string()).unwrap_or_default();
+    let response = node.deliverer.post(destination.message(&message_id, at, body)).await;
     let outcome = response.fault.map_or(DELIVERED, DeliveryError::as_str);
     counter!(ATTEMPTS_METRIC, "outcome" => outcome).increment(1);
     histogram!(ATTEMPT_SECONDS_METRIC).record(f64::from(response.latency_ms) / 1000.0);
-    let retry =
-        |_| retry_at(&node.retry_schedule, planned.number, clock::now_ms(), *secrets::random());
-    Ok(DeliveryAttempt {
+    // The same jitter keeps the events of one message together.
+    let (now, jitter) = (clock::now_ms(), *secrets::random());
+    let attempt = |(planned, (event, event_name)): (&PlannedAttempt, _)| DeliveryAttempt {
         seq: planned.seq,
-        event: message.event,
-        event_name: message.name,
+        event,
+        event_name,
         number: planned.number,
         at,
         latency_ms: response.latency_ms,
-        retry_at: response.fault.and_then(retry),
-        result: result(response),
-    })
+        retry_at: response.fault.and(retry_at(&node.retry_schedule, planned.number, now, jitter)),
+        result: result(response.clone()),
+    };
+    let attempts = planned.iter().zip(events).map(attempt).collect();
+    Ok(Sent { attempts, retry_after: response.retry_after })
 }
 
-async fn read(node: &NodeContext, id: WebhookId, tenant: Tenant, seq: u64) -> Option<Message> {
+/// Returns the id and name of each planned event, and the message's body.
+async fn compose(
+    node: &NodeContext,
+    webhook: &Webhook,
+    planned: &[PlannedAttempt],
+) -> Option<(Vec<(EventId, String)>, Vec<u8>)> {
+    let (mut events, mut body, mut entries) = (Vec::new(), Vec::new(), Vec::new());
+    for &PlannedAttempt { seq, .. } in planned {
+        let (message, text) = match seq {
+            CHECKPOINT_SEQ => (sign_checkpoint(node, webhook.id, webhook.tenant)?, String::new()),
+            seq => read(node, webhook.id, webhook.tenant, seq).await?,
+        };
+        if webhook.format.is_chat() {
+            entries.push(Entry::of_event(&node.views.load().state, webhook, &text));
+        }
+        events.push((message.event, message.name));
+        body = message.body;
+    }
+    if webhook.format.is_chat() {
+        body = chat::message(webhook, &node.public_url, entries);
+    }
+    Some((events, body))
+}
+
+/// Returns an event's standard message and its text.
+async fn read(
+    node: &NodeContext,
+    id: WebhookId,
+    tenant: Tenant,
+    seq: u64,
+) -> Option<(Message, String)> {
     let found = node.audit.few_after(tenant, seq.saturating_sub(1), 1, usize::MAX).await;
     let entries = found
         .inspect_err(|error| {
@@ -110,7 +143,9 @@ async fn read(node: &NodeContext, id: WebhookId, tenant: Tenant, seq: u64) -> Op
             );
         })
         .ok()?;
-    Message::of(tenant, &entries.first()?.text)
+    let text = entries.into_iter().next()?.text;
+    Message::of(tenant, &text)
+        .map(|message| (message, text))
         .inspect_err(|error| {
             log_limited!(
                 error, id,
@@ -135,14 +170,12 @@ fn sign_checkpoint(node: &NodeContext, id: WebhookId, tenant: Tenant) -> Option<
     Some(Message::of_checkpoint(tenant, checkpoint, note.ok()?))
 }
 
-fn open_secrets(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Vec<SigningSecret>> {
-    let open = |sealed| SigningSecret::open(&node.key_file, webhook.tenant, webhook.id, sealed);
-    let opened: Result<Vec<_>, _> = webhook.secrets_at(at).map(open).collect();
-    opened
+fn open(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Destination> {
+    Destination::open(&node.key_file, webhook, at)
         .inspect_err(|error| {
             log_limited!(
                 error, error,
-                "cannot decrypt a webhook endpoint's signing secret. Check that secrets.key_file \
+                "cannot decrypt a webhook endpoint's secret. Check that secrets.key_file \
                  belongs to this cluster",
                 %error, webhook = %webhook.id
             );

@@ -20,7 +20,7 @@ use tokio_util::task::{AbortOnDropHandle, task_tracker::TaskTrackerToken};
 use tracing::warn;
 
 use super::{
-    attempt::{self, NotSent},
+    attempt::{self, NotSent, Sent},
     context::{DeliveryContext, EndpointView},
     queue::{DeliveryQueue, PlannedAttempt},
     recorder::Report,
@@ -43,8 +43,8 @@ pub(super) enum EndpointMessage {
 }
 
 pub(super) struct EndedAttempt {
-    planned: PlannedAttempt,
-    result: Result<DeliveryAttempt, NotSent>,
+    planned: Vec<PlannedAttempt>,
+    result: Result<Sent, NotSent>,
     in_progress: TaskTrackerToken,
 }
 
@@ -67,8 +67,12 @@ pub(super) struct EndpointState {
     /// Whether a report with no attempt is awaiting commit.
     is_reporting: bool,
     timer: Option<AbortOnDropHandle<Result<(), MessagingErr<EndpointMessage>>>>,
-    /// No attempt starts before this time.
+    /// No event is read or sent before this time.
     paused_until: Instant,
+    /// No message is sent to a chat before this time. Its events are still read, to be combined.
+    quiet_until: Instant,
+    /// The number of consecutive 429s.
+    throttled: u32,
 }
 
 impl Actor for EndpointActor {
@@ -82,10 +86,12 @@ impl Actor for EndpointActor {
         (context, reports, EndpointView { webhook, outbox, .. }): Self::Arguments,
     ) -> Result<EndpointState, ActorProcessingErr> {
         myself.send_message(EndpointMessage::Check)?;
+        let mut queue = DeliveryQueue::new(&outbox);
+        queue.combines = webhook.format.is_chat();
         Ok(EndpointState {
             id: webhook.id,
             org: webhook.tenant.org,
-            queue: DeliveryQueue::new(&outbox),
+            queue,
             attempts: JoinSet::new(),
             is_struggling: outbox.progress.failing_since.is_some(),
             reported: outbox.progress.position,
@@ -93,6 +99,8 @@ impl Actor for EndpointActor {
             is_reporting: false,
             timer: None,
             paused_until: Instant::now(),
+            quiet_until: Instant::now(),
+            throttled: 0,
             context,
             reports,
         })
@@ -139,13 +147,15 @@ impl EndpointState {
             self.report(myself, None, wants_checkpoint).await?;
         }
         let outbox = &view.outbox;
-        if self.is_paused() {
-            let pause = self.paused_until.saturating_duration_since(Instant::now());
+        let pause =
+            self.paused_until.max(self.quiet_until).saturating_duration_since(Instant::now());
+        if !pause.is_zero() {
             self.set_timer(myself, pause);
             return Ok(());
         }
-        for planned in self.queue.start(outbox, clock::now_ms()) {
-            self.start_attempt(myself, planned);
+        let per_message = if self.queue.combines { usize::MAX } else { 1 };
+        for planned in self.queue.start(outbox, clock::now_ms()).chunks(per_message) {
+            self.start_attempt(myself, planned.to_vec());
         }
         let due = [
             self.queue.next_due(outbox),
@@ -228,13 +238,13 @@ impl EndpointState {
         Ok(())
     }
 
-    fn start_attempt(&mut self, myself: &ActorRef<EndpointMessage>, planned: PlannedAttempt) {
+    fn start_attempt(&mut self, myself: &ActorRef<EndpointMessage>, planned: Vec<PlannedAttempt>) {
         let (context, id) = (Arc::clone(&self.context), self.id);
         let is_struggling = self.is_struggling;
         let in_progress = context.in_progress.token();
         let myself = myself.clone();
         self.attempts.spawn(async move {
-            let result = attempt::make(&context, id, planned, is_struggling).await;
+            let result = attempt::make(&context, id, &planned, is_struggling).await;
             let ended = EndedAttempt { planned, result, in_progress };
             if myself.send_message(EndpointMessage::AttemptEnded(Box::new(ended))).is_err() {
                 warn!(
@@ -251,10 +261,10 @@ impl EndpointState {
         myself: &ActorRef<EndpointMessage>,
     ) -> Result<(), ActorProcessingErr> {
         let EndedAttempt { planned, result, in_progress } = ended;
-        let attempt = match result {
-            Ok(attempt) => attempt,
+        let Sent { attempts, retry_after } = match result {
+            Ok(sent) => sent,
             Err(error) => {
-                self.queue.put_back(planned);
+                planned.into_iter().for_each(|it| self.queue.put_back(it));
                 let pause = match error {
                     NotSent::NotAllowed => PAUSE,
                     NotSent::Unreadable => PAUSE_UNREADABLE,
@@ -263,10 +273,27 @@ impl EndpointState {
                 return Ok(());
             }
         };
-        let has_failed = matches!(attempt.result, AttemptResult::Failed(_));
-        self.is_struggling = has_failed || attempt.latency_ms >= limits::WEBHOOK_SLOW_MS;
-        self.queue.end(planned.seq, has_failed);
-        self.report(myself, Some((attempt, in_progress)), false).await
+        if self.queue.combines && self.slow_down(retry_after) {
+            planned.into_iter().for_each(|it| self.queue.put_back(it));
+            return Ok(());
+        }
+        // Report each event before the position passes the next, or the core would ignore it.
+        for attempt in attempts {
+            let has_failed = matches!(attempt.result, AttemptResult::Failed(_));
+            self.is_struggling = has_failed || attempt.latency_ms >= limits::WEBHOOK_SLOW_MS;
+            self.queue.end(attempt.seq, has_failed);
+            self.report(myself, Some((attempt, in_progress.clone())), false).await?;
+        }
+        Ok(())
+    }
+
+    /// Delays a chat's next message. Returns whether the last one was throttled, and should be sent
+    /// again without counting as a failure.
+    fn slow_down(&mut self, retry_after: Option<Duration>) -> bool {
+        let interval = Duration::from_millis(limits::CHAT_INTERVAL_MS);
+        self.quiet_until = Instant::now() + retry_after.unwrap_or_default().max(interval);
+        self.throttled = retry_after.map_or(0, |_| self.throttled.saturating_add(1));
+        (1..=limits::CHAT_THROTTLED_MAX).contains(&self.throttled)
     }
 
     /// Reports the position, and the result of an attempt if there is one.

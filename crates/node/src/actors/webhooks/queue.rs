@@ -20,6 +20,9 @@ pub(super) struct PlannedAttempt {
 
 #[derive(Debug, Default)]
 pub(super) struct DeliveryQueue {
+    /// Whether all events that start together share one message, as for a chat. Only one such
+    /// message is in flight at a time.
+    pub(super) combines: bool,
     /// The first unread event.
     next: u64,
     /// Events that match the endpoint's filter and await their first attempt.
@@ -62,7 +65,7 @@ impl DeliveryQueue {
 
     /// Returns whether the queue is ready for more events.
     pub(super) fn needs_events(&self) -> bool {
-        self.waiting.is_empty()
+        self.waiting.len() < if self.combines { limits::CHAT_EVENTS_MAX } else { 1 }
     }
 
     /// Marks an event as read, and queues it if it matches the endpoint's filter and was not
@@ -83,7 +86,8 @@ impl DeliveryQueue {
     /// Starts as many attempts as possible at `now`: due retries first, then new events in order.
     pub(super) fn start(&mut self, outbox: &Outbox, now: Millis) -> Vec<PlannedAttempt> {
         let mut started = Vec::new();
-        if self.unrecorded.len() >= limits::WEBHOOK_UNRECORDED_MAX {
+        let is_busy = self.combines && self.first_attempts.len() + self.retries.len() > 0;
+        if is_busy || self.unrecorded.len() >= limits::WEBHOOK_UNRECORDED_MAX {
             return started;
         }
         if self.has_slot(self.retries.len()) {
@@ -91,9 +95,9 @@ impl DeliveryQueue {
         }
         while self.has_slot(self.first_attempts.len()) && self.has_room_for_failures(outbox) {
             let last = self.position().saturating_add(limits::WEBHOOK_AHEAD_MAX);
-            let Some(seq) = self.waiting.first().copied().filter(|seq| *seq <= last) else {
-                break;
-            };
+            // Combined events end in order, so none gets ahead of the position.
+            let is_near = |seq: &u64| self.combines || *seq <= last;
+            let Some(seq) = self.waiting.first().copied().filter(is_near) else { break };
             self.waiting.remove(&seq);
             self.first_attempts.insert(seq);
             started.push(PlannedAttempt { seq, number: 1 });
@@ -120,9 +124,14 @@ impl DeliveryQueue {
     /// Returns whether another attempt can start. `of_this_kind` counts the in-flight attempts of
     /// the same kind (retry or first attempt).
     fn has_slot(&self, of_this_kind: usize) -> bool {
-        of_this_kind < limits::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX
-            && self.first_attempts.len() + self.retries.len()
-                < limits::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX
+        let all = self.first_attempts.len() + self.retries.len();
+        match self.combines {
+            true => all < limits::CHAT_EVENTS_MAX,
+            false => {
+                of_this_kind < limits::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX
+                    && all < limits::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX
+            }
+        }
     }
 
     /// Returns whether the outbox would have room for another retry even if all in-flight attempts
@@ -282,6 +291,18 @@ mod tests {
         assert_eq!(seqs(&queue.start(&outbox(2, &[]), NOW)), [3]);
         queue.catch_up(&outbox(9, &[]));
         assert_eq!(queue.last_read(), 9);
+    }
+
+    #[test]
+    fn a_chat_gets_all_waiting_events_in_one_message_at_a_time() {
+        let outbox = outbox(0, &[]);
+        let mut queue = DeliveryQueue { combines: true, ..queue(&outbox, 0) };
+        queue.add(&outbox, 1, true);
+        assert_eq!(seqs(&queue.start(&outbox, NOW)), [1]);
+        (1..300).for_each(|n| queue.add(&outbox, 100 * n, true));
+        assert_eq!(queue.start(&outbox, NOW), []);
+        queue.end(1, false);
+        assert_eq!(queue.start(&outbox, NOW).len(), limits::CHAT_EVENTS_MAX);
     }
 
     #[test]

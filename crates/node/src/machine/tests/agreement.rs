@@ -10,6 +10,7 @@ use authrai_core::{
 use proptest::{collection::vec, prelude::*};
 
 use super::{
+    change_commands::action_of,
     commands::{policy_setup, step},
     restoration_commands::assert_suspensions_are_valid,
     step::Step,
@@ -209,6 +210,10 @@ fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
         | Action::OffboardPerson(OffboardPerson(id))
         | Action::ErasePerson(ErasePerson(id)) => tokens_for(before, |it| it.person == *id),
         Action::EndGrant(EndGrant(id)) => tokens_for(before, |it| it.grant == Some(*id)),
+        Action::ApplyChanges(set) => {
+            let changes = set.changes.iter().cloned();
+            changes.flat_map(|it| revoked_tokens(before, &action_of(it))).collect()
+        }
         Action::Restore(_) => matching(&|_| true),
         _ => Vec::new(),
     }
@@ -267,6 +272,17 @@ fn assert_domains_have_one_holder(state: &State) {
     }
 }
 
+/// Returns whether applying `action` twice in a row must write nothing the second time.
+fn is_idempotent(action: &Action) -> bool {
+    match action {
+        // The state cannot tell whether a person has been issued anything since the last
+        // revocation. A change set may undo its own changes, and is never retried.
+        Action::RevokePersonTokens(_) | Action::ApplyChanges(_) => false,
+        Action::Contain(all) => all.0.iter().all(|(it, _)| is_idempotent(&Action::from(*it))),
+        _ => true,
+    }
+}
+
 pub(super) fn run(mut replicas: Replicas, steps: &[(Step, u8)]) {
     let mut revoked = BTreeSet::new();
     let mut ended: BTreeMap<Hash, Millis> = BTreeMap::new();
@@ -282,9 +298,7 @@ pub(super) fn run(mut replicas: Replicas, steps: &[(Step, u8)]) {
             let now = replicas.first.state().clock;
             let secrets = ended_secrets(&before, &command.action).into_iter();
             ended.extend(secrets.map(|secret| (secret, now)));
-            // The state cannot tell whether a person has been issued anything since the last
-            // revocation.
-            if !matches!(command.action, Action::RevokePersonTokens(_)) {
+            if is_idempotent(&command.action) {
                 replicas.apply_again(&command);
             }
         }

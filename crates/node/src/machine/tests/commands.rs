@@ -21,8 +21,8 @@ use authrai_core::{
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use super::{
-    call_commands, client_commands, domain_commands, people_commands, plan_commands,
-    restoration_commands,
+    call_commands, change_commands, client_commands, domain_commands, people_commands,
+    plan_commands, restoration_commands,
     step::{Jump, Step},
     webhook_commands,
 };
@@ -81,7 +81,7 @@ fn times() -> impl Strategy<Value = Option<Millis>> {
     option::of(prop_oneof![T0 - 10..T0 + 60_000, Just(u64::MAX)])
 }
 
-fn organizations() -> impl Strategy<Value = Action> {
+pub(super) fn organizations() -> impl Strategy<Value = Action> {
     let effect = || select(vec![DefaultEffect::Allow, DefaultEffect::Deny]);
     let restriction = || option::weighted(0.9, any::<bool>());
     prop_oneof![
@@ -94,7 +94,7 @@ fn organizations() -> impl Strategy<Value = Action> {
         ),
         1 => (option::of(effect()), restriction(), restriction()).prop_map(
             |(default_effect, verify_requires_target, registered_resources_only)| {
-                UpdateSettings { default_effect, verify_requires_target, registered_resources_only, dynamic_registration: verify_requires_target, ..UpdateSettings::default() }
+                UpdateSettings { default_effect, verify_requires_target, registered_resources_only, dynamic_registration: verify_requires_target, record_client_address: registered_resources_only, ..UpdateSettings::default() }
                     .into()
             }
         ),
@@ -133,7 +133,7 @@ fn api_keys() -> impl Strategy<Value = Action> {
     ]
 }
 
-fn agents() -> impl Strategy<Value = Action> {
+pub(super) fn agents() -> impl Strategy<Value = Action> {
     let metadata = vec(("[a-c]", option::of(text())), 0..4)
         .prop_map(|entries| entries.into_iter().collect::<BTreeMap<_, _>>());
     let create = (small(), text(), option::of(text()), 0u8..8, any::<bool>());
@@ -230,7 +230,7 @@ pub(super) fn policy_setup() -> Vec<Command> {
     [by_holder(token)].into_iter().chain(people_commands::setup()).chain(others).collect()
 }
 
-fn policies() -> impl Strategy<Value = Action> {
+pub(super) fn policies() -> impl Strategy<Value = Action> {
     let change = (change_of_policy(), option::weighted(0.2, 1u64..3))
         .prop_map(|(command, revision)| PolicyChange { command, revision });
     prop_oneof![
@@ -399,6 +399,8 @@ pub(super) fn step() -> BoxedStrategy<Step> {
         10 => client_commands::clients().boxed(),
         20 => people_commands::people().boxed(),
         4 => policies().boxed(),
+        3 => change_commands::change_sets().boxed(),
+        1 => change_commands::containments().boxed(),
         12 => approvals().boxed(),
         7 => others().boxed(),
         8 => webhook_commands::webhooks().boxed(),
@@ -417,7 +419,14 @@ pub(super) fn step() -> BoxedStrategy<Step> {
     )
         .prop_map(|(jump, (actor, action), request_id, idempotency)| Step {
             jump,
-            command: Command { actor, request_id, action, idempotency, credential: None },
+            command: Command {
+                actor,
+                request_id,
+                action,
+                idempotency,
+                credential: None,
+                client_address: Some([192, 0, 2, 1].into()),
+            },
         })
         .boxed()
 }

@@ -23,6 +23,7 @@ use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::{
     agreement::Replicas,
+    change_commands::{action_of, change_of},
     commands::{policy_setup, step},
     step::Step,
     *,
@@ -200,16 +201,29 @@ fn enlarge(action: &mut Action, fill: Fill) {
                 }
             }
         }
+        Action::ApplyChanges(set) => {
+            for change in &mut set.changes {
+                let mut action = action_of(change.clone());
+                enlarge(&mut action, fill);
+                *change = change_of(action).expect("a change");
+            }
+        }
+        Action::Contain(all) => {
+            let most = limits::SUSPENSIONS_MAX + fill.excess;
+            all.0 = all.0.iter().copied().cycle().take(most).collect();
+        }
         Action::DenyApproval(denial) => fill.description(&mut denial.reason),
         Action::CreateOperatorKey(new) => fill.name(&mut new.name),
         Action::ReplaceOperatorKey(replace) => fill.name(&mut replace.new.name),
         Action::CreateWebhook(new) => {
+            fill.name(new.name.get_or_insert_default());
             new.url = fill.bytes(limits::WEBHOOK_URL_MAX_BYTES);
             new.events = event_names().iter().map(|name| (*name).to_owned()).collect();
             fill.description(&mut new.description);
             new.sealed_secret = vec![7; limits::WEBHOOK_SEALED_SECRET_MAX_BYTES + fill.excess];
         }
         Action::UpdateWebhook(change) => {
+            change.name = Some(Some(fill.text(limits::NAME_MAX_CHARS)));
             change.url = Some(fill.bytes(limits::WEBHOOK_URL_MAX_BYTES));
             // Vary the selection, so that the endpoint retains the old one.
             let names = event_names().iter().skip(usize::from(change.enabled == Some(true)));

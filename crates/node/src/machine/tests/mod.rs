@@ -1,11 +1,13 @@
 //! State machine tests: replicas agree, snapshots are complete, and encodings round-trip.
 
+mod addresses;
 mod agreement;
 mod audit_commands;
 mod batches;
 mod call_commands;
 mod calls;
 mod chains;
+mod change_commands;
 mod client_commands;
 mod commands;
 mod domain_commands;

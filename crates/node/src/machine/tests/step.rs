@@ -9,7 +9,10 @@ use authrai_core::{
     *,
 };
 
-use super::{call_commands, client_commands, domain_commands, people_commands, webhook_commands};
+use super::{
+    call_commands, change_commands, client_commands, domain_commands, people_commands,
+    webhook_commands,
+};
 
 /// A command, and how far the leader's clock jumps before it.
 #[derive(Debug, Clone)]
@@ -79,6 +82,7 @@ impl Step {
                     *text = TokenFingerprint { id: chosen.live.id, hash: chosen.hash };
                 }
             }
+            Action::ApplyChanges(set) => change_commands::fit_to_state(state, command.actor, set),
             Action::RecordDomainCheck(check) => domain_commands::fit_to_state(state, check),
             other => webhook_commands::fit_to_state(state, other),
         }

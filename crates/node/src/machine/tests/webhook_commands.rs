@@ -3,7 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::{id::*, testing::world::*, webhook::*, *};
+use authrai_core::{
+    id::*,
+    testing::{samples::new_webhook, world::*},
+    webhook::*,
+    *,
+};
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
 fn id() -> impl Strategy<Value = WebhookId> {
@@ -23,10 +28,15 @@ fn url() -> impl Strategy<Value = String> {
     ]
 }
 
+fn secret() -> impl Strategy<Value = SealedSecret> {
+    (1u32..5, 0u8..8).prop_map(|(version, bytes)| SealedSecret { version, sealed: vec![bytes; 72] })
+}
+
+/// All that a chat's URL shows.
+const ORIGIN: &str = "https://a.example";
+
 /// Generates tenant commands.
 pub(super) fn webhooks() -> impl Strategy<Value = Action> {
-    let secret = (1u32..5, 0u8..8)
-        .prop_map(|(version, bytes)| SealedSecret { version, sealed: vec![bytes; 72] });
     let grace = prop_oneof![Just(0), 1u64..100, Just(u64::MAX)];
     let update = (
         id(),
@@ -36,16 +46,21 @@ pub(super) fn webhooks() -> impl Strategy<Value = Action> {
     );
     prop_oneof![
         4 => (id(), url(), events(), 0u8..8).prop_map(|(id, url, events, sealed)| {
-            let sealed_secret = vec![sealed; 72];
-            Action::CreateWebhook(CreateWebhook {
-                id, url, events, description: None, sealed_secret
-            })
+            Action::CreateWebhook(CreateWebhook { id, url, events, ..new_webhook(sealed) })
+        }),
+        1 => (id(), events(), select(WebhookFormat::ALL.to_vec())).prop_map(|(id, events, format)| {
+            let (url, sample) = (ORIGIN.into(), new_webhook(8));
+            CreateWebhook { id, url, events, format, include_arguments: true, ..sample }.into()
         }),
         5 => update.prop_map(|(id, url, events, enabled)| {
-            Action::UpdateWebhook(UpdateWebhook { id, url, events, description: None, enabled })
+            UpdateWebhook { id, url, events, enabled, ..UpdateWebhook::default() }.into()
+        }),
+        1 => (id(), secret()).prop_map(|(id, secret)| {
+            let (url, sealed_url) = (Some(ORIGIN.into()), Some(secret));
+            UpdateWebhook { id, url, sealed_url, ..UpdateWebhook::default() }.into()
         }),
         1 => id().prop_map(|id| DeleteWebhook(id).into()),
-        2 => (id(), secret, grace).prop_map(|(id, secret, grace_s)| {
+        2 => (id(), secret(), grace).prop_map(|(id, secret, grace_s)| {
             Action::RotateWebhookSecret(RotateWebhookSecret { id, secret, grace_s })
         }),
         2 => (id(), 0u8..8).prop_map(|(webhook, delivery)| {

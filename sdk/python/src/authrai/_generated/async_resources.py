@@ -95,10 +95,10 @@ class AsyncAgents(_Resource):
     def list(self, *, timeout: float | None = None, **params: Unpack[p.ListAgentsParams]) -> AsyncListing[m.Agent, m.AgentList]:
         """List agents.
 
-        Returns the environment's agents that match all filters, newest first. Revoked agents are
-        included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
+        Returns the environment's agents that match all filters, newest first unless you set `sort` or
+        `order`. Revoked agents are included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
         there are more, `searched` is set, and a page may be short or empty even though more results
-        follow.
+        follow. Sorting covers only the newest 100,000.
 
         Args:
             limit: The maximum number of results to return.
@@ -107,10 +107,12 @@ class AsyncAgents(_Resource):
                 it is null. Unlike `offset`, this never skips items when the list changes.
             offset: The number of results to skip.
             status: Only return agents with this status.
-            owner: Only return agents with this owner.
-            name: Only return agents whose name starts with this string.
-            q: Only return agents whose name or owner contains this string (case-insensitive), or whose ID equals it.
+            owner: Only return agents with this owner, in any case.
+            name: Only return agents whose name starts with this string, in any case.
+            q: Only return agents with all of these words, in any case, in their name or owner, or with this ID.
             metadata: Only return agents with this metadata: `metadata.<key>=<value>` for each entry.
+            sort: The field to sort by. Defaults to `created_at`.
+            order: `asc` or `desc`. Defaults to `desc` for times, and to `asc` otherwise.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/agents", "always", timeout, params=params), m.AgentList)
@@ -263,6 +265,28 @@ class AsyncApiKeys(_Resource):
         """
         return await self._api.call(Operation("POST", "/v1/api-keys/{id}/adopt", "never", timeout, ids=[id]), m.ApiKey)
 
+    async def contain(self, id: str, *, timeout: float | None = None, **params: Unpack[p.ContainApiKeyParams]) -> m.Containment:
+        """Contain a leaked key.
+
+        Deletes the key, and suspends everything through which a thief could keep access, in both
+        environments. It revokes the tokens requested with the key or with a secret that it has seen. It
+        pauses such agents, disables such keys, trusted issuers, identity providers and webhooks, and removes
+        such workload identities and SCIM secrets. Once you have the response, no node accepts any of them.
+        If more than 10,000 tokens are affected, their agents lose all of their tokens and grants.
+
+        It does not undo other changes, such as to policies: find those with `GET /v1/audit?actor=`. You can
+        repeat the request, even after the key is deleted.
+
+        Fails with 403 `forbidden` if the key may know your own credential.
+
+        Args:
+            id: The key's ID.
+            since: The earliest time at which the key may have leaked. Spares objects that have not changed since, and
+                older tokens. By default, nothing is spared.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("POST", "/v1/api-keys/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
+
     async def create(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.CreateApiKeyParams]) -> m.ApiKey:
         """Create an API key.
 
@@ -327,6 +351,20 @@ class AsyncApiKeys(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/api-keys", "always", timeout, params=params), m.ApiKeyList)
+
+    async def preview_containment(self, id: str, *, timeout: float | None = None, **params: Unpack[p.PreviewContainmentParams]) -> m.Containment:
+        """Preview containing a leaked key.
+
+        Lists what the key created or may know, in both environments, and counts what containing it would
+        suspend. Changes nothing. It also works for a deleted key, and shows what is left to rotate.
+
+        Args:
+            id: The key's ID.
+            since: The earliest time at which the key may have leaked. Spares objects that have not changed since, and
+                older tokens. By default, nothing is spared.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("GET", "/v1/api-keys/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
 
     async def rotate(self, id: str, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.RotateApiKeyParams]) -> m.ApiKey:
         """Rotate an API key.
@@ -432,6 +470,11 @@ class AsyncApprovals(_Resource):
                 it is null. Unlike `offset`, this never skips items when the list changes.
             offset: The number of results to skip.
             status: Only return approvals with this status.
+            agent_id: Only return this agent's requests.
+            resource: Only return requests for this resource: its ID, its URL, or any other `target_service`.
+            tool: Only return calls to this tool.
+            q: Only return requests with all of these words, in any case, in the agent's name or owner, the tool, the
+                scopes, or the resource's name or URL.
             order: `asc` for oldest first. Defaults to `desc`, newest first.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -976,6 +1019,62 @@ class AsyncCluster(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return await self._api.call(Operation("PATCH", "/v1/cluster/settings", "always", timeout, params=params), m.ClusterSettings)
+
+
+class AsyncConfiguration(_Resource):
+    async def apply(self, *, timeout: float | None = None, **params: Unpack[p.ApplyConfigurationParams]) -> m.ConfigurationPlan:
+        """Apply a configuration.
+
+        Makes the environment match a configuration, and returns the changes. Each change requires the same
+        permissions as its own route. If one is invalid or not permitted, nothing changes. The secrets of new
+        agents and webhooks are discarded: rotate them to get one.
+
+        Up to 1,000 changes take effect at once. Beyond that, revocations come first, then everything that
+        affects existing objects at once, then additions. An interrupted request therefore never grants more
+        than the old or the new configuration does, and repeating it finishes it.
+
+        Fails with 409 `configuration_changed` if the changes differ from those in `digest`, or if another
+        request interferes.
+
+        Args:
+            configuration: The objects that the environment should have.
+            digest: The `digest` of the plan that you reviewed. The request fails if the changes would now differ.
+            prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
+                Defaults to false.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("POST", "/v1/configuration/apply", "always", timeout, params=params), m.ConfigurationPlan)
+
+    async def export(self, *, timeout: float | None = None, **params: Unpack[p.ExportConfigurationParams]) -> m.Configuration:
+        """Export the configuration.
+
+        Returns the environment's settings, agents, resources, policies, webhooks and trusted issuers as one
+        document, without secrets. Applying it changes nothing. Requires the read permission for each
+        section, and `agents:read` for resources and trusted issuers.
+
+        Args:
+            only: The sections to export, separated by commas: `settings`, `agents`, `resources`, `policies`, `webhooks`
+                and `trusted_issuers`. Defaults to all.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("GET", "/v1/configuration", "always", timeout, params=params), m.Configuration)
+
+    async def plan(self, *, timeout: float | None = None, **params: Unpack[p.PlanConfigurationParams]) -> m.ConfigurationPlan:
+        """Plan a configuration.
+
+        Compares a configuration with the environment, and returns the changes that applying it would make.
+        Changes nothing, and requires only the permissions that exporting its sections does. The body can be
+        up to 4 MiB.
+
+        Fails with 422 `validation_failed` if applying it would.
+
+        Args:
+            configuration: The objects that the environment should have.
+            prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
+                Defaults to false.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("POST", "/v1/configuration/plan", "always", timeout, params=params), m.ConfigurationPlan)
 
 
 class AsyncDomains(_Resource):
@@ -1526,8 +1625,8 @@ class AsyncPeople(_Resource):
         Args:
             status: Only return people with this status.
             role: Only return people with this role, whether assigned or from the identity provider.
-            q: Only return people whose name or email address contains this string (case-insensitive), or whose subject
-                equals it.
+            q: Only return people with all of these words, in any case, in their name or email address, or with this
+                subject.
             limit: The maximum number of results to return.
             starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
                 even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
@@ -1537,7 +1636,7 @@ class AsyncPeople(_Resource):
         """
         return self._api.list(Operation("GET", "/v1/people", "always", timeout, params=params), m.PersonList)
 
-    async def offboard(self, id: str, *, timeout: float | None = None) -> m.Offboarding:
+    async def offboard(self, id: str, *, timeout: float | None = None, **params: Unpack[p.OffboardPersonParams]) -> m.Offboarding:
         """Offboard a person.
 
         Suspends the person and permanently revokes their sessions, grants, tokens and API keys, along with all access
@@ -1545,12 +1644,15 @@ class AsyncPeople(_Resource):
         cannot reactivate the person. An administrator can, but that restores nothing.
 
         Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
+        With `contain`, they are suspended meanwhile, as for a leaked key.
 
         Args:
             id: The person's ID.
+            contain: Whether to also suspend everything in `secrets_seen` that can be suspended, and revoke the tokens
+                that the person requested. Requires all permissions. Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
         """
-        return await self._api.call(Operation("POST", "/v1/people/{id}/offboard", "always", timeout, ids=[id]), m.Offboarding)
+        return await self._api.call(Operation("POST", "/v1/people/{id}/offboard", "always", timeout, ids=[id], params=params), m.Offboarding)
 
     async def preview_offboarding(self, id: str, *, timeout: float | None = None) -> m.Offboarding:
         """Preview offboarding.
@@ -1997,6 +2099,8 @@ class AsyncSettings(_Resource):
             clients: The clients that people can connect, in addition to agents with `redirect_uris`.
             default_effect: The decision for token requests that match no policy. An agent that requests its own tokens
                 also needs an `allowed_scope`.
+            record_client_address: Whether events include the client's IP address. The audit log cannot be erased, and
+                an address can be personal data.
             registered_resources_only: Whether agents can get OAuth tokens only for registered resources.
             verify_requires_target: Whether a verification must specify `target_service` to accept a token issued for a
                 specific resource.
@@ -2177,6 +2281,9 @@ class AsyncTokens(_Resource):
             root_id: Only return tokens in delegation chains that start with the token with this ID.
             subject: Only return tokens that act on behalf of this agent or person.
             grant_id: Only return tokens derived from the grant with this ID.
+            resource: Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens that
+                are valid anywhere match only `any`.
+            scope: Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/tokens", "always", timeout, params=params), m.TokenList)
@@ -2367,11 +2474,21 @@ class AsyncWebhooks(_Resource):
         once, signed according to Standard Webhooks 1.0. The signing secret appears only in this
         response. Because webhooks deliver audit events, this also requires the `audit:read` permission.
 
+        A Slack or Teams webhook gets readable messages instead, at most one per second. It has no signing
+        secret.
+
         Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
 
         Args:
             description: What the webhook is for.
-            events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
+            events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints. Required,
+                except for Slack and Teams: there it defaults to `approval.requested`, which includes each approval's
+                outcome.
+            format: `slack` or `teams` for an incoming webhook of that service, whose URL is then stored encrypted and
+                never shown again. Recognized from the URL by default. Cannot be changed later.
+            include_arguments: Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+                Requires the `approvals:read` permission. Defaults to false.
+            name: The webhook's name. Lists show its URL's host if it has none.
             url: The public HTTPS URL that receives the events.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
@@ -2467,7 +2584,7 @@ class AsyncWebhooks(_Resource):
     async def test(self, id: str, *, timeout: float | None = None) -> m.TestResult:
         """Test a webhook.
 
-        Sends a signed `webhook.test` message to the endpoint, even if the webhook is disabled, and
+        Sends a signed `webhook.test` message to the endpoint, or a greeting to a chat, even if the webhook is disabled, and
         returns the endpoint's response. The message is not retried and does not appear in the list of
         deliveries.
 
@@ -2491,6 +2608,9 @@ class AsyncWebhooks(_Resource):
             description: What the webhook is for.
             enabled: Whether the webhook receives events. Events that occur while it is disabled are never sent.
             events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
+            include_arguments: Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+                Requires the `approvals:read` permission.
+            name: The webhook's name.
             url: The public HTTPS URL that receives the events.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -2505,6 +2625,7 @@ class AsyncMethods:
         self.audit = AsyncAudit(api)
         self.billing = AsyncBilling(api)
         self.cluster = AsyncCluster(api)
+        self.configuration = AsyncConfiguration(api)
         self.domains = AsyncDomains(api)
         self.grants = AsyncGrants(api)
         self.health = AsyncHealth(api)

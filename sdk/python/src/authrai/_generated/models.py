@@ -136,6 +136,9 @@ Algorithms = TypeAliasType(
 )
 
 
+AllowedUrls = TypeAliasType("AllowedUrls", list[str])
+
+
 class ApiKeyData(Model):
     """An API key, without its secret."""
 
@@ -336,9 +339,14 @@ class AskedData(Model):
     ttl: int | None = None
 
 
+Audiences = TypeAliasType("Audiences", list[str])
+
+
 class AuditActor(Model):
     """The actor that caused an event."""
 
+    address: str | None = None
+    """The client's IP address. Present only if the environment had `record_client_address` on."""
     id: str
     """A key ID, a node ID, or `setup`."""
     type: ActorType
@@ -644,6 +652,22 @@ class ClusterVersion(Model):
     """The active state machine version, which determines rules and limits."""
 
 
+ConfiguredKind = TypeAliasType(
+    "ConfiguredKind",
+    Literal[
+        "settings",
+        "agent",
+        "resource",
+        "policy",
+        "webhook",
+        "trusted_issuer",
+        "identity",
+    ]
+    | str,
+)
+"""A kind of object in a configuration."""
+
+
 class ConfirmedClock(Model):
     """The result of confirming a node's clock."""
 
@@ -663,6 +687,27 @@ class ConsistencyProof(Model):
     """
     to: int
     """The size of the newer tree."""
+
+
+class Contained(Model):
+    """How many objects containment suspends or has suspended, in both environments."""
+
+    agents: int
+    """Agents that are paused."""
+    api_keys: int
+    """Keys that are disabled."""
+    identities: int
+    """Workload identities that are removed."""
+    identity_providers: int
+    """Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people."""
+    people: int
+    """People who are signed out."""
+    tokens: int
+    """Tokens that are revoked, not counting those derived from them."""
+    trusted_issuers: int
+    """Trusted issuers that are disabled."""
+    webhooks: int
+    """Webhooks that are disabled."""
 
 
 class Counts(Model):
@@ -833,6 +878,17 @@ class EntrySkippedData(Model):
 
 
 Environment = TypeAliasType("Environment", Literal["live", "test"] | str)
+
+
+class FieldChange(Model):
+    """A field's old and new value."""
+
+    field: str
+    """The field's name in a configuration."""
+    new: Any
+    """The new value, or null."""
+    old: Any
+    """The current value, or null."""
 
 
 class Finding(Model):
@@ -1109,6 +1165,9 @@ class MatchedRule(Model):
 MemberRole = TypeAliasType("MemberRole", Literal["voter", "learner"] | str)
 
 
+Metadata = TypeAliasType("Metadata", dict[str, str])
+
+
 class MissedEvents(Model):
     """An audit log range whose events were not delivered."""
 
@@ -1343,6 +1402,50 @@ class OrganizationUpdatedEvent(AuditEventBase):
     """The name of the event."""
 
 
+class PatchClients(Model):
+    """
+    Changes to the clients that people can connect. A list replaces the existing one, and null
+    restores its default. A client that is no longer allowed cannot refresh its tokens.
+    """
+
+    documents: AllowedUrls | None = None
+    """
+    Allowed URLs for client metadata documents, or `*` for any. Each also allows the paths
+    below it.
+    """
+    dynamic_registration: bool | None = None
+    """Whether clients can register themselves (RFC 7591)."""
+    redirects: AllowedUrls | None = None
+    """
+    Allowed redirect URIs for dynamically registered clients. Each also allows the paths
+    below it, and a loopback URI allows every port.
+    """
+
+
+class PatchSettings(Model):
+    """Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values."""
+
+    clients: PatchClients | None = None
+    """The clients that people can connect, in addition to agents with `redirect_uris`."""
+    default_effect: DefaultEffect | None = None
+    """
+    The decision for token requests that match no policy. An agent that requests its own
+    tokens also needs an `allowed_scope`.
+    """
+    record_client_address: bool | None = None
+    """
+    Whether events include the client's IP address. The audit log cannot be erased, and an address
+    can be personal data.
+    """
+    registered_resources_only: bool | None = None
+    """Whether agents can get OAuth tokens only for registered resources."""
+    verify_requires_target: bool | None = None
+    """
+    Whether a verification must specify `target_service` to accept a token issued for a
+    specific resource.
+    """
+
+
 Patterns = TypeAliasType("Patterns", list[str])
 
 
@@ -1543,6 +1646,38 @@ class PlanLimits(Model):
     """The maximum number of webhooks."""
 
 
+class PlanWarning(Model):
+    """A part of a configuration that is probably not intended."""
+
+    message: str
+    """What is wrong, as a complete sentence."""
+    path: str
+    """The place in the configuration."""
+
+
+PlannedAction = TypeAliasType(
+    "PlannedAction", Literal["create", "update", "delete"] | str
+)
+"""What happens to an object. Deleting an agent revokes it."""
+
+
+class PlannedChange(Model):
+    """A change to one object."""
+
+    action: PlannedAction
+    """What happens to the object."""
+    fields: list[FieldChange]
+    """The fields that change or, for a new object, that differ from their defaults."""
+    id: str | None
+    """Its ID. Null for the settings, and for an object that does not exist yet."""
+    kind: ConfiguredKind
+    """The kind of object."""
+    name: str
+    """Its name."""
+    path: str | None
+    """Its entry in the configuration, or null if it has none."""
+
+
 class PlansUpdatedData(Model):
     """The cluster's old and new plans."""
 
@@ -1556,6 +1691,16 @@ class PlansUpdatedEvent(AuditEventBase):
     data: PlansUpdatedData
     event: Literal["plans.updated"]
     """The name of the event."""
+
+
+class PolicyChangeDelete(Model):
+    """Deletes a policy and all its rules."""
+
+    action: Literal["delete"]
+    id: str
+    """The ID of the policy to change."""
+    revision: int | None = None
+    """The policy's `revision` when you read it. The request fails if it has changed since."""
 
 
 class PolicyStatusData(Model):
@@ -1651,6 +1796,9 @@ class RecentFailure(Model):
     """What failed: `sign_in` or `scim`."""
     last_at: datetime
     """When the latest failure occurred."""
+
+
+RedirectUris = TypeAliasType("RedirectUris", list[str])
 
 
 class ReplayChanges(Model):
@@ -1904,6 +2052,9 @@ class ScimUserUpdatedEvent(AuditEventBase):
 ScopePatterns = TypeAliasType("ScopePatterns", list[str])
 
 
+Scopes = TypeAliasType("Scopes", list[str])
+
+
 SearchKind = TypeAliasType(
     "SearchKind",
     Literal[
@@ -2020,6 +2171,9 @@ class SessionList(Model):
     """The total number of results across all pages."""
 
 
+SettableStatus = TypeAliasType("SettableStatus", Literal["active", "paused"] | str)
+
+
 class Settings(Model):
     """An environment's settings."""
 
@@ -2036,6 +2190,8 @@ class Settings(Model):
     """The API key's environment."""
     issuer: str
     """The `iss` of the environment's tokens, and the URL of its OAuth authorization server."""
+    record_client_address: bool
+    """Whether events include the client's IP address."""
     registered_resources_only: bool
     """Whether agents can get OAuth tokens only for registered resources."""
     verify_requires_target: bool
@@ -2173,12 +2329,6 @@ SummaryPartKind = TypeAliasType(
     "SummaryPartKind",
     Literal["text", "tool", "value", "missing", "resource", "omitted"] | str,
 )
-"""
-What a part of a headline is. `text` comes from the tool's `summary` or from AuthRAI. `tool` is
-the tool's name. `value` is chosen by the agent, so always mark it. `missing` stands for an
-argument that the call lacks. `resource` is the resource's name. `omitted` counts the arguments
-that the headline does not show.
-"""
 
 
 SuspendedKind = TypeAliasType(
@@ -2713,6 +2863,9 @@ class WebhookEndpointData(Model):
 
     description: str | None
     events: list[str]
+    format: str
+    include_arguments: bool
+    name: str | None
     url: str
     webhook_id: str
 
@@ -2835,6 +2988,11 @@ WebhookEvents = TypeAliasType(
 )
 
 
+WebhookFormat = TypeAliasType(
+    "WebhookFormat", Literal["standard", "slack", "teams"] | str
+)
+
+
 class WebhookMessageBase(Model):
     """The fields common to every `WebhookMessage`."""
 
@@ -2915,7 +3073,7 @@ class WebhookUpdatedMessage(WebhookMessageBase):
 
 
 class AffectedObject(Model):
-    """An object that a person's departure affects."""
+    """An object that a person's departure or a leaked key affects."""
 
     environment: Environment
     """Its environment; `live` if both share it."""
@@ -4020,6 +4178,186 @@ class ClusterWaiting(ClusterAdmitted):
     """The address that other nodes can use to reach the node."""
 
 
+class ConfiguredAgent(Model):
+    """An agent in a configuration."""
+
+    allowed_scope: Scopes | None = None
+    """
+    The scopes that the agent's tokens may have. If omitted, the agent cannot get any scope
+    itself unless a rule allows it, but an API key can request any scope for it.
+    """
+    client_metadata_url: str | None = None
+    """
+    The URL of the metadata document of the MCP host that this agent represents. If
+    `redirect_uris` is also set, the host is pinned and the document is never fetched.
+    Cannot be changed later.
+    """
+    default_scope: Scopes | None = None
+    """The scopes to use when the agent's OAuth request specifies none."""
+    description: str | None = None
+    """What the agent is for."""
+    framework: str | None = None
+    """The agent framework, such as `langchain` or `autogen`."""
+    id: str | None = None
+    """The agent's ID. Needed only to rename it, or if several agents have its name."""
+    jwks: AgentJwks | None = None
+    """
+    Additional public keys that verify the agent's assertions: a JWK Set (RFC 7517) of up to
+    4 Ed25519, P-256, P-384 or RSA keys. Required for OAuth clients that cannot use Ed25519.
+    """
+    max_delegation_depth: int | None = None
+    """
+    How many times the agent's tokens can be delegated by token exchange. Defaults to 3.
+    With 0, no other agent can exchange them.
+    """
+    metadata: Metadata | None = None
+    """Additional key-value pairs of your choice."""
+    model_name: str | None = None
+    """The model name, such as `gpt-4` or `claude-3`."""
+    model_provider: str | None = None
+    """The model provider, such as `openai` or `anthropic`."""
+    name: str
+    """The agent's name. Policies can refer to it."""
+    owner: str
+    """The team or service that owns the agent. Policies can refer to it."""
+    public_client: bool | None = None
+    """
+    Whether the agent redeems codes and refresh tokens without a credential, like an app on
+    a person's device. Defaults to false, or to true if `client_metadata_url` is set and
+    `jwks` is not.
+    """
+    public_key: str | None = None
+    """
+    Your own Ed25519 public key. If set, AuthRAI does not create a secret key, and the agent
+    authenticates to the OAuth endpoints with signed assertions.
+    """
+    redirect_uris: RedirectUris | None = None
+    """
+    Where a person's browser may be redirected after consent: HTTPS, HTTP on any loopback
+    port, or an app's custom scheme. People cannot connect the agent unless it has at least
+    one.
+    """
+    require_signature: bool | None = None
+    """Whether the agent must sign its token requests with its secret key. Defaults to false."""
+    status: SettableStatus | None = None
+    """`active` or `paused`. If omitted, an existing agent keeps its status."""
+
+
+class ConfiguredIdentity(Model):
+    """A workload identity in a configuration."""
+
+    agent: str
+    """The agent that the workload authenticates as."""
+    claims: IdentityClaims
+    """The claims that a token must have."""
+
+
+class ConfiguredIssuer(Model):
+    """A trusted issuer in a configuration."""
+
+    algorithms: Algorithms | None = None
+    """The accepted algorithms. Defaults to all."""
+    audiences: Audiences | None = None
+    """The accepted `aud` values. Defaults to the issuer of your own tokens."""
+    dedicated: bool | None = None
+    """
+    Whether only your own workloads can get tokens from the issuer. Defaults to false, in
+    which case each identity needs a `sub` with no `*` except at the end or, for an issuer
+    known to be shared, a claim that identifies the owner.
+    """
+    enabled: bool | None = None
+    """Whether the issuer's tokens are accepted. Defaults to true."""
+    identities: list[ConfiguredIdentity] | None = None
+    """The workloads that can get tokens as an agent."""
+    issuer: str
+    """
+    The `iss` of its tokens, as an HTTPS URL. For `spiffe`, use `spiffe://` followed by the
+    trust domain.
+    """
+    jwks: TrustedJwks | None = None
+    """
+    The issuer's public keys (RFC 7517). By default, each node fetches them. Unusable keys
+    are skipped.
+    """
+    jwks_uri: str | None = None
+    """
+    The URL of the keys, as an alternative to `jwks`. By default, it comes from the issuer's
+    OpenID configuration.
+    """
+    kind: IssuerKind
+    """The kind of token it issues: `spiffe` for JWT-SVIDs, or `workload` for all others."""
+    max_age_seconds: int | None = None
+    """The maximum token age, in seconds. Defaults to 3600."""
+    name: str
+    """A name that describes the issuer."""
+    single_use: bool | None = None
+    """
+    Whether each of the issuer's tokens can be used only once. Defaults to false, because
+    platforms give a workload the same token repeatedly.
+    """
+
+
+class ConfiguredResource(Model):
+    """A resource in a configuration."""
+
+    agent: str | None = None
+    """The resource's own agent, which can introspect and exchange the tokens that the resource receives."""
+    agent_id: str | None = None
+    """
+    The ID of the resource's own agent, which can introspect and exchange the tokens that
+    the resource receives.
+    """
+    allowed_people: AllowedPeople | None = None
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
+    default_scope: Scopes | None = None
+    """The scopes to use when a request specifies none."""
+    documentation: str | None = None
+    """The URL of the resource's developer documentation."""
+    identifier: str
+    """The resource's URL, which is the `aud` of its tokens. Cannot be changed later."""
+    name: str
+    """The resource's name."""
+    person_claims: PersonClaims | None = None
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource. By default, none.
+    """
+    scopes: list[ResourceScope]
+    """The scopes that the resource defines."""
+    token_format: TokenFormat | None = None
+    """
+    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
+    `rai_test_`.
+    """
+    token_ttl: int | None = None
+    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
+    tools: list[Tool] | None = None
+    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+
+
+class ConfiguredWebhook(Model):
+    """A webhook in a configuration."""
+
+    description: str | None = None
+    """What the webhook is for."""
+    enabled: bool | None = None
+    """Whether the webhook receives events. If omitted, an existing webhook keeps its status."""
+    events: WebhookEvents | None = None
+    """The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`."""
+    format: WebhookFormat | None = None
+    """What the webhook receives. Cannot be changed later."""
+    id: str | None = None
+    """The webhook's ID. Needed only to rename it, or if it has no name of its own."""
+    include_arguments: bool | None = None
+    """Whether Slack and Teams messages show the arguments of calls. Defaults to false."""
+    name: str | None = None
+    """The webhook's name. Required without `id`."""
+    url: str | None = None
+    """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
+    url_env: str | None = None
+    """The environment variable from which the CLI reads `url`, so that files hold no secret."""
+
+
 class Counter(Model):
     """What one agent, person, owner or organization has spent of a throttle's limit."""
 
@@ -5077,21 +5415,18 @@ class ResourceUpdatedMessage(WebhookMessageBase):
 
 
 class RevokedAccess(Model):
-    """The access that offboarding revokes, along with every token issued on the person's behalf."""
+    """The access that ends with a person or a key, along with every token issued on such a person's behalf."""
 
     api_keys: list[AffectedObject]
-    """The keys that depend on the person. Adopt a key first to keep it."""
+    """The keys that depend on it. Adopt a person's key first to keep it."""
     grants: int
-    """The number of the person's active grants."""
+    """The number of the person's active grants. 0 for a key."""
     has_more: bool
     """Whether any list was truncated to 100 items."""
     sessions: int
-    """The number of the person's active sessions."""
+    """The number of the person's active sessions. 0 for a key."""
     signs_out: list[AffectedObject]
-    """
-    Other people who lose a session, grant or unused link because this person issued their
-    sign-in link.
-    """
+    """People who lose a session, grant or unused link because it issued their sign-in link."""
 
 
 class ScimUserCreatedEvent(AuditEventBase):
@@ -5119,32 +5454,31 @@ class ScimUserUpdatedMessage(WebhookMessageBase):
 
 
 class SeenSecret(AffectedObject):
-    """An object whose credential a person may hold. It is listed once per remedy."""
+    """An object whose credential someone else may hold. It is listed once per remedy."""
 
+    contained: bool
+    """Whether the object is already paused or disabled. Apply the remedy before you turn it on again."""
     remedy: str
     """How to fix it."""
 
 
 class SeenSecrets(Model):
-    """What to rotate or review when a person leaves. Includes what they did through an API key or a sign-in link."""
+    """What to rotate or review when a person leaves or a key leaks. Includes what was done through other keys and sign-in links."""
 
     agents: list[SeenSecret]
-    """Agents whose secret key, public key, `jwks` or workload identity the person set."""
+    """Agents whose secret key, public key, `jwks` or workload identity it set."""
     api_keys: list[SeenSecret]
-    """Keys that keep working without the person, such as adopted ones."""
+    """Keys that keep working on their own, such as adopted ones."""
     has_more: bool
     """Whether any list was truncated to 100 items. Rotate those, then request the list again."""
     identity_providers: list[SeenSecret]
-    """Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret the person set."""
+    """Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set."""
     sessions: list[SeenSecret]
-    """
-    Other people whose sign-in link the person has seen, or who have a session or grant from
-    such a link.
-    """
+    """People whose sign-in link it has seen, or who have a session or grant from such a link."""
     trusted_issuers: list[SeenSecret]
-    """Trusted issuers that the person added, set keys for, or broadened."""
+    """Trusted issuers that it added, set keys for, or broadened."""
     webhooks: list[SeenSecret]
-    """Webhooks whose URL or signing secret the person set."""
+    """Webhooks whose URL or signing secret it set."""
 
 
 class SessionMessage(WebhookMessageBase):
@@ -5598,8 +5932,12 @@ class Webhook(Model):
     When the current run of failed deliveries began, or null if the last attempt succeeded or
     there was none. After five days of failures, the webhook is disabled.
     """
+    format: WebhookFormat
+    """What the webhook receives."""
     id: str
     """The webhook's unique identifier."""
+    include_arguments: bool
+    """Whether Slack and Teams messages show the arguments of calls."""
     last_error: str | None
     """
     A short explanation of why the last attempt failed, or null if the webhook is not failing.
@@ -5610,10 +5948,15 @@ class Webhook(Model):
     The audit log range in which the webhook may have missed events: they were still queued when
     it was disabled, and were pruned before it was enabled again. Null if there are none.
     """
+    name: str | None
+    """The webhook's name, or null."""
     previous_secret_expires_at: datetime | None
     """When messages stop being signed with the previous secret, or null if there is none."""
     secret: str | None = Field(None, repr=False)
-    """The signing secret. Present only in the response that creates or rotates it."""
+    """
+    The signing secret. Present only in the response that creates or rotates it. Slack and Teams
+    webhooks have none.
+    """
     status: WebhookStatus
     """The same as `enabled`, as a string."""
     updated_at: datetime
@@ -5621,7 +5964,7 @@ class Webhook(Model):
     url: str
     """
     The URL that receives the events. Its path may contain a secret, so callers without
-    `webhooks:write` see only its origin.
+    `webhooks:write` see only its origin. For Slack and Teams, nobody sees more.
     """
 
 
@@ -5915,6 +6258,21 @@ class Cluster(Model):
     """
 
 
+class Containment(Model):
+    """What containing a leaked key revokes and suspends, and what it leaves for you to rotate."""
+
+    contains: Contained
+    """What is suspended."""
+    id: str
+    """The key's ID."""
+    name: str
+    """The key's name."""
+    revokes: RevokedAccess
+    """What ends with the key."""
+    secrets_seen: SeenSecrets
+    """What to rotate or review afterward."""
+
+
 class Identity(Model):
     """A caller and its permissions."""
 
@@ -5954,6 +6312,8 @@ class IdentityProviderCreatedEvent(AuditEventBase):
 class Offboarding(Person):
     """What offboarding a person revokes, and what it leaves for you to rotate."""
 
+    contains: Contained
+    """What was suspended or, in a preview, what `contain` would suspend."""
     revokes: RevokedAccess
     """What is revoked, in both environments."""
     secrets_seen: SeenSecrets
@@ -6060,6 +6420,62 @@ class ApprovalRequestedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class ConfiguredPolicy(Model):
+    """A policy in a configuration."""
+
+    description: str | None = None
+    """What the policy is for."""
+    id: str | None = None
+    """The policy's ID. Needed only to rename it, or if several policies have its name."""
+    is_active: bool | None = None
+    """Whether the policy applies to token requests. Defaults to true."""
+    name: str
+    """The policy's display name."""
+    priority: int | None = None
+    """
+    The priority of the policy's rules. The matching rule with the highest priority wins.
+    Defaults to 100.
+    """
+    rules: list[Rule]
+    """The rules to evaluate token requests against. All have the policy's `priority`."""
+
+
+class CreatePolicy(Model):
+    """Parameters for creating a policy."""
+
+    description: str | None = None
+    """What the policy is for."""
+    is_active: bool | None = None
+    """Whether the policy applies to token requests. Defaults to true."""
+    name: str
+    """The policy's display name."""
+    priority: int | None = None
+    """
+    The priority of the policy's rules. The matching rule with the highest priority wins.
+    Defaults to 100.
+    """
+    rules: list[Rule]
+    """The rules to evaluate token requests against. All have the policy's `priority`."""
+
+
+class PatchPolicy(Model):
+    """
+    Changes to a policy, as a JSON merge patch (RFC 7396): omitted fields keep their values, and
+    null removes a value.
+    """
+
+    description: str | None = None
+    """What the policy is for."""
+    is_active: bool | None = None
+    """Whether the policy applies to token requests."""
+    name: str | None = None
+    """The policy's display name."""
+    priority: int | None = None
+    """The priority of the policy's rules. The matching rule with the highest priority wins."""
+    rules: list[Rule] | None = None
+    """The new rules, which replace all existing ones."""
+
+
 class Policy(Model):
     """A named list of rules that allow, deny, throttle or require approval for token requests."""
 
@@ -6091,6 +6507,32 @@ class Policy(Model):
     Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
     response to a write, if the node was too busy to check.
     """
+
+
+class PolicyChangeCreate(Model):
+    """Creates a policy. Its ID is returned in the response."""
+
+    action: Literal["create"]
+    policy: CreatePolicy
+    """The same fields as in `POST /v1/policies`."""
+
+
+class PolicyChangeUpdate(Model):
+    """Updates a policy's fields."""
+
+    action: Literal["update"]
+    id: str
+    """The ID of the policy to change."""
+    policy: PatchPolicy
+    """The fields to change."""
+    revision: int | None = None
+    """The policy's `revision` when you read it. The request fails if it has changed since."""
+
+
+PolicyChange = TypeAliasType(
+    "PolicyChange", PolicyChangeCreate | PolicyChangeUpdate | PolicyChangeDelete
+)
+"""A change to one policy."""
 
 
 class PolicyData(Model):
@@ -6150,6 +6592,43 @@ class PolicyMessageData(Model):
     policy_id: str
     priority: int
     rules: list[Rule]
+
+
+class Configuration(Model):
+    """
+    An environment's objects. A section that is omitted is not managed. Within an entry, an omitted
+    field gets its default, except that `status` and `enabled` keep their values.
+    """
+
+    agents: list[ConfiguredAgent] | None = None
+    """The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored."""
+    policies: list[ConfiguredPolicy] | None = None
+    """The policies, matched by `id` or else by name. A rule's `target_services` may name resources."""
+    resources: list[ConfiguredResource] | None = None
+    """The resources, matched by `identifier`."""
+    settings: PatchSettings | None = None
+    """The settings. Omitted fields keep their values."""
+    trusted_issuers: list[ConfiguredIssuer] | None = None
+    """The trusted issuers, matched by `issuer`."""
+    webhooks: list[ConfiguredWebhook] | None = None
+    """The webhooks, matched by `id` or else by name."""
+
+
+class ConfigurationPlan(Model):
+    """The changes that make an environment match a configuration."""
+
+    changes: list[PlannedChange]
+    """The changes. Empty if the environment matches."""
+    digest: str
+    """Identifies the changes. Send it with the apply request."""
+    missing_permissions: list[Permission]
+    """The permissions that applying the changes requires and the caller lacks."""
+    policy_changes: list[PolicyChange]
+    """The changes to policies, as `POST /v1/policies/replay` takes them."""
+    unlisted: int
+    """The number of objects that `prune` would delete. 0 if it is set."""
+    warnings: list[PlanWarning]
+    """Up to 100 things that are valid, but probably not intended."""
 
 
 class PolicyCreatedEvent(AuditEventBase):

@@ -16,6 +16,9 @@ class AgentJwks(TypedDict):
     keys: Sequence[Mapping[str, str]]
 
 
+AgentSort: TypeAlias = Literal["created_at", "name", "owner", "status", "last_token_at"]
+
+
 AgentStatus: TypeAlias = Literal["active", "paused", "revoked"]
 
 
@@ -57,6 +60,14 @@ class CheckTrustedIssuerParams(TypedDict):
     """A JWT from the issuer, in compact form."""
 
 
+class ContainApiKeyParams(TypedDict):
+    since: NotRequired[datetime | str | None]
+    """
+    The earliest time at which the key may have leaked. Spares objects that have not changed
+    since, and older tokens. By default, nothing is spared.
+    """
+
+
 class CreateDomainParams(TypedDict):
     domain: str
     """
@@ -86,6 +97,14 @@ class DenyApprovalParams(TypedDict):
 
 
 Environment: TypeAlias = Literal["live", "test"]
+
+
+class ExportConfigurationParams(TypedDict):
+    only: NotRequired[str]
+    """
+    The sections to export, separated by commas: `settings`, `agents`, `resources`, `policies`,
+    `webhooks` and `trusted_issuers`. Defaults to all.
+    """
 
 
 ExportFormatName: TypeAlias = Literal["json", "jsonl", "csv", "ocsf"]
@@ -443,6 +462,13 @@ class ListTokensParams(TypedDict):
     """Only return tokens that act on behalf of this agent or person."""
     grant_id: NotRequired[str]
     """Only return tokens derived from the grant with this ID."""
+    resource: NotRequired[str]
+    """
+    Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens
+    that are valid anywhere match only `any`.
+    """
+    scope: NotRequired[str]
+    """Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`."""
 
 
 class ListTrustedIssuersParams(TypedDict):
@@ -487,6 +513,14 @@ MetadataFilter: TypeAlias = Mapping[str, str]
 MetadataPatch: TypeAlias = Mapping[str, str | None]
 
 
+class OffboardPersonParams(TypedDict):
+    contain: NotRequired[bool | None]
+    """
+    Whether to also suspend everything in `secrets_seen` that can be suspended, and revoke the
+    tokens that the person requested. Requires all permissions. Defaults to false.
+    """
+
+
 OrderName: TypeAlias = Literal["asc", "desc"]
 
 
@@ -507,6 +541,30 @@ class PatchClients(TypedDict):
     """
     Allowed redirect URIs for dynamically registered clients. Each also allows the paths
     below it, and a loopback URI allows every port.
+    """
+
+
+class PatchSettings(TypedDict):
+    """Changes to the settings, as a JSON merge patch (RFC 7396): omitted fields keep their values."""
+
+    clients: NotRequired[PatchClients]
+    """The clients that people can connect, in addition to agents with `redirect_uris`."""
+    default_effect: NotRequired[DefaultEffect]
+    """
+    The decision for token requests that match no policy. An agent that requests its own
+    tokens also needs an `allowed_scope`.
+    """
+    record_client_address: NotRequired[bool]
+    """
+    Whether events include the client's IP address. The audit log cannot be erased, and an address
+    can be personal data.
+    """
+    registered_resources_only: NotRequired[bool]
+    """Whether agents can get OAuth tokens only for registered resources."""
+    verify_requires_target: NotRequired[bool]
+    """
+    Whether a verification must specify `target_service` to accept a token issued for a
+    specific resource.
     """
 
 
@@ -566,6 +624,14 @@ class PolicyChangeDelete(TypedDict):
     """The ID of the policy to change."""
     revision: NotRequired[int | None]
     """The policy's `revision` when you read it. The request fails if it has changed since."""
+
+
+class PreviewContainmentParams(TypedDict):
+    since: NotRequired[datetime | str]
+    """
+    The earliest time at which the key may have leaked. Spares objects that have not changed since,
+    and older tokens. By default, nothing is spared.
+    """
 
 
 ProviderGroups: TypeAlias = Sequence[str]
@@ -906,6 +972,11 @@ class UpdateSettingsParams(TypedDict):
     The decision for token requests that match no policy. An agent that requests its own
     tokens also needs an `allowed_scope`.
     """
+    record_client_address: NotRequired[bool]
+    """
+    Whether events include the client's IP address. The audit log cannot be erased, and an address
+    can be personal data.
+    """
     registered_resources_only: NotRequired[bool]
     """Whether agents can get OAuth tokens only for registered resources."""
     verify_requires_target: NotRequired[bool]
@@ -1131,6 +1202,9 @@ WebhookEvents: TypeAlias = Sequence[
 ]
 
 
+WebhookFormat: TypeAlias = Literal["standard", "slack", "teams"]
+
+
 class AddAgentIdentityParams(TypedDict):
     claims: IdentityClaims
     """
@@ -1243,6 +1317,186 @@ class Approvers(TypedDict):
 
 BatchItem: TypeAlias = str | VerifyToken
 """A token in a batch."""
+
+
+class ConfiguredAgent(TypedDict):
+    """An agent in a configuration."""
+
+    allowed_scope: NotRequired[Scopes | None]
+    """
+    The scopes that the agent's tokens may have. If omitted, the agent cannot get any scope
+    itself unless a rule allows it, but an API key can request any scope for it.
+    """
+    client_metadata_url: NotRequired[str | None]
+    """
+    The URL of the metadata document of the MCP host that this agent represents. If
+    `redirect_uris` is also set, the host is pinned and the document is never fetched.
+    Cannot be changed later.
+    """
+    default_scope: NotRequired[Scopes | None]
+    """The scopes to use when the agent's OAuth request specifies none."""
+    description: NotRequired[str | None]
+    """What the agent is for."""
+    framework: NotRequired[str | None]
+    """The agent framework, such as `langchain` or `autogen`."""
+    id: NotRequired[str | None]
+    """The agent's ID. Needed only to rename it, or if several agents have its name."""
+    jwks: NotRequired[AgentJwks | None]
+    """
+    Additional public keys that verify the agent's assertions: a JWK Set (RFC 7517) of up to
+    4 Ed25519, P-256, P-384 or RSA keys. Required for OAuth clients that cannot use Ed25519.
+    """
+    max_delegation_depth: NotRequired[int | None]
+    """
+    How many times the agent's tokens can be delegated by token exchange. Defaults to 3.
+    With 0, no other agent can exchange them.
+    """
+    metadata: NotRequired[Metadata | None]
+    """Additional key-value pairs of your choice."""
+    model_name: NotRequired[str | None]
+    """The model name, such as `gpt-4` or `claude-3`."""
+    model_provider: NotRequired[str | None]
+    """The model provider, such as `openai` or `anthropic`."""
+    name: str
+    """The agent's name. Policies can refer to it."""
+    owner: str
+    """The team or service that owns the agent. Policies can refer to it."""
+    public_client: NotRequired[bool | None]
+    """
+    Whether the agent redeems codes and refresh tokens without a credential, like an app on
+    a person's device. Defaults to false, or to true if `client_metadata_url` is set and
+    `jwks` is not.
+    """
+    public_key: NotRequired[str | None]
+    """
+    Your own Ed25519 public key. If set, AuthRAI does not create a secret key, and the agent
+    authenticates to the OAuth endpoints with signed assertions.
+    """
+    redirect_uris: NotRequired[RedirectUris | None]
+    """
+    Where a person's browser may be redirected after consent: HTTPS, HTTP on any loopback
+    port, or an app's custom scheme. People cannot connect the agent unless it has at least
+    one.
+    """
+    require_signature: NotRequired[bool | None]
+    """Whether the agent must sign its token requests with its secret key. Defaults to false."""
+    status: NotRequired[SettableStatus | None]
+    """`active` or `paused`. If omitted, an existing agent keeps its status."""
+
+
+class ConfiguredIdentity(TypedDict):
+    """A workload identity in a configuration."""
+
+    agent: str
+    """The agent that the workload authenticates as."""
+    claims: IdentityClaims
+    """The claims that a token must have."""
+
+
+class ConfiguredIssuer(TypedDict):
+    """A trusted issuer in a configuration."""
+
+    algorithms: NotRequired[Algorithms | None]
+    """The accepted algorithms. Defaults to all."""
+    audiences: NotRequired[Audiences | None]
+    """The accepted `aud` values. Defaults to the issuer of your own tokens."""
+    dedicated: NotRequired[bool | None]
+    """
+    Whether only your own workloads can get tokens from the issuer. Defaults to false, in
+    which case each identity needs a `sub` with no `*` except at the end or, for an issuer
+    known to be shared, a claim that identifies the owner.
+    """
+    enabled: NotRequired[bool | None]
+    """Whether the issuer's tokens are accepted. Defaults to true."""
+    identities: NotRequired[Sequence[ConfiguredIdentity] | None]
+    """The workloads that can get tokens as an agent."""
+    issuer: str
+    """
+    The `iss` of its tokens, as an HTTPS URL. For `spiffe`, use `spiffe://` followed by the
+    trust domain.
+    """
+    jwks: NotRequired[TrustedJwks | None]
+    """
+    The issuer's public keys (RFC 7517). By default, each node fetches them. Unusable keys
+    are skipped.
+    """
+    jwks_uri: NotRequired[str | None]
+    """
+    The URL of the keys, as an alternative to `jwks`. By default, it comes from the issuer's
+    OpenID configuration.
+    """
+    kind: IssuerKind
+    """The kind of token it issues: `spiffe` for JWT-SVIDs, or `workload` for all others."""
+    max_age_seconds: NotRequired[int | None]
+    """The maximum token age, in seconds. Defaults to 3600."""
+    name: str
+    """A name that describes the issuer."""
+    single_use: NotRequired[bool | None]
+    """
+    Whether each of the issuer's tokens can be used only once. Defaults to false, because
+    platforms give a workload the same token repeatedly.
+    """
+
+
+class ConfiguredResource(TypedDict):
+    """A resource in a configuration."""
+
+    agent: NotRequired[str | None]
+    """The resource's own agent, which can introspect and exchange the tokens that the resource receives."""
+    agent_id: NotRequired[str | None]
+    """
+    The ID of the resource's own agent, which can introspect and exchange the tokens that
+    the resource receives.
+    """
+    allowed_people: NotRequired[AllowedPeople | None]
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
+    default_scope: NotRequired[Scopes | None]
+    """The scopes to use when a request specifies none."""
+    documentation: NotRequired[str | None]
+    """The URL of the resource's developer documentation."""
+    identifier: str
+    """The resource's URL, which is the `aud` of its tokens. Cannot be changed later."""
+    name: str
+    """The resource's name."""
+    person_claims: NotRequired[PersonClaims | None]
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource. By default, none.
+    """
+    scopes: Sequence[ResourceScope]
+    """The scopes that the resource defines."""
+    token_format: NotRequired[TokenFormat | None]
+    """
+    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
+    `rai_test_`.
+    """
+    token_ttl: NotRequired[int | None]
+    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
+    tools: NotRequired[Sequence[Tool] | None]
+    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+
+
+class ConfiguredWebhook(TypedDict):
+    """A webhook in a configuration."""
+
+    description: NotRequired[str | None]
+    """What the webhook is for."""
+    enabled: NotRequired[bool | None]
+    """Whether the webhook receives events. If omitted, an existing webhook keeps its status."""
+    events: NotRequired[WebhookEvents | None]
+    """The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`."""
+    format: NotRequired[WebhookFormat | None]
+    """What the webhook receives. Cannot be changed later."""
+    id: NotRequired[str | None]
+    """The webhook's ID. Needed only to rename it, or if it has no name of its own."""
+    include_arguments: NotRequired[bool | None]
+    """Whether Slack and Teams messages show the arguments of calls. Defaults to false."""
+    name: NotRequired[str | None]
+    """The webhook's name. Required without `id`."""
+    url: NotRequired[str | None]
+    """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
+    url_env: NotRequired[str | None]
+    """The environment variable from which the CLI reads `url`, so that files hold no secret."""
 
 
 class ConsumeTokenParams(TypedDict):
@@ -1504,8 +1758,24 @@ class CreateTrustedIssuerParams(TypedDict):
 class CreateWebhookParams(TypedDict):
     description: NotRequired[str | None]
     """What the webhook is for."""
-    events: WebhookEvents
-    """The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints."""
+    events: NotRequired[WebhookEvents | None]
+    """
+    The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
+    Required, except for Slack and Teams: there it defaults to `approval.requested`, which
+    includes each approval's outcome.
+    """
+    format: NotRequired[WebhookFormat | None]
+    """
+    `slack` or `teams` for an incoming webhook of that service, whose URL is then stored encrypted
+    and never shown again. Recognized from the URL by default. Cannot be changed later.
+    """
+    include_arguments: NotRequired[bool | None]
+    """
+    Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+    Requires the `approvals:read` permission. Defaults to false.
+    """
+    name: NotRequired[str | None]
+    """The webhook's name. Lists show its URL's host if it has none."""
     url: str
     """The public HTTPS URL that receives the events."""
 
@@ -1706,16 +1976,20 @@ class ListAgentsParams(TypedDict):
     status: NotRequired[AgentStatus]
     """Only return agents with this status."""
     owner: NotRequired[str]
-    """Only return agents with this owner."""
+    """Only return agents with this owner, in any case."""
     name: NotRequired[str]
-    """Only return agents whose name starts with this string."""
+    """Only return agents whose name starts with this string, in any case."""
     q: NotRequired[str]
     """
-    Only return agents whose name or owner contains this string (case-insensitive), or whose ID
-    equals it.
+    Only return agents with all of these words, in any case, in their name or owner, or with this
+    ID.
     """
     metadata: NotRequired[MetadataFilter]
     """Only return agents with this metadata: `metadata.<key>=<value>` for each entry."""
+    sort: NotRequired[AgentSort]
+    """The field to sort by. Defaults to `created_at`."""
+    order: NotRequired[OrderName]
+    """`asc` or `desc`. Defaults to `desc` for times, and to `asc` otherwise."""
 
 
 class ListApprovalsParams(TypedDict):
@@ -1733,6 +2007,17 @@ class ListApprovalsParams(TypedDict):
     """The number of results to skip."""
     status: NotRequired[ApprovalStatus]
     """Only return approvals with this status."""
+    agent_id: NotRequired[str]
+    """Only return this agent's requests."""
+    resource: NotRequired[str]
+    """Only return requests for this resource: its ID, its URL, or any other `target_service`."""
+    tool: NotRequired[str]
+    """Only return calls to this tool."""
+    q: NotRequired[str]
+    """
+    Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
+    the scopes, or the resource's name or URL.
+    """
     order: NotRequired[OrderName]
     """`asc` for oldest first. Defaults to `desc`, newest first."""
 
@@ -1813,8 +2098,8 @@ class ListPeopleParams(TypedDict):
     """Only return people with this role, whether assigned or from the identity provider."""
     q: NotRequired[str]
     """
-    Only return people whose name or email address contains this string (case-insensitive), or
-    whose subject equals it.
+    Only return people with all of these words, in any case, in their name or email address, or
+    with this subject.
     """
     limit: NotRequired[int]
     """The maximum number of results to return."""
@@ -2013,6 +2298,13 @@ class UpdateWebhookParams(TypedDict):
     """
     events: NotRequired[WebhookEvents]
     """The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints."""
+    include_arguments: NotRequired[bool]
+    """
+    Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
+    Requires the `approvals:read` permission.
+    """
+    name: NotRequired[str | None]
+    """The webhook's name."""
     url: NotRequired[str]
     """The public HTTPS URL that receives the events."""
 
@@ -2045,6 +2337,26 @@ class UpdatePolicyParams(TypedDict):
     """The priority of the policy's rules. The matching rule with the highest priority wins."""
     rules: NotRequired[Sequence[Rule]]
     """The new rules, which replace all existing ones."""
+
+
+class ConfiguredPolicy(TypedDict):
+    """A policy in a configuration."""
+
+    description: NotRequired[str | None]
+    """What the policy is for."""
+    id: NotRequired[str | None]
+    """The policy's ID. Needed only to rename it, or if several policies have its name."""
+    is_active: NotRequired[bool | None]
+    """Whether the policy applies to token requests. Defaults to true."""
+    name: str
+    """The policy's display name."""
+    priority: NotRequired[int | None]
+    """
+    The priority of the policy's rules. The matching rule with the highest priority wins.
+    Defaults to 100.
+    """
+    rules: Sequence[Rule]
+    """The rules to evaluate token requests against. All have the policy's `priority`."""
 
 
 class CreatePolicy(TypedDict):
@@ -2187,3 +2499,45 @@ class ApplyPoliciesParams(TypedDict):
     """The changes, at most one per policy. Their order does not matter."""
     dry_run: NotRequired[bool | None]
     """Whether to validate the changes without applying them. Defaults to false."""
+
+
+class Configuration(TypedDict):
+    """
+    An environment's objects. A section that is omitted is not managed. Within an entry, an omitted
+    field gets its default, except that `status` and `enabled` keep their values.
+    """
+
+    agents: NotRequired[Sequence[ConfiguredAgent] | None]
+    """The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored."""
+    policies: NotRequired[Sequence[ConfiguredPolicy] | None]
+    """The policies, matched by `id` or else by name. A rule's `target_services` may name resources."""
+    resources: NotRequired[Sequence[ConfiguredResource] | None]
+    """The resources, matched by `identifier`."""
+    settings: NotRequired[PatchSettings | None]
+    """The settings. Omitted fields keep their values."""
+    trusted_issuers: NotRequired[Sequence[ConfiguredIssuer] | None]
+    """The trusted issuers, matched by `issuer`."""
+    webhooks: NotRequired[Sequence[ConfiguredWebhook] | None]
+    """The webhooks, matched by `id` or else by name."""
+
+
+class PlanConfigurationParams(TypedDict):
+    configuration: Configuration
+    """The objects that the environment should have."""
+    prune: NotRequired[bool | None]
+    """
+    Whether to delete the objects that a section of `configuration` does not list. Agents are
+    revoked. Defaults to false.
+    """
+
+
+class ApplyConfigurationParams(TypedDict):
+    configuration: Configuration
+    """The objects that the environment should have."""
+    digest: NotRequired[str | None]
+    """The `digest` of the plan that you reviewed. The request fails if the changes would now differ."""
+    prune: NotRequired[bool | None]
+    """
+    Whether to delete the objects that a section of `configuration` does not list. Agents are
+    revoked. Defaults to false.
+    """

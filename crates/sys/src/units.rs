@@ -1,6 +1,6 @@
 //! Human-readable numbers, sizes and times.
 
-use crate::output::counted;
+use std::fmt::Display;
 
 /// Time units, largest first: length in seconds, name, and optional abbreviation.
 const UNITS: [(u64, &str, Option<&str>); 5] = [
@@ -10,6 +10,14 @@ const UNITS: [(u64, &str, Option<&str>); 5] = [
     (60, "minute", Some("min")),
     (1, "second", Some("s")),
 ];
+
+/// Formats a count with a regular noun: `1 agent`, `2 agents`.
+pub fn counted(number: impl Display, noun: &str) -> String {
+    match number.to_string().as_str() {
+        "1" => format!("1 {noun}"),
+        number => format!("{number} {noun}s"),
+    }
+}
 
 /// Formats a number with thousands separators.
 pub fn number(value: u64) -> String {

@@ -1,4 +1,4 @@
-//! Builds the headline of a call that needs approval, for the approval page and the API.
+//! Builds the headline of a call that needs approval, for the approval page, the API and chats.
 //!
 //! The resource's owner writes the template, and the agent chooses the values. Parts keep the two
 //! apart, so that a value cannot pass for the template's text.
@@ -13,39 +13,51 @@ use authrai_core::{
 };
 use authrai_sys::untrusted::{escaped, line, quoted, word};
 use authrai_token::target::normalized;
-use serde::{Serialize, de::IgnoredAny};
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
-use utoipa::ToSchema;
 
-use crate::limits::SUMMARY_VALUE_MAX_CHARS;
+use crate::limits::CALL_SUMMARY_VALUE_MAX_CHARS;
 
-/// What a part of a headline is. `text` comes from the tool's `summary` or from AuthRAI. `tool` is
-/// the tool's name. `value` is chosen by the agent, so always mark it. `missing` stands for an
-/// argument that the call lacks. `resource` is the resource's name. `omitted` counts the arguments
-/// that the headline does not show.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
+/// What a part of a headline is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SummaryPartKind {
+    /// From the tool's `summary` or from AuthRAI.
     Text,
     Tool,
+    /// Chosen by the agent.
     Value,
+    /// Stands for an argument that the call lacks.
     Missing,
     Resource,
+    /// Counts the arguments that the headline does not show.
     Omitted,
 }
 
 /// A part of a call's headline.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug)]
 pub struct SummaryPart {
-    /// What the part is.
     pub kind: SummaryPartKind,
-    /// The text to show, on one line and with invisible characters escaped. A value longer than 60
-    /// characters is truncated, and ends in `…`.
-    #[schema(examples("4900"))]
+    /// One line, with invisible characters escaped.
     pub text: String,
 }
 
 impl SummaryPartKind {
+    /// All kinds.
+    pub const ALL: [Self; 6] =
+        [Self::Text, Self::Tool, Self::Value, Self::Missing, Self::Resource, Self::Omitted];
+
+    /// Returns the kind's name in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Text => "text",
+            Self::Tool => "tool",
+            Self::Value => "value",
+            Self::Missing => "missing",
+            Self::Resource => "resource",
+            Self::Omitted => "omitted",
+        }
+    }
+
     fn with(self, text: impl Into<String>) -> SummaryPart {
         SummaryPart { kind: self, text: text.into() }
     }
@@ -138,7 +150,7 @@ pub fn string_argument(text: &str) -> String {
 
 fn value(json: &str) -> String {
     // Escaping is slow and never shortens a string, so skip what would be cut anyway.
-    let start = |text: &str| String::from_iter(text.chars().take(SUMMARY_VALUE_MAX_CHARS + 1));
+    let start = |text: &str| String::from_iter(text.chars().take(CALL_SUMMARY_VALUE_MAX_CHARS + 1));
     truncated(&match serde_json::from_str::<String>(json) {
         Ok(text) => string_argument(&start(&text)),
         Err(_) => line(&start(json)),
@@ -146,7 +158,7 @@ fn value(json: &str) -> String {
 }
 
 fn truncated(text: &str) -> String {
-    match text.char_indices().nth(SUMMARY_VALUE_MAX_CHARS) {
+    match text.char_indices().nth(CALL_SUMMARY_VALUE_MAX_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }
@@ -212,7 +224,7 @@ mod tests {
 
     #[test]
     fn values_are_escaped_and_visibly_truncated() {
-        let most = "é".repeat(SUMMARY_VALUE_MAX_CHARS);
+        let most = "é".repeat(CALL_SUMMARY_VALUE_MAX_CHARS);
         for (value, expected) in [
             (json!("5"), r#""5""#.to_owned()),
             (json!(""), r#""""#.to_owned()),

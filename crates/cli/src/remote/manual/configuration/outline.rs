@@ -1,0 +1,67 @@
+//! The structure of a YAML document, with the line of each key and item.
+
+use std::fmt;
+
+use serde::{
+    Deserialize, Deserializer,
+    de::{MapAccess, SeqAccess, Visitor},
+};
+use serde_saphyr::Spanned;
+
+/// A value's children: each one's path segment (`.name` or `[2]`), line, and own outline.
+#[derive(Default)]
+pub struct Outline(Vec<(String, u64, Outline)>);
+
+impl Outline {
+    /// Returns the line of `path`, such as `agents[3].owner`, or of its nearest ancestor that exists.
+    pub fn line_of(&self, path: &str) -> Option<u64> {
+        self.line_within(&format!(".{path}"))
+    }
+
+    fn line_within(&self, path: &str) -> Option<u64> {
+        self.0.iter().find_map(|(segment, line, child)| {
+            let rest = path
+                .strip_prefix(segment)
+                .filter(|it| it.is_empty() || it.starts_with(['.', '[']))?;
+            child.line_within(rest).or(Some(*line))
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for Outline {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Self::default())
+    }
+}
+
+macro_rules! scalars {
+    ($($method:ident($($value:ty)?))+) => {$(
+        fn $method<E>(self $(, _: $value)?) -> Result<Self, E> {
+            Ok(self)
+        }
+    )+};
+}
+
+impl<'de> Visitor<'de> for Outline {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("any value")
+    }
+
+    scalars!(visit_bool(bool) visit_i64(i64) visit_u64(u64) visit_f64(f64) visit_str(&str) visit_unit() visit_none());
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
+        while let Some(item) = items.next_element::<Spanned<Self>>()? {
+            self.0.push((format!("[{}]", self.0.len()), item.referenced.line(), item.value));
+        }
+        Ok(self)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
+        while let Some((key, value)) = members.next_entry::<Spanned<String>, Self>()? {
+            self.0.push((format!(".{}", key.value), key.referenced.line(), value));
+        }
+        Ok(self)
+    }
+}

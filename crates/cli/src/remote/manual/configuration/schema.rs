@@ -1,0 +1,47 @@
+//! `authrai schema`: the JSON Schema of a configuration file, taken from the OpenAPI document.
+
+use clap::Command;
+use serde_json::{Map, Value, json};
+
+use crate::{Failure, output::print, remote::api::document::DOCUMENT};
+
+/// `authrai schema`
+pub fn command() -> Command {
+    Command::new("schema").about("Print the JSON Schema of configuration files, for editors")
+}
+
+/// Runs `authrai schema`.
+///
+/// # Errors
+/// If standard output cannot be written.
+pub fn run() -> Result<(), Failure> {
+    let (mut root, mut definitions) =
+        (DOCUMENT["components"]["schemas"]["Configuration"].clone(), Map::new());
+    detach(&mut root, &mut definitions);
+    root["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
+    root["title"] = json!("AuthRAI configuration");
+    root["properties"]["$schema"] = json!({"type": "string"});
+    root["$defs"] = definitions.into();
+    print(&format!("{root:#}\n"))
+}
+
+/// Moves everything that `schema` refers to into `definitions`, and removes OpenAPI's own keywords.
+fn detach(schema: &mut Value, definitions: &mut Map<String, Value>) {
+    let name = schema["$ref"].as_str().and_then(|it| it.rsplit('/').next()).map(str::to_owned);
+    if let Some(name) = name {
+        schema["$ref"] = json!(format!("#/$defs/{name}"));
+        if !definitions.contains_key(&name) {
+            let mut definition = DOCUMENT["components"]["schemas"][&name].clone();
+            detach(&mut definition, definitions);
+            definitions.insert(name, definition);
+        }
+    }
+    match schema {
+        Value::Object(members) => {
+            members.retain(|keyword, _| keyword != "discriminator" && !keyword.starts_with("x-"));
+            members.values_mut().for_each(|it| detach(it, definitions));
+        }
+        Value::Array(items) => items.iter_mut().for_each(|it| detach(it, definitions)),
+        _ => {}
+    }
+}

@@ -1,0 +1,149 @@
+//! What offboarding a person or containing a key revokes, suspends, and leaves to rotate.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::units::number;
+use crate::{
+    output::counted,
+    remote::api::{
+        render::{count, items, text},
+        request::Request,
+    },
+    styled::{Look, Text},
+};
+
+/// The fields of `contains`, each with its verb and noun.
+const SUSPENDED: [(&str, &str, &str); 8] = [
+    ("tokens", "revoke", "token"),
+    ("agents", "pause", "agent"),
+    ("api_keys", "disable", "other API key"),
+    ("identities", "remove", "workload identity"),
+    ("trusted_issuers", "disable", "trusted issuer"),
+    ("identity_providers", "disable", "identity provider"),
+    ("webhooks", "disable", "webhook"),
+    ("people", "sign out", "person"),
+];
+
+/// The fields of `secrets_seen`, and what each lists.
+const SEEN: [(&str, &str); 6] = [
+    ("api_keys", "API key"),
+    ("agents", "agent"),
+    ("trusted_issuers", "trusted issuer"),
+    ("identity_providers", "identity provider"),
+    ("webhooks", "webhook"),
+    ("sessions", "person"),
+];
+
+/// Formats the preview or the result in `report`.
+pub fn lines(request: &Request, report: &Value, room: usize) -> Vec<Text> {
+    let (is_key, is_done) =
+        (request.path.ends_with("/contain"), request.method != reqwest::Method::GET);
+    let is_contained =
+        is_done && (is_key || request.body.as_ref().is_some_and(|it| it["contain"] == true));
+    let name = Look::Strong
+        .of(text(report.get("name").filter(|it| !it.is_null()).unwrap_or(&report["id"])));
+    let done = |sentence: Text| sentence.behind(Look::Good.of("✓") + " ", room);
+    let mut lines = match (is_key, is_done) {
+        (true, true) => done(
+            Text::from("Contained the API key ")
+                + name
+                + ". It is deleted, and every node rejects what is listed here.",
+        ),
+        (false, true) => done(
+            Text::from("Offboarded ")
+                + name
+                + ". Every node now rejects their sessions, grants, tokens and API keys.",
+        ),
+        (true, false) => {
+            (Text::from("Containing the API key ") + name + " deletes it. Nothing has changed yet.")
+                .wrapped(room)
+        }
+        (false, false) => {
+            (Text::from("Offboarding ") + name + " suspends them. Nothing has changed yet.")
+                .wrapped(room)
+        }
+    };
+    let suspended = match (is_contained, is_key) {
+        (true, _) => "Actions taken:",
+        (false, true) => "It would also:",
+        (false, false) => "With --contain, it would also:",
+    };
+    let parts = [
+        (if is_done { "Revoked:" } else { "It revokes:" }, revoked(&report["revokes"])),
+        (suspended, counts(&report["contains"])),
+    ];
+    for (heading, entries) in
+        parts.into_iter().chain(remedies(&report["secrets_seen"])).filter(|(_, it)| !it.is_empty())
+    {
+        lines.push(Text::default());
+        lines.extend(Look::Strong.of(heading).wrapped(room));
+        lines.extend(entries.iter().flat_map(|it| it.behind(Text::blank(2), room)));
+    }
+    if report["revokes"]["has_more"] == true || report["secrets_seen"]["has_more"] == true {
+        lines.extend(Look::Faint.of("Only the first 100 of each kind are listed.").wrapped(room));
+    }
+    if is_key {
+        lines.push(Text::default());
+        lines.extend(
+            Text::from("Its other changes, such as to policies, are not undone. To see them:")
+                .wrapped(room),
+        );
+        lines.push(
+            Text::blank(2)
+                + Look::Code.of(format!("authrai audit list --actor {}", text(&report["id"]))),
+        );
+    }
+    lines
+}
+
+fn object(kind: &str, it: &Value) -> Text {
+    let test = if it["environment"] == "test" { " (test)" } else { "" };
+    Text::from(kind) + " " + text(&it["name"]) + test + " " + Look::Faint.of(text(&it["id"]))
+}
+
+fn revoked(revokes: &Value) -> Vec<Text> {
+    let counts = [("sessions", "session"), ("grants", "grant")]
+        .into_iter()
+        .filter(|(it, _)| count(&revokes[it]) > 0);
+    let counts = counts.map(|(field, noun)| counted(number(count(&revokes[field])), noun).into());
+    let keys = items(&revokes["api_keys"]).iter().map(|it| object("API key", it));
+    counts
+        .chain(keys)
+        .chain(items(&revokes["signs_out"]).iter().map(|it| object("the sign-in of", it)))
+        .collect()
+}
+
+fn counts(contains: &Value) -> Vec<Text> {
+    let some = SUSPENDED.into_iter().filter(|(field, ..)| count(&contains[field]) > 0);
+    some.map(|(field, verb, noun)| {
+        format!(
+            "{verb} {}",
+            counted(number(count(&contains[field])), noun)
+                .replace("tys", "ties")
+                .replace("persons", "people")
+        )
+        .into()
+    })
+    .collect()
+}
+
+/// Groups the objects by their remedy.
+fn remedies(seen: &Value) -> BTreeMap<&str, Vec<Text>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for (field, kind) in SEEN {
+        for it in items(&seen[field]) {
+            let state = if it["contained"] == true {
+                Look::Waiting.of("  suspended")
+            } else {
+                Text::default()
+            };
+            groups
+                .entry(it["remedy"].as_str().unwrap_or_default())
+                .or_default()
+                .push(object(kind, it) + state);
+        }
+    }
+    groups
+}

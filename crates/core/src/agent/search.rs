@@ -1,0 +1,157 @@
+//! Filters and sorts a tenant's agents.
+
+use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
+
+use super::{Agent, AgentStatus, Agents};
+use crate::{
+    SearchTerms,
+    codec::stored_tags,
+    collections::{Found, Span},
+    id::{AgentId, Tenant},
+    limits,
+};
+
+/// A filter for agents. All conditions must match, ignoring case except in metadata.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AgentConditions {
+    pub status: Option<AgentStatus>,
+    pub owner: Option<String>,
+    /// A name prefix.
+    pub name: Option<String>,
+    /// Words in the name or owner, or the id.
+    pub text: Option<String>,
+    /// Required metadata entries.
+    pub metadata: BTreeMap<String, String>,
+}
+
+impl AgentConditions {
+    /// Whether the filter is on status alone, which is indexed.
+    fn only_status(&self) -> bool {
+        *self == Self { status: self.status, ..Self::default() }
+    }
+
+    fn matcher(&self) -> impl Fn(&Agent) -> bool {
+        let [owner, start] =
+            [&self.owner, &self.name].map(|it| it.as_deref().map(str::to_lowercase));
+        let text = self.text.as_deref().map(|it| (SearchTerms::new(it), it.trim().parse().ok()));
+        move |agent| {
+            let has_text = |(terms, id): &(SearchTerms, Option<AgentId>)| {
+                terms.are_in([&agent.name, &agent.owner]) || *id == Some(agent.id)
+            };
+            text.as_ref().is_none_or(has_text)
+                && owner.as_ref().is_none_or(|owner| agent.owner.to_lowercase() == *owner)
+                && start.as_ref().is_none_or(|start| agent.name.to_lowercase().starts_with(start))
+                && self.metadata.iter().all(|(key, value)| agent.metadata.get(key) == Some(value))
+        }
+    }
+}
+
+stored_tags! {
+    /// A field to sort agents by. Ties are broken by creation time.
+    pub enum AgentSort {
+        1 => CreatedAt = "created_at",
+        2 => Name = "name",
+        3 => Owner = "owner",
+        4 => Status = "status",
+        5 => LastTokenAt = "last_token_at",
+    }
+}
+
+/// A position in a sorted list of agents, written as `ID` or `ID.RANK`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AgentCursor {
+    /// The agent's status or last token time when it was listed. Both often change between two pages.
+    rank: Option<u64>,
+    id: AgentId,
+}
+
+type SortKey = (String, AgentCursor);
+
+impl From<AgentId> for AgentCursor {
+    fn from(id: AgentId) -> Self {
+        Self { rank: None, id }
+    }
+}
+
+impl fmt::Display for AgentCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.id.fmt(f)?;
+        self.rank.map_or(Ok(()), |rank| write!(f, ".{rank}"))
+    }
+}
+
+impl FromStr for AgentCursor {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let (id, rank) = text.split_once('.').map_or((text, None), |(id, rank)| (id, Some(rank)));
+        Ok(Self {
+            id: id.parse().map_err(drop)?,
+            rank: rank.map(str::parse).transpose().map_err(drop)?,
+        })
+    }
+}
+
+impl Agents {
+    /// Returns a page of the tenant's matching agents, newest first.
+    fn newest(
+        &self,
+        tenant: Tenant,
+        conditions: &AgentConditions,
+        span: Span<AgentId>,
+    ) -> Found<AgentId, Arc<Agent>> {
+        let statuses = AgentStatus::ALL.into_iter();
+        let statuses = statuses.filter(|one| conditions.status.is_none_or(|status| status == *one));
+        let lists: Vec<_> = statuses.map(|status| (tenant, status)).collect();
+        if conditions.only_status() {
+            return self.page(&lists, span);
+        }
+        (**self).search(&lists, limits::SEARCHED_MAX_ITEMS, span, conditions.matcher())
+    }
+
+    /// Returns a page of the tenant's matching agents. Any order but newest first covers only the
+    /// newest [`limits::SEARCHED_MAX_ITEMS`], and ends at a cursor whose agent no longer exists.
+    pub fn search(
+        &self,
+        tenant: Tenant,
+        conditions: &AgentConditions,
+        (sort, is_descending): (AgentSort, bool),
+        span: Span<AgentCursor>,
+    ) -> Found<AgentCursor, Arc<Agent>> {
+        if (sort, is_descending) == (AgentSort::CreatedAt, true) {
+            let span =
+                Span { after: span.after.map(|it| it.id), offset: span.offset, limit: span.limit };
+            let Found { page, next, total, searched } = self.newest(tenant, conditions, span);
+            let page = page.into_iter().map(|(id, agent)| (id.into(), agent)).collect();
+            return Found { page, next: next.map(Into::into), total, searched };
+        }
+        let most = limits::SEARCHED_MAX_ITEMS;
+        let all = self.newest(tenant, conditions, Span::new(0, most));
+        let mut agents: Vec<_> =
+            all.page.into_iter().map(|(_, it)| (self.key(sort, &it), it)).collect();
+        let order = |a: &SortKey, b: &SortKey| if is_descending { b.cmp(a) } else { a.cmp(b) };
+        agents.sort_unstable_by(|(a, _), (b, _)| order(a, b));
+        let start = span.after.map_or(0, |after| {
+            let Some(agent) = self.get(&after.id).filter(|it| it.tenant == tenant) else {
+                return agents.len();
+            };
+            let (text, now) = self.key(sort, agent);
+            let cursor = (text, AgentCursor { rank: after.rank.or(now.rank), ..now });
+            agents.partition_point(|(key, _)| order(key, &cursor).is_le())
+        });
+        let total = agents.len() as u64;
+        let rest = agents.into_iter().skip(start).map(|((_, cursor), agent)| (cursor, agent));
+        Found { searched: all.next.map(|_| most as u64), ..span.cut(rest, total) }
+    }
+
+    fn key(&self, sort: AgentSort, agent: &Agent) -> SortKey {
+        let (text, rank) = match sort {
+            AgentSort::CreatedAt => ("", None),
+            AgentSort::Name => (agent.name.as_str(), None),
+            AgentSort::Owner => (agent.owner.as_str(), None),
+            AgentSort::Status => ("", Some(agent.status as u64)),
+            AgentSort::LastTokenAt => ("", Some(self.last_token_at(agent.id).unwrap_or(0))),
+        };
+        (text.to_lowercase(), AgentCursor { rank, id: agent.id })
+    }
+}

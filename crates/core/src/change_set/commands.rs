@@ -1,0 +1,50 @@
+//! The command behind `authrai apply`. [`super::Draft`] decides it.
+
+use serde::{Deserialize, Serialize};
+
+use super::Precondition;
+use crate::{
+    agent::{CreateAgent, RevokeAgent, UpdateAgent},
+    codec::stored_enum,
+    organization::UpdateSettings,
+    policy::ApplyPolicies,
+    protected_resource::{CreateResource, DeleteResource, UpdateResource},
+    trust::{
+        AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
+    },
+    webhook::{CreateWebhook, DeleteWebhook, UpdateWebhook},
+};
+
+stored_enum! {
+    /// A command that can be part of a change set. This is not an `Action`, because a recursive type
+    /// would let a peer overflow the decoder's stack.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum Change {
+        1 => UpdateSettings(UpdateSettings),
+        2 => ApplyPolicies(ApplyPolicies),
+        3 => CreateAgent(CreateAgent),
+        4 => UpdateAgent(UpdateAgent),
+        5 => RevokeAgent(RevokeAgent),
+        6 => CreateResource(CreateResource),
+        7 => UpdateResource(UpdateResource),
+        8 => DeleteResource(DeleteResource),
+        9 => CreateWebhook(CreateWebhook),
+        10 => UpdateWebhook(UpdateWebhook),
+        11 => DeleteWebhook(DeleteWebhook),
+        12 => CreateTrustedIssuer(CreateTrustedIssuer),
+        13 => UpdateTrustedIssuer(UpdateTrustedIssuer),
+        14 => DeleteTrustedIssuer(DeleteTrustedIssuer),
+        15 => AddIdentity(AddIdentity),
+        16 => RemoveIdentity(RemoveIdentity),
+    }
+}
+
+/// Makes all of these changes to the caller's tenant, in order, or none. Each needs the same
+/// permissions as on its own.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplyChanges {
+    /// Must match the tenant.
+    pub precondition: Precondition,
+    /// Up to 1,000 changes, none of which may be a no-op.
+    pub changes: Vec<Change>,
+}

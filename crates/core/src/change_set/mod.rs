@@ -1,0 +1,14 @@
+//! Commands that run several other commands in one log entry.
+
+mod commands;
+mod containment;
+mod draft;
+mod records;
+
+pub use commands::{ApplyChanges, Change};
+pub use containment::{Contain, Suspension};
+pub use draft::Draft;
+pub use records::Precondition;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,133 @@
+//! Describes an audit event for people in a chat.
+
+use std::collections::BTreeMap;
+
+use authrai_audit::sentence;
+use authrai_core::{
+    State,
+    approval::Approval,
+    catalog::event_type,
+    rfc3339,
+    token::ANY_TARGET,
+    webhook::{APPROVAL_REQUESTED, Webhook},
+};
+use authrai_sys::{
+    units::{counted, minute},
+    untrusted::{line, quoted, shortened, word},
+};
+use serde_json::{Map, Value, value::RawValue};
+
+use crate::{
+    call_summary::{SummaryPart, SummaryPartKind, summary},
+    limits::{CALL_SUMMARY_VALUE_MAX_CHARS, CHAT_ARGUMENTS_MAX},
+    objects::{Object, Reader},
+};
+
+/// One event in a message. Only the link may be trusted.
+#[derive(Debug, Clone, Default)]
+pub struct Entry {
+    /// The event's name.
+    pub(super) event: String,
+    pub(super) text: String,
+    /// Further lines, most important first.
+    pub(super) details: Vec<String>,
+    pub(super) link: Option<Link>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Link {
+    pub(super) label: &'static str,
+    pub(super) url: String,
+}
+
+impl Entry {
+    /// Returns the entry of a webhook test.
+    pub fn test() -> Self {
+        Self {
+            text: "This is a test message from AuthRAI. The webhook works.".into(),
+            ..Self::default()
+        }
+    }
+
+    /// Describes the audit event with this JSON `text`, using the names in `state`.
+    pub fn of_event(state: &State, webhook: &Webhook, text: &str) -> Self {
+        let mut event: Value = serde_json::from_str(text).unwrap_or_default();
+        let name = event["event"].as_str().unwrap_or_default().to_owned();
+        let id = event["data"]["approval_id"].as_str().and_then(|id| id.parse().ok());
+        let approval = id.and_then(|id| state.approvals.find(webhook.tenant, id));
+        let waiting = approval.filter(|_| name == APPROVAL_REQUESTED);
+        // A waiting approval lists its arguments in the details.
+        if let Some(data) = event["data"].as_object_mut()
+            && (!webhook.include_arguments || waiting.is_some())
+        {
+            data.remove("arguments");
+        }
+        let mut names = Map::new();
+        collect_names(state, &Reader::administrator(webhook.tenant), &event, &mut names);
+        let template = event_type(&name).map_or("{actor} caused {event}", |it| it.sentence.text);
+        let label = if waiting.is_some() { "Review the request" } else { "See the request" };
+        Self {
+            text: sentence::fill(template, &event, &names.into()).to_string(),
+            details: waiting
+                .map(|it| details(state, it, webhook.include_arguments))
+                .unwrap_or_default(),
+            link: approval.map(|it| Link { label, url: it.url.clone() }),
+            event: name,
+        }
+    }
+}
+
+/// Adds the name of each object that `value` refers to. People are never named by email address.
+fn collect_names(state: &State, reader: &Reader, value: &Value, names: &mut Map<String, Value>) {
+    match value {
+        Value::String(key) => {
+            let name = reader.find(state, key).and_then(Object::name);
+            names.extend(name.map(|name| (key.clone(), name.into())));
+        }
+        Value::Array(all) => all.iter().for_each(|it| collect_names(state, reader, it, names)),
+        Value::Object(all) => all.values().for_each(|it| collect_names(state, reader, it, names)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+fn details(state: &State, approval: &Approval, include_arguments: bool) -> Vec<String> {
+    let mut facts =
+        vec![format!("Expires {}", minute(&rfc3339::seconds(approval.expires_at / 1000)))];
+    // The agent chooses the target, so it may imitate a resource's name.
+    let target = &approval.target_service;
+    if target != ANY_TARGET && state.resources.at(approval.tenant, target).is_none() {
+        facts.push("Not a registered resource".to_owned());
+    }
+    let agent = state.agents.get(&approval.agent);
+    facts.extend(agent.map(|it| format!("Agent {}, owned by {}", it.id, word(&it.owner))));
+    let call = approval.call.as_ref().filter(|_| include_arguments);
+    let mut lines = vec![facts.join(" · ")];
+    lines.extend(call.and_then(|_| summary(state, approval)).map(headline));
+    lines.extend(approval.intent.iter().map(|it| format!("The agent says: {}", quoted(it))));
+    lines.extend(call.and_then(|it| it.arguments.as_deref()).into_iter().flat_map(arguments));
+    lines
+}
+
+/// Joins a call's headline, marking the values that the agent chose.
+fn headline(parts: Vec<SummaryPart>) -> String {
+    let marked = |SummaryPart { kind, text }| match kind {
+        SummaryPartKind::Value => format!("“{}”", text.replace(['“', '”'], "\"")),
+        SummaryPartKind::Omitted => String::new(),
+        SummaryPartKind::Text
+        | SummaryPartKind::Tool
+        | SummaryPartKind::Missing
+        | SummaryPartKind::Resource => text,
+    };
+    parts.into_iter().map(marked).collect()
+}
+
+/// Returns a line per top-level argument, with the value as JSON.
+fn arguments(json: &str) -> Vec<String> {
+    let all: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
+    let short = |text: &str| shortened(text, CALL_SUMMARY_VALUE_MAX_CHARS);
+    let shown = all.iter().take(CHAT_ARGUMENTS_MAX);
+    let shown = shown
+        .map(|(name, value)| format!("• {}: {}", word(&short(name)), line(&short(value.get()))));
+    let more = all.len().saturating_sub(CHAT_ARGUMENTS_MAX);
+    shown.chain((more > 0).then(|| format!("And {}", counted(more, "more argument")))).collect()
+}

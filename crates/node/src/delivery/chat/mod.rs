@@ -1,0 +1,94 @@
+//! Messages for Slack and Microsoft Teams.
+//!
+//! Agents choose much of the text, so all of it goes into elements that the service does not parse,
+//! and is defanged as well. Only links that AuthRAI builds are markup.
+
+mod entry;
+mod payload;
+
+use std::collections::BTreeMap;
+
+use authrai_core::{
+    id::Environment,
+    webhook::{APPROVAL_REQUESTED, Webhook, WebhookFormat},
+};
+use authrai_sys::units::counted;
+
+pub use entry::Entry;
+
+use self::entry::Link;
+use crate::limits::{CHAT_ENTRIES_MAX, CHAT_LINES_MAX};
+
+/// Returns the body of one message with all `entries`. Waiting approvals come first, and entries
+/// beyond [`CHAT_ENTRIES_MAX`] are only counted.
+pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> Vec<u8> {
+    let is_test = webhook.tenant.environment == Environment::Test;
+    if entries.len() > CHAT_ENTRIES_MAX {
+        entries.sort_by_key(|entry| entry.event != APPROVAL_REQUESTED);
+        let rest = entries.split_off(CHAT_ENTRIES_MAX);
+        entries.push(remainder(&rest, public_url, is_test));
+    }
+    let detailed = entries.iter().filter(|entry| !entry.details.is_empty()).count();
+    let details = (CHAT_LINES_MAX - entries.len()) / detailed.max(1);
+    for entry in &mut entries {
+        entry.details.truncate(details);
+        entry.text.insert_str(0, if is_test { "Test mode: " } else { "" });
+    }
+    let payload = match webhook.format {
+        WebhookFormat::Teams => payload::teams(&entries),
+        WebhookFormat::Slack | WebhookFormat::Standard => payload::slack(&entries),
+    };
+    payload.to_string().into_bytes()
+}
+
+/// Counts `rest` by event name, and links to where they can be seen.
+fn remainder(rest: &[Entry], public_url: &str, is_test: bool) -> Entry {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    rest.iter().for_each(|entry| *counts.entry(&entry.event).or_default() += 1);
+    let (label, page) = match counts.contains_key(APPROVAL_REQUESTED) {
+        true => ("Open the approval queue", "approvals"),
+        false => ("Open the audit log", "audit"),
+    };
+    let counts: Vec<_> = counts.iter().map(|(name, count)| format!("{count} {name}")).collect();
+    let query = if is_test { "?env=test" } else { "" };
+    Entry {
+        text: format!("And {}: {}", counted(rest.len(), "more event"), counts.join(", ")),
+        link: Some(Link { label, url: format!("{public_url}/dashboard/{page}{query}") }),
+        ..Entry::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use authrai_core::testing::{
+        samples::new_webhook,
+        world::{ALICE, World},
+    };
+    use serde_json::Value;
+
+    use super::*;
+
+    #[test]
+    fn the_largest_message_fits_both_services() {
+        let mut world = World::new();
+        world.events(ALICE, new_webhook(1).into());
+        let webhook = world.state.webhooks.get(&new_webhook(1).id).expect("created");
+        for (text, count) in [("\"", 1), ("\"", 200), ("<", 1), ("<", 200), ("é", 200)] {
+            let line = text.repeat(5_000);
+            let link = Some(Link { label: "Review", url: format!("https://{}", "a".repeat(200)) });
+            let entry =
+                Entry { text: line.clone(), details: vec![line; 15], link, ..Entry::default() };
+            let body = |format| {
+                let webhook = Webhook { format, ..Webhook::clone(webhook) };
+                message(&webhook, "https://a.example", vec![entry.clone(); count])
+            };
+            assert!(body(WebhookFormat::Teams).len() < 28_000, "{text} {count}");
+            let slack: Value = serde_json::from_slice(&body(WebhookFormat::Slack)).expect("JSON");
+            let blocks = slack["blocks"].as_array().expect("blocks");
+            assert!(blocks.len() <= 50);
+            assert!(
+                blocks.iter().all(|it| it["text"]["text"].as_str().unwrap_or("").len() <= 3_000)
+            );
+        }
+    }
+}

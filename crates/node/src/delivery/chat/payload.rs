@@ -1,0 +1,118 @@
+//! The two payload formats: Slack's Block Kit, and Adaptive Cards 1.4 for Teams.
+
+use serde_json::{Value, json};
+
+use super::entry::{Entry, Link};
+use crate::limits::CHAT_LINE_MAX_BYTES;
+
+/// Slack's limit for the text of a section.
+const SECTION_MAX_BYTES: usize = 3_000;
+/// An invisible character that does not allow a line break.
+const WORD_JOINER: char = '\u{2060}';
+
+/// Returns a payload for an incoming webhook (<https://docs.slack.dev/reference/block-kit>).
+pub(super) fn slack(entries: &[Entry]) -> Value {
+    let line = |text: &String| cut(escaped(&defanged(text)), CHAT_LINE_MAX_BYTES);
+    let blocks = entries.iter().flat_map(|entry| {
+        let lines: Vec<_> = [&entry.text].into_iter().chain(&entry.details).map(line).collect();
+        let text = cut(lines.join("\n"), SECTION_MAX_BYTES);
+        // A button would show a warning unless the Slack app also handles interactions.
+        let link = entry.link.iter().map(|Link { label, url }| {
+            json!({"type": "mrkdwn", "text": format!("<{}|{label}>", escaped(url)), "verbatim": true})
+        });
+        let texts = [json!({"type": "plain_text", "text": text, "emoji": false})].into_iter();
+        texts.chain(link).map(|text| json!({"type": "section", "text": text}))
+    });
+    json!({
+        "text": entries.first().map(|entry| line(&entry.text)),
+        "blocks": blocks.collect::<Vec<_>>(),
+        "mrkdwn": false,
+        "unfurl_links": false,
+        "unfurl_media": false,
+    })
+}
+
+/// Returns a payload for the workflow trigger "When a Teams webhook request is received". Unlike a
+/// `TextBlock`, a `TextRun` is not Markdown.
+pub(super) fn teams(entries: &[Entry]) -> Value {
+    let block = |text: &String, is_first: bool| {
+        let run = json!({
+            "type": "TextRun",
+            "text": cut_as_json(defanged(text)),
+            "isSubtle": !is_first,
+        });
+        let spacing = if is_first { "Medium" } else { "None" };
+        json!({"type": "RichTextBlock", "inlines": [run], "spacing": spacing})
+    };
+    let body = entries.iter().flat_map(|entry| {
+        let link = entry.link.iter().map(|Link { label, url }| {
+            json!({"type": "ActionSet", "actions": [{"type": "Action.OpenUrl", "title": label, "url": url}]})
+        });
+        let details = entry.details.iter().map(|it| block(it, false));
+        [block(&entry.text, true)].into_iter().chain(details).chain(link)
+    });
+    json!({
+        "type": "message",
+        "attachments": [{
+            "contentType": "application/vnd.microsoft.card.adaptive",
+            "content": {
+                "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+                "type": "AdaptiveCard",
+                "version": "1.4",
+                "body": body.collect::<Vec<_>>(),
+            },
+        }],
+    })
+}
+
+/// Breaks up everything that a client could turn into a mention, a link or a template function.
+fn defanged(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for (place, c) in text.char_indices() {
+        out.push(c);
+        if matches!(c, '@' | '<' | ']' | '{') || text[place..].starts_with("://") {
+            out.push(WORD_JOINER);
+        }
+    }
+    out
+}
+
+/// Escapes Slack's three control characters.
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+}
+
+/// Like [`cut`], but counts the bytes that JSON escapes add.
+fn cut_as_json(text: String) -> String {
+    let mut bytes = 0;
+    let end = text.char_indices().find(|(_, c)| {
+        bytes += c.len_utf8() + usize::from(matches!(c, '"' | '\\'));
+        bytes > CHAT_LINE_MAX_BYTES
+    });
+    let most_bytes = end.map_or(text.len(), |(place, _)| place);
+    cut(text, most_bytes)
+}
+
+fn cut(mut text: String, most_bytes: usize) -> String {
+    if text.len() > most_bytes {
+        text.truncate(text.floor_char_boundary(most_bytes - '…'.len_utf8()));
+        text.push('…');
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn untrusted_text_can_neither_mention_nor_link() {
+        let attacks =
+            ["<!channel>", "@here", "<@U1>", "<at>", "[ok](a)", "https://a.example", "{{DATE("];
+        let text = attacks.join(" ");
+        let entries = [Entry { details: vec![text.clone()], text, ..Entry::default() }];
+        for payload in [slack(&entries), teams(&entries)].map(|it| it.to_string()) {
+            assert!(attacks.iter().all(|attack| !payload.contains(attack)), "{payload}");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Plans the `agents` section.
+
+use std::collections::BTreeSet;
+
+use authrai_core::{
+    State,
+    agent::{Agent, AgentStatus, ClientChanges, ClientSettings, RevokeAgent, UpdateAgent},
+    change_set::Change,
+    id::AgentId,
+};
+use authrai_http::problem::ApiResult;
+use authrai_node::actors::NewAgent;
+use authrai_sys::untrusted::quoted;
+
+use super::{
+    entries::Phase,
+    export,
+    planner::{Planner, Subject, check_unchanged, invalid},
+};
+use crate::{
+    api::wire::{
+        agent::CreateAgent,
+        configuration::{
+            ConfiguredAgent,
+            plan::{ConfiguredKind, PlannedAction},
+        },
+    },
+    limits::PLAN_WARNINGS_MAX,
+};
+
+pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredAgent)>) {
+    let (before, tenant) = (planner.before.clone(), planner.tenant);
+    let keys: Vec<_> =
+        entries.iter().map(|(it, extra)| (extra.id, Some(it.name.as_str()))).collect();
+    let (matches, unlisted) = planner.agents().assign(&keys);
+    for old in planner.pruned(unlisted).iter().filter_map(|id| before.agents.get(id)) {
+        let subject = Subject::new(ConfiguredKind::Agent, &old.name, old.id, "agents");
+        planner.delete(
+            subject,
+            phase_of(&old.client, Phase::Removal),
+            Change::RevokeAgent(RevokeAgent(old.id)),
+        );
+    }
+    let revoked = before.agents.list(&(tenant, AgentStatus::Revoked));
+    let revoked: BTreeSet<_> = revoked.map(|it| &it.name).collect();
+    planner.each(
+        "agents",
+        entries.into_iter().zip(matches),
+        |planner, path, ((entry, extra), found)| {
+            let (new, paused) =
+                (entry.into_new(tenant), extra.status.map(|it| it == AgentStatus::Paused));
+            match found.map_err(invalid)?.and_then(|id| before.agents.get(&id)) {
+                Some(old) => update(planner, path, old, new, paused),
+                None => {
+                    if revoked.contains(&new.name) {
+                        let message =
+                            "An agent with this name was revoked. Applying creates a new one.";
+                        planner.warn(path.to_owned(), message.to_owned());
+                    }
+                    create(planner, path, new, paused)
+                }
+            }
+        },
+    );
+}
+
+/// Without its agent, an MCP host connects as the settings allow, so such an agent also restricts.
+const fn phase_of(client: &ClientSettings, usual: Phase) -> Phase {
+    if client.metadata_url.is_some() { Phase::Switch } else { usual }
+}
+
+fn create(planner: &mut Planner, path: &str, new: NewAgent, paused: Option<bool>) -> ApiResult<()> {
+    let (phase, (create, _)) = (phase_of(&new.client, Phase::Addition), new.into_command());
+    let (id, subject) =
+        (create.id, Subject::new(ConfiguredKind::Agent, &create.name, create.id, path));
+    planner.rehearse(phase, Change::CreateAgent(create))?;
+    planner
+        .rehearse(phase, Change::UpdateAgent(UpdateAgent { paused, ..UpdateAgent::nothing(id) }))?;
+    planner.record(subject, None, describe(planner.state(), id));
+    Ok(())
+}
+
+fn update(
+    planner: &mut Planner,
+    path: &str,
+    old: &Agent,
+    new: NewAgent,
+    paused: Option<bool>,
+) -> ApiResult<()> {
+    // Never undo a rotation, which may have replaced a leaked key.
+    if new.public_key.is_some_and(|key| key != old.public_key) {
+        let message = "The agent has another key, and keeps it: public_key applies only at creation. Use jwks for keys that change.";
+        planner.warn(format!("{path}.public_key"), message.to_owned());
+    }
+    check_unchanged(
+        "client_metadata_url",
+        &old.client.metadata_url,
+        &new.client.metadata_url,
+        "agent",
+    )?;
+    let subject = Subject::new(ConfiguredKind::Agent, &new.name, old.id, path);
+    let removed = old.metadata.keys().map(|key| (key.clone(), None));
+    let metadata = removed.chain(new.metadata.into_iter().map(|(key, value)| (key, Some(value))));
+    let update = UpdateAgent {
+        id: old.id,
+        name: Some(new.name),
+        owner: Some(new.owner),
+        description: Some(new.description),
+        model_provider: Some(new.model_provider),
+        model_name: Some(new.model_name),
+        framework: Some(new.framework),
+        metadata: Some(Some(metadata.collect())),
+        require_signature: Some(new.require_signature),
+        paused,
+        client: ClientChanges {
+            keys: Some(new.client.keys),
+            allowed_scope: Some(new.client.allowed_scope),
+            default_scope: Some(new.client.default_scope),
+            max_delegation_depth: Some(new.client.max_delegation_depth),
+            redirect_uris: Some(new.client.redirect_uris),
+            public_client: Some(new.client.public_client),
+        },
+    };
+    planner
+        .make(subject, (Phase::Agent, Change::UpdateAgent(update)), |state| describe(state, old.id))
+        .map(drop)
+}
+
+fn describe(state: &State, id: AgentId) -> Option<export::Entry> {
+    Some(export::agent(state, state.agents.get(&id)?))
+}
+
+/// Warns about the rules that no longer match an updated agent. Call this after planning the policies.
+pub(super) fn warn_about_rules(planner: &mut Planner) {
+    let updated = planner.changes.iter().filter(|it| it.action == PlannedAction::Update);
+    let updated =
+        updated.filter_map(|it| Some((it.id.as_ref()?.parse::<AgentId>().ok()?, it.path.clone()?)));
+    let (before, after) = (planner.before.clone(), planner.state().clone());
+    for (id, path) in Vec::from_iter(updated.take(PLAN_WARNINGS_MAX)) {
+        let Some((old, new)) = before.agents.get(&id).zip(after.agents.get(&id)) else { continue };
+        for warning in authrai_policy::rules_left_by(&after, old, new) {
+            let name =
+                after.policies.get(&warning.at.policy).filter(|_| planner.can_read_policies());
+            let name = name.map_or_else(|| warning.at.policy.to_string(), |it| quoted(&it.name));
+            planner.warn(
+                path.clone(),
+                format!("Policy {name}, {}: {}", warning.field, warning.message),
+            );
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Routes that export an environment as one document, and make it match such a document.
+//!
+//! [`planner`] tries each change on a private copy of the state, so a plan finds every error that an
+//! apply would. One module per section turns entries into commands, and [`entries`] packs those into
+//! log entries.
+
+mod agents;
+mod entries;
+mod export;
+mod issuers;
+mod matching;
+mod planner;
+mod policies;
+mod resources;
+mod webhooks;
+
+use authrai_core::{Rejection, change_set::ApplyChanges, organization::UpdateSettings};
+use authrai_http::{
+    app::App,
+    auth::{Caller, perm},
+    extract::{Json, Query, Reply, WriteResult},
+    freshness::catch_up::catch_up,
+    problem::{ApiResult, Problem},
+    request::client::Client,
+};
+use authrai_node::actors::Completed;
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use self::planner::{Planned, Planner};
+use crate::api::wire::configuration::{
+    ApplyConfiguration, Configuration, ExportFilter, PlanConfiguration, Section,
+    plan::{ConfigurationPlan, PlannedAction},
+};
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new().routes(routes!(get)).routes(routes!(plan)).routes(routes!(apply))
+}
+
+/// Export the configuration
+///
+/// Returns the environment's settings, agents, resources, policies, webhooks and trusted issuers as one
+/// document, without secrets. Applying it changes nothing. Requires the read permission for each
+/// section, and `agents:read` for resources and trusted issuers.
+#[utoipa::path(
+    get, path = "/v1/configuration", tag = "Configuration", operation_id = "exportConfiguration",
+    params(ExportFilter),
+    responses((status = 200, description = "The configuration.", body = Configuration)),
+    security(("api_key" = [])),
+)]
+async fn get(
+    caller: Caller<perm::PerSection>,
+    Query(ExportFilter { only }): Query<ExportFilter>,
+) -> ApiResult<Response> {
+    caller.require(only.iter().copied().flat_map(Section::permissions))?;
+    catch_up(&caller.app, Client::Organization(caller.org())).await?;
+    let (view, tenant, issuer) = (caller.view(), caller.tenant(), caller.issuer());
+    let permit = caller.app.pages.permit(tenant.org).await?;
+    permit.render(move || export::document(&view.state, tenant, &issuer, &only)).await
+}
+
+/// Plan a configuration
+///
+/// Compares a configuration with the environment, and returns the changes that applying it would make.
+/// Changes nothing, and requires only the permissions that exporting its sections does. The body can be
+/// up to 4 MiB.
+///
+/// Fails with 422 `validation_failed` if applying it would.
+#[utoipa::path(
+    post, path = "/v1/configuration/plan", tag = "Configuration", operation_id = "planConfiguration",
+    responses((status = 200, description = "The changes.", body = ConfigurationPlan)),
+    security(("api_key" = [])),
+)]
+async fn plan(
+    caller: Caller<perm::PerSection>,
+    Json(body): Json<PlanConfiguration>,
+) -> ApiResult<Response> {
+    let (Planned { mut plan, .. }, _) = prepare(&caller, body.configuration, body.prune).await?;
+    // An apply generates its own IDs.
+    let created = plan.changes.iter_mut().filter(|it| it.action == PlannedAction::Create);
+    created.for_each(|it| it.id = None);
+    caller.app.pages.render(caller.org(), move || plan).await
+}
+
+/// Apply a configuration
+///
+/// Makes the environment match a configuration, and returns the changes. Each change requires the same
+/// permissions as its own route. If one is invalid or not permitted, nothing changes. The secrets of new
+/// agents and webhooks are discarded: rotate them to get one.
+///
+/// Up to 1,000 changes take effect at once. Beyond that, revocations come first, then everything that
+/// affects existing objects at once, then additions. An interrupted request therefore never grants more
+/// than the old or the new configuration does, and repeating it finishes it.
+///
+/// Fails with 409 `configuration_changed` if the changes differ from those in `digest`, or if another
+/// request interferes.
+#[utoipa::path(
+    post, path = "/v1/configuration/apply", tag = "Configuration", operation_id = "applyConfiguration",
+    responses((status = 200, description = "The changes that were made.", body = ConfigurationPlan)),
+    security(("api_key" = [])),
+)]
+async fn apply(
+    caller: Caller<perm::PerSection>,
+    Json(body): Json<ApplyConfiguration>,
+) -> WriteResult<ConfigurationPlan> {
+    let (planned, mut index) = prepare(&caller, body.configuration, body.prune).await?;
+    let Planned { plan, entries, missing } = planned;
+    caller.require(missing)?;
+    if !entries.is_empty() && body.digest.is_some_and(|digest| digest != plan.digest.0) {
+        return Err(Rejection::ConfigurationChanged(()).into());
+    }
+    let count = entries.len();
+    for (done, entry) in entries.into_iter().enumerate() {
+        index = commit(&caller, entry).await.map_err(|it| interrupted(it, done, count))?;
+    }
+    Ok(Reply::ok(Completed { index, value: plan, replayed: false }))
+}
+
+/// Plans `configuration` against the latest state. Also returns that state's log index.
+async fn prepare(
+    caller: &Caller<perm::PerSection>,
+    mut configuration: Configuration,
+    prune: Option<bool>,
+) -> ApiResult<(Planned, u64)> {
+    let prune = prune.unwrap_or(false);
+    caller.require(configuration.sections().flat_map(Section::permissions))?;
+    caller.check_unread_responses()?;
+    let client = Client::Organization(caller.org());
+    catch_up(&caller.app, client).await?;
+    let policies = policies::check(caller, &mut configuration, prune).await?;
+    let view = caller.view();
+    let mut planner = Box::new(Planner::new(caller, &view.state, prune));
+    let work = move || {
+        // Later sections refer to earlier ones.
+        configuration
+            .settings
+            .into_iter()
+            .for_each(|it| planner.settings(UpdateSettings::from(it)));
+        configuration.agents.into_iter().for_each(|it| agents::plan(&mut planner, it));
+        configuration.resources.into_iter().for_each(|it| resources::plan(&mut planner, it));
+        configuration.trusted_issuers.into_iter().for_each(|it| issuers::plan(&mut planner, it));
+        configuration.webhooks.into_iter().for_each(|it| webhooks::plan(&mut planner, it));
+        policies.into_iter().for_each(|it| policies::plan(&mut planner, it));
+        agents::warn_about_rules(&mut planner);
+        planner.finish()
+    };
+    Ok((caller.app.cpu_pool.run_unmetered(client.into(), work).await??, view.index))
+}
+
+async fn commit(caller: &Caller<perm::PerSection>, entry: ApplyChanges) -> ApiResult<u64> {
+    Ok(caller.app.requests.agents().change(caller.context(), entry).await?.index)
+}
+
+/// Corrects an error's "No changes were made" after the first entry.
+fn interrupted(problem: Problem, done: usize, count: usize) -> Problem {
+    if done == 0 {
+        return problem;
+    }
+    let cause = problem.detail.replace(" No changes were made.", "");
+    let detail = format!(
+        "The apply stopped after {done} of its {count} steps; repeat it to finish. {cause}"
+    );
+    Problem { detail: detail.into(), ..problem }
+}

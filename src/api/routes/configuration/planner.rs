@@ -1,0 +1,313 @@
+//! Tries changes on a private copy of the state, and records what they do.
+
+use std::collections::BTreeSet;
+
+use authrai_core::{
+    Millis, Permission, Permissions, State,
+    agent::{CreateAgent, UpdateAgent},
+    change_set::{ApplyChanges, Change, Draft},
+    id::{AgentId, Tenant},
+    limits,
+    organization::UpdateSettings,
+};
+use authrai_http::{
+    app::App,
+    auth::Caller,
+    freshness::serving::now_ms,
+    problem::{ApiResult, FieldError, Problem},
+    schema,
+};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::{
+    entries::{self, Phase, Step},
+    export::{self, Entry},
+    matching::Index,
+};
+use crate::{
+    api::wire::configuration::plan::{
+        ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlannedAction, PlannedChange,
+    },
+    limits::{PLAN_MAX_BYTES, PLAN_WARNINGS_MAX},
+};
+
+/// A plan in progress.
+pub(super) struct Planner {
+    pub(super) app: App,
+    pub(super) tenant: Tenant,
+    /// The tenant's own issuer.
+    pub(super) issuer: String,
+    /// The state before any change.
+    pub(super) before: State,
+    draft: Draft,
+    at: Millis,
+    prune: bool,
+    /// The caller's permissions, plus those in `missing`.
+    permissions: Permissions,
+    missing: Vec<Permission>,
+    steps: Vec<Step>,
+    /// The size of all steps' audit data.
+    bytes: usize,
+    pub(super) changes: Vec<PlannedChange>,
+    pub(super) policy_changes: Vec<Value>,
+    warnings: Vec<PlanWarning>,
+    errors: Vec<FieldError>,
+    unlisted: usize,
+}
+
+/// A valid plan, and the log entries that carry it out.
+pub(super) struct Planned {
+    pub(super) plan: ConfigurationPlan,
+    pub(super) entries: Vec<ApplyChanges>,
+    /// The permissions that the caller lacks for it.
+    pub(super) missing: Vec<Permission>,
+}
+
+/// The object that a change is about.
+pub(super) struct Subject<'a> {
+    pub(super) kind: ConfiguredKind,
+    pub(super) name: String,
+    pub(super) id: Option<String>,
+    /// Its entry, or for a deletion its section.
+    pub(super) path: &'a str,
+}
+
+impl<'a> Subject<'a> {
+    pub(super) fn new(
+        kind: ConfiguredKind,
+        name: &str,
+        id: impl ToString + Copy,
+        path: &'a str,
+    ) -> Self {
+        Self { kind, name: name.to_owned(), id: Some(id.to_string()), path }
+    }
+}
+
+impl Planner {
+    pub(super) fn new<P>(caller: &Caller<P>, state: &State, prune: bool) -> Self {
+        let at = now_ms(&caller.app, state).max(state.clock);
+        Self {
+            app: caller.app.clone(),
+            tenant: caller.tenant(),
+            issuer: caller.issuer(),
+            before: state.clone(),
+            draft: Draft::new(state, at),
+            at,
+            prune,
+            permissions: caller.permissions(),
+            missing: Vec::new(),
+            steps: Vec::new(),
+            bytes: 0,
+            changes: Vec::new(),
+            policy_changes: Vec::new(),
+            warnings: Vec::new(),
+            errors: Vec::new(),
+            unlisted: 0,
+        }
+    }
+
+    /// Returns the state with the changes so far.
+    pub(super) const fn state(&self) -> &State {
+        &self.draft.state
+    }
+
+    pub(super) fn can_read_policies(&self) -> bool {
+        self.permissions.contains(Permission::PoliciesRead)
+    }
+
+    /// Returns the agents that references can name.
+    pub(super) fn agents(&self) -> Index<AgentId> {
+        Index::of_agents(self.state(), self.tenant)
+    }
+
+    /// Returns the objects to delete: all of `unlisted` if the plan prunes, or else none.
+    pub(super) fn pruned<T>(&mut self, unlisted: Vec<T>) -> Vec<T> {
+        if self.prune {
+            return unlisted;
+        }
+        self.unlisted += unlisted.len();
+        Vec::new()
+    }
+
+    /// Adds a change to the plan, unless it is a no-op. Returns whether it was added.
+    pub(super) fn rehearse(&mut self, phase: Phase, change: Change) -> ApiResult<bool> {
+        if self.bytes > PLAN_MAX_BYTES {
+            return Ok(false);
+        }
+        let before = Draft::new(self.state(), self.at);
+        let bytes = self.draft.rehearse(self.tenant, &change)?;
+        if bytes > 0 {
+            self.missing.extend(before.missing(self.tenant, &change, self.permissions));
+            self.permissions =
+                self.permissions.iter().chain(self.missing.iter().copied()).collect();
+            self.steps.push(Step { phase, change, bytes });
+            self.bytes += bytes;
+        }
+        Ok(bytes > 0)
+    }
+
+    /// Rehearses a change and records it. `describe` returns the object in a state, if it exists.
+    pub(super) fn make(
+        &mut self,
+        subject: Subject<'_>,
+        (phase, change): (Phase, Change),
+        describe: impl Fn(&State) -> Option<Entry>,
+    ) -> ApiResult<bool> {
+        let is_change = self.rehearse(phase, change)?;
+        if is_change {
+            self.record(subject, describe(&self.before), describe(self.state()));
+        }
+        Ok(is_change)
+    }
+
+    /// Rehearses a deletion and records it.
+    pub(super) fn delete(&mut self, subject: Subject<'_>, phase: Phase, change: Change) {
+        match self.rehearse(phase, change) {
+            Ok(_) => self.record(subject, None, None),
+            Err(problem) => self.fail(subject.path, problem),
+        }
+    }
+
+    /// Adds the difference between two descriptions of an object.
+    pub(super) fn record(&mut self, subject: Subject<'_>, old: Option<Entry>, new: Option<Entry>) {
+        let (action, mut old, new) = match (old, new) {
+            (Some(old), Some(new)) => (PlannedAction::Update, old.fields, new.fields),
+            (None, Some(new)) => (PlannedAction::Create, Default::default(), new.short()),
+            (_, None) => (PlannedAction::Delete, Default::default(), Default::default()),
+        };
+        let fields = new.into_iter().map(|(field, new)| FieldChange {
+            old: old.remove(&field).unwrap_or_default(),
+            field,
+            new,
+        });
+        let Subject { kind, name, id, path } = subject;
+        let path = (action != PlannedAction::Delete).then(|| path.to_owned());
+        let fields = fields.filter(|it| it.old != it.new).collect();
+        self.changes.push(PlannedChange { action, kind, name, id, path, fields });
+    }
+
+    /// Moves an agent's creation into the switch, which refers to it.
+    pub(super) fn create_early(&mut self, agent: AgentId) {
+        let creates = |step: &&mut Step| {
+            let (Change::CreateAgent(CreateAgent { id, .. })
+            | Change::UpdateAgent(UpdateAgent { id, .. })) = &step.change
+            else {
+                return false;
+            };
+            *id == agent && step.phase == Phase::Addition
+        };
+        self.steps.iter_mut().filter(creates).for_each(|step| step.phase = Phase::Switch);
+    }
+
+    /// Plans each entry of a section with `plan`, and records its errors.
+    pub(super) fn each<T>(
+        &mut self,
+        section: &str,
+        entries: impl IntoIterator<Item = T>,
+        mut plan: impl FnMut(&mut Self, &str, T) -> ApiResult<()>,
+    ) {
+        for (place, entry) in entries.into_iter().enumerate() {
+            let path = format!("{section}[{place}]");
+            if self.errors.len() < limits::FIELD_ERRORS_MAX
+                && let Err(problem) = plan(self, &path, entry)
+            {
+                self.fail(&path, problem);
+            }
+        }
+    }
+
+    /// Records `problem`, whose fields are relative to `path`.
+    pub(super) fn fail(&mut self, path: &str, problem: Problem) {
+        self.errors.extend(errors_at(path, problem));
+    }
+
+    pub(super) fn warn(&mut self, path: String, message: String) {
+        if self.warnings.len() < PLAN_WARNINGS_MAX {
+            self.warnings.push(PlanWarning { path, message });
+        }
+    }
+
+    pub(super) fn settings(&mut self, update: UpdateSettings) {
+        let (tenant, path) = (self.tenant, "settings");
+        let subject = Subject {
+            kind: ConfiguredKind::Settings,
+            name: tenant.environment.as_str().into(),
+            id: None,
+            path,
+        };
+        let describe = |state: &State| Some(export::settings(state.organizations.settings(tenant)));
+        if let Err(problem) =
+            self.make(subject, (Phase::Switch, Change::UpdateSettings(update)), describe)
+        {
+            self.fail(path, problem);
+        }
+    }
+
+    /// Returns the plan, or all errors.
+    pub(super) fn finish(mut self) -> ApiResult<Planned> {
+        if self.bytes > PLAN_MAX_BYTES {
+            return Err(Problem::invalid_field(
+                "configuration",
+                "changes too much at once; apply it in parts",
+            ));
+        }
+        if !self.errors.is_empty() {
+            self.errors.truncate(limits::FIELD_ERRORS_MAX);
+            return Err(Problem::invalid(self.errors));
+        }
+        let names = BTreeSet::from_iter(self.missing.iter().map(|it| it.as_str()));
+        let plan = ConfigurationPlan {
+            digest: schema::PlanDigest(digest(&self.changes)),
+            changes: self.changes,
+            warnings: self.warnings,
+            unlisted: self.unlisted,
+            missing_permissions: names.into_iter().map(schema::Permission).collect(),
+            policy_changes: self.policy_changes,
+        };
+        let entries = entries::pack(Draft::new(&self.before, self.at), self.tenant, self.steps)?;
+        Ok(Planned { plan, entries, missing: self.missing })
+    }
+}
+
+/// Converts `problem` to errors in the request's `configuration` at `path`.
+pub(super) fn errors_at(path: &str, problem: Problem) -> Vec<FieldError> {
+    let field = format!("configuration.{path}");
+    if problem.errors.is_empty() {
+        return vec![FieldError {
+            field,
+            message: format!("cannot be applied: {}", problem.detail.trim_end_matches('.')),
+        }];
+    }
+    let nested = |it: FieldError| FieldError { field: format!("{field}.{}", it.field), ..it };
+    problem.errors.into_iter().map(nested).collect()
+}
+
+/// Hashes the changes, except for the IDs of new objects.
+fn digest(changes: &[PlannedChange]) -> String {
+    let hash = changes.iter().fold(Sha256::new(), |hash, it| {
+        let id = it.id.as_ref().filter(|_| it.action != PlannedAction::Create);
+        hash.chain_update(json!([it.action, it.kind, it.name, id, it.fields]).to_string())
+    });
+    hex::encode(hash.finalize())
+}
+
+/// Converts a field and a message to an error.
+pub(super) fn invalid((field, message): (&'static str, String)) -> Problem {
+    Problem::invalid_field(field, message)
+}
+
+/// Rejects a new value for a field that is set only at creation.
+pub(super) fn check_unchanged<T: PartialEq + Copy>(
+    field: &str,
+    old: T,
+    new: T,
+    noun: &str,
+) -> ApiResult<()> {
+    let message = || {
+        format!(
+            "differs from that of the existing {noun}, and cannot be changed; replace the {noun} instead"
+        )
+    };
+    if old == new { Ok(()) } else { Err(Problem::invalid_field(field, message())) }
+}

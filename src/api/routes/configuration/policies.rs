@@ -1,0 +1,236 @@
+//! Plans the `policies` section. All of its changes are one command.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_core::{
+    State,
+    change_set::Change,
+    id::{AgentId, PolicyId, Tenant},
+    limits,
+    policy::{
+        self, ApplyPolicies, CheckedRules, DeletePolicy, Policy, PolicyChange, PolicyCommand,
+        UpdatePolicy,
+    },
+};
+use authrai_http::{
+    auth::Caller,
+    problem::{ApiResult, FieldError, Problem},
+};
+use authrai_node::actors::CheckError;
+use authrai_policy::{Linter, RuleDraft, ValidationCost};
+use authrai_protocol::oauth::resource_key;
+use authrai_sys::{mint, untrusted::quoted};
+use serde_json::json;
+
+use super::{
+    entries::Phase,
+    export,
+    matching::Index,
+    planner::{Planner, Subject, errors_at, invalid},
+};
+use crate::api::wire::configuration::{Configuration, plan::ConfiguredKind};
+
+/// An entry with valid rules: its `id`, and the command that would create it.
+type Entry = (Option<PolicyId>, policy::CreatePolicy);
+
+/// Takes the policies out of `configuration` and validates their rules, on the policy threads.
+pub(super) async fn check<P>(
+    caller: &Caller<P>,
+    configuration: &mut Configuration,
+    prune: bool,
+) -> ApiResult<Option<Vec<Entry>>> {
+    let Some(entries) = configuration.policies.take() else { return Ok(None) };
+    let resources = resources_by_name(&caller.view().state, caller.tenant(), configuration, prune);
+    let (mut checked, mut errors) = (Vec::new(), Vec::new());
+    for (place, (mut it, extra)) in entries.into_iter().enumerate() {
+        match check_rules(caller, &resources, std::mem::take(&mut it.rules)).await {
+            Ok(rules) => {
+                checked.push((extra.id, it.into_command(PolicyId::from_ulid(mint::ulid()), rules)));
+            }
+            Err(problem) if problem.errors.is_empty() => return Err(problem),
+            Err(problem) => errors.extend(errors_at(&format!("policies[{place}]"), problem)),
+        }
+    }
+    errors.truncate(limits::FIELD_ERRORS_MAX);
+    if errors.is_empty() { Ok(Some(checked)) } else { Err(Problem::invalid(errors)) }
+}
+
+/// Resource identifiers by name.
+type Resources = BTreeMap<String, Vec<String>>;
+
+/// Returns the resources that rules can name: those in `configuration`, and the others that remain.
+fn resources_by_name(
+    state: &State,
+    tenant: Tenant,
+    configuration: &Configuration,
+    prune: bool,
+) -> Resources {
+    let existing =
+        state.resources.list(&tenant).filter(|_| !prune || configuration.resources.is_none());
+    let existing = existing.map(|it| (it.key.to_string(), (&it.name, &*it.identifier)));
+    let listed = configuration.resources.iter().flatten();
+    let listed = listed.filter_map(|(it, _)| {
+        Some((resource_key(&it.identifier)?, (&it.name, it.identifier.as_str())))
+    });
+    // A stored rule may have a target that only later became a resource's name. It keeps its meaning.
+    let rules = state.policies.list(&tenant).flat_map(|it| it.rules.iter());
+    let literal: BTreeSet<_> = rules.flat_map(|it| it.target_services.iter().flatten()).collect();
+    let mut all = Resources::new();
+    for (name, identifier) in BTreeMap::from_iter(existing.chain(listed)).into_values() {
+        if !literal.contains(name) && name != "any" && !name.contains('*') && !name.contains("://")
+        {
+            all.entry(name.clone()).or_default().push(identifier.to_owned());
+        }
+    }
+    all
+}
+
+async fn check_rules<P>(
+    caller: &Caller<P>,
+    resources: &Resources,
+    mut rules: Vec<RuleDraft>,
+) -> ApiResult<CheckedRules> {
+    for (index, rule) in rules.iter_mut().enumerate() {
+        for (place, target) in rule.target_services.iter_mut().flatten().enumerate() {
+            match resources.get(target).map(Vec::as_slice) {
+                None => {}
+                Some([identifier]) => target.clone_from(identifier),
+                Some(all) => {
+                    let message = format!(
+                        "{} is ambiguous, because {} resources have this name; use an identifier",
+                        quoted(target),
+                        all.len()
+                    );
+                    return Err(Problem::invalid_field(
+                        format!("rules[{index}].target_services[{place}]"),
+                        message,
+                    ));
+                }
+            }
+        }
+    }
+    let effort = ValidationCost::of(&rules);
+    Ok(caller
+        .app
+        .policies
+        .check(caller.org(), effort, move || authrai_policy::check(&rules))
+        .await?)
+}
+
+pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
+    let (before, tenant, agents) = (planner.before.clone(), planner.tenant, planner.agents());
+    let existing = before.policies.list(&tenant).map(|it| (it.id, Some(it.name.as_str())));
+    let keys: Vec<_> = entries.iter().map(|(id, it)| (*id, Some(it.name.as_str()))).collect();
+    let (matches, unlisted) = Index::new("name", existing).assign(&keys);
+    let deleted = planner.pruned(unlisted).into_iter().filter_map(|id| before.policies.get(&id));
+    let deleted = deleted.map(|old| {
+        ("policies".to_owned(), old.id, based_on(old, PolicyCommand::Delete(DeletePolicy(old.id))))
+    });
+    let (mut changes, mut listed) = (Vec::from_iter(deleted), Vec::new());
+    planner.each(
+        "policies",
+        entries.into_iter().zip(matches),
+        |planner, path, ((_, new), found)| {
+            let old = found.map_err(invalid)?.and_then(|id| before.policies.get(&id));
+            let id = old.map_or(new.id, |it| it.id);
+            if old.is_none_or(|old| old.rules != new.rules.rules) {
+                check_names(planner.state(), tenant, &agents, &new.rules)?;
+            } else if let Err(problem) = check_names(planner.state(), tenant, &agents, &new.rules) {
+                // The rules are stored already, and an export must stay valid.
+                for FieldError { field, message } in problem.errors {
+                    planner.warn(format!("{path}.{field}"), message + ".");
+                }
+            }
+            let change = match old {
+                Some(old) => update(old, new),
+                None => Some(PolicyChange { command: PolicyCommand::Create(new), revision: None }),
+            };
+            changes.extend(change.map(|change| (path.to_owned(), id, change)));
+            listed.push((path.to_owned(), id));
+            Ok(())
+        },
+    );
+    apply(planner, changes);
+    let after = planner.state().clone();
+    let mut linter = Linter::new(&after, tenant);
+    for (path, id) in listed {
+        for warning in after.policies.get(&id).iter().flat_map(|it| linter.check(id, &it.rules)) {
+            planner.warn(format!("{path}.{}", warning.field), warning.message);
+        }
+    }
+}
+
+/// Rejects rules that name an ambiguous agent, or that name a resource where only its URL works.
+fn check_names(
+    state: &State,
+    tenant: Tenant,
+    agents: &Index<AgentId>,
+    checked: &CheckedRules,
+) -> ApiResult<()> {
+    for (index, rule) in checked.rules.iter().enumerate() {
+        for (place, name) in rule.agents.iter().flatten().enumerate() {
+            let field = || format!("rules[{index}].agents[{place}]");
+            agents.check_unambiguous(name).map_err(|why| Problem::invalid_field(field(), why))?;
+        }
+    }
+    Ok(authrai_policy::check_identifiers(state, tenant, &checked.rules)
+        .map_err(CheckError::FieldErrors)?)
+}
+
+fn based_on(old: &Policy, command: PolicyCommand) -> PolicyChange {
+    PolicyChange { command, revision: Some(old.revision) }
+}
+
+/// Returns the change from `old` to `new`, unless they are equal.
+fn update(old: &Policy, new: policy::CreatePolicy) -> Option<PolicyChange> {
+    let is_same = (&old.name, &old.description, old.priority, old.is_active, &old.rules)
+        == (&new.name, &new.description, new.priority, new.is_active, &new.rules.rules);
+    let update = UpdatePolicy {
+        id: old.id,
+        name: Some(new.name),
+        description: Some(new.description),
+        priority: Some(new.priority),
+        rules: Some(new.rules).filter(|it| it.rules != old.rules),
+        is_active: Some(new.is_active),
+    };
+    (!is_same).then(|| based_on(old, PolicyCommand::Update(update)))
+}
+
+/// Rehearses the changes, each with its path and policy, and records them.
+fn apply(planner: &mut Planner, changes: Vec<(String, PolicyId, PolicyChange)>) {
+    let (places, changes): (Vec<_>, Vec<_>) =
+        changes.into_iter().map(|(path, id, it)| ((path, id), it)).unzip();
+    if let Err(mut problem) =
+        planner.rehearse(Phase::Switch, Change::ApplyPolicies(ApplyPolicies(changes)))
+    {
+        // The core names a field as `changes[2].policy.name`.
+        let located = problem.errors.first().and_then(|FieldError { field, .. }| {
+            let (place, field) = field.strip_prefix("changes[")?.split_once("].policy.")?;
+            Some((places.get(place.parse::<usize>().ok()?)?.0.as_str(), field.to_owned()))
+        });
+        let path = located.map_or("policies", |(path, field)| {
+            problem.errors[0].field = field;
+            path
+        });
+        return planner.fail(path, problem);
+    }
+    for (path, id) in &places {
+        let [old, new] =
+            [&planner.before, planner.state()].map(|state| state.policies.get(id).cloned());
+        let Some(name) = new.as_ref().or(old.as_ref()).map(|it| &it.name) else { continue };
+        let policy = new.as_deref().map(|it| export::policy(it).fields);
+        planner.policy_changes.push(match (&old, policy) {
+            (None, policy) => json!({"action": "create", "policy": policy}),
+            (Some(_), Some(policy)) => {
+                json!({"action": "update", "id": id.to_string(), "policy": policy})
+            }
+            (Some(_), None) => json!({"action": "delete", "id": id.to_string()}),
+        });
+        let subject = Subject::new(ConfiguredKind::Policy, name, id, path);
+        planner.record(
+            subject,
+            old.as_deref().map(export::policy),
+            new.as_deref().map(export::policy),
+        );
+    }
+}

@@ -1,0 +1,133 @@
+//! Plans the `webhooks` section. Webhooks grant no access, so their order does not matter.
+
+use authrai_core::{
+    State,
+    change_set::Change,
+    id::WebhookId,
+    webhook::{DeleteWebhook, UpdateWebhook, Webhook},
+};
+use authrai_http::{
+    objects::Object,
+    problem::{ApiResult, Problem},
+};
+
+use super::{
+    entries::Phase,
+    export,
+    matching::Index,
+    planner::{Planner, Subject, check_unchanged, invalid},
+};
+use crate::api::{
+    routes::webhooks::check_url,
+    wire::{
+        configuration::{
+            ConfiguredWebhook,
+            plan::{ConfiguredKind, FieldChange},
+        },
+        webhook::{CreateWebhook, events_or_default},
+    },
+};
+
+pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>) {
+    let before = planner.before.clone();
+    let existing = before.webhooks.list(&planner.tenant).map(|it| (it.id, it.name.as_deref()));
+    let keys: Vec<_> = entries.iter().map(|it| (it.id, it.name.as_deref())).collect();
+    let (matches, unlisted) = Index::new("name", existing).assign(&keys);
+    for old in planner.pruned(unlisted).iter().filter_map(|id| before.webhooks.get(id)) {
+        planner.delete(
+            subject(old, "webhooks"),
+            Phase::Removal,
+            Change::DeleteWebhook(DeleteWebhook(old.id)),
+        );
+    }
+    planner.each("webhooks", entries.into_iter().zip(matches), |planner, path, (entry, found)| {
+        match found.map_err(invalid)?.and_then(|id| before.webhooks.get(&id)) {
+            Some(old) => update(planner, path, old, entry),
+            None => create(planner, path, entry),
+        }
+    });
+}
+
+fn create(planner: &mut Planner, path: &str, entry: ConfiguredWebhook) -> ApiResult<()> {
+    let ConfiguredWebhook {
+        name,
+        url,
+        url_env,
+        format,
+        events,
+        include_arguments,
+        description,
+        enabled,
+        ..
+    } = entry;
+    let url = url.ok_or_else(|| match url_env {
+        Some(_) => Problem::invalid_field(
+            "url_env",
+            "names a variable that is not set, and a new webhook needs its URL",
+        ),
+        None => Problem::invalid_field(
+            "url",
+            "is required for a new webhook; use url_env to keep it out of the file",
+        ),
+    })?;
+    check_url(&planner.app, &url)?;
+    let new =
+        CreateWebhook { url, events, description, name, format, include_arguments }.into_new()?;
+    let (create, _) = planner.app.requests.webhook_creation(planner.tenant, new)?;
+    let id = create.id;
+    planner.rehearse(Phase::Addition, Change::CreateWebhook(create))?;
+    planner.rehearse(
+        Phase::Addition,
+        Change::UpdateWebhook(UpdateWebhook { id, enabled, ..UpdateWebhook::default() }),
+    )?;
+    if let Some(new) = planner.state().webhooks.get(&id).cloned() {
+        planner.record(subject(&new, path), None, Some(export::webhook(&new)));
+    }
+    Ok(())
+}
+
+fn update(
+    planner: &mut Planner,
+    path: &str,
+    old: &Webhook,
+    entry: ConfiguredWebhook,
+) -> ApiResult<()> {
+    check_unchanged("format", old.format, entry.format.unwrap_or(old.format), "webhook")?;
+    let url = entry.url.filter(|url| old.format.is_chat() || *url != old.url);
+    url.iter().try_for_each(|url| check_url(&planner.app, url))?;
+    let moved =
+        url.map(|url| planner.app.requests.webhook_move(old, url)).transpose()?.unwrap_or_default();
+    let is_moved = moved.url.is_some();
+    let update = UpdateWebhook {
+        id: old.id,
+        name: Some(entry.name),
+        events: Some(events_or_default(entry.events, old.format)?),
+        include_arguments: Some(entry.include_arguments.unwrap_or(false)),
+        description: Some(entry.description),
+        enabled: entry.enabled,
+        ..moved
+    };
+    let change = (Phase::Addition, Change::UpdateWebhook(update));
+    // Both URLs look the same if only their hidden parts differ.
+    if planner.make(subject(old, path), change, |state| describe(state, old.id))?
+        && let Some(change) = planner.changes.last_mut()
+        && is_moved
+        && change.fields.iter().all(|it| it.field != "url")
+    {
+        change.fields.push(FieldChange {
+            field: "url".into(),
+            old: "(hidden)".into(),
+            new: "(hidden, changed)".into(),
+        });
+    }
+    Ok(())
+}
+
+fn describe(state: &State, id: WebhookId) -> Option<export::Entry> {
+    Some(export::webhook(state.webhooks.get(&id)?))
+}
+
+fn subject<'a>(webhook: &Webhook, path: &'a str) -> Subject<'a> {
+    let name = Object::Webhook(webhook).name().unwrap_or_default();
+    Subject::new(ConfiguredKind::Webhook, &name, webhook.id, path)
+}

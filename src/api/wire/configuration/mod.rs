@@ -1,0 +1,245 @@
+//! DTOs for a configuration: an environment's objects as one document.
+//!
+//! Most entries are a create request plus a few fields. Each is read as a pair, and
+//! `openapi::configuration` merges the two schemas.
+
+pub mod plan;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_core::{
+    Permission,
+    agent::AgentStatus,
+    id::{AgentId, PolicyId, WebhookId},
+    limits,
+    trust::ClaimValue,
+    webhook::WebhookFormat,
+};
+use authrai_http::extract::{
+    Checked, FromFields, FromQuery, Parameters, fields, request_body, rules,
+};
+use serde_json::Value;
+use utoipa::IntoParams;
+
+use super::{
+    AN_AGENT_ID,
+    agent::CreateAgent,
+    description, name,
+    organization::settings::PatchSettings,
+    policy::CreatePolicy,
+    resource::CreateResource,
+    schema,
+    trust::{CreateTrustedIssuer, identity::claims},
+    webhook::{events, format},
+};
+use crate::limits::CONFIGURED_AGENTS_MAX;
+
+request_body! {
+    /// An environment's objects. A section that is omitted is not managed. Within an entry, an omitted
+    /// field gets its default, except that `status` and `enabled` keep their values.
+    pub struct Configuration {
+        /// The settings. Omitted fields keep their values.
+        optional settings: PatchSettings as PatchSettings = fields::object,
+        /// The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored.
+        #[schema(max_items = 20000)]
+        optional agents: Vec<(CreateAgent, ConfiguredAgent)> as Vec<ConfiguredAgent> = entries(CONFIGURED_AGENTS_MAX),
+        /// The resources, matched by `identifier`.
+        #[schema(max_items = 1000)]
+        optional resources: Vec<(CreateResource, ConfiguredResource)> as Vec<ConfiguredResource> =
+            entries(limits::RESOURCES_PER_TENANT_MAX),
+        /// The policies, matched by `id` or else by name. A rule's `target_services` may name resources.
+        #[schema(max_items = 1000)]
+        optional policies: Vec<(CreatePolicy, ConfiguredPolicy)> as Vec<ConfiguredPolicy> =
+            entries(limits::POLICIES_PER_TENANT_MAX),
+        /// The webhooks, matched by `id` or else by name.
+        #[schema(max_items = 100)]
+        optional webhooks: Vec<ConfiguredWebhook> as Vec<ConfiguredWebhook> =
+            entries(limits::WEBHOOKS_PER_ORGANIZATION_MAX),
+        /// The trusted issuers, matched by `issuer`.
+        #[schema(max_items = 100)]
+        optional trusted_issuers: Vec<(CreateTrustedIssuer, ConfiguredIssuer)> as Vec<ConfiguredIssuer> =
+            entries(limits::TRUSTED_ISSUERS_PER_TENANT_MAX),
+    }
+}
+
+fn entries<T: FromFields>(most: usize) -> impl Fn(Value) -> Checked<Vec<T>> {
+    rules::array(0..=most, fields::object)
+}
+
+request_body! {
+    /// An agent in a configuration.
+    pub struct ConfiguredAgent {
+        /// The agent's ID. Needed only to rename it, or if several agents have its name.
+        optional id: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
+        /// `active` or `paused`. If omitted, an existing agent keeps its status.
+        optional status: AgentStatus as schema::SettableStatus =
+            rules::one_of(schema::SETTABLE_STATUSES, AgentStatus::as_str),
+    }
+}
+
+request_body! {
+    /// A resource in a configuration.
+    pub struct ConfiguredResource {
+        /// The resource's own agent, which can introspect and exchange the tokens that the resource receives.
+        optional agent: String as schema::Reference = name,
+    }
+}
+
+request_body! {
+    /// A policy in a configuration.
+    pub struct ConfiguredPolicy {
+        /// The policy's ID. Needed only to rename it, or if several policies have its name.
+        optional id: PolicyId as schema::PolicyId = rules::parsed("a policy ID (pol_ followed by 26 characters)"),
+    }
+}
+
+request_body! {
+    /// A webhook in a configuration.
+    pub struct ConfiguredWebhook {
+        /// The webhook's ID. Needed only to rename it, or if it has no name of its own.
+        optional id: WebhookId as schema::WebhookId = rules::parsed("a webhook ID (wh_ followed by 26 characters)"),
+        /// The webhook's name. Required without `id`.
+        optional name: String as schema::Name = name,
+        /// The URL that receives the events. If omitted, an existing webhook keeps its URL.
+        optional url: String as schema::WebhookUrl = rules::string,
+        /// The environment variable from which the CLI reads `url`, so that files hold no secret.
+        optional url_env: String as schema::VariableName = rules::text(1..=2 * limits::NAME_MAX_CHARS),
+        /// What the webhook receives. Cannot be changed later.
+        optional format: WebhookFormat as schema::WebhookFormat = format,
+        /// The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`.
+        optional events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// Whether Slack and Teams messages show the arguments of calls. Defaults to false.
+        optional include_arguments: bool,
+        /// What the webhook is for.
+        optional description: String as schema::Description = description,
+        /// Whether the webhook receives events. If omitted, an existing webhook keeps its status.
+        optional enabled: bool,
+    }
+}
+
+request_body! {
+    /// A trusted issuer in a configuration.
+    pub struct ConfiguredIssuer {
+        /// The workloads that can get tokens as an agent.
+        #[schema(max_items = 10000)]
+        optional identities: Vec<ConfiguredIdentity> as Vec<ConfiguredIdentity> =
+            entries(limits::IDENTITIES_PER_ISSUER_MAX as usize),
+    }
+}
+
+request_body! {
+    /// A workload identity in a configuration.
+    pub struct ConfiguredIdentity {
+        /// The agent that the workload authenticates as.
+        required agent: String as schema::Reference = name,
+        /// The claims that a token must have.
+        required claims: BTreeMap<String, ClaimValue> as schema::IdentityClaims = claims,
+    }
+}
+
+/// A part of a configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Section {
+    Settings,
+    Agents,
+    Resources,
+    Policies,
+    Webhooks,
+    TrustedIssuers,
+}
+
+impl Section {
+    const ALL: [Self; 6] = [
+        Self::Settings,
+        Self::Agents,
+        Self::Resources,
+        Self::Policies,
+        Self::Webhooks,
+        Self::TrustedIssuers,
+    ];
+
+    /// Returns the section's field in a [`Configuration`].
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Settings => "settings",
+            Self::Agents => "agents",
+            Self::Resources => "resources",
+            Self::Policies => "policies",
+            Self::Webhooks => "webhooks",
+            Self::TrustedIssuers => "trusted_issuers",
+        }
+    }
+
+    /// Returns the permissions needed to read the section, including the names that it refers to.
+    pub fn permissions(self) -> Vec<Permission> {
+        match self {
+            Self::Settings | Self::Policies => vec![Permission::PoliciesRead],
+            Self::Agents => vec![Permission::AgentsRead],
+            Self::Resources => vec![Permission::ResourcesRead, Permission::AgentsRead],
+            Self::Webhooks => vec![Permission::WebhooksRead],
+            Self::TrustedIssuers => vec![Permission::TrustedIssuersRead, Permission::AgentsRead],
+        }
+    }
+}
+
+impl Configuration {
+    /// Returns the sections that are present.
+    pub fn sections(&self) -> impl Iterator<Item = Section> {
+        Section::ALL.into_iter().filter(|section| match section {
+            Section::Settings => self.settings.is_some(),
+            Section::Agents => self.agents.is_some(),
+            Section::Resources => self.resources.is_some(),
+            Section::Policies => self.policies.is_some(),
+            Section::Webhooks => self.webhooks.is_some(),
+            Section::TrustedIssuers => self.trusted_issuers.is_some(),
+        })
+    }
+}
+
+/// Parameters for exporting a configuration.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ExportFilter {
+    /// The sections to export, separated by commas: `settings`, `agents`, `resources`, `policies`,
+    /// `webhooks` and `trusted_issuers`. Defaults to all.
+    #[param(value_type = Option<schema::SectionNames>, nullable = false)]
+    pub only: Vec<Section>,
+}
+
+impl FromQuery for ExportFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        let one = |name: &str| {
+            let known =
+                || format!("must list only {}", Section::ALL.map(Section::as_str).join(", "));
+            Section::ALL.into_iter().find(|it| it.as_str() == name.trim()).ok_or_else(known)
+        };
+        let only = parameters
+            .read_with("only", |list| list.split(',').map(one).collect::<Result<Vec<_>, _>>());
+        let is_wanted = |section: &Section| only.as_ref().is_none_or(|only| only.contains(section));
+        Self { only: Section::ALL.into_iter().filter(is_wanted).collect() }
+    }
+}
+
+request_body! {
+    /// A configuration to compare with the environment.
+    pub struct PlanConfiguration {
+        /// The objects that the environment should have.
+        required configuration: Configuration as Configuration = fields::object,
+        /// Whether to delete the objects that a section of `configuration` does not list. Agents are
+        /// revoked. Defaults to false.
+        optional prune: bool,
+    }
+}
+
+request_body! {
+    /// A configuration to apply.
+    pub struct ApplyConfiguration {
+        /// The objects that the environment should have.
+        required configuration: Configuration as Configuration = fields::object,
+        /// Whether to delete the objects that a section of `configuration` does not list. Agents are
+        /// revoked. Defaults to false.
+        optional prune: bool,
+        /// The `digest` of the plan that you reviewed. The request fails if the changes would now differ.
+        optional digest: String as schema::PlanDigest = rules::text(64..=64),
+    }
+}
