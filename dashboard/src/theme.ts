@@ -54,9 +54,11 @@ export const theme = createTheme({
     Button: { styles: { root: { fontWeight: 500 } } },
     InputWrapper: { defaultProps: { inputWrapperOrder: ["label", "input", "description", "error"] } },
     Menu: { defaultProps: { shadow: "md", withInitialFocusPlaceholder: false } },
-    Modal: {
-      defaultProps: { closeButtonProps, padding: "lg", radius: "lg", overlayProps: { backgroundOpacity: 0.35 } },
-    },
+    ModalRoot: { defaultProps: { padding: "lg", radius: "lg" } },
+    // Otherwise it would be a second banner landmark.
+    ModalHeader: { defaultProps: { role: "none" } },
+    ModalOverlay: { defaultProps: { backgroundOpacity: 0.35 } },
+    ModalCloseButton: { defaultProps: closeButtonProps },
     Notification: { defaultProps: { closeButtonProps, withBorder: true } },
     Popover: { defaultProps: { shadow: "md" } },
     Select: { defaultProps: { clearButtonProps, checkIconPosition: "right" } },

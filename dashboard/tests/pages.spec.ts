@@ -3,6 +3,7 @@
 
 import AxeBuilder from "@axe-core/playwright";
 import type { Locator, Page } from "@playwright/test";
+import { seedWithName } from "./long-names";
 import { type Caller, expect, region, test, top } from "./node";
 
 /** The `free` plan's limit in requests per second. */
@@ -48,8 +49,7 @@ async function expectAccessibleAndFitting(page: Page) {
     .options({ resultTypes: ["violations"] })
     .setLegacyMode()
     .analyze();
-  const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
-  expect.soft(serious.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
+  expect.soft(violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`)).toEqual([]);
   const size = page.viewportSize();
   await page.setViewportSize({ width: 380, height: 800 });
   await expect.poll(() => page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(380);
@@ -136,6 +136,48 @@ for (const [caller, landing] of [
       await untilLoaded(page);
     }
     expect(rejected).toEqual([]);
+  });
+}
+
+/** A full page of events with three long names each is about this high on a laptop. */
+const HEIGHT_MAX = 3_600;
+
+/** Describes whatever overflows the window or its box, and any text that is squeezed into a narrow column. */
+function layoutFlaws() {
+  const flaws = document.documentElement.scrollWidth > innerWidth ? ["the page scrolls sideways"] : [];
+  for (const box of document.querySelectorAll(".table, .panel, .requested, .sidebar"))
+    if (box.scrollWidth > box.clientWidth + 1)
+      flaws.push(`overflows: ${box.className} ${box.textContent.slice(0, 40)}`);
+  const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  const range = document.createRange();
+  while (texts.nextNode()) {
+    range.selectNode(texts.currentNode);
+    const [text, lines] = [range.toString(), range.getClientRects().length];
+    const isHidden = texts.currentNode.parentElement?.closest(".mantine-VisuallyHidden-root");
+    if (lines > 2 && text.length / lines < 9 && !isHidden) flaws.push(`${lines} lines: ${text.slice(0, 40)}`);
+  }
+  return [...new Set(flaws)];
+}
+
+for (const [spelling, name] of [
+  ["with", "Quarterly revenue reconciliation for the wholesale business in Europe, the Middle East and Africa v2"],
+  ["without", "QuarterlyRevenueReconciliation_".repeat(4).slice(0, 100)],
+] as const) {
+  test(`every page fits duplicate names of 100 characters ${spelling} spaces`, { tag: "@nightly" }, async ({
+    page,
+    api,
+    visit,
+  }) => {
+    await visit("/", { key: await seedWithName(page, api, name) });
+    await everyPage(page, async () => {
+      for (const width of [380, 1_280]) {
+        await page.setViewportSize({ width, height: 800 });
+        const where = `${page.url()} at ${width} px`;
+        expect.soft(await page.evaluate(layoutFlaws), where).toEqual([]);
+        const height = await page.evaluate(() => document.documentElement.scrollHeight);
+        expect.soft(height, where).toBeLessThan(width === 380 ? 3 * HEIGHT_MAX : HEIGHT_MAX);
+      }
+    });
   });
 }
 

@@ -1,8 +1,40 @@
-// The dashboard stays accurate when the node freezes or the browser's clock is wrong.
+// The dashboard stays accurate: about its environment and its figures, and when the node freezes or the browser's
+// clock is wrong.
 
-import { expect, test } from "./node";
+import { expect, region, test } from "./node";
 
 const DAY_MS = 86_400_000;
+
+test("test mode shows on the page, in dialogs and in the tab's title", async ({ page, visit }) => {
+  const banner = page.getByRole("complementary", { name: "Test mode" });
+  await visit("/policies?env=test");
+  await page.getByRole("link", { name: "Agents" }).click();
+  await expect(page).toHaveTitle("[Test] Agents · AuthRAI");
+  await expect(banner).toBeInViewport();
+  await page.getByRole("button", { name: "New agent" }).first().click();
+  await expect(page.getByRole("dialog").getByText("Test mode")).toBeInViewport();
+  await page.keyboard.press("Escape");
+  await banner.getByRole("link", { name: "Switch to live" }).click();
+  await expect(page).toHaveTitle("Agents · AuthRAI");
+  await page.getByRole("button", { name: "New agent" }).first().click();
+  await expect(page.getByRole("dialog")).toBeVisible();
+  await expect(page.getByText("Test mode")).toHaveCount(0);
+});
+
+test("paused and revoked agents are not counted as active", { tag: "@nightly" }, async ({ page, api, visit }) => {
+  const key = await api.newOrganization("Counted");
+  const tenant = api.as(key);
+  const busy = async (name: string) => {
+    const { id } = await tenant.post("/agents", { name, owner: "tests" });
+    await tenant.post("/tokens", { agent_id: id, scope: ["db.read"], ttl: 3600 });
+    return id;
+  };
+  await busy("active");
+  await tenant.send("PATCH", `/agents/${await busy("paused")}`, { status: "paused" });
+  await tenant.send("DELETE", `/agents/${await busy("revoked")}`);
+  await visit("/", { key });
+  await expect(region(page, "Tokens")).toContainText("Now: 1 active agent ");
+});
 
 test("a frozen node is not shown as ready", async ({ page, node, visit }) => {
   await visit("/agents");

@@ -126,11 +126,11 @@ const webhooks = ({ data }: { data: Schema<"Webhook">[] }) =>
     .filter(({ failing_since, enabled, disabled_reason }) =>
       enabled ? failing_since : disabled_reason !== "requested",
     )
-    .map(({ id, url, enabled, failing_since, last_error }) => (
+    .map(({ id, name, url, enabled, failing_since, last_error }) => (
       <Item key={id} icon={IconWebhook} verb="Open" link={{ to: "/webhooks/$id", params: { id } }}>
         Deliveries to{" "}
         <b>
-          <Untrusted text={new URL(url).host} />
+          <Untrusted text={name ?? new URL(url).host} />
         </b>{" "}
         {enabled ? (
           <>
@@ -202,8 +202,8 @@ function limits({ usage, limits }: Schema<"Billing">) {
   const all = [
     ["tokens and calls this month", usage.tokens_this_month, limits.tokens_per_month],
     ["agents", usage.agents, limits.agents],
-    ["bytes of events today", usage.event_bytes_today, limits.event_bytes_per_day],
-    ["bytes of stored objects", usage.state_bytes, limits.state_bytes],
+    ["bytes of audit data today", usage.event_bytes_today, limits.event_bytes_per_day],
+    ["bytes of stored data", usage.state_bytes, limits.state_bytes],
   ] as const;
   return all.flatMap(([what, used, limit]) =>
     limit && used >= limit * USAGE_MIN ? (

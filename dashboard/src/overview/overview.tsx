@@ -4,10 +4,11 @@ import { SimpleGrid } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
 import { lazy, Suspense } from "react";
 import { EVERY, useGet } from "../api/hooks";
+import { useCan } from "../api/session";
 import { EventRows } from "../audit/events";
 import { Chart, Ranking, usePeriod } from "../stats/chart";
 import { blockedCallsOf, callsOf, mapCounts, type Stats, useStats } from "../stats/stats";
-import { number } from "../ui/format";
+import { count, number } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Name } from "../ui/name";
 import { Columns, Page, Panel } from "../ui/page";
@@ -28,8 +29,14 @@ export function Overview() {
   const events = useGet("/v1/audit", { query: { order: "desc", limit: ROWS } }, { every: EVERY.live });
   const progress = useProgress();
   const hasCalls = Boolean(stats.data && callsOf(stats.data.totals));
+  const now = stats.data && (
+    <span className="dimmed">
+      Now: <ActiveAgents />
+      {count(stats.data.live_tokens, "active token")}
+    </span>
+  );
   const busiest = (
-    <Panel title="Busiest agents">
+    <Panel title="Busiest agents" action={<span className="dimmed">Tokens issued</span>}>
       <Loaded query={stats} what="the busiest agents">
         {({ groups }) => <Ranking groups={groups} name={(id) => <Name id={id} />} />}
       </Loaded>
@@ -52,7 +59,7 @@ export function Overview() {
             <Calls stats={stats.data} />
           </Panel>
         )}
-        <Panel title="Tokens">
+        <Panel title="Tokens" action={now}>
           <Loaded query={stats} what="the counts" height={196}>
             {(stats) => <Tokens stats={stats} />}
           </Loaded>
@@ -61,7 +68,7 @@ export function Overview() {
       <Columns aside={busiest}>
         <Panel
           title="Activity"
-          badge={events.isSuccess && <Status status="live" tone="good" />}
+          badge={events.isSuccess && <Status status="real time" tone="good" />}
           action={<Link to="/audit">Audit log</Link>}
         >
           <Loaded query={events} what="the events">
@@ -79,27 +86,30 @@ function Calls({ stats }: { stats: Stats }) {
   const { issued, denied, calls_held } = calls.totals;
   return (
     <>
-      <Figures figures={{ Allowed: issued, Denied: denied, "Held for approval": calls_held }} />
+      <Figures figures={{ Allowed: issued, "Denied or over budget": denied, "Held for approval": calls_held }} />
       <Chart stats={calls} of="call" height={CHART_HEIGHT} />
     </>
   );
 }
 
 function Tokens({ stats }: { stats: Stats }) {
-  const { totals, live_tokens, active_agents } = stats;
-  const figures = {
-    Issued: totals.issued,
-    Denied: totals.denied,
-    Revoked: totals.revoked,
-    "Active now": live_tokens,
-    Agents: active_agents,
-  };
+  const { issued, denied, revoked } = stats.totals;
   return (
     <>
-      <Figures figures={figures} />
+      <Figures figures={{ Issued: issued, Denied: denied, "Revoked directly": revoked }} />
       <Chart stats={stats} height={CHART_HEIGHT} />
     </>
   );
+}
+
+/** Counts the agents that are active now. `stats.active_agents` includes those that were paused or revoked since. */
+function ActiveAgents() {
+  const { data, isSuccess } = useGet(
+    "/v1/agents",
+    { query: { status: "active", limit: 1 } },
+    { enabled: useCan()("agents:read"), extra: "the number of active agents" },
+  );
+  return isSuccess && `${count(data.total, "active agent")} · `;
 }
 
 function Figures({ figures }: { figures: Record<string, number> }) {

@@ -21,11 +21,11 @@ export function Usage({ billing: { usage, limits, period } }: { billing: Schema<
             </>
           }
         />
-        <Meter label="Agents" used={usage.agents} limit={limits.agents} />
+        <Meter label="Agents" used={usage.agents} limit={limits.agents} note="Active and paused" />
         <Meter label="Webhooks" used={usage.webhooks} limit={limits.webhooks} />
-        <Meter label="Stored objects" used={usage.state_bytes} limit={limits.state_bytes} show={bytes} />
+        <Meter label="Stored data" used={usage.state_bytes} limit={limits.state_bytes} show={bytes} />
         <Meter
-          label="Events today"
+          label="Audit data today"
           used={usage.event_bytes_today}
           limit={limits.event_bytes_per_day}
           show={bytes}

@@ -2,20 +2,19 @@
 
 import { AppShell, Burger, Group, Kbd, Text, UnstyledButton } from "@mantine/core";
 import { useDisclosure, useHotkeys } from "@mantine/hooks";
-import { ModalsProvider } from "@mantine/modals";
 import { IconLock, IconSearch } from "@tabler/icons-react";
 import { Outlet, useLocation } from "@tanstack/react-router";
-import { lazy, Suspense, useEffect } from "react";
+import { lazy, Suspense } from "react";
 import { useCan, useIdentity } from "../api/session";
+import { Dialogs, hasDialog } from "../ui/dialog";
 import { Empty } from "../ui/empty";
 import { Untrusted } from "../ui/untrusted";
-import { closeDialog } from "../ui/form";
 import { Page } from "../ui/page";
 import { Account } from "./account";
 import { Logo } from "./logo";
 import { entryOf, Navigation } from "./navigation";
 import { BackgroundErrors } from "./background-errors";
-import { EnvironmentMenu, Health } from "./state";
+import { EnvironmentMenu, Health, TestBanner } from "./state";
 
 const Search = lazy(() => import("./search"));
 
@@ -23,18 +22,20 @@ export function Shell() {
   const identity = useIdentity();
   const [isNavigating, navigation] = useDisclosure();
   const [isSearching, search] = useDisclosure();
-  useHotkeys([["mod+K", search.open]], []);
+  useHotkeys([["mod+K", () => hasDialog() || search.open()]], []);
+  const isTest = identity.environment === "test";
   return (
-    <ModalsProvider>
+    <>
       <AppShell
         layout="alt"
         transitionDuration={0}
-        header={{ height: 54 }}
+        header={{ height: "calc(54px + var(--banner))" }}
         navbar={{ width: 232, breakpoint: "sm", collapsed: { mobile: !isNavigating } }}
       >
         <a className="skip" href="#main">
           Skip to content
         </a>
+        {isTest && <TestBanner />}
         <AppShell.Navbar aria-label="Pages" className="sidebar" data-open={isNavigating || undefined}>
           <Group gap="xs" wrap="nowrap" px={8} pb="sm">
             <Logo />
@@ -71,7 +72,8 @@ export function Shell() {
         </AppShell.Main>
       </AppShell>
       <Suspense>{isSearching && <Search onClose={search.close} />}</Suspense>
-    </ModalsProvider>
+      <Dialogs />
+    </>
   );
 }
 
@@ -79,11 +81,6 @@ function PermittedPage() {
   const path = useLocation({ select: ({ pathname }) => pathname });
   const entry = entryOf(path);
   const can = useCan();
-  // Close the dialog when a link inside it navigates, so it does not cover the new page.
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the effect must run on every path change.
-  useEffect(() => {
-    if (document.activeElement?.closest("[role=dialog] a")) closeDialog();
-  }, [path]);
   if (!entry || entry.to === "/" || can(entry.need)) return <Outlet />;
   const needed = { operator_key: "an operator key", person: "signing in as a person" }[entry.need as string];
   return (

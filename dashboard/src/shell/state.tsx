@@ -2,6 +2,7 @@
 
 import { Button, Menu, Text } from "@mantine/core";
 import { IconActivity, IconChevronDown } from "@tabler/icons-react";
+import { useLocation } from "@tanstack/react-router";
 import { EVERY, useGet } from "../api/hooks";
 import { useIdentity } from "../api/session";
 import { count } from "../ui/format";
@@ -25,14 +26,27 @@ export function Health() {
 
 const NAMES = { live: "Live", test: "Test" };
 
-/**
- * People can switch environments; a key is tied to one. Switching goes to the list page, because objects differ between
- * environments.
- */
+/** Returns the URL of the current section's list. Switching goes there, because objects differ between environments. */
+const useListUrl = () => useLocation({ select: ({ pathname }) => `/dashboard/${pathname.split("/")[1]}` });
+
+export function TestBanner() {
+  const list = useListUrl();
+  return (
+    <aside className="test-mode banner" aria-label="Test mode">
+      Test mode
+      <Text span visibleFrom="sm">
+        Agents, tokens and policies here are separate from your live ones.
+      </Text>
+      {useIdentity().person && <a href={list}>Switch to live</a>}
+    </aside>
+  );
+}
+
+/** People can switch environments; a key is tied to one. */
 export function EnvironmentMenu() {
   const { environment, person } = useIdentity();
+  const list = useListUrl();
   if (!environment) return null;
-  const list = location.pathname.split("/").slice(0, 3).join("/");
   return (
     <Menu position="bottom-end" width={240}>
       <Menu.Target>

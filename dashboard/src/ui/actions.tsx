@@ -2,8 +2,6 @@
 
 import { serverNow } from "../api/clock";
 import { ActionIcon, Alert, Button, Group, Menu, Stack, Text } from "@mantine/core";
-import { randomId } from "@mantine/hooks";
-import { modals } from "@mantine/modals";
 import { notifications } from "@mantine/notifications";
 import { IconDots, IconKey, IconShieldCheck } from "@tabler/icons-react";
 import { type ReactNode, useState } from "react";
@@ -12,7 +10,8 @@ import { type Action, send } from "../api/client";
 import { useChange } from "../api/hooks";
 import { Json, Snippet } from "./copy";
 import { Untrusted, visible } from "./untrusted";
-import { CurlButton, closeDialog, copyAsCurl, openDialog, notify } from "./form";
+import { closeDialog, dismissDialog, openDialog, retitleDialog, useKeepOpen } from "./dialog";
+import { CurlButton, copyAsCurl, notify } from "./form";
 import { Failure } from "./loaded";
 import { exact } from "./time";
 
@@ -93,6 +92,7 @@ type ConfirmOptions<Result> = {
   label: string;
   /** Set for non-destructive actions, so the button is not red. */
   isNonDestructive?: boolean;
+  size?: "lg";
   action: Action<Result>;
   /** Describes the result. Shown until the user closes the dialog. */
   report: (result: Result) => ReactNode;
@@ -102,23 +102,23 @@ type ConfirmOptions<Result> = {
 
 /** Confirms a destructive action, then reports its outcome. */
 export function confirm<Result>(confirmation: ConfirmOptions<Result>) {
-  const modalId = randomId();
   const onDone = (result: Result) => {
-    modals.updateModal({ modalId, title: "Done" });
+    retitleDialog("Done");
     confirmation.onDone?.(result);
   };
-  openDialog(confirmation.title, <Confirmation key={modalId} {...confirmation} onDone={onDone} />, { modalId });
+  openDialog(confirmation.title, <Confirmation {...confirmation} onDone={onDone} />, { size: confirmation.size });
 }
 
 function Confirmation<Result>({ body, label, isNonDestructive, action, report, onDone }: ConfirmOptions<Result>) {
   const change = useChange<Result>();
+  useKeepOpen(change.isPending);
   return (
     <Stack gap="md">
       <div aria-live="polite">{change.isSuccess ? report(change.data) : body}</div>
       {change.error && <Failure error={change.error} />}
       <Group justify="end" gap="xs">
         {!change.isSuccess && <CurlButton onClick={() => copyAsCurl(action)} />}
-        <Button variant="default" onClick={closeDialog} data-autofocus>
+        <Button variant="default" onClick={dismissDialog} data-autofocus>
           {change.isSuccess ? "Done" : "Cancel"}
         </Button>
         {!change.isSuccess && (
@@ -157,11 +157,11 @@ export function showSecret(title: ReactNode, label: string, secret: string, chil
       <Alert color="yellow" role="note" icon={<IconKey size={18} />}>
         Copy the {label} now. It will not be shown again.
       </Alert>
-      <Snippet code={secret} label={label} />
+      <Snippet code={secret} label={label} isFocused />
       <Button onClick={closeDialog} ml="auto">
         Done
       </Button>
     </Stack>
   );
-  openDialog(title, content, { size: "lg", closeOnClickOutside: false });
+  openDialog(title, content, { size: "lg", isSecret: true });
 }

@@ -31,7 +31,7 @@ export function Checker<Values extends object, Result>({ form, action, result, c
   if (outcome && outcome.input !== JSON.stringify(form.getValues())) setOutcome(undefined);
   return (
     <>
-      <ApiForm form={form} action={ask} submit="Check" onDone={(outcome) => setOutcome(outcome)}>
+      <ApiForm form={form} action={ask} submit="Check" isQuery onDone={(outcome) => setOutcome(outcome)}>
         {children}
       </ApiForm>
       <div role="status" aria-label="Result">

@@ -33,14 +33,14 @@ export const shortened = (id: string) => id.replace(/^((?:[a-z]+_)?.{4}).{8,}(.{
 export function Id({ id }: { id: string }) {
   const { icon, onClick } = useCopy(id);
   return (
-    <UnstyledButton className="id" title={id} aria-label={`Copy ${id}`} onClick={onClick}>
+    <UnstyledButton className="id" title={id} aria-label={`Copy ${shortened(id)}`} onClick={onClick}>
       {shortened(id)} {icon}
     </UnstyledButton>
   );
 }
 
 /** Shows a command or code with a copy button. `label` is its accessible name. */
-export function Snippet({ code, label }: { code: string; label: string }) {
+export function Snippet({ code, label, isFocused }: { code: string; label: string; isFocused?: boolean }) {
   const { icon, onClick } = useCopy(code);
   return (
     <figure className="snippet" aria-label={label}>
@@ -48,7 +48,7 @@ export function Snippet({ code, label }: { code: string; label: string }) {
       <Code block tabIndex={code.includes("\n") ? 0 : undefined}>
         {code.split("\n").map(visible).join("\n")}
       </Code>
-      <ActionIcon variant="default" aria-label={`Copy ${label}`} onClick={onClick}>
+      <ActionIcon variant="default" aria-label={`Copy ${label}`} data-autofocus={isFocused} onClick={onClick}>
         {icon}
       </ActionIcon>
     </figure>

@@ -2,29 +2,19 @@
 
 import { Button, Group, Stack } from "@mantine/core";
 import type { UseFormReturnType } from "@mantine/form";
-import { modals } from "@mantine/modals";
 import { notifications } from "@mantine/notifications";
 import { IconTerminal2 } from "@tabler/icons-react";
-import { type FormEvent, type ReactNode, useState } from "react";
+import { type FormEvent, type ReactNode, useRef, useState } from "react";
 import { type Action, asCurl, fieldErrorsOf, type Schema } from "../api/client";
 import { useChange } from "../api/hooks";
 import { copy } from "./copy";
+import { useKeepOpen, useUnsaved } from "./dialog";
 import { Failure } from "./loaded";
 
 /** Shows a brief success notification. */
 export const notify = (message: ReactNode) => notifications.show({ message, color: "teal" });
 
-/** Opens a dialog, closing any other. */
-export function openDialog(
-  title: ReactNode,
-  children: ReactNode,
-  options: { modalId?: string; size?: string; closeOnClickOutside?: boolean } = {},
-) {
-  modals.closeAll();
-  modals.open({ title, children, ...options });
-}
-
-export const closeDialog = () => modals.closeAll();
+export { closeDialog, openDialog } from "./dialog";
 
 export async function copyAsCurl(action: Action<unknown>) {
   if (await copy(await asCurl(action))) notify("Copied the curl command.");
@@ -65,6 +55,8 @@ type Props<Values, Result> = {
   /** The submit button's label. */
   submit: string;
   onDone: (result: Result) => void;
+  /** Set if the form saves nothing, so leaving it needs no confirmation. */
+  isQuery?: boolean;
   children: ReactNode;
 };
 
@@ -73,10 +65,16 @@ export function ApiForm<Values extends object, Result>({
   action,
   submit,
   onDone,
+  isQuery = false,
   children,
 }: Props<Values, Result>) {
   const change = useChange<Result>();
   const [sent, setSent] = useState("");
+  const snapshot = () => JSON.stringify(form.getValues());
+  // A ref, because `onDone` may navigate before the next render.
+  const saved = useRef(snapshot());
+  useUnsaved(() => !isQuery && snapshot() !== saved.current);
+  useKeepOpen(change.isPending);
   const fieldOf = (path: string) => path.split(/[.[]/)[0] ?? "";
   // An error in a list is filed under the list's field, and also under its own path, such as `tools[0].name`.
   const entriesOf = ({ field, message }: Schema<"FieldError">) => [fieldOf(field), field].map((key) => [key, message]);
@@ -86,13 +84,17 @@ export function ApiForm<Values extends object, Result>({
   const onSubmit = (event: FormEvent) => {
     event.preventDefault();
     if (form.validate().hasErrors) return;
-    setSent(JSON.stringify(form.getValues()));
+    const values = snapshot();
+    setSent(values);
     change.mutate(action(form.getValues()), {
-      onSuccess: onDone,
+      onSuccess(result) {
+        saved.current = values;
+        onDone(result);
+      },
       onError: (error) => form.setErrors(Object.fromEntries(fieldErrorsOf(error).flatMap(entriesOf))),
     });
   };
-  const isCurrent = sent === JSON.stringify(form.getValues());
+  const isCurrent = sent === snapshot();
   return (
     <form onSubmit={onSubmit}>
       <Stack gap="md">

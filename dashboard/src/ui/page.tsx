@@ -4,6 +4,7 @@ import { Group, Paper, Stack, Tabs, Text, Title } from "@mantine/core";
 import { useDocumentTitle } from "@mantine/hooks";
 import { Link, type LinkProps } from "@tanstack/react-router";
 import { type ComponentProps, type ReactNode, useId } from "react";
+import { useIdentity } from "../api/session";
 import { Id } from "./copy";
 import { Untrusted, visible } from "./untrusted";
 import { type Search, useParam } from "./params";
@@ -20,7 +21,7 @@ type PageProps = {
 };
 
 export function Page({ title, parent, id, badges, description, actions, children }: PageProps) {
-  useDocumentTitle(`${visible(title)} · AuthRAI`);
+  useDocumentTitle(`${useIdentity().environment === "test" ? "[Test] " : ""}${visible(title)} · AuthRAI`);
   return (
     <Stack gap="md">
       <header className="page-head">
