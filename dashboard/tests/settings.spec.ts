@@ -3,11 +3,12 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import type { Locator, Page } from "@playwright/test";
-import { expect, test } from "./node";
+import { expect, region, test } from "./node";
 
 const button = (within: Page | Locator, name: string) => within.getByRole("button", { name, exact: true });
-const row = (page: Page, text: string) => page.getByRole("row").filter({ hasText: text });
+const row = (page: Page, hasText: string) => page.getByRole("row").filter({ hasText });
 
 async function choose(page: Page, object: string, item: string) {
   await button(page, `Actions for ${object}`).click();
@@ -60,6 +61,7 @@ test("a failing webhook shows why, and recovers after a retry", async ({ page, a
   const key = await api.newOrganization("Hooks");
   await visit("/webhooks", { key });
   await button(page, "New webhook").first().click();
+  await page.getByRole("radio", { name: "Your endpoint" }).click();
   await page.getByLabel("Endpoint URL").fill(`http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/`);
   await button(page, "Add webhook").click();
   expect(await takeSecret(page, "signing secret")).toMatch(/^whsec_/);
@@ -73,6 +75,85 @@ test("a failing webhook shows why, and recovers after a retry", async ({ page, a
   await expect(row(page, "agent.created")).toContainText("delivered");
   await expect(page.getByRole("note")).toBeHidden();
   endpoint.close();
+});
+
+test("Tell me in Slack when an approval waits", async ({ page, api, visit, clicks }) => {
+  const received: string[] = [];
+  const slack = createServer(async (request, response) => {
+    const isKnown = request.url === "/services/right";
+    if (isKnown) received.push(await text(request));
+    response.writeHead(isKnown ? 200 : 404, { Connection: "close" }).end(isKnown ? "ok" : "no_service");
+  });
+  await once(slack.listen(0, "127.0.0.1").unref(), "listening");
+  const origin = `http://127.0.0.1:${(slack.address() as AddressInfo).port}`;
+  const key = await api.newOrganization("Chatters");
+  const stored = async () => (await api.as(key).get("/webhooks")).data;
+  const dialog = page.getByRole("dialog");
+  await visit("/", { key });
+  await page.getByRole("link", { name: "Approvals" }).click();
+  await button(page, "Notify Slack").click();
+  await expect(dialog.getByLabel("Slack webhook URL")).toBeFocused();
+  await page.keyboard.insertText(`${origin}/services/mistyped`);
+  await button(page, "Add and send a test").click();
+  await expect(dialog).toContainText(/Test failed.*404/);
+  expect(clicks()).toBe(3);
+  expect(await stored()).toMatchObject([{ format: "slack", include_arguments: false }]);
+  expect((await stored())[0].events).toContain("approval.requested");
+
+  await button(page, "Replace the URL…").click();
+  await dialog.getByLabel("Slack webhook URL").fill(`${origin}/services/right`);
+  await button(page, "Save").click();
+  await expect(dialog).toContainText("Test succeeded");
+  expect(JSON.parse(received[0] ?? "")).toHaveProperty("blocks");
+  await button(page, "Done").click();
+
+  // Editing other fields keeps the URL, which the form never had.
+  await button(page, "Edit").click();
+  await dialog.getByRole("textbox", { name: "Name" }).fill("reviews");
+  await dialog.getByRole("checkbox", { name: "Include each call's arguments" }).check();
+  await button(page, "Save").click();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("reviews");
+  await expect(region(page, "About")).toContainText(/Slack.*\/•+Receives.*Included in messages/);
+  await button(page, "Send a test").click();
+  await expect(dialog).toContainText("Test succeeded");
+  await button(page, "Done").click();
+  await page.getByRole("link", { name: "Webhooks" }).first().click();
+  await expect(row(page, "reviews")).toContainText(`${origin}/••••••••Slack`);
+  await button(page, "Actions for reviews").click();
+  await expect(page.getByRole("menuitem", { name: "Delete…" })).toBeVisible();
+  await expect(page.getByRole("menuitem", { name: "Rotate secret…" })).toBeHidden();
+  slack.close();
+});
+
+test("a chat service's URL is not accepted for another destination", { tag: "@nightly" }, async ({ page, visit }) => {
+  await visit("/webhooks");
+  await button(page, "New webhook").click();
+  await page.getByRole("radio", { name: "Your endpoint" }).click();
+  await page.getByLabel("Endpoint URL").fill("https://acme.webhook.office.com/secret");
+  await button(page, "Add webhook").click();
+  await expect(page.getByRole("dialog")).toContainText("This URL needs a webhook for Microsoft Teams.");
+  await page.getByRole("radio", { name: "Microsoft Teams" }).click();
+  await expect(page.getByLabel("Microsoft Teams webhook URL")).toHaveValue(/secret$/);
+});
+
+test("client addresses are recorded only after a warning that they cannot be erased", { tag: "@nightly" }, async ({
+  page,
+  api,
+  visit,
+}) => {
+  const key = await api.newOrganization("Addresses");
+  const isOn = async () => (await api.as(key).get("/settings")).record_client_address;
+  await visit("/sign-in?tab=settings", { key });
+  await button(region(page, "Client IP addresses"), "Turn on…").click();
+  await expect(page.getByRole("dialog").getByRole("note")).toContainText("Addresses cannot be erased");
+  expect(await isOn()).toBe(false);
+  await button(page, "Record addresses").click();
+  await button(page, "Done").click();
+  expect(await isOn()).toBe(true);
+  await button(page, "Turn off…").click();
+  await button(page, "Stop recording").click();
+  await button(page, "Done").click();
+  expect(await isOn()).toBe(false);
 });
 
 test("a new domain shows its verification record", async ({ page, api, visit }) => {

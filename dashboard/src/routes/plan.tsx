@@ -73,7 +73,7 @@ function Organization({ billing: { organization_id, plan, price, limits } }: { b
                 <>
                   ,{" "}
                   <Link to="/sign-in" search={{ tab: "settings" }}>
-                    hosts and tokens
+                    hosts, tokens and addresses
                   </Link>
                 </>
               )}

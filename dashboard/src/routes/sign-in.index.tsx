@@ -95,7 +95,11 @@ function SignIn() {
       <PageTabs
         tabs={[
           { value: "providers", label: "Identity providers", content: providers },
-          can("policies:read") && { value: "settings", label: "Hosts and tokens", content: <EnvironmentSettings /> },
+          can("policies:read") && {
+            value: "settings",
+            label: "Environment settings",
+            content: <EnvironmentSettings />,
+          },
         ]}
       />
     </Page>

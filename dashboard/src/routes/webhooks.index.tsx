@@ -11,17 +11,29 @@ import { Page } from "../ui/page";
 import { WebhookMenu } from "../webhooks/actions";
 import { Subscribed } from "../webhooks/events";
 import { addWebhook, useMayEdit } from "../webhooks/form";
-import { WebhookError, Health, hostOf, type Webhook } from "../webhooks/health";
+import { FORMATS, shownUrl } from "../webhooks/formats";
+import { WebhookError, Health, nameOf, type Webhook } from "../webhooks/health";
 
 export const Route = createFileRoute("/webhooks/")({ component: Webhooks });
 
 const COLUMNS: Column<Webhook>[] = [
   {
-    title: "Endpoint",
+    title: "Webhook",
+    cell(it) {
+      const { icon: Icon } = FORMATS[it.format];
+      return (
+        <Lead mark={<Icon />} detail={<Untrusted text={it.description ?? shownUrl(it)} />}>
+          <Name id={it.id} name={nameOf(it)} />
+        </Lead>
+      );
+    },
+  },
+  {
+    title: "Destination",
     cell: (it) => (
-      <Lead mark={<IconWebhook />} detail={<Untrusted text={it.description ?? new URL(it.url).pathname} />}>
-        <Name id={it.id} name={hostOf(it)} />
-      </Lead>
+      <Text span textWrap="nowrap">
+        {FORMATS[it.format].label}
+      </Text>
     ),
   },
   {
@@ -42,11 +54,11 @@ const COLUMNS: Column<Webhook>[] = [
 const FIRST = { url: "https://example.com/hooks/authrai", events: ["approval.requested", "token.denied"] };
 
 function Webhooks() {
-  const action = useMayEdit() && <Button onClick={addWebhook}>New webhook</Button>;
+  const action = useMayEdit() && <Button onClick={() => addWebhook()}>New webhook</Button>;
   const empty = (
     <Empty
       icon={IconWebhook}
-      title="Send events to your own systems"
+      title="Send events to Slack, Teams or your own systems"
       action={action}
       snippet={curl("/v1/webhooks", FIRST)}
     >
@@ -56,7 +68,7 @@ function Webhooks() {
   return (
     <Page
       title="Webhooks"
-      description="Endpoints that receive signed events as they happen, with at-least-once delivery."
+      description="Chat channels and endpoints that receive events as they happen, with at-least-once delivery."
       actions={action}
     >
       <List path="/v1/webhooks" what="webhooks" columns={COLUMNS} empty={empty} />

@@ -1,7 +1,8 @@
-// Environment settings: which hosts people can connect, and how strictly tokens are checked.
+// Environment settings: which hosts people can connect, how strictly tokens are checked, and what events record.
 
-import { Button, Fieldset, Stack, Switch, TagsInput } from "@mantine/core";
+import { Alert, Button, Fieldset, Stack, Switch, TagsInput, Text } from "@mantine/core";
 import { useForm } from "@mantine/form";
+import { IconAlertTriangle } from "@tabler/icons-react";
 import type { ReactNode } from "react";
 import type { Action, Schema } from "../api/client";
 import { useGet } from "../api/hooks";
@@ -12,6 +13,7 @@ import { ApiForm, changed, notify } from "../ui/form";
 import { retention } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Columns, Facts, Panel } from "../ui/page";
+import { Status } from "../ui/status";
 
 type Settings = Schema<"Settings">;
 
@@ -32,6 +34,7 @@ export function EnvironmentSettings() {
           <Columns aside={<About settings={settings} />}>
             <Hosts key={JSON.stringify(clients)} clients={clients} />
             <Strictness key={JSON.stringify(strictness)} initialValues={strictness} />
+            <ClientAddresses settings={settings} />
           </Columns>
         );
       }}
@@ -118,6 +121,55 @@ function Strictness({
           />
         </ApiForm>
       </Editable>
+    </Panel>
+  );
+}
+
+const recordAddresses = ({ audit_retention }: Settings) =>
+  confirm({
+    title: "Record client IP addresses?",
+    body: (
+      <Stack gap="sm">
+        <Text>Every event that a request causes in this environment will include the client's IP address.</Text>
+        <Alert color="yellow" role="note" icon={<IconAlertTriangle size={18} />} title="Addresses cannot be erased">
+          An IP address is personal data, and the audit log is a hash chain that no one can edit. Turning this off or
+          erasing a person does not remove them. This log is kept {retention(audit_retention)}, and webhooks and exports
+          get the addresses too.
+        </Alert>
+      </Stack>
+    ),
+    label: "Record addresses",
+    action: patch({ record_client_address: true }),
+    report: () => "New events include the client's address.",
+  });
+
+const stopRecording = () =>
+  confirm({
+    title: "Stop recording client IP addresses?",
+    body: "New events will have no address. Addresses that were already recorded stay in the audit log.",
+    label: "Stop recording",
+    isNonDestructive: true,
+    action: patch({ record_client_address: false }),
+    report: () => "New events have no client address.",
+  });
+
+function ClientAddresses({ settings }: { settings: Settings }) {
+  const isOn = settings.record_client_address;
+  const action = useCan()("policies:write") && (
+    <Button size="xs" variant="default" onClick={() => (isOn ? stopRecording() : recordAddresses(settings))}>
+      {isOn ? "Turn off…" : "Turn on…"}
+    </Button>
+  );
+  return (
+    <Panel
+      title="Client IP addresses"
+      badge={isOn ? <Status status="on" tone="good" /> : <Status status="off" />}
+      action={action}
+    >
+      <Text c="dimmed">
+        Records in the audit log where each request came from, which helps you tell a leaked key's use from your own. A
+        recorded address cannot be erased.
+      </Text>
     </Panel>
   );
 }

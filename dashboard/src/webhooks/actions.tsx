@@ -3,10 +3,11 @@
 import type { Action } from "../api/client";
 import { useCan } from "../api/session";
 import { ActionMenu, confirm, perform, titled } from "../ui/actions";
-import { openDialog } from "../ui/form";
+import { openDialog } from "../ui/dialog";
 import { Rotation } from "../ui/rotation";
 import { editWebhook, showSigningSecret, useMayEdit } from "./form";
-import { hostOf, type Webhook } from "./health";
+import { isChat } from "./formats";
+import { nameOf, type Webhook } from "./health";
 
 const at = ({ id }: Webhook) => ({ params: { path: { id } } });
 const turn =
@@ -18,7 +19,7 @@ export const enableWebhook = (webhook: Webhook) => perform(turn(webhook, true), 
 
 const disable = (webhook: Webhook) =>
   confirm({
-    title: titled("Disable", hostOf(webhook)),
+    title: titled("Disable", nameOf(webhook)),
     body: "Events that occur while the webhook is disabled are never sent. Events already queued are sent when you enable it again.",
     label: "Disable webhook",
     action: turn(webhook, false),
@@ -27,7 +28,7 @@ const disable = (webhook: Webhook) =>
 
 const remove = (webhook: Webhook, onDone?: () => void) =>
   confirm({
-    title: titled("Delete", hostOf(webhook)),
+    title: titled("Delete", nameOf(webhook)),
     body: "The endpoint receives no more events, including those already queued. This cannot be undone.",
     label: "Delete webhook",
     action: (api) => api.DELETE("/v1/webhooks/{id}", at(webhook)),
@@ -37,7 +38,7 @@ const remove = (webhook: Webhook, onDone?: () => void) =>
 
 const rotate = (webhook: Webhook) =>
   openDialog(
-    titled("Rotate the secret for", hostOf(webhook)),
+    titled("Rotate the secret for", nameOf(webhook)),
     <Rotation<Webhook>
       action={(body) => (api) => api.POST("/v1/webhooks/{id}/rotate-secret", { ...at(webhook), body })}
       onDone={showSigningSecret}
@@ -61,14 +62,14 @@ export function WebhookMenu({
   const mayEdit = useMayEdit();
   return (
     <ActionMenu
-      of={hostOf(webhook)}
+      of={nameOf(webhook)}
       inRow={inRow}
       json={webhook}
       read={(api) => api.GET("/v1/webhooks/{id}", at(webhook))}
       items={[
         inRow && mayEdit && { label: "Edit…", onClick: () => editWebhook(webhook) },
         inRow && mayEdit && !webhook.enabled && { label: "Enable", onClick: () => enableWebhook(webhook) },
-        mayWrite && { label: "Rotate secret…", onClick: () => rotate(webhook) },
+        mayWrite && !isChat(webhook) && { label: "Rotate secret…", onClick: () => rotate(webhook) },
         mayEdit && webhook.enabled && { label: "Disable…", danger: true, onClick: () => disable(webhook) },
         mayWrite && { label: "Delete…", danger: true, onClick: () => remove(webhook, onDeleted) },
       ]}

@@ -1,51 +1,73 @@
 // An endpoint's response to a test or to the latest delivery attempt.
 
-import { Alert, Button, Stack } from "@mantine/core";
+import { Alert, Button, Group, Skeleton, Stack } from "@mantine/core";
 import { IconAlertTriangle, IconCircleCheck } from "@tabler/icons-react";
-import { ApiError, type Schema } from "../api/client";
-import { useChange } from "../api/hooks";
+import { type ReactNode, Suspense, use } from "react";
+import { ApiError, type Schema, send } from "../api/client";
+import { closeDialog, openDialog } from "../ui/dialog";
 import { Untrusted, Quote } from "../ui/untrusted";
-import { openDialog } from "../ui/form";
 import { number } from "../ui/format";
 import { Failure } from "../ui/loaded";
 import { Facts } from "../ui/page";
+import { isChat } from "./formats";
+import type { Webhook } from "./health";
 
-type Attempt = Pick<Schema<"Delivery">, "response_status" | "response_body" | "latency_ms">;
+type AttemptProps = {
+  response: Pick<Schema<"Delivery">, "response_status" | "response_body" | "latency_ms">;
+  title?: string;
+  /** Set if the attempt failed. */
+  error?: string | null;
+  success?: string;
+};
 
-/** Shows an attempt in a dialog. `error` is set if it failed. */
-export function showAttempt(
-  title: string,
-  { response_status, response_body, latency_ms }: Attempt,
-  error?: string | null,
-) {
+function Attempt({ response, title, error, success = "The endpoint accepted the message." }: AttemptProps) {
+  const { response_status, response_body, latency_ms } = response;
   const Icon = error ? IconAlertTriangle : IconCircleCheck;
-  openDialog(
-    title,
+  return (
     <Stack gap="md">
-      <Alert color={error ? "red" : "teal"} role="status" icon={<Icon size={18} />}>
-        {error ? <Untrusted text={error} most={1_000} /> : "The endpoint accepted the message."}
+      <Alert color={error ? "red" : "teal"} role="status" icon={<Icon size={18} />} title={title}>
+        {error ? <Untrusted text={error} most={1_000} /> : success}
       </Alert>
       {response_body && <Quote text={response_body} source="Response body" />}
       <Facts facts={{ "HTTP status": response_status ?? "No response", Duration: `${number(latency_ms)} ms` }} />
-    </Stack>,
+    </Stack>
   );
 }
 
-export function TestButton({ id }: { id: string }) {
-  const change = useChange<Schema<"TestResult">>();
-  const onError = (error: Error) => {
+export const showAttempt = (delivery: Schema<"Delivery">) =>
+  openDialog("Latest attempt", <Attempt response={delivery} error={delivery.error_detail} />);
+
+async function test(webhook: Webhook, remedy: ReactNode): Promise<ReactNode> {
+  try {
+    const response = await send((api) => api.POST("/v1/webhooks/{id}/test", { params: { path: { id: webhook.id } } }));
+    const success = isChat(webhook) ? "The message was accepted. Check that it arrived in your channel." : undefined;
+    return <Attempt response={response} title="Test succeeded" success={success} />;
+  } catch (error) {
     const response = error instanceof ApiError && error.problem.target;
-    if (response) showAttempt("Test failed", response, error.message);
-    else openDialog("Could not test the webhook", <Failure error={error} />);
-  };
-  const test = () =>
-    change.mutate((api) => api.POST("/v1/webhooks/{id}/test", { params: { path: { id } } }), {
-      onSuccess: (response) => showAttempt("Test succeeded", response),
-      onError,
-    });
-  return (
-    <Button variant="default" loading={change.isPending} onClick={test}>
-      Send a test
-    </Button>
-  );
+    if (!response) return <Failure title="Could not test the webhook." error={error as Error} />;
+    return (
+      <>
+        <Attempt response={response} title="Test failed" error={error.message} />
+        {remedy}
+      </>
+    );
+  }
 }
+
+const Awaited = ({ content }: { content: Promise<ReactNode> }) => use(content);
+
+/** Sends a test message and shows the response in a dialog. `remedy` is shown if the endpoint rejects it. */
+export const sendTest = (webhook: Webhook, remedy?: ReactNode) =>
+  openDialog(
+    "Test message",
+    <Stack gap="md">
+      <Suspense fallback={<Skeleton height={160} role="status" aria-label="Loading the response" />}>
+        <Awaited content={test(webhook, remedy)} />
+      </Suspense>
+      <Group justify="end">
+        <Button variant="default" onClick={closeDialog} data-autofocus>
+          Done
+        </Button>
+      </Group>
+    </Stack>,
+  );

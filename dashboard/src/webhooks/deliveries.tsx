@@ -58,7 +58,7 @@ function DeliveryMenu({ webhook: { id, enabled }, delivery }: { webhook: Webhook
       inRow
       json={delivery}
       items={[
-        { label: "Show response", onClick: () => showAttempt("Latest attempt", delivery, delivery.error_detail) },
+        { label: "Show response", onClick: () => showAttempt(delivery) },
         enabled && { label: "Retry", onClick: retry },
       ]}
     />

@@ -3,6 +3,7 @@
 import { Checkbox, Group, Input, MultiSelect, Radio, Stack } from "@mantine/core";
 import type { ReactNode } from "react";
 import { eventKinds } from "../audit/kinds";
+import { filterOptions } from "../ui/matching";
 import { Scopes } from "../ui/status";
 import type { Webhook } from "./health";
 
@@ -18,6 +19,24 @@ export function Subscribed({ events, most }: { events: Events; most?: number }) 
 }
 
 type Props = { value?: Events; onChange: (events: Events) => void; error?: ReactNode };
+
+/** A channel gets only what a person should read, so this offers no checkpoints and does not suggest all events. */
+export function ChatEventsField({ value, onChange, error }: Props) {
+  return (
+    <MultiSelect
+      label="Events"
+      description="Each approval request is followed by its outcome. Bursts are combined into one message."
+      placeholder="Add events"
+      searchable
+      filter={filterOptions}
+      nothingFoundMessage="No matching event types."
+      data={[...eventKinds(), { group: "Everything", items: [{ value: ALL, label: "All events" }] }]}
+      value={value}
+      onChange={(chosen) => onChange(chosen as Events)}
+      error={error}
+    />
+  );
+}
 
 export function EventsField({ value = [], onChange, error }: Props) {
   const events = value.filter((it) => it !== CHECKPOINT);
@@ -42,6 +61,7 @@ export function EventsField({ value = [], onChange, error }: Props) {
           aria-label="Selected event types"
           placeholder="Search events"
           searchable
+          filter={filterOptions}
           nothingFoundMessage="No matching event types."
           data={eventKinds()}
           value={events}

@@ -12,7 +12,7 @@ import { Time } from "../ui/time";
 
 export type Webhook = Schema<"Webhook">;
 
-export const hostOf = ({ url }: Webhook) => new URL(url).host;
+export const nameOf = ({ name, url }: Webhook) => name ?? new URL(url).host;
 
 /** Returns a webhook's problem and how to fix it. Being disabled manually is not a problem. */
 function errorOf({ disabled_reason, disabled_at, failing_since }: Webhook): [ReactNode, string] | undefined {
@@ -22,7 +22,7 @@ function errorOf({ disabled_reason, disabled_at, failing_since }: Webhook): [Rea
         <>
           Disabled <Time at={disabled_at} /> after days of failed deliveries
         </>,
-        "Fix the endpoint, then enable the webhook. It will receive the queued events, but not those that occurred while it was disabled.",
+        "Fix the endpoint or replace its URL, then enable the webhook. It will receive the queued events, but not those that occurred while it was disabled.",
       ];
     case "restored":
       return [

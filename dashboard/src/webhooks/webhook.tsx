@@ -10,11 +10,12 @@ import { ObjectPage } from "../ui/object";
 import { Columns, Facts, Page, Panel } from "../ui/page";
 import { Time } from "../ui/time";
 import { enableWebhook, WebhookMenu } from "./actions";
-import { TestButton } from "./attempt";
+import { sendTest } from "./attempt";
 import { Deliveries } from "./deliveries";
 import { Subscribed } from "./events";
 import { editWebhook, useMayEdit } from "./form";
-import { Alerts, Health, hostOf, type Webhook } from "./health";
+import { FORMATS, isChat, shownUrl } from "./formats";
+import { Alerts, Health, nameOf, type Webhook } from "./health";
 
 const PARENT = { title: "Webhooks", to: "/webhooks" } as const;
 
@@ -33,7 +34,7 @@ export function WebhookPage({ id }: { id: string }) {
     >
       {(webhook) => (
         <Page
-          title={hostOf(webhook)}
+          title={nameOf(webhook)}
           parent={PARENT}
           id={id}
           badges={<Health webhook={webhook} />}
@@ -45,7 +46,11 @@ export function WebhookPage({ id }: { id: string }) {
                   Enable
                 </Button>
               )}
-              {mayWrite && <TestButton id={id} />}
+              {mayWrite && (
+                <Button variant="default" onClick={() => sendTest(webhook)}>
+                  Send a test
+                </Button>
+              )}
               {mayEdit && (
                 <Button variant="default" onClick={() => editWebhook(webhook)}>
                   Edit
@@ -74,14 +79,17 @@ export function WebhookPage({ id }: { id: string }) {
   );
 }
 
-function About({ webhook: { url, events, previous_secret_expires_at, created_at } }: { webhook: Webhook }) {
+function About({ webhook }: { webhook: Webhook }) {
+  const { format, events, include_arguments, previous_secret_expires_at, created_at } = webhook;
   return (
     <Panel title="About">
       <Facts
         facts={{
-          URL: <Untrusted text={url} most={500} />,
+          Destination: FORMATS[format].label,
+          URL: <Untrusted text={shownUrl(webhook)} most={500} />,
           Receives: <Subscribed events={events} most={events.length} />,
-          Signature: "Standard Webhooks",
+          "Call arguments": isChat(webhook) && (include_arguments ? "Included in messages" : "Not included"),
+          Signature: !isChat(webhook) && "Standard Webhooks",
           "Old secret": previous_secret_expires_at && (
             <>
               Expires <Time at={previous_secret_expires_at} />
