@@ -51,13 +51,18 @@ test("How do I protect an MCP server that someone else wrote?", async ({ page, a
   await page.getByRole("tab", { name: "Third-party server" }).click();
   const step = region(page, /Add the server/);
   const snippet = (name: string) => page.getByRole("figure", { name }).innerText();
-  await expect(step).toContainText(/to do.*--allow-everyone/s);
+  await expect(step).toContainText(/to do.*Choose who can connect to see the command/s);
   expect(clicks()).toBe(2);
+  await step.getByRole("radio", { name: "Everyone in the organization" }).check();
+  await expect(step).toContainText("--allow-everyone");
+  await step.getByRole("radio", { name: "Members of a group" }).check();
+  await expect(step).toContainText("Enter the group to see the command");
+  await expect(step).not.toContainText("authrai gateway add");
   for (const [name, value] of Object.entries({
     Name: "Team notes",
     "Server URL": `http://127.0.0.1:${(upstream.address() as AddressInfo).port}/mcp`,
     "Environment variable with its API key": "NOTES_KEY",
-    "Group that can connect": "Dana's team; $HOME",
+    Group: "Dana's team; $HOME",
     "Gateway URL": "https://Gateway.example/",
   }))
     await step.getByRole("textbox", { name, exact: true }).fill(value);

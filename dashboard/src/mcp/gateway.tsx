@@ -1,13 +1,14 @@
 // The MCP guide's steps for a server that someone else wrote, which runs unmodified behind the gateway.
 
-import { Code, SimpleGrid, Text, TextInput } from "@mantine/core";
+import { Code, Group, Radio, SimpleGrid, Text, TextInput } from "@mantine/core";
 import { useSetState } from "@mantine/hooks";
+import { useState } from "react";
 import { EVERY, useAll } from "../api/hooks";
 import { useIdentity } from "../api/session";
 import { Snippet } from "../ui/copy";
 import { count } from "../ui/format";
 import { Name } from "../ui/name";
-import { gateway, hosts, UPSTREAM, type Upstream } from "./snippets";
+import { type Audience, gateway, hosts, UPSTREAM, type Upstream } from "./snippets";
 import { Connect, Evidence, SignIn, Step } from "./steps";
 
 /** Each field's label and placeholder. */
@@ -15,14 +16,42 @@ const FIELDS: Record<keyof Upstream, [string, string]> = {
   name: ["Name", UPSTREAM.name],
   url: ["Server URL", UPSTREAM.url],
   secretVariable: ["Environment variable with its API key", "None"],
-  group: ["Group that can connect", "Everyone"],
   publicUrl: ["Gateway URL", UPSTREAM.publicUrl],
 };
+
+function AudienceField({ value, onChange }: { value: Audience; onChange: (audience: Audience) => void }) {
+  const isGroup = typeof value === "object";
+  return (
+    <>
+      <Radio.Group
+        label="Who can connect"
+        required
+        value={isGroup ? "group" : (value ?? null)}
+        onChange={(choice) => onChange(choice === "everyone" ? choice : { group: "" })}
+      >
+        <Group>
+          <Radio value="group" label="Members of a group" />
+          <Radio value="everyone" label="Everyone in the organization" />
+        </Group>
+      </Radio.Group>
+      {isGroup && (
+        <TextInput
+          label="Group"
+          description="As your identity provider names it."
+          autoCapitalize="none"
+          spellCheck={false}
+          onChange={({ target }) => onChange({ group: target.value.trim() })}
+        />
+      )}
+    </>
+  );
+}
 
 export function GatewaySteps() {
   // Not stored in the page's URL, because a server's URL can contain a secret.
   const [upstream, edit] = useSetState<Partial<Upstream>>({});
-  const { add, server } = gateway(upstream, location.origin);
+  const [audience, setAudience] = useState<Audience>();
+  const { add, server } = gateway(upstream, audience, location.origin);
   const resources = useAll("/v1/resources", { every: EVERY.often });
   const resource = resources.data?.data.find(({ identifier }) => identifier === server.identifier);
   return (
@@ -44,11 +73,18 @@ export function GatewaySteps() {
             />
           ))}
         </SimpleGrid>
+        <AudienceField value={audience} onChange={setAudience} />
         <Text>
           Set <Code>AUTHRAI_KEY</Code> to a {useIdentity().environment} API key with <Code>resources:read</Code> and{" "}
           <Code>resources:write</Code>, and run this on a machine that can reach the server.
         </Text>
-        <Snippet label="the command that adds the server" code={add} />
+        {add ? (
+          <Snippet label="the command that adds the server" code={add} />
+        ) : (
+          <Text className="quote dimmed">
+            {audience ? "Enter the group" : "Choose who can connect"} to see the command.
+          </Text>
+        )}
         <Evidence query={resources} what="the resources">
           {() =>
             resource ? (

@@ -80,23 +80,32 @@ const keyOf = (name: string) =>
     .match(/[a-z0-9]+/g)
     ?.join("-") ?? "server";
 
-export type Upstream = Record<"name" | "url" | "secretVariable" | "group" | "publicUrl", string>;
+export type Upstream = Record<"name" | "url" | "secretVariable" | "publicUrl", string>;
+
+/** Who can connect. There is no default, so that a server is never opened to everyone by accident. */
+export type Audience = "everyone" | { group: string } | undefined;
 
 /** The values for fields that are left empty. `publicUrl` is the default of `authrai gateway add`. */
 export const UPSTREAM = { name: "grafana", url: "http://127.0.0.1:8000/mcp", publicUrl: "http://127.0.0.1:8090" };
 
-/** Returns the command that puts a server behind the gateway, and the server as hosts then see it. */
-export function gateway({ name, url, secretVariable, group, publicUrl }: Partial<Upstream>, nodeUrl: string) {
+/** Returns the command that puts a server behind the gateway, once it has an audience, and the server as hosts see it. */
+export function gateway(
+  { name, url, secretVariable, publicUrl }: Partial<Upstream>,
+  audience: Audience,
+  nodeUrl: string,
+) {
+  const allow =
+    audience === "everyone" ? "--allow-everyone" : audience?.group && `--allow-group ${word(audience.group)}`;
   const key = keyOf(name || UPSTREAM.name);
   const origin = URL.parse(publicUrl || UPSTREAM.publicUrl)?.origin ?? publicUrl;
   const parts = [
     `authrai gateway add ${key} ${word(url || UPSTREAM.url)}`,
     secretVariable && `--secret-env ${word(secretVariable)}`,
-    group ? `--allow-group ${word(group)}` : "--allow-everyone",
+    allow,
     publicUrl && `--public-url ${word(publicUrl)}`,
   ];
   return {
-    add: `export AUTHRAI_URL=${word(nodeUrl)}\n${parts.filter(Boolean).join(" \\\n  ")}`,
+    add: allow && `export AUTHRAI_URL=${word(nodeUrl)}\n${parts.filter(Boolean).join(" \\\n  ")}`,
     server: { name: key, identifier: `${origin}/${key}/mcp` },
   };
 }
