@@ -95,7 +95,7 @@ install_seaweedfs() {
   fi
 }
 
-# Vault is a real HTTP upstream for the gateway. Debian has none.
+# Vault accepts our tokens, and is a real HTTP upstream for the gateway. Debian has none.
 install_vault() {
   if [[ -x "$servers/vault/bin/vault" ]]; then
     return

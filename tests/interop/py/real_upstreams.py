@@ -1,13 +1,15 @@
-"""MCP servers that others wrote. Each is a context manager that takes a folder for its log, and yields its URL."""
+"""Servers that others wrote. Each is a context manager that takes a folder for its log, and yields its URL."""
 
 import contextlib
 import os
 import sys
 from pathlib import Path
 
+import pytest
+
 from conftest import HELPERS, free_port
-from gateways import SECRET
-from proxies import running
+from gateways import SECRET, eventually
+from proxies import SERVERS, running
 
 NODE_BIN = Path(os.environ["NODE_PACKAGES"]) / "node_modules/.bin"
 
@@ -42,6 +44,18 @@ def filesystem(folder):
 def python_sdk(folder):
     """A server on version 2 of the Python SDK, which also speaks 2026-07-28."""
     return serving(folder, sys.executable, HELPERS / "conformance_server.py", "{port}")
+
+
+@contextlib.contextmanager
+def vault(folder):
+    """A Vault whose root token is SECRET."""
+    program, address = SERVERS / "vault/bin/vault", f"127.0.0.1:{free_port()}"
+    if not program.exists():
+        pytest.skip(f"{program} is missing: scripts/test nightly installs it if micromamba is on the PATH")
+    command = [program, "server", "-dev", f"-dev-listen-address={address}", f"-dev-root-token-id={SECRET}"]
+    with running(command, address, folder) as url:
+        eventually(lambda: "Root Token" in (folder / "log").read_text(), (folder / "log").read_text)
+        yield url
 
 
 def add_filesystem(gateway, url, *flags):

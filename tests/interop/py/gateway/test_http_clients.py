@@ -9,9 +9,9 @@ import hvac
 import openai
 import pytest
 
-from conftest import TIMEOUT_S, free_port
-from gateways import SECRET, Gateway, approval_id, eventually, review
-from proxies import SERVERS, running
+import real_upstreams
+from conftest import TIMEOUT_S
+from gateways import SECRET, Gateway, approval_id, review
 from recording_upstream import RecordingUpstream
 
 WITH_SECRET = ("--secret-env", "UPSTREAM_SECRET")
@@ -152,13 +152,7 @@ def test_pygithub_shows_the_approval_link_and_creates_the_issue_once_approved(hu
 
 @pytest.fixture
 def vault(tmp_path):
-    """The URL of a Vault server whose root token is SECRET."""
-    program, address = SERVERS / "vault/bin/vault", f"127.0.0.1:{free_port()}"
-    if not program.exists():
-        pytest.skip(f"{program} is missing: scripts/test nightly installs it if micromamba is on the PATH")
-    command = [program, "server", "-dev", f"-dev-listen-address={address}", f"-dev-root-token-id={SECRET}"]
-    with running(command, address, tmp_path) as url:
-        eventually(lambda: "Root Token" in (tmp_path / "log").read_text(), (tmp_path / "log").read_text)
+    with real_upstreams.vault(tmp_path) as url:
         yield url
 
 

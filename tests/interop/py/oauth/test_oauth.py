@@ -7,10 +7,12 @@ import subprocess
 from pathlib import Path
 
 import jwt
+import pytest
 from authlib.integrations.requests_client import OAuth2Session
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from conftest import ROOT
+from conftest import ROOT, SCRIPTS, assert_shows
+from programs import Reader
 
 PAGE = (ROOT / "docs/oauth.md").read_text()
 
@@ -34,7 +36,7 @@ def test_the_commands_print_the_documented_output(node):
         "AGENT_KEY": agent["secret_key"],
     }
     blocks = re.findall(r"^```sh\n(.*?)^```\n```text\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
-    assert len(blocks) == 2
+    assert len(blocks) == 3
     for script, expected in blocks:
         done = subprocess.run(["bash", "-c", script], env={**os.environ, **variables}, capture_output=True, text=True)
         assert done.stdout == expected, done.stderr
@@ -51,6 +53,17 @@ def test_openid_client_discovers_requests_introspects_and_revokes(node, tmp_path
         ["node", "client.mjs"], cwd=tmp_path, env={**os.environ, **variables}, capture_output=True, text=True
     )
     assert done.stdout == "files.read true false\n", done.stderr
+
+
+@pytest.mark.parametrize("is_root", [True, False], ids=["root", "tenant"])
+def test_openid_connect_discovery_leads_to_the_issuers_endpoints_and_keys(node, is_root, tmp_path):
+    tenant = node if is_root else node.organization("Acme")
+    agent = tenant.agent()
+    issuer = issuer_of(tenant, agent)
+    assert (issuer == node.url) == is_root
+    variables = {"AUTHRAI_ISSUER": issuer, "AGENT_ID": agent["id"], "AGENT_KEY": agent["secret_key"]}
+    script = (SCRIPTS / "openid-discovery.mjs").read_text()
+    assert_shows("passed", Reader(node, tmp_path, "typescript").run(script, **variables))
 
 
 def test_authlib_gets_a_token_with_either_secret_method(node):
