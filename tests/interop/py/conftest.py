@@ -48,9 +48,27 @@ class Node:
         """Returns the index of the last log entry that the node has applied."""
         return self.call("GET", "/v1/cluster", self.operator_key).json()["node"]["applied_index"]
 
-    def organization(self, name):
+    def get(self, path, **query):
+        """Sends a GET, asserts that it succeeds, and returns the body."""
+        response = self.call("GET", path, params=query)
+        assert response.ok, response.text
+        return response.json()
+
+    def patch(self, path, **changes):
+        """Sends a PATCH, asserts that it succeeds, and returns the body."""
+        response = self.call("PATCH", path, json=changes)
+        assert response.ok, response.text
+        return response.json()
+
+    def delete(self, path):
+        """Sends a DELETE, and asserts that it succeeds."""
+        response = self.call("DELETE", path)
+        assert response.ok, response.text
+
+    def organization(self, name, **fields):
         """Returns the same node with the key of a new organization."""
-        organization = self.call("POST", "/v1/organizations", self.operator_key, json={"name": name}).json()["id"]
+        body = {"name": name, **fields}
+        organization = self.call("POST", "/v1/organizations", self.operator_key, json=body).json()["id"]
         new = {"name": name, "environment": "live"}
         path = f"/v1/organizations/{organization}/api-keys"
         created = self.call("POST", path, self.operator_key, json=new).json()
@@ -144,23 +162,25 @@ def dns():
 
 
 @contextlib.contextmanager
-def running_node(folder, **env):
-    """Starts a node with its data in this folder and additional environment variables."""
+def running_node(folder, *flags, may_crash=False, **env):
+    """Starts or restarts a node with its data in this folder, and additional flags and environment variables."""
     out, log = folder / "out", folder / "log"
     url = f"http://127.0.0.1:{free_port()}"
     command = [os.environ["AUTHRAI_BIN"], "dev", "--listen", url.removeprefix("http://")]
-    command += ["--data-dir", str(folder / "data")]
-    with out.open("w") as stdout, log.open("w") as stderr:
+    command += ["--data-dir", str(folder / "data"), *flags]
+    # Only the first start prints the keys.
+    with out.open("a") as stdout, log.open("w") as stderr:
         process = subprocess.Popen(command, stdout=stdout, stderr=stderr, env={**os.environ, **env})
     try:
         wait_until_ready(url, process, log)
         shown = out.read_text()
         api_key = re.search(r"rai_pk_live_\S+", shown).group()
         operator_key = re.search(r"rai_op_\S+", shown).group()
-        sign_in_url = re.search(r"\S+/sign-in/link#\S+", shown).group()
+        # The demo prints its links later.
+        sign_in_url = next(iter(re.findall(r"\S+/sign-in/link#\S+", shown)), None)
         yield Node(url, api_key, operator_key, sign_in_url, re.search(r"export .*", shown).group())
         process.terminate()
-        assert process.wait(timeout=TIMEOUT_S) == 0, log.read_text()
+        assert process.wait(timeout=TIMEOUT_S) == 0 or may_crash, log.read_text()
     finally:
         process.kill()
         process.wait()

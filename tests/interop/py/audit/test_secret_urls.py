@@ -1,6 +1,18 @@
 """A webhook's URL can be a credential, so only its origin is recorded."""
 
-from conftest import free_port, running_node
+import re
+from urllib.parse import quote
+
+import requests
+import zstandard
+
+from chat import Channel
+from conftest import TIMEOUT_S, free_port, run_shell, running_node
+from gateways import eventually
+from webhook_receiver import serving
+
+# Random, because a compressor would split a repetitive string and hide it from the search.
+SECRET, NEW_SECRET = "Xq7Zk2Vw9Jm4Rb8Ty3Hn", "Lp5Gd1Fs6Cv0Ue2Wa9Oi"
 
 
 def test_the_path_of_a_webhook_reaches_neither_the_audit_log_nor_the_node_log(tmp_path):
@@ -16,3 +28,54 @@ def test_the_path_of_a_webhook_reaches_neither_the_audit_log_nor_the_node_log(tm
         shown += [node.call("GET", f"/v1/audit/export?format={it}").text for it in ("json", "csv", "ocsf")]
     assert all(origin in text for text in shown)
     assert "hush" not in "".join(shown) + (tmp_path / "log").read_text()
+
+
+def echo(path):
+    """Responds as error pages do: with the path, in several forms."""
+    return 404, {}, " ".join([path, quote(path, safe=""), path.replace("/", "\\/"), path[-20:]])
+
+
+def contents(file):
+    """Returns a file's bytes, followed by what its zstd frames decompress to."""
+    data = file.read_bytes()
+    frames = (data[it.start() :] for it in re.finditer(re.escape(zstandard.FRAME_HEADER), data))
+    return data + b"".join(zstandard.ZstdDecompressor().decompressobj().decompress(it) for it in frames)
+
+
+def test_a_chat_url_is_never_shown_or_stored_in_clear_text(tmp_path):
+    shown, paths = [], []
+    with running_node(tmp_path, AUTHRAI_LOG__LEVEL="debug") as node, serving() as server:
+        server.reject = echo
+        name = "Nc4Ex8Ko1Ys5Bh7Ml2Qt"
+        channel = Channel(node, server, "slack", f"/services/{SECRET}?sig={SECRET}", events=["*"], name=name)
+        assert channel.webhook["url"].rstrip("/…") == channel.origin
+        node.agent()
+        eventually(lambda: node.get(channel.path)["failing_since"], lambda: "nothing failed")
+        shown += [node.post(f"{channel.path}/test", None, 502), node.get(f"{channel.path}/deliveries")]
+        headers = {"Authorization": f"Bearer {node.api_key}", "Idempotency-Key": "once"}
+        for url in (f"{channel.origin}/{SECRET}", f"ftp://a.example/{SECRET}", f"https://a.example/{SECRET} x"):
+            body = {"url": url, "format": "teams"}
+            shown.append(requests.post(f"{node.url}/v1/webhooks", json=body, headers=headers, timeout=TIMEOUT_S).text)
+
+        def operate(command):
+            done = run_shell(node, command, tmp_path, AUTHRAI_OPERATOR_KEY=node.operator_key)
+            assert done.returncode == 0, done.stderr
+
+        server.reject = paths.append
+        operate("authrai cluster rotate-key-file --yes")
+        node.post(f"{channel.path}/test", None, 200)
+        assert paths[-1] == f"/services/{SECRET}?sig={SECRET}"
+        shown.append(node.patch(channel.path, url=f"{channel.origin}/{NEW_SECRET}"))
+        node.agent(name="after-the-change")
+        channel.until("after-the-change")
+        assert paths[-1] == f"/{NEW_SECRET}"
+
+        reads = (channel.path, "/v1/webhooks", "/v1/search", "/v1/configuration", "/v1/audit/export")
+        shown += [channel.webhook, *map(node.get, reads)]
+        assert node.get("/v1/search", q=NEW_SECRET[:8])["data"] == []
+        operate("authrai backup create backup")
+    stored = {file.name: contents(file) for file in tmp_path.rglob("*") if file.is_file()}
+    assert name.encode() in stored["backup"] and name.encode() in stored["db"]
+    for secret in (SECRET, NEW_SECRET):
+        assert secret not in str(shown)
+        assert [file for file, content in stored.items() if secret.encode() in content] == []

@@ -1,12 +1,7 @@
 """Webhook messages: the reference library and the receivers of docs/webhooks.md accept them."""
 
-import contextlib
-import http.server
 import json
-import queue
-import ssl
 import subprocess
-import threading
 
 import pytest
 import requests
@@ -14,36 +9,7 @@ import standardwebhooks
 
 from conftest import TIMEOUT_S, run_shell, running_node
 from programs import LANGUAGES, Reader, blocks
-
-
-@contextlib.contextmanager
-def serving(certificate=None):
-    """Starts a server on loopback that puts received messages into a queue."""
-    arrived = queue.Queue()
-
-    class Receiver(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            body = self.rfile.read(int(self.headers["content-length"]))
-            arrived.put((dict(self.headers), body))
-            self.send_response(204)
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
-    # Failed TLS handshakes are expected.
-    server.handle_error = lambda *_: None
-    if certificate:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, certificate.with_suffix(".key"))
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    server.arrived = arrived
-    try:
-        yield server
-    finally:
-        server.shutdown()
+from webhook_receiver import serving
 
 
 @pytest.fixture
