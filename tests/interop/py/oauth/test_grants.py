@@ -292,6 +292,7 @@ def test_browsers_can_read_every_public_document(world):
     headers = {"Origin": "https://other.example", "Access-Control-Request-Headers": "mcp-protocol-version"}
     for path, status in (
         ("/.well-known/oauth-authorization-server", 200),
+        ("/.well-known/openid-configuration", 200),
         ("/.well-known/jwks.json", 200),
         (f"/v1/resources/{known}/metadata", 200),
         ("/v1/resources/res_01j1qz4zk8e6m2v7x9c3b5n0ah/metadata", 404),
