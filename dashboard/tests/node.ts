@@ -60,9 +60,9 @@ export class Api {
   }
 
   /** Creates an empty organization and returns a key, by default with every permission but `billing:write`. */
-  async newOrganization(name: string, permissions?: string[]): Promise<string> {
+  async newOrganization(name: string, permissions?: string[], plan?: string): Promise<string> {
     const operator = this.as(this.node.operatorKey);
-    const { id } = await operator.post("/organizations", { name });
+    const { id } = await operator.post("/organizations", { name, plan });
     return (await operator.post(`/organizations/${id}/api-keys`, { name: "Setup", environment: "live", permissions }))
       .key;
   }

@@ -139,7 +139,7 @@ for (const [caller, landing] of [
   });
 }
 
-/** A full page of events with three long names each is about this high on a laptop. */
+/** Leaves room for a full page of events. Cards on a phone may take three times as much. */
 const HEIGHT_MAX = 3_600;
 
 /** Describes whatever overflows the window or its box, and any text that is squeezed into a narrow column. */

@@ -2,17 +2,27 @@
 
 import { List, Stack, Text } from "@mantine/core";
 import { Fragment } from "react";
+import type { Api } from "../api/client";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { issueToken } from "../tokens/actions";
-import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
+import { ActionMenu, confirm, Guarantee, perform } from "../ui/actions";
 import { count, totalOf } from "../ui/format";
 import { Loaded } from "../ui/loaded";
-import { Name } from "../ui/name";
+import { Name, Qualifier } from "../ui/name";
+import { Untrusted } from "../ui/untrusted";
 import type { Agent } from "./fields";
 import { useTokensOf } from "./tokens";
 
 const at = ({ id }: Agent) => ({ params: { path: { id } } });
+
+/** The requests behind both single and bulk actions. */
+export const REQUESTS = {
+  pause: (agent: Agent) => (api: Api) => api.PATCH("/v1/agents/{id}", { ...at(agent), body: { status: "paused" } }),
+  resume: (agent: Agent) => (api: Api) => api.PATCH("/v1/agents/{id}", { ...at(agent), body: { status: "active" } }),
+  revokeTokens: (agent: Agent) => (api: Api) => api.POST("/v1/agents/{id}/revoke-tokens", at(agent)),
+  revoke: (agent: Agent) => (api: Api) => api.DELETE("/v1/agents/{id}", at(agent)),
+};
 
 /** Lists what stops working along with the agent, limited to what the caller may read. */
 function Dependents({ agent: { id } }: { agent: Agent }) {
@@ -54,7 +64,12 @@ function Dependents({ agent: { id } }: { agent: Agent }) {
 
 function confirmation(agent: Agent, verb: string, lead: string, rest: string) {
   return {
-    title: titled(verb, agent.name),
+    title: (
+      <>
+        {verb} <Untrusted text={agent.name} />
+        <Qualifier id={agent.id} name={agent.name} />?
+      </>
+    ),
     body: (
       <Stack gap="xs">
         <Text>{lead}</Text>
@@ -74,7 +89,7 @@ export const revokeAgent = (agent: Agent) =>
       "It can never get a token again. To stop it temporarily, pause it instead.",
     ),
     label: "Revoke agent",
-    action: (api) => api.DELETE("/v1/agents/{id}", at(agent)),
+    action: REQUESTS.revoke(agent),
     report: ({ tokens_invalidated }) => (
       <Guarantee>
         Revoked the agent, {count(tokens_invalidated, "token")}, and any tokens delegated from them.
@@ -91,15 +106,11 @@ export const pauseAgent = (agent: Agent) =>
       "Anything that has not expired works again when you resume it.",
     ),
     label: "Pause agent",
-    action: (api) => api.PATCH("/v1/agents/{id}", { ...at(agent), body: { status: "paused" } }),
+    action: REQUESTS.pause(agent),
     report: () => <Guarantee until="you resume the agent">The agent is paused.</Guarantee>,
   });
 
-export const resumeAgent = (agent: Agent) =>
-  perform(
-    (api) => api.PATCH("/v1/agents/{id}", { ...at(agent), body: { status: "active" } }),
-    () => "Agent resumed.",
-  );
+export const resumeAgent = (agent: Agent) => perform(REQUESTS.resume(agent), () => "Agent resumed.");
 
 const revokeTokens = (agent: Agent) =>
   confirm({
@@ -110,7 +121,7 @@ const revokeTokens = (agent: Agent) =>
       "The agent can get new tokens immediately with its own credentials. People must reconnect it.",
     ),
     label: "Revoke tokens",
-    action: (api) => api.POST("/v1/agents/{id}/revoke-tokens", at(agent)),
+    action: REQUESTS.revokeTokens(agent),
     report: ({ tokens_invalidated }) => (
       <Guarantee>Revoked {count(tokens_invalidated, "token")} and any tokens delegated from them.</Guarantee>
     ),

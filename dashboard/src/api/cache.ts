@@ -1,13 +1,21 @@
 // The shared response cache. It also stores the object names that responses mention.
 
 import { QueryCache, QueryClient } from "@tanstack/react-query";
+import { abbreviated } from "../ui/format";
 import { hasStatus } from "./client";
 
 /** Maximum retries for a rate-limited request. Other failures are not retried. */
 const RETRIES_MAX = 3;
 
+/** The cache key for the IDs of all objects of `id`'s kind that this tab has seen with a name that looks the same. */
+export const namesakesKey = (id: string, name: string) => [
+  "name",
+  /^[a-z]+_/.exec(id)?.[0] ?? "url",
+  abbreviated(name).toLowerCase(),
+];
+
 /** Caches the names in a response: its `names` map and the names of the returned objects. */
-function cacheNames(response: unknown) {
+export function cacheNames(response: unknown) {
   type Named = { id?: unknown; name?: unknown };
   const {
     names = {},
@@ -16,7 +24,9 @@ function cacheNames(response: unknown) {
   } = (response instanceof Object ? response : {}) as { names?: object; data?: unknown };
   const objects: Named[] = Array.isArray(data) ? data : [own];
   for (const [id, name] of [...Object.entries(names), ...objects.map((it) => [it.id, it.name])]) {
-    if (typeof id === "string" && typeof name === "string") cache.setQueryData(["name", id], name);
+    if (typeof id !== "string" || typeof name !== "string") continue;
+    cache.setQueryData(["name", id], name);
+    cache.setQueryData<string[]>(namesakesKey(id, name), (ids = []) => (ids.includes(id) ? undefined : [...ids, id]));
   }
 }
 

@@ -3,7 +3,7 @@
 // A request is an `Action`, a function that takes the client, so the same code can either send it or render it as a
 // curl command.
 
-import createClient, { type Client } from "openapi-fetch";
+import createClient, { type Client, type Middleware } from "openapi-fetch";
 import type { components, paths } from "../schema";
 import { word } from "../ui/format";
 import { fetchAndSync } from "./clock";
@@ -56,10 +56,10 @@ function deadlineOf({ method, url }: Request): AbortSignal | undefined {
 }
 
 const options = { baseUrl: location.origin, headers };
-const api = createClient<paths>({
-  ...options,
-  fetch: (request) => paced(() => fetchAndSync(request, deadlineOf(request))),
-});
+const fetchNow = (request: Request) => fetchAndSync(request, deadlineOf(request));
+const api = createClient<paths>({ ...options, fetch: (request) => paced(() => fetchNow(request)) });
+/** Skips the pacer. Only for urgent requests, such as revocations, which have their own, higher rate limit. */
+export const urgentApi = createClient<paths>({ ...options, fetch: fetchNow });
 
 let pinned: Schema<"Identity"> | undefined;
 
@@ -71,7 +71,7 @@ export function pinTenant(identity: Schema<"Identity">) {
   pinned = identity;
 }
 
-api.use({
+const session: Middleware = {
   onResponse({ response }) {
     const proof = response.headers.get(SESSION);
     if (!proof) return;
@@ -85,7 +85,9 @@ api.use({
     request.headers.set("AuthRAI-Organization", pinned.organization_id ?? "org_system");
     request.headers.set("AuthRAI-Environment", pinned.environment ?? "live");
   },
-});
+};
+api.use(session);
+urgentApi.use(session);
 
 /** Sends a request, and returns the body of a successful response. */
 export async function send<Result>(action: Action<Result>): Promise<Result> {

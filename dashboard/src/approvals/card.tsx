@@ -14,7 +14,7 @@ import { Name } from "../ui/name";
 import { Status, type Tone } from "../ui/status";
 import { Time } from "../ui/time";
 import "./approvals.css";
-import { type Approval, Headline, Requested, Requester, requesterOf } from "./request";
+import { type Approval, Headline, Requested, Requester, requesterLabelOf } from "./request";
 
 const STATUSES: Record<Approval["status"], [string, Tone]> = {
   pending: ["pending", "waiting"],
@@ -83,7 +83,7 @@ export function Card({ approval, hasLeft = false, recent, menu, children }: Prop
       className="panel approval"
       data-open={isOpen || undefined}
       tabIndex={-1}
-      aria-label={`Request from ${visible(requesterOf(approval))}`}
+      aria-label={`Request from ${visible(requesterLabelOf(approval))}`}
     >
       <Group justify="space-between" gap="xs" wrap="nowrap" className="dimmed" h={24}>
         <Link className="quiet" to="/approvals/$id" params={{ id }}>

@@ -4,7 +4,7 @@ import { ActionMenu } from "../ui/actions";
 import { copy } from "../ui/copy";
 import { copyAsCurl, notify } from "../ui/form";
 import { approval, deny, useReviewEligibility } from "./review";
-import { type Approval, requesterOf } from "./request";
+import { type Approval, requesterLabelOf } from "./request";
 
 export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: boolean }) {
   const { id, status, approval_url } = of;
@@ -20,7 +20,7 @@ export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: bool
   ];
   return (
     <ActionMenu
-      of={`the request from ${requesterOf(of)}`}
+      of={`the request from ${requesterLabelOf(of)}`}
       inRow={inRow}
       items={items}
       json={of}

@@ -3,26 +3,48 @@
 import { Button, Group, Kbd, Text } from "@mantine/core";
 import { IconCircleCheck } from "@tabler/icons-react";
 import { Link } from "@tanstack/react-router";
-import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { type KeyboardEvent, type ReactNode, useEffect, useRef, useState } from "react";
 import { EVERY } from "../api/hooks";
 import { useCan } from "../api/session";
-import { curl, Empty } from "../ui/empty";
-import { count } from "../ui/format";
+import { curl, Empty, Nothing } from "../ui/empty";
+import { totalOf } from "../ui/format";
+import { type Paged, usePage } from "../ui/list";
 import { Loaded } from "../ui/loaded";
 import { ReviewButtons } from "./review";
 import { Card, useRecent } from "./card";
+import { ApprovalFilters, useApprovalFilter } from "./filters";
 import { ApprovalMenu } from "./menu";
 import type { Approval } from "./request";
-import { useOldest } from "./waiting";
 
-const CARDS_MAX = 24;
+const CARDS_PER_PAGE = 24;
 
 export function Queue() {
-  const waiting = useOldest(CARDS_MAX, EVERY.live);
+  const { filter, isFiltered } = useApprovalFilter();
+  const { page, pager, list, cursor } = usePage({
+    path: "/v1/approvals",
+    params: { query: { status: "pending", order: "asc", ...filter } },
+    what: "requests",
+    size: CARDS_PER_PAGE,
+    every: EVERY.live,
+  });
+  const none = pager ? "No pending requests on this page." : isFiltered && "No pending requests match these filters.";
   return (
-    <Loaded query={waiting} what="the pending requests" height={320}>
-      {({ data, total }) => <Cards waiting={data} total={total} loadedAt={waiting.dataUpdatedAt} />}
-    </Loaded>
+    <>
+      <ApprovalFilters />
+      <Loaded query={page} what="the pending requests" height={320}>
+        {(waiting) => (
+          <div className="paged">
+            <Cards
+              key={list + cursor}
+              page={waiting}
+              loadedAt={page.dataUpdatedAt}
+              empty={none ? <Nothing>{none}</Nothing> : <EmptyQueue />}
+            />
+            {pager}
+          </div>
+        )}
+      </Loaded>
+    </>
   );
 }
 
@@ -37,7 +59,10 @@ function onKey({ key, target, currentTarget, repeat, ctrlKey, metaKey, altKey }:
     setTimeout(() => cards[at]?.querySelector<HTMLElement>(`[aria-keyshortcuts=${key}]`)?.click());
 }
 
-function Cards({ waiting, total, loadedAt }: { waiting: Approval[]; total: number; loadedAt: number }) {
+type CardsProps = { page: Paged<Approval> & { total: number }; loadedAt: number; empty: ReactNode };
+
+function Cards({ page, loadedAt, empty }: CardsProps) {
+  const waiting = page.data;
   const place = useRef<HTMLElement>(null);
   const recent = useRecent();
   const [shown, setShown] = useState(waiting);
@@ -66,13 +91,12 @@ function Cards({ waiting, total, loadedAt }: { waiting: Approval[]; total: numbe
   return (
     <section ref={place} aria-label="Pending requests" tabIndex={-1} className="queue" onKeyDown={onKey}>
       {shown.length === 0 ? (
-        <EmptyQueue />
+        empty
       ) : (
         <>
           <Group justify="space-between" h={30} mb="xs" wrap="nowrap">
             <Text c="dimmed" role="status">
-              {count(total, "pending request")}
-              {total > waiting.length && `; showing the oldest ${waiting.length}`}.
+              {totalOf(page, "pending request")}, oldest first.
             </Text>
             {shown.every(isOpen) ? (
               canReview && (

@@ -7,7 +7,7 @@ import { useName } from "../api/names";
 import type { Schema } from "../api/client";
 import { ArgumentList, type Arguments, InOrder } from "../ui/arguments";
 import { duration } from "../ui/format";
-import { Name, Target } from "../ui/name";
+import { Name, qualifierOf, Target } from "../ui/name";
 import { Facts } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
 import { Untrusted } from "../ui/untrusted";
@@ -18,10 +18,15 @@ type Part = Schema<"SummaryPart">;
 /** Names who asks: the client that a person connected, or else the agent. */
 export const requesterOf = ({ client, agent, request }: Approval) => client?.name ?? agent?.name ?? request.agent_id;
 
+/** Like `requesterOf`, but distinguishes agents with the same name. For screen readers. */
+export const requesterLabelOf = (of: Approval) =>
+  `${requesterOf(of)} (${qualifierOf(of.request.agent_id, of.client ? null : of.agent?.owner)})`;
+
+/** Always includes an agent's owner and ID, since a reviewer may never see its namesakes. */
 export function Requester({ of: { client, agent, request } }: { of: Approval }) {
   return (
     <>
-      <Name id={request.agent_id} name={client?.name ?? agent?.name} />
+      <Name id={request.agent_id} name={client?.name ?? agent?.name} owner={client ? undefined : agent?.owner} />
       {client?.verified === false && (
         <>
           {" "}
@@ -110,7 +115,7 @@ export function Requested({ of: { request, tool, client, agent }, title }: { of:
     Tool: tool && <Scopes scopes={[tool]} />,
     [tool ? "Resource" : "Target service"]: <TargetService target={target_service} />,
     [scope.length === 1 ? "Scope" : "Scopes"]: <Scopes scopes={widestLast(scope)} most={scope.length} />,
-    Agent: isOtherAgent && <Name id={request.agent_id} name={agent?.name} />,
+    Agent: isOtherAgent && <Name id={request.agent_id} name={agent?.name} owner={agent?.owner} />,
     "Valid for": !tool && ttl && `${duration(ttl)}, ${single_use ? "single use" : "reusable"}`,
     "Derived from": !tool && parent_token_id && <Name id={parent_token_id} />,
     "Delegable to": may_act && <Name id={may_act} />,

@@ -4,6 +4,7 @@ import { Group, NumberInput, Radio, Select, SimpleGrid, TagsInput } from "@manti
 import { type ReactNode, useState } from "react";
 import { EVERY, useAll } from "../api/hooks";
 import { useCan } from "../api/session";
+import { filterOptions } from "../ui/matching";
 import type { Stage } from "./rules";
 
 /** Returns registered resources to suggest. The fields accept any text, so they also work without suggestions. */
@@ -20,6 +21,7 @@ export function StringListField({ placeholder, ...props }: TagsInput.Props) {
       placeholder={props.value?.length ? undefined : placeholder}
       isDuplicate={isDuplicate}
       styles={{ inputField: { minWidth: 40 } }}
+      filter={filterOptions}
       limit={20}
       {...props}
     />

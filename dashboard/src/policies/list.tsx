@@ -1,13 +1,13 @@
 // Policies in evaluation order, with their rules and denial counts.
 
 import { Button, Stack } from "@mantine/core";
-import { useState } from "react";
 import { blockedCallsOf, useCounts } from "../stats/stats";
 import { Nothing } from "../ui/empty";
 import { ChoiceFilter, Filters, TextFilter } from "../ui/filters";
 import { Untrusted } from "../ui/untrusted";
 import { count, number } from "../ui/format";
 import { type Column, DataTable, Lead } from "../ui/list";
+import { matches } from "../ui/matching";
 import { Name } from "../ui/name";
 import { useParam } from "../ui/params";
 import { Status } from "../ui/status";
@@ -55,14 +55,13 @@ const Tally = ({ text, noun }: { text: string; noun: string }) => (
 export function PolicyList({ policies }: { policies: Policy[] }) {
   const [q = ""] = useParam("q");
   const [status] = useParam("status");
-  const [most, setMost] = useState(POLICIES_SHOWN);
+  const [shown, setShown] = useParam("shown");
+  const most = Number(shown) || POLICIES_SHOWN;
   const denied = useCounts("policy", "denied");
   const blocked = useCounts("policy", "calls", blockedCallsOf);
   const textOf = ({ id, name, description, rules }: Policy) =>
-    [id, name, description, ...rules.flatMap(Object.values)].join(" ").toLowerCase();
-  const found = policies.filter(
-    (it) => textOf(it).includes(q.toLowerCase()) && (!status || it.is_active === (status === "active")),
-  );
+    [id, name, description, ...rules.flatMap(Object.values)].join(" ");
+  const found = policies.filter((it) => matches(textOf(it), q) && (!status || it.is_active === (status === "active")));
   const columns: (Column<Policy> | false)[] = [
     NAME,
     RULES,
@@ -92,7 +91,7 @@ export function PolicyList({ policies }: { policies: Policy[] }) {
         <Nothing>No policies match these filters.</Nothing>
       )}
       {found.length > most && (
-        <Button variant="default" mx="auto" onClick={() => setMost(most + POLICIES_SHOWN)}>
+        <Button variant="default" mx="auto" onClick={() => setShown(String(most + POLICIES_SHOWN))}>
           Show more of {number(found.length)} policies
         </Button>
       )}

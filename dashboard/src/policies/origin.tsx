@@ -4,7 +4,7 @@ import { Link } from "@tanstack/react-router";
 import { useName } from "../api/names";
 import { useCan } from "../api/session";
 import { Untrusted } from "../ui/untrusted";
-import { Name } from "../ui/name";
+import { Mention, Name, Qualifier } from "../ui/name";
 import type { Change } from "./draft";
 
 type Props = { id: string; name?: string | null; rule?: number | null; changes?: Change[] };
@@ -21,8 +21,11 @@ export function RuleLink({ id, name, rule, changes = [] }: Props) {
     );
   if (!canRead || !shown) return <Name id={id} name={shown} />;
   return (
-    <Link className="name" to="/policies/$id" params={{ id }} search={{ rule: rule?.toString() }}>
-      <Untrusted text={shown} most={80} />
-    </Link>
+    <>
+      <Link className="name" to="/policies/$id" params={{ id }} search={{ rule: rule?.toString() }}>
+        <Mention name={shown} />
+      </Link>
+      <Qualifier id={id} name={shown} />
+    </>
   );
 }

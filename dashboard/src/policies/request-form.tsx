@@ -8,6 +8,7 @@ import { useCan } from "../api/session";
 import { ROLES } from "../people/roles";
 import { ExpandButton, JsonField } from "../ui/fields";
 import { MultiPicker, Picker, TargetField } from "../ui/picker";
+import { filterOptions } from "../ui/matching";
 import { below, type FieldError, errorFor } from "./draft";
 import { ScopesField, SecondsField, StageField, StringListField, unlessEmpty, useToolNames } from "./fields";
 import type { Stage } from "./rules";
@@ -97,6 +98,7 @@ function CallFields({ call, request: { target_service }, set, error }: Fields & 
   return (
     <>
       <Autocomplete
+        filter={filterOptions}
         label="Tool"
         placeholder="Such as refund"
         data={useToolNames([target_service ?? ""])}

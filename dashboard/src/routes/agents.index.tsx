@@ -2,36 +2,56 @@
 
 import { Button } from "@mantine/core";
 import { IconPlugConnected, IconRobot } from "@tabler/icons-react";
-import { createFileRoute } from "@tanstack/react-router";
+import { createFileRoute, Link } from "@tanstack/react-router";
 import { AgentMenu } from "../agents/actions";
+import { BULK_ACTIONS } from "../agents/bulk";
 import { createAgent } from "../agents/create";
 import type { Agent } from "../agents/fields";
 import { useCan } from "../api/session";
 import { curl, Empty, Nothing } from "../ui/empty";
 import { ChoiceFilter, Filters, TextFilter } from "../ui/filters";
 import { Untrusted } from "../ui/untrusted";
-import { type Column, Lead, List } from "../ui/list";
-import { Name } from "../ui/name";
+import { Lead } from "../ui/list";
+import { Mention, Name } from "../ui/name";
 import { Page } from "../ui/page";
+import type { Search } from "../ui/params";
+import { SelectableList } from "../ui/selection";
+import { type SortableColumn, useSorting } from "../ui/sorting";
 import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
 
 export const Route = createFileRoute("/agents/")({ component: Agents });
 
-const COLUMNS: Column<Agent>[] = [
+type Sort = "name" | "status" | "owner" | "last_token_at" | "created_at";
+
+const COLUMNS: SortableColumn<Agent, Sort>[] = [
   {
     title: "Agent",
+    sort: "name",
     cell: ({ id, name, description, is_host }) => (
       <Lead
         mark={is_host ? <IconPlugConnected /> : <IconRobot />}
         detail={is_host ? "MCP host" : description && <Untrusted text={description} />}
       >
-        <Name id={id} name={name} />
+        <Name id={id} name={name} owner={null} />
       </Lead>
     ),
   },
-  { title: "Status", cell: ({ status }) => <Status status={status} /> },
-  { title: "Owner", cell: ({ owner }) => <Untrusted text={owner} most={40} /> },
+  { title: "Status", sort: "status", cell: ({ status }) => <Status status={status} /> },
+  {
+    title: "Owner",
+    sort: "owner",
+    cell: ({ owner }) => (
+      <Link
+        className="quiet"
+        to="/agents"
+        search={(old: Search) => ({ ...old, owner })}
+        title="Show this owner's agents"
+      >
+        <Mention name={owner} />
+      </Link>
+    ),
+  },
   {
     title: "Allowed scopes",
     cell: ({ allowed_scope }) =>
@@ -39,6 +59,7 @@ const COLUMNS: Column<Agent>[] = [
   },
   {
     title: "Last token",
+    sort: "last_token_at",
     end: true,
     cell: ({ last_token_at }) => (
       <span className="dimmed">
@@ -46,12 +67,15 @@ const COLUMNS: Column<Agent>[] = [
       </span>
     ),
   },
+  { title: "Created", sort: "created_at", end: true, cell: ({ created_at }) => <Time at={created_at} /> },
   { title: "", cell: (agent) => <AgentMenu agent={agent} inRow /> },
 ];
 
 function Agents() {
   const { q, owner, status } = Route.useSearch();
-  const create = useCan()("agents:write") && <Button onClick={createAgent}>New agent</Button>;
+  const { columns, sorting } = useSorting(COLUMNS, "created_at");
+  const mayChange = useCan()("agents:write");
+  const create = mayChange && <Button onClick={createAgent}>New agent</Button>;
   const empty = (
     <Empty
       icon={IconRobot}
@@ -63,6 +87,11 @@ function Agents() {
       what it requests.
     </Empty>
   );
+  const none = (
+    <Nothing>
+      No agents match these filters.{owner && " The owner must match in full. To match a part, use the search."}
+    </Nothing>
+  );
   return (
     <Page title="Agents" description="Programs that act for you, each with its own identity." actions={create}>
       <Filters>
@@ -70,12 +99,14 @@ function Agents() {
         <TextFilter param="owner" label="Owner" />
         <ChoiceFilter param="status" label="Status" choices={["active", "paused", "revoked"]} />
       </Filters>
-      <List
+      <SelectableList
         path="/v1/agents"
-        params={{ query: { q, owner, status: status as Agent["status"] } }}
+        params={{ query: { q, owner: owner?.trim() || undefined, status: status as Agent["status"], ...sorting } }}
         what="agents"
-        columns={COLUMNS}
-        empty={q || owner || status ? <Nothing>No agents match these filters.</Nothing> : empty}
+        noun="agent"
+        columns={columns}
+        actions={mayChange ? BULK_ACTIONS : []}
+        empty={q || owner || status ? none : empty}
       />
     </Page>
   );

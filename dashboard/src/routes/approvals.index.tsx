@@ -3,17 +3,19 @@
 import { Text } from "@mantine/core";
 import { createFileRoute, Link } from "@tanstack/react-router";
 import { ApprovalStatus } from "../approvals/card";
+import { ApprovalFilters, useApprovalFilter } from "../approvals/filters";
 import { ApprovalMenu } from "../approvals/menu";
 import { Queue } from "../approvals/queue";
 import { type Approval, Headline, requesterOf } from "../approvals/request";
 import { Nothing } from "../ui/empty";
-import { ChoiceFilter, Filters } from "../ui/filters";
+import { ChoiceFilter } from "../ui/filters";
 import { Untrusted } from "../ui/untrusted";
 import { type Column, List } from "../ui/list";
-import { Name, Target } from "../ui/name";
+import { Name, Qualifier, Target } from "../ui/name";
 import { Page, PageTabs } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
+import { NotifySlack } from "../webhooks/form";
 
 export const Route = createFileRoute("/approvals/")({ component: Approvals });
 
@@ -23,8 +25,9 @@ const COLUMNS: Column<Approval>[] = [
     cell: (approval) => (
       <>
         <Link to="/approvals/$id" params={{ id: approval.id }}>
-          <Untrusted text={requesterOf(approval)} most={80} />
-        </Link>{" "}
+          <Untrusted text={requesterOf(approval)} />
+        </Link>
+        <Qualifier id={approval.request.agent_id} name={requesterOf(approval)} />{" "}
         {approval.client?.verified === false && <Status status="unverified" tone="waiting" />}
       </>
     ),
@@ -65,17 +68,19 @@ const STATUSES = [
 
 function Approvals() {
   const status = Route.useSearch().status as Approval["status"] | undefined;
+  const { filter, isFiltered } = useApprovalFilter();
+  const none = status || isFiltered ? "No requests match these filters." : "No recent requests needed approval.";
   const all = (
     <>
-      <Filters>
+      <ApprovalFilters>
         <ChoiceFilter param="status" label="Status" choices={STATUSES} />
-      </Filters>
+      </ApprovalFilters>
       <List
         path="/v1/approvals"
-        params={{ query: { status } }}
+        params={{ query: { status, ...filter } }}
         what="requests"
         columns={COLUMNS}
-        empty={<Nothing>{status ? "No requests have this status." : "No recent requests needed approval."}</Nothing>}
+        empty={<Nothing>{none}</Nothing>}
       />
       <Text c="dimmed" size="xs">
         Requests are deleted 7 days after they expire. Their events stay in the audit log.
@@ -86,6 +91,7 @@ function Approvals() {
     <Page
       title="Approvals"
       description="Tool calls and token requests that a policy holds until a person reviews them."
+      actions={<NotifySlack />}
     >
       <PageTabs
         tabs={[

@@ -10,8 +10,9 @@ import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import type { Schema } from "../api/client";
 import { useSecretSearch } from "../api/hooks";
+import { matches } from "../ui/matching";
 import { Untrusted } from "../ui/untrusted";
-import { pageOf } from "../ui/name";
+import { pageOf, Qualifier } from "../ui/name";
 import { Status } from "../ui/status";
 import { useSections } from "./navigation";
 
@@ -40,7 +41,7 @@ export default function Search({ onClose }: { onClose: () => void }) {
   const response = q === typed.trim() ? found : undefined;
   const pages = useSections()
     .flatMap(([, entries]) => entries)
-    .filter(({ title }) => title.toLowerCase().includes(typed.trim().toLowerCase()));
+    .filter(({ title }) => matches(title, typed));
   const results = response?.data?.data ?? [];
   const remark = response?.error
     ? `Search failed. ${response.error.message}`
@@ -79,8 +80,9 @@ export default function Search({ onClose }: { onClose: () => void }) {
             <span className="kind">{KINDS[kind]}</span>
             <span className="text">
               <b>
-                <Untrusted text={name} most={80} />
-              </b>{" "}
+                <Untrusted text={name} />
+              </b>
+              <Qualifier id={id} name={name} owner={null} />{" "}
               <span className="detail">{detail && <Untrusted text={detail} most={120} />}</span>
             </span>
             {status && <Status status={status} />}

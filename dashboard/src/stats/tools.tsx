@@ -1,6 +1,6 @@
 // Call counts per tool.
 
-import { Code, Text } from "@mantine/core";
+import { Text } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
 import { useCan } from "../api/session";
 import { count, number } from "../ui/format";
@@ -8,6 +8,8 @@ import { type Column, DataTable } from "../ui/list";
 import { Loaded } from "../ui/loaded";
 import { Panel } from "../ui/page";
 import type { Search } from "../ui/params";
+import { Scopes } from "../ui/status";
+import { Untrusted } from "../ui/untrusted";
 import { usePeriod } from "./chart";
 import { callsOf, PERIODS, type Stats, useStats } from "./stats";
 
@@ -37,10 +39,10 @@ export function countColumns({ groups, groups_total }: Stats): Column<{ name: st
 
 /** Shows a tool's name, linked to its events among those that `search` selects. */
 export function ToolLink({ name, search }: { name: string; search?: Search }) {
-  if (!useCan()("audit:read")) return <Code>{name}</Code>;
+  if (!useCan()("audit:read")) return <Scopes scopes={[name]} />;
   return (
     <Link to="/audit" search={{ ...search, tool: name }}>
-      {name}
+      <Untrusted text={name} />
     </Link>
   );
 }

@@ -38,5 +38,15 @@ export function ChoiceFilter({ param, label, choices }: Props & { choices: Selec
 
 export function ObjectFilter({ param, label, kind }: Props & { kind: Kind | Kind[] }) {
   const [value = null, setValue] = useParam(param);
-  return <Picker kind={kind} aria-label={label} placeholder={label} value={value} onChange={setValue} clearable />;
+  return (
+    <Picker
+      kind={kind}
+      comboboxProps={{ width: 320, position: "bottom-start" }}
+      aria-label={label}
+      placeholder={label}
+      value={value}
+      onChange={setValue}
+      clearable
+    />
+  );
 }

@@ -10,6 +10,9 @@ export const count = (value: number, one: string, many = `${one}s`) => `${number
 /** Turns an API identifier such as `scope_not_allowed` into words. */
 export const words = (identifier: string) => identifier.replaceAll("_", " ");
 
+/** Drops the middle of a long name. Names that share a prefix usually differ at the end. */
+export const abbreviated = (name: string) => name.replace(/^(.{32}).{5,}(.{14})$/su, "$1…$2");
+
 const UNITS = [
   [86_400, "day", "d"],
   [3_600, "hour", "h"],

@@ -1,11 +1,12 @@
 // Paginated tables for API lists. On small screens, each row becomes a card.
 
 import { Button, Group, Table, Text, VisuallyHidden } from "@mantine/core";
-import { type MouseEvent, type ReactNode, useState } from "react";
+import type { AriaAttributes, MouseEvent, ReactNode } from "react";
 import { type ResponseBody, EVERY, type GetOptions, type GetPath, type Params, useGet } from "../api/hooks";
 import { Nothing } from "./empty";
 import { totalOf } from "./format";
 import { Loaded } from "./loaded";
+import { CURSORS, useParam } from "./params";
 
 export type Column<Item> = {
   /** An empty title marks the menu column. */
@@ -13,6 +14,9 @@ export type Column<Item> = {
   cell: (item: Item) => ReactNode;
   /** Right-aligns the column, for numbers and times. */
   end?: boolean;
+  /** Replaces the title in the table's header. */
+  header?: ReactNode;
+  sorted?: AriaAttributes["aria-sort"];
 };
 
 /**
@@ -61,9 +65,9 @@ export function DataTable<Item>({ label, items, columns, keyOf }: TableProps<Ite
       <Table aria-label={label}>
         <Table.Thead>
           <Table.Tr>
-            {shown.map(({ title, end }) => (
-              <Table.Th key={title} data-end={end}>
-                {title || <VisuallyHidden>Actions</VisuallyHidden>}
+            {shown.map(({ title, header = title, sorted, end }) => (
+              <Table.Th key={title} data-end={end} aria-sort={sorted}>
+                {header || <VisuallyHidden>Actions</VisuallyHidden>}
               </Table.Th>
             ))}
           </Table.Tr>
@@ -84,37 +88,36 @@ export function DataTable<Item>({ label, items, columns, keyOf }: TableProps<Ite
   );
 }
 
-type Paged<Item> = {
+export type Paged<Item> = {
   data: Item[];
   total: number | null;
   searched?: number;
   has_more: boolean;
   next_starting_after?: string | number | null;
 };
-type ListPath = { [Path in GetPath]: ResponseBody<Path> extends Paged<unknown> ? Path : never }[GetPath];
+export type ListPath = { [Path in GetPath]: ResponseBody<Path> extends Paged<unknown> ? Path : never }[GetPath];
 export type ItemOf<Path extends ListPath> = ResponseBody<Path> extends Paged<infer Item> ? Item : never;
 
-type PagesProps<Path extends ListPath> = {
+type PageOptions<Path extends ListPath> = {
   path: Path;
   params?: Params<Path>;
   /** Plural noun for the items, such as "agents". */
   what: string;
-  /** Shown if the list is empty. */
-  empty: ReactNode;
   size?: number;
   every?: GetOptions["every"];
 };
 
-const UNSEARCHED = "No matches on this page. Each page searches only part of the list, so try older pages.";
+const hashOf = (text: string) => [...text].reduce((hash, it) => (hash * 31 + it.charCodeAt(0)) % 1_679_609, 0);
 
-/** Loads a paginated list, newest first. Changing the parameters returns to the first page. */
-export function Pages<Path extends ListPath>(
-  props: PagesProps<Path> & { children: (items: ItemOf<Path>[]) => ReactNode },
-) {
-  const { path, params, what, empty, size = 25, every = EVERY.often, children } = props;
+/**
+ * Loads one page of a list. The cursors that lead to it are stored in the URL, under a name derived from `path` and
+ * `params`, so each list on a page has its own and other filters start at the first page.
+ */
+export function usePage<Path extends ListPath>(options: PageOptions<Path>) {
+  const { path, params, what, size = 25, every = EVERY.often } = options;
   const list = JSON.stringify([path, params]);
-  const [visited, setVisited] = useState({ list, cursors: [] as string[] });
-  const cursors = visited.list === list ? visited.cursors : [];
+  const [visited, setVisited] = useParam(CURSORS + hashOf(list).toString(36));
+  const cursors = visited?.split(" ") ?? [];
   const own = (params as { query?: object } | undefined)?.query;
   const query = {
     ...((path as string) === "/v1/audit" && { order: "desc" }),
@@ -123,41 +126,61 @@ export function Pages<Path extends ListPath>(
     starting_after: cursors.at(-1),
   };
   const page = useGet(path, { ...params, query } as never, { every });
-  const go = (cursors: string[]) => setVisited({ list, cursors });
+  const { total = null, searched, has_more, next_starting_after } = (page.data ?? {}) as Partial<Paged<unknown>>;
+  const button = (label: string, isEnabled: boolean | undefined, to: unknown[]) => {
+    const go = ({ currentTarget }: MouseEvent) => {
+      const all = currentTarget.closest(".paged");
+      if (all && all.getBoundingClientRect().top < 0) all.scrollIntoView();
+      setVisited(to.join(" "));
+    };
+    return (
+      <Button size="xs" variant="default" disabled={!isEnabled} onClick={go}>
+        {label}
+      </Button>
+    );
+  };
+  const pager = (has_more || visited) && (
+    <Group gap="xs" mt="sm">
+      <Text c="dimmed" size="sm" mr="auto">
+        Page {cursors.length + 1}
+        {total !== null && ` · ${totalOf({ total, searched }, what, what)}`}
+      </Text>
+      {button("Previous", cursors.length > 0, cursors.slice(0, -1))}
+      {button("Next", has_more, [...cursors, next_starting_after])}
+    </Group>
+  );
+  return { page, pager, list, cursor: query.starting_after };
+}
+
+export type PagesProps<Path extends ListPath> = PageOptions<Path> & {
+  /** Shown if the list is empty. */
+  empty: ReactNode;
+};
+
+const UNSEARCHED = "No matches on this page. Each page searches only part of the list, so try the next one.";
+
+/** Each list's last height. Its placeholder reserves as much, so Back can restore the scroll position. */
+const heights = new Map<string, number>();
+
+/** Loads a paginated list and renders each page with `children`. */
+export function Pages<Path extends ListPath>(
+  props: PagesProps<Path> & { children: (items: ItemOf<Path>[], page: Paged<unknown>) => ReactNode },
+) {
+  const { what, empty, children } = props;
+  const { page, pager, list } = usePage(props);
   return (
-    <Loaded query={page} what={`the ${what}`} height={160}>
+    <Loaded query={page} what={`the ${what}`} height={heights.get(list) ?? 160}>
       {(response) => {
-        const { data, total, searched, has_more, next_starting_after } = response as Paged<ItemOf<Path>>;
-        if (!data.length && !has_more && !cursors.length) return empty;
+        const { data, has_more } = response as Paged<ItemOf<Path>>;
+        if (!data.length && !pager) return empty;
         return (
-          <div>
-            {data.length ? children(data) : <Nothing>{has_more ? UNSEARCHED : `There are no older ${what}.`}</Nothing>}
-            {(has_more || cursors.length > 0) && (
-              <Group justify="space-between" mt="sm">
-                <Text c="dimmed" size="sm">
-                  Page {cursors.length + 1}
-                  {total !== null && ` · ${totalOf({ total, searched }, what, what)}`}
-                </Text>
-                <Group gap="xs">
-                  <Button
-                    size="xs"
-                    variant="default"
-                    disabled={!cursors.length}
-                    onClick={() => go(cursors.slice(0, -1))}
-                  >
-                    Newer
-                  </Button>
-                  <Button
-                    size="xs"
-                    variant="default"
-                    disabled={!has_more}
-                    onClick={() => go([...cursors, String(next_starting_after)])}
-                  >
-                    Older
-                  </Button>
-                </Group>
-              </Group>
+          <div className="paged" ref={(it) => void (it && heights.set(list, it.offsetHeight))}>
+            {data.length ? (
+              children(data, response as Paged<unknown>)
+            ) : (
+              <Nothing>{has_more ? UNSEARCHED : `There are no more ${what}.`}</Nothing>
             )}
+            {pager}
           </div>
         );
       }}

@@ -1,10 +1,12 @@
 // Renders an ID as the object's name, linked to its page.
 
+import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
-import { useName } from "../api/names";
+import { detailQuery, useIsAmbiguous, useName } from "../api/names";
 import { type Need, useCan } from "../api/session";
 import { shortened } from "./copy";
-import { Untrusted } from "./untrusted";
+import { abbreviated } from "./format";
+import { Untrusted, visible } from "./untrusted";
 
 /** The route and required permission for each ID prefix. */
 const KINDS = {
@@ -38,19 +40,69 @@ export function pageOf(id: string) {
   return kind && { to: kind[0], params: { id } };
 }
 
-/** Shows an object's name, or its abbreviated ID if it has none. Links to the object if the caller can read it. */
-export function Name({ id, name }: { id: string; name?: string | null }) {
+const DETAIL_MAX = 30;
+/** ID prefixes of objects whose search detail is short and recognizable: an owner or an email address. */
+const DETAILED = /^(agent|usr)_/;
+
+/** Returns what tells an object from its namesakes, as in "sales · …qd9ff". A resource URL is its own qualifier. */
+export function qualifierOf(id: string, detail?: string | null) {
+  if (!isId(id)) return visible(id.replace(/^https:\/\//, ""));
+  const characters = [...visible((DETAILED.test(id) && detail) || "")];
+  const start = characters.slice(0, DETAIL_MAX).join("") + (characters.length > DETAIL_MAX ? "…" : "");
+  return `${start && `${start} · `}…${id.slice(-5)}`;
+}
+
+type QualifierProps = {
+  id: string;
+  name: string;
+  /** An agent's owner, to show even if the name looks unique. Null if the owner is already shown nearby. */
+  owner?: string | null;
+};
+
+/** Follows a name. Shows nothing unless another object has the same name, or `owner` is given. */
+export function Qualifier({ id, name, owner }: QualifierProps) {
+  const isNeeded = useIsAmbiguous(id, name) === true && !NAMELESS.test(id);
+  const found = useQuery({ ...detailQuery(id), enabled: isNeeded && owner === undefined && DETAILED.test(id) });
+  if (!isNeeded && !owner) return null;
+  return (
+    <>
+      {" "}
+      <bdi className="qualifier" title={id}>
+        ({qualifierOf(id, owner === undefined ? found.data : owner)})
+      </bdi>
+    </>
+  );
+}
+
+/** Shows a name where its object is only mentioned. A long one is abbreviated, and shown in full on hover. */
+export const Mention = ({ name }: { name: string }) => (
+  <span title={abbreviated(name) === name ? undefined : visible(name)}>
+    <Untrusted text={abbreviated(name)} />
+  </span>
+);
+
+/**
+ * Shows an object's name, or its abbreviated ID if it has none. Links to the object if the caller can read it. A given
+ * `name` is shown in full.
+ */
+export function Name({ id, name, owner }: { id: string; name?: string | null } & Pick<QualifierProps, "owner">) {
   const kind = kindOf(id);
   const can = useCan();
   const mayRead = kind !== undefined && can(kind[1]);
   const known = useName(id, mayRead && !name && !NAMELESS.test(id));
   const shown = name ?? known;
-  const text = shown ? <Untrusted text={shown} most={80} /> : <Unnamed id={id} />;
-  if (!mayRead) return <span className="name">{text}</span>;
+  const text = name ? <Untrusted text={name} /> : shown ? <Mention name={shown} /> : <Unnamed id={id} />;
   return (
-    <Link className="name" to={kind[0]} params={{ id }}>
-      {text}
-    </Link>
+    <span>
+      {mayRead ? (
+        <Link className="name" to={kind[0]} params={{ id }}>
+          {text}
+        </Link>
+      ) : (
+        <span className="name">{text}</span>
+      )}
+      {shown && <Qualifier id={id} name={shown} owner={owner} />}
+    </span>
   );
 }
 
@@ -72,8 +124,11 @@ export function Target({ target }: { target: string }) {
   if (target === "any") return <span>any service</span>;
   if (!name || !mayRead) return <Untrusted text={name ?? target} most={80} />;
   return (
-    <Link className="name" to="/resources/$id" params={{ id: target }} title={target}>
-      <Untrusted text={name} most={80} />
-    </Link>
+    <span>
+      <Link className="name" to="/resources/$id" params={{ id: target }} title={target}>
+        <Mention name={name} />
+      </Link>
+      <Qualifier id={target} name={name} />
+    </span>
   );
 }

@@ -6,37 +6,50 @@ import { useQueries } from "@tanstack/react-query";
 import { useState } from "react";
 import type { Schema } from "../api/client";
 import { EVERY, useGet } from "../api/hooks";
-import { nameQuery } from "../api/names";
+import { detailQuery, isAmbiguous, nameQuery } from "../api/names";
 import { useCan } from "../api/session";
 import { shortened } from "./copy";
+import { abbreviated } from "./format";
+import { Mention, Qualifier, qualifierOf } from "./name";
 import { visible } from "./untrusted";
 
 export type Kind = Schema<"SearchResult">["kind"];
+
+const labelOf = (id: string, name: string, detail?: string | null) =>
+  visible(abbreviated(name)) + (isAmbiguous(id, name) ? ` (${qualifierOf(id, detail)})` : "");
+
+const Option = ({ of }: { of?: Schema<"SearchResult"> }) =>
+  of && (
+    <span>
+      <Mention name={of.name} /> <bdi className="dimmed">{visible(abbreviated(of.detail ?? ""))}</bdi>
+      <Qualifier id={of.id} name={of.name} owner={null} />
+    </span>
+  );
 
 /** Returns select props that offer the search results, and always include the `chosen` IDs. */
 function useSearchOptions(kinds: Kind | Kind[], chosen: string[]) {
   const [typed, setTyped] = useState("");
   const [isOpen, setOpen] = useState(false);
   const names = useQueries({ queries: chosen.map(nameQuery) });
-  const labels = new Map(chosen.map((id, index) => [id, visible(names[index]?.data ?? shortened(id))]));
+  const nameAt = (id: string, index: number) => names[index]?.data ?? shortened(id);
+  const owners = useQueries({
+    queries: chosen.map((id, index) => ({ ...detailQuery(id), enabled: isAmbiguous(id, nameAt(id, index)) })),
+  });
+  const labels = new Map(chosen.map((id, index) => [id, labelOf(id, nameAt(id, index), owners[index]?.data)]));
   const [q] = useDebouncedValue([...labels.values()].includes(typed) ? "" : typed.trim(), 200);
   // Search accepts one kind or all kinds. Given several, list the first until the user types.
   const all = [kinds].flat();
   const kind = q && all.length > 1 ? undefined : all[0];
   const found = useGet("/v1/search", { query: { kind, q: q || undefined } }, { enabled: isOpen, every: EVERY.never });
   const offered = found.data?.data.filter((it) => all.includes(it.kind)) ?? [];
-  const details = new Map(offered.map(({ id, detail }) => [id, detail]));
-  for (const { id, name } of offered) labels.set(id, visible(name));
+  const results = new Map(offered.map((it) => [it.id, it]));
+  for (const { id, name, detail } of offered) labels.set(id, labelOf(id, name, detail));
   const none = found.data?.truncated ? "Type more of the name." : "No matches.";
   return {
     searchable: true,
     data: [...labels].map(([value, label]) => ({ value, label })),
-    filter: ({ options }) => options.filter((option) => "value" in option && details.has(option.value)),
-    renderOption: ({ option }) => (
-      <span>
-        <bdi>{option.label}</bdi> <bdi className="dimmed">{visible(details.get(option.value) ?? "")}</bdi>
-      </span>
-    ),
+    filter: ({ options }) => options.filter((option) => "value" in option && results.has(option.value)),
+    renderOption: ({ option }) => <Option of={results.get(option.value)} />,
     nothingFoundMessage: found.error?.message ?? (found.data ? none : "Searching…"),
     onSearchChange: setTyped,
     onDropdownOpen: () => setOpen(true),

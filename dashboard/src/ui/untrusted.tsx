@@ -16,9 +16,10 @@ export function visible(text: string): string {
 /** Shows bidi-isolated text, truncated to `most` characters with a count of those omitted. */
 export function Untrusted({ text, most = 200 }: { text: string; most?: number }) {
   const characters = [...visible(text)];
+  const hasLongWord = /\S{24}/.test(text);
   return (
     <>
-      <bdi>{characters.slice(0, most).join("")}</bdi>
+      <bdi data-long={hasLongWord || undefined}>{characters.slice(0, most).join("")}</bdi>
       {characters.length > most && `… (+${characters.length - most})`}
     </>
   );
