@@ -14,6 +14,7 @@ import { Row, Rows } from "../ui/page";
 import { Rotation } from "../ui/rotation";
 import { Time } from "../ui/time";
 import { showKey } from "./form";
+import { contain, mayContain } from "./leak";
 import { type ApiKey, isExpiredOrRevoked } from "./status";
 
 const at = ({ id }: ApiKey) => ({ params: { path: { id } } });
@@ -78,7 +79,9 @@ function Consequences({ apiKey, rest }: { apiKey: ApiKey; rest: string }) {
         )}
       </Text>
       <Dependents id={apiKey.id} />
-      <Text>Tokens it issued stay valid until they expire. {rest}</Text>
+      <Text>
+        Tokens it issued stay valid until they expire, unless you choose <b>This key leaked…</b> instead. {rest}
+      </Text>
       {useIdentity().key_id === apiKey.id && (
         <Text fw={600}>You are signed in with this key, so you will be signed out.</Text>
       )}
@@ -158,7 +161,8 @@ export function KeyMenu({
   const mayUpdate = mayChange && !isExpiredOrRevoked(key);
   // A key created by another key may also depend on a person, but only the server knows.
   const mayHavePerson = key.created_by !== null && (key.created_by.startsWith("usr_") || !inRow);
-  const mayAdopt = useCan()("everything") && !key.adopted && mayHavePerson;
+  const can = useCan();
+  const mayAdopt = can("everything") && !key.adopted && mayHavePerson;
   return (
     <ActionMenu
       of={key.name}
@@ -175,6 +179,7 @@ export function KeyMenu({
             onClick: () => perform(patch(key, { enabled: true }), () => "Key enabled."),
           },
         mayUpdate && key.enabled && { label: "Disable…", danger: true, onClick: () => disable(key) },
+        inRow && mayContain(can) && { label: "This key leaked…", danger: true, onClick: () => contain(key) },
         mayChange && { label: "Delete…", danger: true, onClick: () => remove(key, onDeleted) },
       ]}
     />

@@ -2,8 +2,11 @@
 
 import { Alert, Button } from "@mantine/core";
 import { Link, useNavigate } from "@tanstack/react-router";
-import { useGet } from "../api/hooks";
+import { hasStatus } from "../api/client";
+import { type Query, useGet } from "../api/hooks";
+import { useName } from "../api/names";
 import { useCan, useIdentity } from "../api/session";
+import { Address } from "../audit/address";
 import { Events, History } from "../audit/events";
 import { Nothing } from "../ui/empty";
 import { Name } from "../ui/name";
@@ -12,6 +15,7 @@ import { Columns, Facts, Page, Panel } from "../ui/page";
 import { Status } from "../ui/status";
 import { Time } from "../ui/time";
 import { Dependents, KeyMenu, rotateKey, useMayChange } from "./actions";
+import { type Containment, Exposure, LeakButton, useContainment } from "./leak";
 import { PermissionFacts } from "./permissions";
 import { type ApiKey, Environment, isExpiredOrRevoked } from "./status";
 
@@ -19,6 +23,9 @@ const PARENT = { title: "API keys", to: "/api-keys" } as const;
 
 export function KeyPage({ id }: { id: string }) {
   const query = useGet("/v1/api-keys/{id}", { path: { id } });
+  const exposure = useContainment(id);
+  if (hasStatus(query.error, 404) && exposure.isEnabled && !hasStatus(exposure.error, 404))
+    return <DeletedKey id={id} exposure={exposure} />;
   return (
     <ObjectPage
       query={query}
@@ -27,12 +34,31 @@ export function KeyPage({ id }: { id: string }) {
       noun="API key"
       gone="The key was deleted, or it is a live key and you are in the test environment."
     >
-      {(key) => <Key apiKey={key} />}
+      {(key) => <Key apiKey={key} exposure={exposure} />}
     </ObjectPage>
   );
 }
 
-function Key({ apiKey: key }: { apiKey: ApiKey }) {
+/** Deleting a key leaves its tokens and the secrets it has seen valid, so it can still be contained. */
+function DeletedKey({ id, exposure }: { id: string; exposure: Query<Containment> }) {
+  const known = useName(id, true);
+  const name = exposure.data?.name ?? known;
+  return (
+    <Page
+      title={name ?? "API key"}
+      parent={PARENT}
+      id={id}
+      badges={exposure.data && <Status status="deleted" />}
+      actions={exposure.data && <LeakButton of={{ id, name }} />}
+    >
+      <Exposure query={exposure} />
+      {useCan()("audit:read") && <KeyActivity apiKey={{ id, environment: "live" }} />}
+      <History id={id} event="api_key.*" size={5} />
+    </Page>
+  );
+}
+
+function Key({ apiKey: key, exposure }: { apiKey: ApiKey; exposure: Query<Containment> }) {
   const { key_id } = useIdentity();
   const can = useCan();
   const navigate = useNavigate();
@@ -44,6 +70,7 @@ function Key({ apiKey: key }: { apiKey: ApiKey }) {
           Rotate…
         </Button>
       )}
+      <LeakButton of={key} />
       <KeyMenu apiKey={key} onDeleted={() => navigate({ to: "/api-keys" })} />
     </>
   );
@@ -89,10 +116,11 @@ function Key({ apiKey: key }: { apiKey: ApiKey }) {
         </Alert>
       )}
       <Columns aside={aside}>
-        {can("audit:read") && <KeyActivity apiKey={key} />}
+        <Exposure query={exposure} />
         <Panel title="Dependent keys">
           <Dependents id={key.id} />
         </Panel>
+        {can("audit:read") && <KeyActivity apiKey={key} />}
         {/* Changes to keys of either environment are recorded in the live log. */}
         {can("live") && <History id={key.id} event="api_key.*" size={5} />}
       </Columns>
@@ -101,7 +129,7 @@ function Key({ apiKey: key }: { apiKey: ApiKey }) {
 }
 
 /** A key's activity is logged in its own environment, which may differ from the caller's. */
-function KeyActivity({ apiKey: { id, environment } }: { apiKey: ApiKey }) {
+function KeyActivity({ apiKey: { id, environment } }: { apiKey: Pick<ApiKey, "id" | "environment"> }) {
   const can = useCan();
   const isHere = can(environment);
   const elsewhere = can("person") && <a href={`/dashboard/api-keys/${id}?env=test`}>Switch to test</a>;
@@ -133,7 +161,8 @@ function KeyActivity({ apiKey: { id, environment } }: { apiKey: ApiKey }) {
         <Events
           filter={{ actor: id, about: id }}
           size={10}
-          empty={<Nothing>The audit log has no other activity by this key.</Nothing>}
+          below={(event) => <Address event={event} />}
+          empty={<Nothing>The {environment} audit log has no other activity by this key.</Nothing>}
         />
       ) : (
         <Nothing>This key's activity is in the test environment's audit log.</Nothing>

@@ -71,6 +71,7 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
       </>
     ),
     By: <Actor actor={actor} />,
+    From: actor.address && <span className="mono">{actor.address}</span>,
     Type: (
       <Link to="/audit" search={{ ...log, event: event.event }}>
         {event.event}
@@ -81,7 +82,14 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
         <Name id={log.organization_id} />, {log.environment ?? "live"}
       </>
     ),
-    Request: request_id && <Id id={request_id} />,
+    Request: request_id && (
+      <>
+        <Id id={request_id} />{" "}
+        <Link to="/audit" search={{ ...log, request_id }}>
+          All its events
+        </Link>
+      </>
+    ),
     Hash: <Id id={hash} />,
   };
   const around = (

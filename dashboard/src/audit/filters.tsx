@@ -3,7 +3,9 @@
 import { MultiSelect } from "@mantine/core";
 import { useSearch } from "@tanstack/react-router";
 import { useCan } from "../api/session";
+import { ScopeFilter, ToolFilter } from "../resources/filters";
 import { ChoiceFilter, Filters, ObjectFilter, TextFilter } from "../ui/filters";
+import { filterOptions } from "../ui/matching";
 import { useParam } from "../ui/params";
 import { eventKinds } from "./kinds";
 import { TimeFilter } from "./period";
@@ -20,6 +22,7 @@ function KindFilter() {
       comboboxProps={{ width: 280, position: "bottom-start" }}
       maxDropdownHeight={340}
       searchable
+      filter={filterOptions}
       clearable
       nothingFoundMessage="No matching event types."
       data={eventKinds({ ofCluster: useCan()("operator_key"), withPatterns: true })}
@@ -49,6 +52,7 @@ export function AuditFilters() {
   return (
     <Filters>
       <LogFilter />
+      <TextFilter param="request_id" label="Request ID" />
       <KindFilter />
       {(can("agents:read") || agent_id) && <ObjectFilter param="agent_id" label="Agent" kind="agent" />}
       {(canSearch || actor) && (
@@ -75,7 +79,8 @@ export function AuditFilters() {
         />
       )}
       {(can("resources:read") || resource) && <ObjectFilter param="resource" label="Resource" kind="resource" />}
-      <TextFilter param="tool" label="Exact tool name" />
+      <ScopeFilter />
+      <ToolFilter />
       {token_id && <ObjectFilter param="token_id" label="Token" kind="token" />}
       <TimeFilter />
     </Filters>

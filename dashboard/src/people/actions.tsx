@@ -5,27 +5,13 @@ import { type Need, useCan } from "../api/session";
 import { ActionMenu, confirm, Guarantee, perform, titled } from "../ui/actions";
 import { AccessSummary } from "./access-summary";
 import { changeRoles, nameOf, type Person, showLink } from "./forms";
-import { OffboardingPreview } from "./offboarding";
-import { SecretsSeen, showSecretsSeen } from "./secrets";
+import { offboard } from "./offboarding";
+import { PersonSecrets, showSecretsSeen } from "./secrets";
 
 const at = ({ id }: Person) => ({ params: { path: { id } } });
 
 export const mayOffboard = (can: (need: Need) => boolean, { status }: Person) =>
   can("people:write") && status !== "erased";
-
-export const offboard = (person: Person) =>
-  confirm({
-    title: titled("Offboard", nameOf(person)),
-    body: <OffboardingPreview id={person.id} />,
-    label: "Offboard",
-    action: (api) => api.POST("/v1/people/{id}/offboard", at(person)),
-    report: ({ secrets_seen }) => (
-      <Stack gap="md">
-        <Guarantee>Their sessions, grants, tokens and API keys are revoked.</Guarantee>
-        <SecretsSeen seen={secrets_seen} />
-      </Stack>
-    ),
-  });
 
 const signOut = (person: Person) =>
   confirm({
@@ -51,7 +37,7 @@ const suspend = (person: Person) =>
     report: ({ secrets_seen }) => (
       <Stack gap="md">
         <Guarantee until="you reactivate them">The person is suspended.</Guarantee>
-        <SecretsSeen seen={secrets_seen} />
+        <PersonSecrets seen={secrets_seen} />
       </Stack>
     ),
   });

@@ -13,8 +13,9 @@ import { Page } from "../ui/page";
 import { useParam } from "../ui/params";
 import { Status } from "../ui/status";
 import { Time } from "../ui/time";
-import { mayOffboard, offboard, PersonMenu } from "./actions";
+import { mayOffboard, PersonMenu } from "./actions";
 import { invite, nameOf, type Person } from "./forms";
+import { offboard } from "./offboarding";
 import { MissingPermissions } from "./missing-permissions";
 import { ROLES, type Role, Roles } from "./roles";
 

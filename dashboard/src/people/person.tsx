@@ -13,8 +13,9 @@ import { ObjectPage } from "../ui/object";
 import { Columns, Facts, Page, Panel } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
-import { mayOffboard, offboard, PersonMenu } from "./actions";
+import { mayOffboard, PersonMenu } from "./actions";
 import { changeRoles, nameOf, type Person } from "./forms";
+import { offboard } from "./offboarding";
 import { SignsInWith } from "./list";
 import { Roles } from "./roles";
 

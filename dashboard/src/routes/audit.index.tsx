@@ -5,6 +5,7 @@ import { IconLogs, IconPlayerPause, IconPlayerPlay } from "@tabler/icons-react";
 import { createFileRoute, Link } from "@tanstack/react-router";
 import { useState } from "react";
 import { EVERY, useGet } from "../api/hooks";
+import { Address } from "../audit/address";
 import { type EventFilter, Events } from "../audit/events";
 import { Export } from "../audit/export";
 import { AuditFilters } from "../audit/filters";
@@ -22,8 +23,20 @@ import { exact } from "../ui/time";
 export const Route = createFileRoute("/audit/")({ component: AuditLog });
 
 function AuditLog() {
-  const { event, agent_id, token_id, actor, about, resource, tool, from, to } = Route.useSearch();
-  const filter = { event, agent_id, token_id, actor, about, resource, tool, from, to };
+  const { event, agent_id, token_id, actor, about, resource, scope, tool, request_id, from, to } = Route.useSearch();
+  const filter = {
+    event,
+    agent_id,
+    token_id,
+    actor,
+    about,
+    resource,
+    scope,
+    tool,
+    request_id: request_id?.trim() || undefined,
+    from,
+    to,
+  };
   const log = useLog();
   const query = { ...filter, ...log };
   const oldest = useGet("/v1/audit", { query: { ...log, limit: 1 } });
@@ -98,7 +111,12 @@ function LiveEvents({ filter }: { filter: EventFilter }) {
       <Events
         filter={filter}
         size={50}
-        below={intentOf}
+        below={(event) => (
+          <>
+            <Address event={event} />
+            {intentOf(event)}
+          </>
+        )}
         every={isPaused ? EVERY.never : EVERY.live}
         empty={<Nothing>No events match these filters.</Nothing>}
       />

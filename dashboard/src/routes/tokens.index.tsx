@@ -4,6 +4,7 @@ import { Button, Pill } from "@mantine/core";
 import { IconTicket } from "@tabler/icons-react";
 import { createFileRoute } from "@tanstack/react-router";
 import { useCan } from "../api/session";
+import { ScopeFilter } from "../resources/filters";
 import { issueToken } from "../tokens/actions";
 import { TokenCheck } from "../tokens/check";
 import { TokenList } from "../tokens/list";
@@ -38,8 +39,8 @@ function Tokens() {
 
 function LiveTokens() {
   const can = useCan();
-  const { agent_id, subject, grant_id, parent_id, root_id } = Route.useSearch();
-  const query = { agent_id, subject, grant_id, parent_id, root_id };
+  const { agent_id, subject, grant_id, parent_id, root_id, resource, scope } = Route.useSearch();
+  const query = { agent_id, subject, grant_id, parent_id, root_id, resource, scope };
   const first = (
     <Empty
       icon={IconTicket}
@@ -54,6 +55,8 @@ function LiveTokens() {
     <>
       <Filters>
         {can("agents:read") && <ObjectFilter param="agent_id" label="Agent" kind="agent" />}
+        {(can("resources:read") || resource) && <ObjectFilter param="resource" label="Resource" kind="resource" />}
+        <ScopeFilter />
         {can("people:read") && <ObjectFilter param="subject" label="On behalf of" kind="person" />}
         {can("grants:read") && <ObjectFilter param="grant_id" label="Grant" kind="grant" />}
         <AncestorFilter param="parent_id" label="Children of" />
