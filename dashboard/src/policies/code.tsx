@@ -9,7 +9,7 @@ import { EditorView, highlightSpecialChars, keymap } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { Input } from "@mantine/core";
 import { getNonce } from "get-nonce";
-import { type ReactNode, useEffectEvent, useId, useLayoutEffect, useRef } from "react";
+import { type ReactNode, type Ref, useEffectEvent, useId, useImperativeHandle, useLayoutEffect, useRef } from "react";
 import { Message } from "../ui/untrusted";
 import "./policies.css";
 
@@ -49,7 +49,11 @@ const COMMON = [
   EditorView.lineWrapping,
 ];
 
+/** `reveal` moves the cursor to an offset and scrolls it into view. */
+export type CodeHandle = { reveal: (offset: number) => void };
+
 type Props = {
+  ref?: Ref<CodeHandle>;
   label: string;
   description?: ReactNode;
   /** Must be referentially stable. */
@@ -57,14 +61,22 @@ type Props = {
   value: string;
   onChange: (value: string) => void;
   marks: Mark[];
+  /** Hides the label and the list of errors, for a page that shows its own. */
+  isBare?: boolean;
 };
 
-export function CodeField({ label, description, language, value, onChange, marks }: Props) {
+export function CodeField({ ref, label, description, language, value, onChange, marks, isBare }: Props) {
   const id = useId();
   const parent = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView>(null);
   const edited = useEffectEvent((text: string) => text !== value && onChange(text));
   const isValid = marks.length === 0;
+  useImperativeHandle(ref, () => ({
+    reveal(anchor) {
+      view.current?.dispatch({ selection: { anchor }, effects: EditorView.scrollIntoView(anchor, { y: "center" }) });
+      view.current?.focus();
+    },
+  }));
 
   useLayoutEffect(() => {
     const described = `${id}-error ${id}-description`;
@@ -86,7 +98,7 @@ export function CodeField({ label, description, language, value, onChange, marks
     const editor = view.current;
     if (!editor) return;
     if (editor.state.doc.toString() !== value)
-      editor.dispatch({ changes: { from: 0, to: editor.state.doc.length, insert: value } });
+      editor.dispatch({ changes: { from: 0, to: editor.state.doc.length, insert: value }, selection: { anchor: 0 } });
     const within = (offset: number) => Math.min(offset, editor.state.doc.length);
     const diagnostics = marks.map(({ from, to, message }) => ({
       from: within(from),
@@ -107,8 +119,9 @@ export function CodeField({ label, description, language, value, onChange, marks
       id={id}
       label={label}
       labelElement="div"
+      labelProps={{ display: isBare ? "none" : undefined }}
       description={description}
-      error={!isValid && errors}
+      error={!isValid && !isBare && errors}
       errorProps={{ role: "alert" }}
     >
       <div ref={parent} className="code" data-invalid={!isValid || undefined} />

@@ -52,8 +52,8 @@ export const POLICY: Record<keyof Draft, Shape> = {
   rules: [RULE],
 };
 
-/** A missing list of policies or rules must not be treated as an empty one. */
-const REQUIRED = ["policies", "rules", "effect"];
+/** A missing list of rules must not be treated as an empty one. */
+const REQUIRED = ["rules", "effect"];
 const TYPES = { string: "a string", number: "a number", boolean: "true or false" };
 
 /** Returns the places where a value does not match its shape. All other validation is left to the server. */
@@ -113,13 +113,6 @@ export const draftOf = (policy: Partial<Draft>): Draft => ({
   is_active: policy.is_active ?? true,
   rules: (policy.rules ?? []).map(tidy),
 });
-
-/** Returns the name of the file that manages this policy through `authrai policy apply`, if any. */
-export const setOf = ({ description }: Pick<Draft, "description">) =>
-  description
-    ?.split("\n")
-    .at(-1)
-    ?.match(/^Managed by the file (.+)\.$/)?.[1];
 
 /** Returns the errors under `prefix`, with field paths made relative to it. */
 export const below = (fieldErrors: FieldError[], prefix: string): FieldError[] =>

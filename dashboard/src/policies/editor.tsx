@@ -1,18 +1,18 @@
 // The policy editor. The form and YAML views share one draft, which the server validates, replays and simulates as it
 // changes.
 
-import { Alert, Button, SegmentedControl, Stack } from "@mantine/core";
+import { Button, SegmentedControl, Stack } from "@mantine/core";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { type Action, fieldErrorsOf, type Schema } from "../api/client";
 import { useChange } from "../api/hooks";
 import { Changes } from "../audit/changes";
 import { ActionMenu } from "../ui/actions";
-import { Untrusted } from "../ui/untrusted";
+import { useUnsaved } from "../ui/dialog";
 import { changed, notify } from "../ui/form";
 import { Failure } from "../ui/loaded";
 import { Columns, Page, Panel } from "../ui/page";
-import { below, type Change, type Draft, differences, draftOf, POLICY, setOf } from "./draft";
+import { below, type Change, type Draft, differences, draftOf, POLICY } from "./draft";
 import "./policies.css";
 import { PolicyForm } from "./policy-form";
 import { useDryRun } from "./queries";
@@ -20,7 +20,6 @@ import { ReplayPanel } from "./replay";
 import type { Policy } from "./rules";
 import { DraftSimulator } from "./simulator";
 import { TemplateMenu } from "./templates";
-import { UnsavedGuard } from "./unsaved";
 import { Warnings } from "./warnings";
 import { fromYaml, toYaml, YamlField } from "./yaml";
 
@@ -39,7 +38,7 @@ function useDraft(initial: Draft) {
   const show = (view: string) => {
     if (!draft) return;
     setFormed(draft);
-    setText(view === "YAML" ? toYaml(draft) : undefined);
+    setText(view === "YAML" ? toYaml({ ...draft, description: draft.description ?? undefined }) : undefined);
   };
   return { draft, formed, setFormed, text, setText, marks, show };
 }
@@ -50,6 +49,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
   const [start] = useState(initial);
   const { draft, formed, setFormed, text, setText, marks, show } = useDraft(start);
   const isDirty = JSON.stringify(draft) !== JSON.stringify(base ? draftOf(base) : start);
+  useUnsaved(() => isDirty);
 
   // Names do not affect decisions. A fixed one avoids requests while the name is typed, and lets an unnamed draft be
   // replayed.
@@ -95,23 +95,12 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
     </>
   );
   const trials = { changes, isValid: check.isSuccess, isInvalid: !draft || check.isError };
-  const set = base && setOf(base);
   return (
     <Page
       title={base ? `Edit ${base.name}` : "New policy"}
       parent={{ title: "Policies", to: "/policies" }}
       actions={actions}
     >
-      <UnsavedGuard when={isDirty} />
-      {set && (
-        <Alert color="yellow" role="note">
-          The file{" "}
-          <b>
-            <Untrusted text={set} />
-          </b>{" "}
-          manages this policy. The next <code>authrai policy apply</code> will overwrite changes made here.
-        </Alert>
-      )}
       {policy && base && policy.revision > base.revision && !save.isPending && !save.isSuccess && (
         <EditConflict base={base} policy={policy} onAccept={() => setBase(policy)} />
       )}

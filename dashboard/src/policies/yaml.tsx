@@ -1,15 +1,27 @@
-// Policies as YAML: serializing, parsing, and an editor field with inline errors.
+// YAML: serializing, parsing, and a policy editor field with inline errors.
 
 import { yaml } from "@codemirror/lang-yaml";
 import { lineNumbers } from "@codemirror/view";
-import { Document, isNode, isScalar, parseDocument, visit } from "yaml";
+import { Document, isNode, isScalar, LineCounter, type Pair, parseDocument, visit } from "yaml";
 import { CodeField, type Mark } from "./code";
 import { shapeErrors, type FieldError } from "./draft";
 
-/** Serializes a value, omitting nulls and keeping scalar lists on one line. */
+/** The keys that come first, as in `authrai export`. The API sorts keys, which would bury an object's name. */
+const LEADING = [
+  ...["name", "id", "effect", "agent", "owner", "identifier", "issuer", "description"],
+  ...["settings", "agents", "resources", "policies", "webhooks"],
+];
+
+function rankOf({ key }: Pair) {
+  const rank = LEADING.indexOf(String(key));
+  return rank < 0 ? LEADING.length : rank;
+}
+
+/** Serializes a value, keeping scalar lists on one line. */
 export function toYaml(value: object): string {
-  const document = new Document(value, (_: unknown, member: unknown) => member ?? undefined, {
+  const document = new Document(value, {
     aliasDuplicateObjects: false,
+    sortMapEntries: (a, b) => rankOf(a) - rankOf(b),
   });
   visit(document, {
     Seq(_, list) {
@@ -19,43 +31,50 @@ export function toYaml(value: object): string {
   return document.toString({ lineWidth: 0, flowCollectionPadding: false });
 }
 
-/** Marks the value at a path such as `rules[0].scopes`, or its nearest existing ancestor. */
-function markOf(document: Document, text: string, { field, message }: FieldError): Mark {
-  const path = field.match(/[^.[\]]+/g) ?? [];
-  const nodes = path.map((_, up) => document.getIn(path.slice(0, path.length - up), true));
-  const [from = 0, end = 0] = nodes.find(isNode)?.range ?? [];
-  const line = text.slice(0, from).split("\n").length;
-  const to = from + (text.slice(from, end).split("\n")[0]?.length ?? 0);
-  return {
+/** A span of the text, and the line on which it starts. */
+export type Place = { from: number; to: number; line: number };
+
+/** Parses YAML or JSON. Returns `value`, or else `marks` for the syntax errors, and functions that find fields. */
+export function parseYaml(text: string) {
+  const lineCounter = new LineCounter();
+  const document = parseDocument(text, { lineCounter, prettyErrors: false });
+  const placeOf = ([from = 0, end = 0]: number[]): Place => ({
     from,
-    to,
-    message: `Line ${line}, ${path.findLast((name) => !/^\d+$/.test(name)) ?? "document"}: ${message.replace(/^line 1, /, "")}`,
+    to: from + text.slice(from, end).search(/\n|$/),
+    line: lineCounter.linePos(from).line,
+  });
+  const namesIn = (field: string): string[] => field.match(/[^.[\]]+/g) ?? [];
+  /** Finds the value at a path such as `rules[0].scopes`, or its nearest existing ancestor. */
+  const locate = (field: string) => {
+    const nodes = namesIn(field).map((_, up, path) => document.getIn(path.slice(0, path.length - up), true));
+    return placeOf(nodes.find(isNode)?.range ?? []);
   };
+  const markOf = ({ field, message }: FieldError) => ({
+    ...locate(field),
+    message: `${namesIn(field).findLast((name) => !/^\d+$/.test(name)) ?? "document"}: ${message.replace(/^line 1, /, "")}`,
+  });
+  const marks = document.errors.map(({ pos, message }) => ({ ...placeOf(pos), message }));
+  try {
+    return { value: (marks.length ? undefined : document.toJS()) as unknown, marks, locate, markOf };
+  } catch (error) {
+    // An alias with no anchor, as in an unquoted `scopes: [*x]`.
+    return { marks: [{ ...placeOf([]), message: (error as Error).message }], locate, markOf };
+  }
 }
+
+const numbered = (mark: Mark & Place): Mark => ({ ...mark, message: `Line ${mark.line}, ${mark.message}` });
 
 /** Parses YAML. Returns `value` if it has the given shape, and `marks` describing the errors otherwise. */
 export function fromYaml<Value>(
   text: string,
   shape: Parameters<typeof shapeErrors>[1],
 ): { value?: Value; marks: Mark[] } {
-  const document = parseDocument(text);
-  const marks = document.errors.map(({ pos: [from, to], message }) => ({
-    from,
-    to,
-    message: message.split(":\n")[0] ?? "",
-  }));
-  if (marks.length) return { marks };
-  try {
-    const value = document.toJS();
-    const wrong = shapeErrors(value, shape).map((it) => markOf(document, text, it));
-    return wrong.length ? { marks: wrong } : { value, marks };
-  } catch (error) {
-    // An alias with no anchor, as in an unquoted `scopes: [*]`.
-    return { marks: [{ from: 0, to: 0, message: (error as Error).message }] };
-  }
+  const { value, marks, markOf } = parseYaml(text);
+  const wrong = marks.length ? marks : shapeErrors(value, shape).map(markOf);
+  return { value: wrong.length ? undefined : (value as Value), marks: wrong.map(numbered) };
 }
 
-const LANGUAGE = [yaml(), lineNumbers()];
+export const YAML = [yaml(), lineNumbers()];
 
 type Props = {
   label: string;
@@ -67,7 +86,6 @@ type Props = {
 
 /** `marks` come from `fromYaml`, and `fieldErrors` from the server. */
 export function YamlField({ label, text, onChange, marks, fieldErrors }: Props) {
-  const document = fieldErrors.length ? parseDocument(text) : undefined;
-  const all = document ? [...marks, ...fieldErrors.map((it) => markOf(document, text, it))] : marks;
-  return <CodeField label={label} language={LANGUAGE} value={text} onChange={onChange} marks={all} />;
+  const all = fieldErrors.length ? [...marks, ...fieldErrors.map(parseYaml(text).markOf).map(numbered)] : marks;
+  return <CodeField label={label} language={YAML} value={text} onChange={onChange} marks={all} />;
 }

@@ -6,7 +6,6 @@ import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { PolicyMenu, togglePolicy } from "../policies/actions";
 import { Budgets } from "../policies/budgets";
-import { setOf } from "../policies/draft";
 import { Decisions, Denials, PolicyHistory } from "../policies/history";
 import { hasStage, type Policy, sampleCallOf, stageOf } from "../policies/rules";
 import { RuleRows } from "../policies/sentence";
@@ -41,11 +40,6 @@ function PolicyPage({ policy }: { policy: Policy }) {
   const { id, name, description, is_active, priority, rules, revision, created_at, updated_at } = policy;
   const { rule } = Route.useSearch();
   const canWrite = useCan()("policies:write");
-  const set = setOf(policy);
-  const purpose = description
-    ?.split("\n")
-    .slice(0, set ? -1 : undefined)
-    .join(" ");
   const actions = (
     <>
       {canWrite && (
@@ -63,14 +57,6 @@ function PolicyPage({ policy }: { policy: Policy }) {
   );
   const facts = {
     Priority: hasStage(policy, "token") && priority,
-    "Managed by": set && (
-      <>
-        the file{" "}
-        <b>
-          <Untrusted text={set} />
-        </b>
-      </>
-    ),
     Created: <Time at={created_at} />,
     Updated: revision > 1 && <Time at={updated_at} />,
   };
@@ -80,7 +66,7 @@ function PolicyPage({ policy }: { policy: Policy }) {
       parent={parent}
       id={id}
       badges={<Status status={is_active ? "active" : "inactive"} />}
-      description={purpose && <Untrusted text={purpose} most={1_000} />}
+      description={description && <Untrusted text={description.replaceAll("\n", " ")} most={1_000} />}
       actions={actions}
     >
       {!is_active && (

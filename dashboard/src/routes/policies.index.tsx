@@ -18,7 +18,10 @@ function Policies() {
   const canWrite = useCan()("policies:write");
   const actions = (
     <>
-      <Button variant="default" component={Link} to="/policies/yaml">
+      <Button
+        variant="default"
+        renderRoot={(props) => <Link {...props} to="/configuration" search={{ only: "policies" }} />}
+      >
         YAML
       </Button>
       <Button variant="default" component={Link} to="/policies/try">

@@ -2,7 +2,7 @@
 
 import { createFileRoute } from "@tanstack/react-router";
 import { EVERY, useGet } from "../api/hooks";
-import { BLANK, draftOf, setOf } from "../policies/draft";
+import { BLANK, draftOf } from "../policies/draft";
 import { Editor } from "../policies/editor";
 import { templateOf } from "../policies/templates";
 import { Loaded } from "../ui/loaded";
@@ -19,12 +19,7 @@ function NewPolicy() {
   if (!copy) return <Editor key={template} initial={draftOf({ ...BLANK, ...templateOf(template, target_service) })} />;
   return (
     <Loaded query={original} what="the policy to copy" height={320}>
-      {/* Drop the "Managed by" marker, or the next `policy apply` would delete the copy. */}
-      {(it) => (
-        <Editor
-          initial={draftOf({ ...it, name: `Copy of ${it.name}`, description: setOf(it) ? null : it.description })}
-        />
-      )}
+      {(it) => <Editor initial={draftOf({ ...it, name: `Copy of ${it.name}` })} />}
     </Loaded>
   );
 }

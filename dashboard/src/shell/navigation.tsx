@@ -7,6 +7,7 @@ import {
   IconCircleCheck,
   IconCloud,
   IconCreditCard,
+  IconFileCode,
   IconKey,
   IconLayoutDashboard,
   IconLink,
@@ -51,6 +52,7 @@ const SECTIONS: Record<string, Entry[]> = {
     { title: "Connect MCP", to: "/mcp", icon: IconPlugConnected, need: "resources:read" },
   ],
   Settings: [
+    { title: "Configuration", to: "/configuration", icon: IconFileCode, need: "policies:read" },
     { title: "API keys", to: "/api-keys", icon: IconKey, need: "api_keys:read" },
     { title: "Webhooks", to: "/webhooks", icon: IconWebhook, need: "webhooks:read" },
     { title: "Domains", to: "/domains", icon: IconWorld, need: "domains:read" },
