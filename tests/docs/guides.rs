@@ -98,7 +98,7 @@ fn follow_text(text: &str, failure: &str, then: &str) -> String {
 /// Creates one key of each kind, in the variables that the pages use.
 const KEYS: &str = r#"
 org=$(authrai org create Acme --plan unlimited -q)
-export AUTHRAI_KEY=$(authrai org create-key $org --name first --environment live -q)
+export AUTHRAI_KEY=$(authrai org create-key $org --name first --environment live --permissions '*' -q)
 KEY_ID=$(authrai key create second --environment live -o json | jq -r .id)
 AGENT_ID=$(authrai agent create crawler --owner search -o json | jq -r .id)
 TOKEN=$(authrai token issue $AGENT_ID --scope db.read -q)

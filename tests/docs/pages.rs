@@ -103,6 +103,11 @@ async fn the_commands_for_somebody_who_leaves_print_the_documented_output() {
     follow_with_dev("docs/offboarding.md", &[]).await;
 }
 
+#[tokio::test]
+async fn the_commands_on_fleets_print_the_documented_output() {
+    follow_with_dev("docs/fleet.md", &[]).await;
+}
+
 /// The page's DNS server, which stops when dropped.
 struct Python(Child);
 

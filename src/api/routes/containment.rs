@@ -4,7 +4,6 @@ use authrai_core::{
     Millis, Party, State,
     api_key::DeleteApiKey,
     change_set::Contain,
-    collections::Span,
     id::{ApiKeyId, Tenant},
     limits,
 };
@@ -17,13 +16,10 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::{
-    actors::{CommandError, Completed},
-    audit::{Filter, Order},
-};
-use serde_json::Value;
+use authrai_node::actors::{CommandError, Completed};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use super::audit::name_of_deleted_key;
 use crate::api::wire::footprint::{
     Footprint,
     reports::{ContainApiKey, Containment, LeakedSince, RevokedAccess},
@@ -114,15 +110,8 @@ async fn name_of<P>(caller: &Caller<P>, id: ApiKeyId) -> ApiResult<String> {
     if let Some(name) = find(&caller.view().state) {
         return Ok(name);
     }
-    let (events, about) = (vec!["api_key.deleted"], Some(id.to_string()));
-    let (chain, filter) =
-        (Tenant::live(caller.org()), Filter { events, about, ..Filter::default() });
-    let last = caller.app.audit.page(chain, filter, Order::Descending, Span::new(0, 1)).await?;
-    let event = last.events.first().and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
-    let data =
-        event.map(|mut it| it["data"].take()).filter(|it| it["api_key_id"] == id.to_string());
-    data.and_then(|it| it["name"].as_str().map(str::to_owned))
-        .ok_or_else(|| not_found(ApiKeyId::KIND))
+    let name = name_of_deleted_key(&caller.app, Tenant::live(caller.org()), id).await?;
+    name.ok_or_else(|| not_found(ApiKeyId::KIND))
 }
 
 /// Whose footprint to find, and from when.

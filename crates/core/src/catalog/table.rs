@@ -284,22 +284,22 @@ event_types! {
     }
     EntityManagement(Entity::many("Webhook", "webhook_id")) => {
         "webhook.created": WebhookEndpoint,
-            sentence(created, Neutral, "{actor} added a webhook to [{data.webhook_id:named}|{data.url:code}]"),
+            sentence(created, Neutral, "{actor} added the webhook [{data.webhook_id:named}|{data.url:code}]"),
             ocsf(Create, Medium, "created the webhook {webhook_id}");
         "webhook.updated": WebhookUpdated,
-            sentence(changed, Neutral, "{actor} changed {data.changes:fields} of the webhook to [{data.webhook_id:named}|{data.url:code}]"),
+            sentence(changed, Neutral, "{actor} changed {data.changes:fields} of the webhook [{data.webhook_id:named}|{data.url:code}]"),
             ocsf(Update, Medium, "changed the webhook {webhook_id}");
         "webhook.enabled": WebhookStatus,
-            sentence(enabled, Good, "{actor} enabled the webhook to [{data.webhook_id:named}|{data.url:code}]"),
+            sentence(enabled, Good, "{actor} enabled the webhook [{data.webhook_id:named}|{data.url:code}]"),
             ocsf(Enable, Low, "enabled the webhook {webhook_id}");
         "webhook.disabled": WebhookStatus,
-            sentence(disabled, Bad, "{actor} disabled the webhook to [{data.webhook_id:named}|{data.url:code}][ ({data.reason:words})]"),
+            sentence(disabled, Bad, "{actor} disabled the webhook [{data.webhook_id:named}|{data.url:code}][ ({data.reason:words})]"),
             ocsf(Disable, Medium, "disabled the webhook {webhook_id}");
         "webhook.secret_rotated": WebhookSecretRotated,
-            sentence(rotated, Neutral, "{actor} replaced the secret of the webhook to [{data.webhook_id:named}|{data.url:code}]"),
+            sentence(rotated, Neutral, "{actor} replaced the secret of the webhook [{data.webhook_id:named}|{data.url:code}]"),
             ocsf(Other("Rotate Credential"), Low, "rotated the secret of the webhook {webhook_id}");
         "webhook.deleted": WebhookEndpoint,
-            sentence(deleted, Neutral, "{actor} deleted the webhook to {data.url:code}"),
+            sentence(deleted, Neutral, "{actor} deleted the webhook [{data.name}|{data.url:code}]"),
             ocsf(Delete, Medium, "deleted the webhook {webhook_id}");
     }
     EntityManagement(Entity::many("Domain", "domain_id")) => {

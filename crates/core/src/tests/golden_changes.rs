@@ -23,10 +23,19 @@ fn change_set_encodings_are_stable() {
     };
     let changes = vec![Change::RevokeAgent(RevokeAgent(agent(7)))];
     let contain = Contain(vec![(Suspension::PauseAgent(agent(1)), Environment::Test)]);
-    check(&[(Action::from(ApplyChanges { precondition, changes }), ""), (contain.into(), "")]);
+    check(&[
+        (
+            Action::from(ApplyChanges { precondition, changes }),
+            "014a010101000000000000000000000000000000020301000000000000000000000000000000040506010500000000000000000000000000000007",
+        ),
+        (contain.into(), "014b01060000000000000000000000000000000102"),
+    ]);
     check(&[(Rejection::ConfigurationChanged(()), "0118")]);
     let client_address = Some([192, 0, 2, 1].into());
-    check(&[(Command { client_address, ..command(ALICE, Tick.into()) }, "")]);
+    check(&[(
+        Command { client_address, ..command(ALICE, Tick.into()) },
+        "010100000000000000000000000000000001057265715f313c00000100c0000201",
+    )]);
 }
 
 /// Each payload has its own vectors, so this pins only the tags, which follow the format byte.

@@ -50,6 +50,13 @@ impl Names {
         Self(keys.into_iter().filter_map(named).collect())
     }
 
+    /// Adds names, each with its ID.
+    #[must_use]
+    pub fn and(mut self, names: impl IntoIterator<Item = (String, String)>) -> Self {
+        self.0.extend(names);
+        self
+    }
+
     /// Whether there are no names.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

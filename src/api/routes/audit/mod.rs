@@ -13,8 +13,9 @@ pub mod stats;
 use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
+    Permission,
     collections::Span,
-    id::{Environment, OrgId, Tenant},
+    id::{ApiKeyId, Environment, OrgId, Tenant},
 };
 use authrai_http::{
     app::{App, views::LatestView},
@@ -23,7 +24,7 @@ use authrai_http::{
     objects::Reader,
     problem::{ApiResult, Code, Problem, ProblemBody, error},
 };
-use authrai_node::audit::{AuditError, Export};
+use authrai_node::audit::{AuditError, Export, Filter, Order};
 use authrai_sys::{
     fair::{Full, Permit},
     log_limit::log_limited,
@@ -37,6 +38,7 @@ use axum::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::{Stream, stream};
+use serde_json::Value;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
@@ -146,10 +148,12 @@ async fn query(
     let Auditor { ref app, tenant, reader, .. } = auditor;
     // Reserve memory for the page before reading anything.
     let permit = app.pages.permit(tenant.org).await?;
+    let actor = name_of_deleted_actor(&auditor, &filter).await?;
     let found = app.audit.page(tenant, filter, order, span).await?;
     let make = move || {
         let state = &auditor.view().state;
-        AuditPage::new(state, tenant.org, &reader, order, span, &found).map_err(|error| {
+        let page = AuditPage::new(state, tenant.org, &reader, order, span, &found);
+        page.map(|it| AuditPage { names: it.names.and(actor), ..it }).map_err(|error| {
             log_limited!(
                 error, &error,
                 "the audit log is damaged: an event is not JSON",
@@ -159,6 +163,33 @@ async fn query(
         })
     };
     permit.render(make).await
+}
+
+/// Returns the ID and name of the filter's actor if that is a deleted API key, as after a leak.
+async fn name_of_deleted_actor(
+    Auditor { app, tenant, reader, .. }: &Auditor,
+    filter: &Filter,
+) -> ApiResult<Option<(String, String)>> {
+    let id = filter.actor.as_ref().and_then(|it| it.parse().ok()).filter(|id| {
+        reader.has(Permission::ApiKeysRead, *tenant)
+            && app.requests.views().load().state.api_keys.get(id).is_none()
+    });
+    let Some(id) = id else { return Ok(None) };
+    Ok(name_of_deleted_key(app, *tenant, id).await?.map(|name| (id.to_string(), name)))
+}
+
+/// Finds the name of an API key in the event that deleted it.
+pub(super) async fn name_of_deleted_key(
+    app: &App,
+    chain: Tenant,
+    id: ApiKeyId,
+) -> ApiResult<Option<String>> {
+    let (events, about) = (vec!["api_key.deleted"], Some(id.to_string()));
+    let filter = Filter { events, about, ..Filter::default() };
+    let last = app.audit.page(chain, filter, Order::Descending, Span::new(0, 1)).await?;
+    let event = last.events.first().and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
+    let event = event.filter(|it| it["data"]["api_key_id"] == id.to_string());
+    Ok(event.and_then(|it| it["data"]["name"].as_str().map(str::to_owned)))
 }
 
 /// Export the audit log

@@ -61,9 +61,9 @@ fn create(planner: &mut Planner, path: &str, entry: ConfiguredWebhook) -> ApiRes
         ..
     } = entry;
     let url = url.ok_or_else(|| match url_env {
-        Some(_) => Problem::invalid_field(
+        Some(name) => Problem::invalid_field(
             "url_env",
-            "names a variable that is not set, and a new webhook needs its URL",
+            format!("names {name}, which is not set, and a new webhook needs its URL"),
         ),
         None => Problem::invalid_field(
             "url",

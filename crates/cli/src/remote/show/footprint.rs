@@ -14,16 +14,16 @@ use crate::{
     styled::{Look, Text},
 };
 
-/// The fields of `contains`, each with its verb and noun.
-const SUSPENDED: [(&str, &str, &str); 8] = [
-    ("tokens", "revoke", "token"),
-    ("agents", "pause", "agent"),
-    ("api_keys", "disable", "other API key"),
-    ("identities", "remove", "workload identity"),
-    ("trusted_issuers", "disable", "trusted issuer"),
-    ("identity_providers", "disable", "identity provider"),
-    ("webhooks", "disable", "webhook"),
-    ("people", "sign out", "person"),
+/// The fields of `contains`, each with its verb in the present and the past, and its noun.
+const SUSPENDED: [(&str, [&str; 2], &str); 8] = [
+    ("tokens", ["revoke", "revoked"], "token"),
+    ("agents", ["pause", "paused"], "agent"),
+    ("api_keys", ["disable", "disabled"], "other API key"),
+    ("identities", ["remove", "removed"], "workload identity"),
+    ("trusted_issuers", ["disable", "disabled"], "trusted issuer"),
+    ("identity_providers", ["disable", "disabled"], "identity provider"),
+    ("webhooks", ["disable", "disabled"], "webhook"),
+    ("people", ["sign out", "signed out"], "person"),
 ];
 
 /// The fields of `secrets_seen`, and what each lists.
@@ -56,30 +56,40 @@ pub fn lines(request: &Request, report: &Value, room: usize) -> Vec<Text> {
                 + name
                 + ". Every node now rejects their sessions, grants, tokens and API keys.",
         ),
-        (true, false) => {
-            (Text::from("Containing the API key ") + name + " deletes it. Nothing has changed yet.")
-                .wrapped(room)
-        }
+        (true, false) => (Text::from("Containing the API key ")
+            + name
+            + " deletes it, unless it is already deleted. Nothing has changed yet.")
+            .wrapped(room),
         (false, false) => {
             (Text::from("Offboarding ") + name + " suspends them. Nothing has changed yet.")
                 .wrapped(room)
         }
     };
     let suspended = match (is_contained, is_key) {
-        (true, _) => "Actions taken:",
+        (true, _) => "It also:",
         (false, true) => "It would also:",
         (false, false) => "With --contain, it would also:",
     };
-    let parts = [
-        (if is_done { "Revoked:" } else { "It revokes:" }, revoked(&report["revokes"])),
-        (suspended, counts(&report["contains"])),
-    ];
-    for (heading, entries) in
-        parts.into_iter().chain(remedies(&report["secrets_seen"])).filter(|(_, it)| !it.is_empty())
-    {
+    let mut section = |heading: Text, entries: &[Text]| {
         lines.push(Text::default());
-        lines.extend(Look::Strong.of(heading).wrapped(room));
+        lines.extend(heading.wrapped(room));
         lines.extend(entries.iter().flat_map(|it| it.behind(Text::blank(2), room)));
+    };
+    let effects = [
+        (if is_done { "Revoked:" } else { "It revokes:" }, revoked(&report["revokes"])),
+        (suspended, counts(&report["contains"], is_contained)),
+    ];
+    for (heading, entries) in effects.iter().filter(|(_, it)| !it.is_empty()) {
+        section(Look::Strong.of(*heading), entries);
+    }
+    let remedies = remedies(&report["secrets_seen"]);
+    let heading = match remedies.is_empty() {
+        true => "Nothing needs rotating.",
+        false => "To recover, do this for each object:",
+    };
+    section(Look::Strong.of(heading), &[]);
+    for (remedy, objects) in remedies {
+        section(remedy.into(), &objects);
     }
     if report["revokes"]["has_more"] == true || report["secrets_seen"]["has_more"] == true {
         lines.extend(Look::Faint.of("Only the first 100 of each kind are listed.").wrapped(room));
@@ -115,11 +125,12 @@ fn revoked(revokes: &Value) -> Vec<Text> {
         .collect()
 }
 
-fn counts(contains: &Value) -> Vec<Text> {
+fn counts(contains: &Value, is_past: bool) -> Vec<Text> {
     let some = SUSPENDED.into_iter().filter(|(field, ..)| count(&contains[field]) > 0);
-    some.map(|(field, verb, noun)| {
+    some.map(|(field, verbs, noun)| {
         format!(
-            "{verb} {}",
+            "{} {}",
+            verbs[usize::from(is_past)],
             counted(number(count(&contains[field])), noun)
                 .replace("tys", "ties")
                 .replace("persons", "people")

@@ -90,7 +90,7 @@ pub async fn plan(flags: &ArgMatches) -> Result<(), Failure> {
     if changes.is_empty() {
         return Ok(());
     }
-    let message = "the environment differs from the files. To change it, run `authrai apply` with the same -f and --prune";
+    let message = "the environment differs from the files. To change it, run `authrai apply` with the same arguments";
     Err(Failure::new(Exit::Negative, message))
 }
 
