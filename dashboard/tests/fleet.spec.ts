@@ -40,6 +40,25 @@ test("Pause all of one owner's agents.", async ({ page, api, visit, clicks }) =>
   await expect(region(page, "Selection")).toBeHidden();
 });
 
+test("a bulk action affects only the selected rows that need it", async ({ page, api: root, visit }) => {
+  const { key, api, mailers, workers, countOf } = await fleet(root, 1);
+  for (const { id } of [...mailers, ...workers]) await api.post("/tokens", { agent_id: id, scope: ["mail.send"] });
+  for (const { id } of [mailers[0], ...workers]) await api.send("PATCH", `/agents/${id}`, { status: "paused" });
+  await visit("/agents", { key });
+  for (const [verb, label, report] of [
+    ["Resume…", "Resume 1 agent", "Resumed 1 agent."],
+    ["Revoke tokens…", "Revoke the tokens of 2 agents", "Revoked the tokens of 2 agents."],
+  ] as const) {
+    for (const { id } of mailers) await page.getByLabel(`Select mailer (…${id.slice(-5)})`).click();
+    await button(page, verb).click();
+    await button(page, label).click();
+    await expect(page.getByRole("dialog")).toContainText(report);
+    await button(page, "Done").click();
+  }
+  expect(await countOf("paused")).toBe(1);
+  expect((await api.get("/tokens")).data).toMatchObject([{ agent_id: workers[0].id }]);
+});
+
 test("a bulk action spares exceptions, can be stopped, waits out a 429, and retries only what is left", async ({
   page,
   api,
