@@ -84,7 +84,12 @@ export function CodeField({ ref, label, description, language, value, onChange, 
       COMMON,
       language,
       EditorView.cspNonce.of(getNonce() ?? ""),
-      EditorView.contentAttributes.of({ "aria-labelledby": `${id}-label`, "aria-describedby": described }),
+      // The explicit tabindex tells accessibility checkers that the keyboard can scroll the editor.
+      EditorView.contentAttributes.of({
+        "aria-labelledby": `${id}-label`,
+        "aria-describedby": described,
+        tabindex: "0",
+      }),
       EditorView.updateListener.of(({ docChanged, state }) => docChanged && edited(state.doc.toString())),
     ];
     const editor = new EditorView({ parent: parent.current ?? undefined, extensions });
