@@ -38,15 +38,23 @@ const LANGUAGE = [YAML, search({ top: true }), keymap.of(searchKeymap)];
 /** How long typing must pause before the text is parsed and planned. */
 const PAUSE_MS = 400;
 
+/** More agents than this take over a second to load and format, so they wait until their section is chosen. */
+const AGENTS_SHOWN_MAX = 1_000;
+
 /** Exports the section in the URL, or all that the caller can read. */
 function useExport() {
   const can = useCan();
   const sections = SECTIONS.filter(({ needs }) => needs.every(can));
   const [section = null, setSection] = useParam("only");
-  const only = section ?? sections.map(({ value }) => value).join();
-  const query = useGet("/v1/configuration", { query: { only } }, { every: EVERY.never });
+  const mustCount = section === null && can("agents:read");
+  const agents = useGet("/v1/agents", { query: { limit: 1 } }, { enabled: mustCount, every: EVERY.never });
+  const omitsAgents = mustCount && (agents.data?.total ?? 0) > AGENTS_SHOWN_MAX;
+  const shown = sections.filter(({ value }) => !(omitsAgents && value === "agents"));
+  const only = section ?? shown.map(({ value }) => value).join();
+  const enabled = !(mustCount && agents.isPending);
+  const query = useGet("/v1/configuration", { query: { only } }, { enabled, every: EVERY.never });
   const text = useMemo(() => query.data && toYaml(query.data), [query.data]);
-  return { query, text, sections, section, setSection };
+  return { query, text, sections, section, setSection, omitsAgents };
 }
 
 /** Plans `text` on the server. Never returns the plan or the errors of an earlier text. */
@@ -110,7 +118,7 @@ export function ConfigurationPage() {
     <Select
       size="xs"
       aria-label="Section"
-      placeholder="All sections"
+      placeholder={exported.omitsAgents ? "All but agents" : "All sections"}
       data={sections}
       value={section}
       onChange={setSection}

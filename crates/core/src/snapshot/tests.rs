@@ -36,11 +36,7 @@ fn a_token_block() -> TokenBlock {
     state.signing_keys.insert(Arc::new(a_signing_key()));
     state.tokens.insert(ALICE_TENANT, hash(3), a_live_token());
     let details = TokenDetails { intent: Some("c".into()), ..a_token() };
-    state.tokens.list(
-        ALICE_TENANT,
-        &details,
-        (&some_secret_holders(), crate::token::ClientAuth::Secret),
-    );
+    state.tokens.list(ALICE_TENANT, &details, (&some_secret_holders(), true));
     state.tokens.insert(
         ALICE_TENANT,
         hash(4),

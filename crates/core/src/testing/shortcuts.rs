@@ -19,11 +19,7 @@ impl State {
     /// Lists an issued token, if its agent exists.
     pub fn list_token(&mut self, details: &TokenDetails) {
         if let Some(tenant) = self.agents.tenant_of(details.agent) {
-            self.tokens.list(
-                tenant,
-                details,
-                (&SecretHolders::default(), crate::token::ClientAuth::ApiKey),
-            );
+            self.tokens.list(tenant, details, (&SecretHolders::default(), false));
         }
     }
 }

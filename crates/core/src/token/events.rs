@@ -269,7 +269,8 @@ impl State {
         if let Some(context) = context {
             self.tokens.set_context(tenant, details.id, Arc::clone(context));
         }
-        self.tokens.list(tenant, details, (&from.requesters, from.client_auth));
+        let used_agent_key = matches!(from.client_auth, ClientAuth::Secret | ClientAuth::Key);
+        self.tokens.list(tenant, details, (&from.requesters, used_agent_key));
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }
 
@@ -293,7 +294,7 @@ impl State {
         self.tokens.unlist(tenant, id);
         self.tokens.set_context(tenant, id, context);
         // The record already has its requesters.
-        self.tokens.list(tenant, &details, (&SecretHolders::default(), ClientAuth::None));
+        self.tokens.list(tenant, &details, (&SecretHolders::default(), false));
     }
 
     fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::{
-    ClientAuth, LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint, TokenLists,
-    TokenRecord,
+    LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint, TokenLists, TokenRecord,
 };
 use crate::{
     Hash, Millis, SecretHolders, codec,
@@ -107,12 +106,13 @@ impl Tokens {
         self.counts.add(tenant, 1);
     }
 
-    /// Lists a token. A new record also gets its details, and who requested it `by` which means.
+    /// Lists a token. A new record also gets its details, who requested it, and whether
+    /// they used the agent's key.
     pub(crate) fn list(
         &mut self,
         tenant: Tenant,
         details: &TokenDetails,
-        by: (&SecretHolders, ClientAuth),
+        by: (&SecretHolders, bool),
     ) {
         let Some(record) = self.records.get_mut(&details.id) else { return };
         if record.access.is_none() {
@@ -135,13 +135,13 @@ impl Tokens {
     fn intern(
         known: &mut OrdMap<Arc<TokenAccess>, u64>,
         details: &TokenDetails,
-        (requesters, client_auth): (&SecretHolders, ClientAuth),
+        (requesters, used_agent_key): (&SecretHolders, bool),
     ) -> Arc<TokenAccess> {
         let access = Arc::new(TokenAccess {
             target_service: Arc::clone(&details.target_service),
             scope: Arc::clone(&details.scope),
             requesters: requesters.clone(),
-            used_agent_key: matches!(client_auth, ClientAuth::Secret | ClientAuth::Key),
+            used_agent_key,
         });
         let (shared, records) = match known.get_key_value(&access) {
             Some((shared, records)) => (Arc::clone(shared), *records),

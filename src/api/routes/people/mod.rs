@@ -31,12 +31,11 @@ use crate::{
         Deleted,
         footprint::{
             Footprint,
-            reports::{OffboardPerson, Offboarding, RevokedAccess},
+            reports::{OffboardPerson, Offboarding, RevokedAccess, UpdatedPerson},
             suspensions::{Contained, Suspensions},
         },
         person::{
             CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked, PersonWithLink,
-            UpdatedPerson,
         },
     },
     limits::PEOPLE_SEARCHED_MAX,

@@ -1,4 +1,4 @@
-//! The previews and results of offboarding a person and of containing a leaked key.
+//! The previews and results of updating or offboarding a person, and of containing a leaked key.
 
 use authrai_core::{Millis, Sponsor, id::Environment};
 use authrai_http::{
@@ -22,6 +22,15 @@ request_body! {
         /// tokens that the person requested. Requires all permissions. Defaults to false.
         optional contain: bool,
     }
+}
+
+/// A person after an update.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct UpdatedPerson {
+    #[serde(flatten)]
+    pub person: Person,
+    /// Secrets that the person has seen and that stay valid without them.
+    pub secrets_seen: SeenSecrets,
 }
 
 /// What offboarding a person revokes, and what it leaves for you to rotate.

@@ -15,7 +15,6 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{name, schema, time};
-use crate::api::wire::footprint::seen_secrets::SeenSecrets;
 
 request_body! {
     /// Parameters for creating a local person.
@@ -201,15 +200,6 @@ impl PersonWithLink {
             sign_in_url_expires_at: time(expires_at.unwrap_or(state.clock)),
         }
     }
-}
-
-/// A person after an update.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct UpdatedPerson {
-    #[serde(flatten)]
-    pub person: Person,
-    /// Secrets that the person has seen and that stay valid without them.
-    pub secrets_seen: SeenSecrets,
 }
 
 /// The result of revoking all of a person's sessions, grants and tokens. It contains no personal

@@ -3,11 +3,10 @@
 //! The field name determines the formatting, so new API fields need no code here.
 
 use authrai_core::rfc3339;
-use authrai_sys::{clock, untrusted};
+use authrai_sys::{clock, units, untrusted};
 use indicatif::HumanBytes;
 use serde_json::Value;
 
-use super::units;
 use crate::{
     remote::api::{nouns::ID_FIELDS, render::text},
     styled::{Look, Text},
