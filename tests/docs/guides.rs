@@ -107,14 +107,35 @@ OPERATOR_KEY_ID=$(authrai cluster operator-keys -q | head -n 1)
 KID=$(authrai cluster keys -o json | jq -r '.data[0].kid')
 "#;
 
+/// Prints the voters' ids once there are `$1` of them.
+const VOTERS: &str = r#"
+voters() {
+  for _ in $(seq 1200); do
+    authrai cluster status --json | jq -ce "[.members[] | select(.voter).id] | select(length == $1)" && return
+    sleep 0.05
+  done
+  return 1
+}
+"#;
+
 #[test]
 fn a_lost_node_is_replaced() {
-    let printed = follow(
-        "docs/runbooks/lost-node.md",
-        "stop 3 -KILL; rm -r node-3",
-        "authrai cluster status --json | jq -c '[.members[].id]'",
-    );
-    assert!(printed.ends_with("[1,2,4]\n"), "{printed}");
+    let failure = format!("{VOTERS}stop 3 -KILL; rm -r node-3");
+    let printed = follow("docs/runbooks/lost-node.md", &failure, "voters 3");
+    assert!(printed.ends_with("[1,2,3]\n"), "{printed}");
+}
+
+#[test]
+fn nodes_are_added_by_listing_them_and_by_hand() {
+    let page = read("docs/runbooks/add-node.md");
+    let (list, start) = page.split_once("[Restart the existing nodes]").expect("the step");
+    let restart = "for n in 1 2 3; do
+          stop $n -TERM
+          authrai serve --config node-$n.toml >> served.log 2>&1 &
+          authrai health --url http://127.0.0.1:808$n --wait 60
+        done";
+    let printed = follow_text(start, &format!("{VOTERS}{}{restart}", script(list)), "voters 5");
+    assert!(printed.ends_with("[1,2,3,4,5]\n"), "{printed}");
 }
 
 /// Splits the lost-quorum runbook into its two procedures: restarting the missing nodes, and
@@ -154,14 +175,14 @@ logs 3 > events-after
 grep -q token.revoked events-before
 if grep -vxFf events-after events-before; then exit 1; fi
 authrai token issue $AGENT_ID --scope db.read -q
-[[ $(authrai cluster status --json | jq -c '[.members[] | select(.voter).id]') == '[1,2,3]' ]]
+[[ $(voters 3) == '[1,2,3]' ]]
 "#;
 
 #[test]
 fn one_survivor_seeds_a_new_cluster_with_every_audit_event() {
     let failure = "last_words 2; rm -r node-1 node-3; mv node-2 survivor";
     let (_, recover) = lost_quorum();
-    follow_text(&recover, &format!("{KEYS}{LAST_WORDS}{failure}"), IS_SAVED);
+    follow_text(&recover, &format!("{KEYS}{VOTERS}{LAST_WORDS}{failure}"), IS_SAVED);
 }
 
 /// Both followers move their files aside and wait for a leader, which they cannot elect.
@@ -184,7 +205,7 @@ fn a_cluster_is_saved_after_a_flipped_bit_in_the_log_of_each_follower() {
         grep -q 'corrected: 1' follower.txt
         mv node-3 survivor"#;
     let (_, recover) = lost_quorum();
-    follow_text(&recover, &format!("{KEYS}{LAST_WORDS}{failure}"), IS_SAVED);
+    follow_text(&recover, &format!("{KEYS}{VOTERS}{LAST_WORDS}{failure}"), IS_SAVED);
 }
 
 #[test]
